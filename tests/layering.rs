@@ -1,4 +1,4 @@
-//! A module uses only modules above it in this list, by whatever spelling.
+//! A module may use only the modules above it in this list, however the path is written.
 
 use std::path::{Path, PathBuf};
 

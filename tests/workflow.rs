@@ -1,4 +1,4 @@
-//! The whole workflow by its functions, as programs other than the command line use it.
+//! The whole workflow through the library API.
 
 use std::io::Read;
 use std::path::PathBuf;

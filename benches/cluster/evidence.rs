@@ -1,4 +1,4 @@
-//! `countersign evidence` of a cluster in which much is broken.
+//! `countersign evidence` on a cluster with many failing pods.
 
 use crate::scene::Scene;
 use crate::support::cluster::Cluster;

@@ -1,5 +1,5 @@
-//! The least that a plan needs: one list of each kind, and one dry run of each object, many at
-//! once, by a client that does nothing else. Its answers are read and not understood.
+//! The lower bound for a plan: a bare client sends one list per kind and one dry run per object,
+//! concurrently, and reads the responses without parsing them.
 
 use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;

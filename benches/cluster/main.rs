@@ -1,15 +1,13 @@
-//! Plans and applies on a cluster, beside `kubectl` on the same server: `cargo bench --bench cluster`.
+//! Compares plan and apply with `kubectl` on the same server: `cargo bench --bench cluster`.
 //!
-//! 400 ConfigMaps, 200 Services, 300 Deployments without replicas and 100 ServiceAccounts are
-//! created, and then all changed, by `kubectl` and by the release build, as processes, each in a
-//! namespace of its own, one after the other in each round; then ten times as many by the release
-//! build alone. Beside them stands the least that a plan needs, by a bare client. The cluster is etcd
-//! and API server only, so that nothing else asks the server meanwhile, and nobody waits for
-//! readiness. Nothing is asserted about time: that is for whoever reads the table. Kubernetes must be
-//! there (`tests/kubernetes/install`). Last, `evidence` reads 10,000 pods, 2,000 of which fail, and the logs
-//! of 40 containers with 5 MB each; `-- --evidence` does only that. `-- --rounds N` is the number of rounds, 3 without it;
-//! `-- --quick` has one round of 100 objects, to see that it works; `-- --small` leaves the large
-//! ones out.
+//! In each round, `kubectl` and the release build take turns, in separate namespaces, to create and
+//! then change 400 ConfigMaps, 200 Services, 300 Deployments without replicas and 100
+//! ServiceAccounts. The release build then handles ten times as many. A bare client gives the lower
+//! bound. The cluster is only etcd and the API server, so there is no other load and no waiting for
+//! readiness. Finally, `evidence` reads 10,000 pods (2,000 failing) and 40 logs of 5 MB each.
+//! Timings are not asserted. Needs `tests/kubernetes/install`. Options after `--`: `--evidence`
+//! runs only that part, `--rounds N` defaults to 3, `--quick` is one round of 100 objects, and
+//! `--small` skips the large runs.
 #![expect(clippy::expect_used, reason = "a measurement stops at the first surprise")]
 
 mod evidence;

@@ -1,4 +1,4 @@
-//! The objects that are applied: the same for every program, in each of their versions.
+//! Each version of the benchmark's objects, identical for every program.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! What the API server was asked about the objects, by its own count.
+//! Request counts, as reported by the API server.
 
 use std::collections::BTreeMap;
 use std::fmt;

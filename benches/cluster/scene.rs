@@ -1,5 +1,5 @@
-//! Two namespaces of one cluster with the same objects, one for `kubectl` and one for the release
-//! build, with its project; and each piece of work as a process.
+//! Two namespaces with the same objects, one for `kubectl` and one for the release build's project.
+//! Each step runs as a process.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,14 +1,11 @@
 //! Ledgers of each kind, measured and printed as a table: `cargo bench --bench ledgers`.
 //!
 //! A spend is measured through the library: a runner opens the ledger, locks a target, spends two
-//! approvals, and finishes. An apply is measured as a process of the release build, in a project
-//! whose plans change 100 and 1,000 files. Each runner has a clone of its own that knows nothing of
-//! the ledger, and the process an empty state folder, as a job of a pipeline has. Remotes and
-//! buckets are servers of this machine (`git http-backend`, LocalStack), and so is the cluster, so
-//! that what a network adds is the number of round trips times its latency. Nothing is asserted
-//! about time: that is for whoever reads the table. LocalStack must be there
-//! (`tests/localstack/install`), Kubernetes (`tests/kubernetes/install`), and Git. With `-- --quick`
-//! there are fewer rounds, to see that it works.
+//! approvals and finishes. An apply is measured as a release-build process, with plans that change
+//! 100 and 1,000 files. As in CI, each runner starts with a fresh clone and an empty state folder.
+//! All servers are local (`git http-backend`, LocalStack, the cluster), so a real network adds
+//! round trips times latency. Timings are not asserted. Needs `tests/localstack/install`,
+//! `tests/kubernetes/install` and Git. `-- --quick` runs fewer rounds.
 #![expect(clippy::expect_used, reason = "a measurement stops at the first surprise")]
 
 #[path = "../../tests/ledger/kinds.rs"]

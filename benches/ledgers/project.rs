@@ -1,5 +1,5 @@
-//! A project with manifests, a remote and a ledger; a desk where plans are made and approved, and
-//! for each apply a runner that is born empty.
+//! A project with manifests, a remote and a ledger: one checkout for planning and approving, and a
+//! fresh runner for each apply.
 
 use std::cell::Cell;
 use std::fs;

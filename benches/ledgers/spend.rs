@@ -1,4 +1,4 @@
-//! One spend after the other, each by a runner of its own, through the library.
+//! Sequential spends through the library, each on a fresh runner.
 
 use std::time::{Duration, Instant};
 

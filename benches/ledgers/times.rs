@@ -1,4 +1,4 @@
-//! Times that were measured: their median, with the least and the most.
+//! Median, minimum and maximum of measured times.
 
 use std::fmt;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! How often an apply asked its remote or its bucket.
+//! Counts an apply's round trips to its remote or bucket.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -1,9 +1,9 @@
-//! Plans and applies of a root module, beside the program on its own: `cargo bench --bench modules`.
+//! Compares plan and apply of a root module with plain OpenTofu: `cargo bench --bench modules`.
 //!
-//! Each of 1,000 resources changes: first `terraform_data`, for which no provider works, so that the share of the
-//! release build is as large as it can be, then files of the provider of the tests. The program is called by a script that notes the processor time
-//! it took; the rest is Countersign's own. Nothing is asserted about time. `tests/opentofu/install` must
-//! have run. `-- --rounds N` is the number of rounds, 3 without it.
+//! All 1,000 resources change: first `terraform_data`, which needs no provider and so maximizes
+//! Countersign's share, then the test provider's files. A wrapper script records OpenTofu's CPU
+//! time; the rest is Countersign's. Timings are not asserted. Needs `tests/opentofu/install`.
+//! `-- --rounds N` defaults to 3.
 #![expect(clippy::expect_used, reason = "a measurement stops at the first surprise")]
 
 #[path = "../whole_way/process.rs"]

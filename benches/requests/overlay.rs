@@ -1,4 +1,4 @@
-//! An edited overlay of 200 objects, next to the renderer alone.
+//! An edited overlay of 200 objects, compared with the renderer alone.
 
 use std::fs;
 use std::path::Path;

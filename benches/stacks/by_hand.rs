@@ -1,4 +1,4 @@
-//! What a person does with the `aws` program where there is no other.
+//! The equivalent manual steps with the AWS CLI.
 
 /// What is done, as processes one after the other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,13 +1,11 @@
-//! Plans and applies of a stack, beside the `aws` program on the same server:
-//! `cargo bench --bench stacks`.
+//! Compares plan and apply of a stack with the AWS CLI: `cargo bench --bench stacks`.
 //!
-//! A stack of twenty topics is updated in turn by `aws` and by the release build, each with a stack
-//! of its own. `aws` works in two ways: with the same looks (whose account, the stack and its template
-//! as they are, the change set deleted after a plan and made again for an apply), and with no more
-//! than it takes to have a change set made, read and executed. Then a new stack of 500 topics is
-//! planned by the release build alone. All of them ask LocalStack through a proxy that counts their
-//! requests. Nothing is asserted about time: that is for whoever reads the table. LocalStack must be
-//! there (`tests/localstack/install`). `-- --rounds N` is the number of rounds, 3 without it.
+//! `aws` and the release build take turns updating their own stack of twenty topics. `aws` runs in
+//! two ways: with the same checks (account, current stack and template, change set deleted after
+//! the plan and recreated for the apply), and with the minimum needed to create, read and execute a
+//! change set. The release build then plans a new stack of 500 topics. A proxy counts the requests
+//! to LocalStack. Timings are not asserted. Needs `tests/localstack/install`. `-- --rounds N`
+//! defaults to 3.
 #![expect(clippy::expect_used, reason = "a measurement stops at the first surprise")]
 
 mod by_hand;

@@ -1,5 +1,4 @@
-//! An account of LocalStack with a stack for `aws` and one for the release build, and the project of
-//! that.
+//! A LocalStack account with one stack for `aws` and one for the release build's project.
 
 use std::fs;
 use std::path::Path;

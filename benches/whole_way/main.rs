@@ -1,9 +1,8 @@
-//! The whole way on a large tree, measured and printed as a table: `cargo bench`.
+//! End-to-end benchmark on a large tree: `cargo bench`.
 //!
-//! A tree of 20,000 objects is written to a temporary folder, made a project, and changed by plans
-//! of 1,000 and of 10,000 operations. The commands run as processes of the release build. Nothing
-//! is asserted about time: that is for whoever reads the table. With `-- --keep DIR` the folder is
-//! DIR, which must not exist, and stays.
+//! Creates a temporary project with 20,000 objects and applies plans of 1,000 and 10,000
+//! operations, as release-build processes. Timings are not asserted. `-- --keep DIR` uses and keeps
+//! DIR, which must not exist yet.
 #![expect(
     clippy::expect_used,
     clippy::indexing_slicing,

@@ -1,9 +1,9 @@
-//! One command as a process: how long it ran, what it used, and that it ended as it should.
+//! Runs a command, measures its time and memory, and checks its exit code.
 //!
-//! Processor time is that of `/proc/<pid>/stat` once the process has ended and before it is reaped,
-//! its reaped children (the policy worker) included. Peak memory is the last `VmHWM` of
-//! `/proc/<pid>/status` that was seen while it ran. Whether it has ended is looked at every two
-//! milliseconds, its memory at every fifth of those looks: more would take time from what is measured.
+//! CPU time is read from `/proc/<pid>/stat` after the process exits and before it is reaped, and
+//! includes its reaped children (the policy worker). Peak memory is the last `VmHWM` seen in
+//! `/proc/<pid>/status`. Exit is polled every 2 ms and memory on every fifth poll; polling more
+//! often would skew the result.
 
 use std::fs;
 use std::path::Path;

@@ -1,5 +1,5 @@
-//! A tree of manifests and a proposal of changes to it: the same bytes in every run, and shares of
-//! kinds, of files and of operations that do not depend on how many there are.
+//! Generates deterministic manifests and a proposal. The mix of kinds, files and operations is the
+//! same at every size.
 
 use std::fmt::Write as _;
 use std::fs;

@@ -1,5 +1,5 @@
-//! Somebody else at work between two steps of a write. The steps are watched, so each case is a
-//! process of its own.
+//! Concurrent edits between two steps of a write. Each case hooks the steps, so it runs in its own
+//! process.
 
 use std::os::unix::fs::symlink;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,4 +1,4 @@
-//! Killed at every durable step of a whole apply, then resumed: the same bytes as undisturbed.
+//! An apply killed at any durable step resumes to the same bytes as an uninterrupted one.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 

@@ -1,4 +1,4 @@
-//! A target's folder beside a ledger, and one plan over it that makes, changes and removes files.
+//! Fixture: a target folder, a ledger, and a plan that creates, changes and removes files.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt as _;

@@ -1,5 +1,4 @@
-//! Evidence of a cluster: a user with exactly the documented rights, and logs from a kubelet that the API server
-//! asks.
+//! Cluster evidence, collected with exactly the documented permissions, including kubelet logs.
 
 use serde_json::json;
 

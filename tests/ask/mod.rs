@@ -1,5 +1,5 @@
-//! Evidence, questions to a model, logs and the file for reports of faults: what leaves the machine, what comes
-//! back, and what becomes of it.
+//! Evidence, model requests, logs and debug bundles: what leaves the machine, and how responses are
+//! handled.
 
 mod cluster;
 mod providers;

@@ -1,4 +1,4 @@
-//! What providers answer besides an answer, in both forms of requests.
+//! Provider errors and unusual responses, in both wire formats.
 
 use serde_json::{Value, json};
 

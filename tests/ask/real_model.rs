@@ -1,4 +1,4 @@
-//! A small model that runs on this machine, behind the server of llama.cpp, in both forms of requests.
+//! A small local model served by llama.cpp, in both wire formats.
 
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! Secrets are put wherever one can be, and none of them leaves: not to the model, nor into a file or a page.
+//! Plants secrets everywhere and checks that none reaches the model, a file or a page.
 
 use super::server::Server;
 use super::{configure, shop};

@@ -1,4 +1,4 @@
-//! A provider whose answers are written down beforehand, and who keeps what it was asked.
+//! A scripted model provider that records its requests.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};

@@ -1,5 +1,4 @@
-//! Input without measure, through the real program: refused within a bounded time and with little
-//! memory, whatever it is made of.
+//! The binary refuses oversized input of any kind in bounded time and memory.
 
 use std::fs;
 use std::process::Stdio;

@@ -1,4 +1,4 @@
-//! The demo is the promise of the README: it plays with the real program, and counts.
+//! Runs the README's demo with the real binary and counts its outcomes.
 
 use std::process::Command;
 use std::process::Stdio;

@@ -1,4 +1,4 @@
-//! What each family of commands prints on the usual way, as a person reads it.
+//! The output of each group of commands on the happy path.
 
 use insta::assert_snapshot;
 

@@ -1,4 +1,4 @@
-//! Snapshots without what differs from run to run: folders, digests, ids, times, counts of rules.
+//! Redacts run-specific values from snapshots: folders, digests, ids, times and rule counts.
 
 use std::path::Path;
 

@@ -1,5 +1,5 @@
-//! Secret values in a folder of manifests: a plan can keep or delete them and never has one, and an
-//! apply puts back what the file had.
+//! A plan can keep or delete secret values in manifests but never contains them. Apply restores
+//! them from the file.
 
 use std::fs;
 

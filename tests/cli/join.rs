@@ -1,6 +1,5 @@
-//! A second person, or a second machine: `init` in a clone makes what is missing there and says how to
-//! enrol it; a clone knows by the committed receipts what was applied; two projects of one name on one
-//! machine have nothing in common.
+//! Joining a project: `init` in a clone creates missing keys and explains how to enrol them,
+//! committed receipts show what was applied, and projects with the same name share no state.
 
 use std::fs;
 use std::process::Command;

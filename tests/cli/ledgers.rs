@@ -1,5 +1,5 @@
-//! Ledgers: those of environments and targets have commands of their own, and only one that is not
-//! there is passed over by commands that can do without.
+//! Commands for per-environment and per-target ledgers. Where the ledger is optional, only a
+//! missing one is skipped.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

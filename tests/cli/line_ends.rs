@@ -1,5 +1,4 @@
-//! A checkout with `core.autocrlf`, as Git for Windows makes it: what has LF in the repository has CRLF
-//! there, and means the same.
+//! With `core.autocrlf`, as in Git for Windows, CRLF in the checkout is equivalent to LF.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Manifests as people have them: from `kubectl`, and with the mistakes that an API server would find.
+//! Real-world manifests: `kubectl` output, and mistakes that an API server would reject.
 
 use super::shop::Shop;
 

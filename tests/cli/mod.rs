@@ -1,5 +1,4 @@
-//! The command line as a new user meets it: real runs of the built program, each in a world of its
-//! own, with what it prints and how it ends.
+//! Runs the binary in isolated environments and checks its output and exit codes.
 
 mod bounds;
 mod cluster;

@@ -1,5 +1,4 @@
-//! An apply whose ledger is a branch behind a network that misbehaves: what a person is told, and
-//! that the next attempt ends it.
+//! Applies with a Git ledger on a faulty network: the error messages, and that a retry completes.
 
 use std::fs;
 

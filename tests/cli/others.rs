@@ -1,5 +1,4 @@
-//! What the program writes, checked by tools that know nothing of it. A tool that is absent fails
-//! the test.
+//! Checks Countersign's output with independent tools. A missing tool fails the test.
 
 use std::fs;
 use std::path::Path;

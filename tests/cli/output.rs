@@ -1,4 +1,4 @@
-//! Colour, quiet, verbose, progress: what is shown to whom.
+//! Colour, quiet, verbose and progress output.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -1,5 +1,4 @@
-//! As a pipeline uses it: trust from another folder, manifests from a pipe, no configuration of
-//! this machine.
+//! CI usage: trust from another folder, manifests from a pipe, and no local configuration.
 
 use std::fs;
 

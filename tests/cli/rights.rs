@@ -1,5 +1,5 @@
-//! What planning and applying may do on a cluster: exactly what `fixtures/kubernetes` grants, and
-//! none of it in vain. Approving takes no cluster at all.
+//! The permissions in `fixtures/kubernetes` are both sufficient and necessary to plan and apply.
+//! Approving needs no cluster.
 
 use std::sync::OnceLock;
 

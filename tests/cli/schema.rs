@@ -1,5 +1,5 @@
-//! The schemas describe what the program writes and reads, by Python's `jsonschema`; completion
-//! scripts are ones that a shell reads.
+//! Validates real documents against the schemas with Python's `jsonschema`, and checks the
+//! completion scripts.
 
 use std::process::Command;
 

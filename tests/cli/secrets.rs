@@ -1,5 +1,4 @@
-//! A private key in a setting, in every spelling that is not read: refused, and no part of it in
-//! what the program prints, which ends in the log of a pipeline.
+//! A malformed private key in a setting is refused without printing any of it to the CI log.
 
 use super::shop::{Run, Shop};
 use crate::support::secret::{leaked, spellings};

@@ -1,4 +1,4 @@
-//! `plan --set`: a cluster has what the manifests say, and nothing that they said before.
+//! `plan --set` prunes objects that are no longer in the manifests.
 
 use serde_json::{Value, json};
 

@@ -1,5 +1,5 @@
-//! Shared ledgers from the command line: made, missing, moved back, let go of; and the two commands
-//! of a second machine.
+//! Shared ledgers from the command line: created, missing, rolled back, forgotten, and used from a
+//! second machine.
 
 use countersign::targets::kubernetes::client::Identity;
 

@@ -1,5 +1,4 @@
-//! A hermetic project: a home, a state folder and a shop of its own in a temporary folder, and the
-//! built program, which sees no other variable of this machine than `PATH`.
+//! A hermetic project with its own home and state folder. The binary inherits only `PATH`.
 
 use std::fs;
 use std::io::Write as _;

@@ -1,4 +1,4 @@
-//! Readers that go away and people who press Ctrl-C.
+//! Broken pipes and Ctrl-C.
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::process::{Command, Stdio};

@@ -1,5 +1,4 @@
-//! A symlink at every place where the program reads or writes: refused, named, nothing followed
-//! and nothing written behind it.
+//! A symlink in any path that is read or written is reported and refused, never followed.
 
 use std::fs;
 use std::os::unix::fs::symlink;

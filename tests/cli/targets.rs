@@ -1,4 +1,4 @@
-//! Projects with several folders of manifests: what `init` makes of them, and which of them a plan means.
+//! Projects with several manifest folders: the targets `init` creates, and the one a plan selects.
 
 use super::shop::Shop;
 

@@ -1,4 +1,4 @@
-//! Somebody sits at a terminal: what is asked, and that a wrong answer signs nothing.
+//! Interactive prompts. A wrong answer signs nothing.
 
 use std::path::Path;
 use std::process::{Command, Stdio};

@@ -1,4 +1,4 @@
-//! `plan --undo`: the former texts of files and the former fields of objects.
+//! `plan --undo` restores file contents and object fields.
 
 use countersign::document::exit_code::Code;
 use serde_json::json;

@@ -1,4 +1,4 @@
-//! Names of folders and files, and reasons that people give: shown, and never more than text.
+//! Folder names, file names and reasons are displayed as inert text.
 
 use std::fs;
 

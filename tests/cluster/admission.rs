@@ -1,5 +1,4 @@
-//! The ways in which somebody says no by way of the API server, or changes what was asked: quota and
-//! limits, policies, webhooks. All of them speak in a dry run, too.
+//! Admission control: quotas, limits, policies and webhooks. All of them also apply to dry runs.
 
 use std::time::{Duration, Instant};
 

@@ -1,5 +1,5 @@
-//! An API server of the tests connects to nobody but its etcd: what it would send to a Service goes to
-//! a socket in the cluster's folder.
+//! The test API server connects only to etcd. Service traffic goes to a socket in the cluster's
+//! folder.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};

@@ -1,5 +1,4 @@
-//! The cluster itself: it runs what it is given, says what was sent to it, and ends with whoever
-//! started it.
+//! The test cluster's lifecycle: it runs workloads, audits requests and exits with its parent.
 
 use std::path::PathBuf;
 use std::process::{Command, Stdio};

@@ -1,5 +1,4 @@
-//! The test cluster, and what its API server answers, request by request: the facts that the reading
-//! of its answers rests on. Nothing of the product is used here.
+//! Pins the API server behaviour that Countersign relies on. Uses no Countersign code.
 
 use std::time::{Duration, Instant};
 

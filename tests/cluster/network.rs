@@ -1,4 +1,4 @@
-//! The network before the API server: faults of the proxy, over TLS.
+//! Proxy faults in front of the API server, over TLS.
 
 use std::io;
 use std::time::Duration;

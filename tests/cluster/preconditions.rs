@@ -1,5 +1,5 @@
-//! What uid and resourceVersion are good for: in server-side apply, in the two kinds of patches, in
-//! deletions, and in dry runs of all of them.
+//! uid and resourceVersion as preconditions of server-side apply, both patch types, deletions and
+//! their dry runs.
 
 use serde_json::{Value, json};
 

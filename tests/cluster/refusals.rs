@@ -1,5 +1,4 @@
-//! The ways in which the API server itself says no: by the schema, the values, the rights, and the
-//! namespace.
+//! How the API server rejects requests for their schema, values, permissions or namespace.
 
 use serde_json::{Value, json};
 

@@ -1,5 +1,4 @@
-//! What other objects say of the one that is changed: that an autoscaler is there for it, and that
-//! another API server answers for its kind.
+//! Objects that are scaled by an autoscaler or served by an aggregated API server.
 
 use serde_json::{Value, json};
 

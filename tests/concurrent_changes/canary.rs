@@ -1,5 +1,5 @@
-//! A secret value over the whole way of a plan: it gets to its place in the cluster, and no file, no
-//! output, no error and no list of processes ever holds it.
+//! Traces a secret from plan to apply. It reaches the cluster, but no file, output, error or
+//! process list.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

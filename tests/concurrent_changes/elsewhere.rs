@@ -1,5 +1,4 @@
-//! Between plan and apply, what this side of the connection rests on changes: which cluster it is,
-//! what a secret is, and what the time is.
+//! Client-side changes between plan and apply: the cluster connection, a secret value or the clock.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The good way, and what ends it.
+//! The happy path, and interruptions of it.
 
 use serde_json::{Value, json};
 

@@ -1,5 +1,5 @@
-//! The network fails at each request of an apply: it ends as planned, or with a receipt, and whoever
-//! goes on finishes it. Nothing is written twice.
+//! Fails each request of an apply in turn. The apply completes, or leaves a receipt and can be
+//! resumed. Nothing is written twice.
 
 use serde_json::{Value, json};
 

@@ -1,5 +1,5 @@
-//! Machines that share nothing but a ledger in the cluster: one dies, or loses the ledger, and another
-//! one that has seen nothing goes on.
+//! Machines that share only a cluster ledger: one dies or loses the ledger, and a fresh one
+//! resumes.
 
 use std::process::Command;
 use std::time::{Duration, Instant};

@@ -1,5 +1,5 @@
-//! Changes of a real cluster between approval and apply, with the built program: every refusal has its
-//! code and its words, and the audit log shows that nothing was written.
+//! Changes a real cluster between approval and apply. Checks the binary's exit code and message,
+//! and that the audit log shows no write.
 
 mod aside;
 mod canary;

@@ -1,5 +1,4 @@
-//! Between plan and apply, what the cluster makes of a request changes: schemas, policies, quota,
-//! permissions.
+//! Schemas, admission policies, quotas or permissions change between plan and apply.
 
 use serde_json::{Value, json};
 

@@ -1,5 +1,4 @@
-//! Between plan and apply, something changes that the plan does not touch, and that its reach rests
-//! on.
+//! Related objects, which determine the blast radius, change between plan and apply.
 
 use serde_json::{Value, json};
 

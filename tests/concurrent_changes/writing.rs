@@ -1,5 +1,5 @@
-//! Between the look at an object and its write, somebody else is faster: the apply stops with a
-//! receipt, and what they did stays.
+//! Another writer wins the race between preflight and write. The apply stops with a receipt and
+//! keeps their change.
 
 use serde_json::{Value, json};
 

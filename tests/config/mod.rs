@@ -1,4 +1,4 @@
-//! What countersign.toml may say, and that a mistake in it is named with its place.
+//! Validation of countersign.toml, and the locations in its errors.
 
 use countersign::config::{Config, Ledger, PolicyInput, Target};
 use countersign::document::ids::IdParts;

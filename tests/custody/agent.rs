@@ -1,4 +1,4 @@
-//! A real `ssh-agent`, and sockets that must not be believed.
+//! A real `ssh-agent`, and untrustworthy sockets.
 
 use std::io::{Read as _, Write as _};
 use std::os::unix::fs::PermissionsExt as _;

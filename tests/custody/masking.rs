@@ -1,4 +1,4 @@
-//! Masks tell equal from different, and nothing else.
+//! Masks reveal only whether two values are equal.
 
 use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt as _;

@@ -1,5 +1,4 @@
-//! Approvals by a security key. The device is made of software here and sits in an agent; `ssh-keygen` is the
-//! real one.
+//! Approvals with a security key, emulated in an agent and used by the real `ssh-keygen`.
 
 use std::ffi::OsString;
 use std::io::{Read as _, Write as _};

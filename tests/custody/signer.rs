@@ -1,4 +1,4 @@
-//! Which key is taken when none, one or several fit.
+//! Key selection with zero, one or several candidates.
 
 use std::path::Path;
 

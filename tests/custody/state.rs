@@ -1,4 +1,4 @@
-//! The state folder: its owner's alone, and outside every checkout.
+//! The state folder is private and outside any checkout.
 
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::process::Command;

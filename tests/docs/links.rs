@@ -1,4 +1,4 @@
-//! README.md stays short, and every link of the documentation and of messages leads somewhere.
+//! README.md stays short, and every link in the documentation and in messages resolves.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

@@ -1,7 +1,6 @@
-//! The parsers that are our own, on inputs that are mutated from good ones. What a parser takes is
-//! mutated further. A run is the same each time and takes a second or two for each target;
-//! `COUNTERSIGN_FUZZ_SEED` makes it another one. `cargo fuzz` runs the same targets for as long as
-//! one likes, guided by the code that they reach; see `.fuzz/`.
+//! Fuzzes our own parsers with mutations of valid inputs; accepted inputs are mutated further. Runs
+//! are deterministic and take a second or two per target. `COUNTERSIGN_FUZZ_SEED` changes the seed.
+//! `cargo fuzz` runs the same targets with coverage guidance; see `.fuzz/`.
 
 pub(crate) mod answers;
 pub(crate) mod documents;

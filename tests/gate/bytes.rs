@@ -1,5 +1,5 @@
-//! Every byte of everything that is signed or trusted, flipped, cut or doubled, and every other
-//! spelling of it: refused with its code.
+//! Flips, cuts or doubles every byte of each signed or trusted file, and re-encodes it. Each
+//! variant is refused with the right code.
 
 use countersign::document::exit_code::Code;
 use countersign::document::statement::{Approval, Statement};

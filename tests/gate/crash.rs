@@ -1,5 +1,5 @@
-//! A whole apply, killed at every durable step: going on ends in the same bytes as an undisturbed
-//! run, the approvals are spent once, and the chain of receipts holds.
+//! Kills an apply at every durable step. Resuming gives the same bytes as an uninterrupted run,
+//! approvals are spent once, and the receipt chain stays valid.
 
 use std::path::Path;
 use std::sync::OnceLock;

@@ -1,6 +1,5 @@
-//! Ledgers that are missing, somebody else's or spoilt, and disks that are full. A full disk is a
-//! limit on the size of files, which holds for root as well; a folder that may not be written to is
-//! a file in its place.
+//! Missing, foreign or corrupt ledgers, and full disks. To work as root too, a file size limit
+//! simulates a full disk, and a regular file simulates an unwritable folder.
 
 use std::sync::atomic::AtomicBool;
 

@@ -1,5 +1,5 @@
-//! A plan that lies about itself, canonical and rightly digested, signed by the enrolled planner and
-//! approved by two people: refused, with the place of the lie.
+//! A forged plan is refused with the false field's location, even if it is canonical, signed by the
+//! enrolled planner and approved by two people.
 
 use countersign::document::canonical;
 use countersign::document::exit_code::Code;

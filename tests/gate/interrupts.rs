@@ -1,4 +1,4 @@
-//! Somebody asks to stop, at any moment of an apply: what is said of it is what happened.
+//! An interrupt at any point of an apply is reported accurately.
 
 use std::ffi::OsString;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The target is observed again, and every file is looked at once more before it is written.
+//! The target is observed again, and each file is rechecked just before it is written.
 
 use std::path::Path;
 

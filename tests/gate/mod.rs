@@ -1,5 +1,4 @@
-//! Tests of `gate`: attacks, each refused with its one code, each leaving everything as it
-//! was.
+//! Tests of `gate`: each attack is refused with a specific code and changes nothing.
 
 mod approvals;
 mod bytes;

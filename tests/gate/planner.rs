@@ -1,5 +1,5 @@
-//! The planner's statement is by the planner that the plan names, about this plan; who applies is an
-//! applier; and what was verified is what is applied, whatever happens to the files meanwhile.
+//! The named planner must sign this plan, only an applier can apply, and swapping files after
+//! verification has no effect.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 

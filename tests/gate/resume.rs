@@ -1,5 +1,5 @@
-//! A round that goes on is held to the same bytes as one that begins: what it has written already
-//! counts as it was before, and everything else must be as it was when people approved.
+//! A resume is checked like a first attempt. Files already written count as being in their old
+//! state; everything else must be unchanged since approval.
 
 use countersign::document::exit_code::Code;
 use countersign::document::ids::Digest;

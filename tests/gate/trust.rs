@@ -1,5 +1,5 @@
-//! The trust root never goes back, never forks, and never changes unseen; and no write begins after
-//! the approvals ran out, whenever that happens.
+//! The trust root cannot roll back, fork or change unnoticed, and no write starts after the
+//! approvals expire.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 

@@ -1,4 +1,4 @@
-//! Fetches and pushes: what each ref came to.
+//! Fetches and pushes, and the result for each ref.
 
 use countersign::git::{
     Depth, GitError, ObjectId, PushError, Pushed, RefName, RefUpdate, Refspec, Repository,

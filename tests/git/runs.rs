@@ -1,4 +1,4 @@
-//! What one run of git is bound to.
+//! Timeouts, interrupts and isolation of a git process.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,4 +1,4 @@
-//! The forms that are read, and that they are read alike.
+//! Accepted input formats, which all parse to the same proposal.
 
 use countersign::config::Limits;
 use countersign::document::operation::{Action, Consent, Patch, Propagation, Wait};

@@ -1,5 +1,5 @@
-//! Models' answers and chat exports: the Proposal in them is read whole, or the answer is refused with
-//! the line that is in doubt.
+//! Model answers and chat exports: the Proposal is extracted in full, or refused with the ambiguous
+//! line.
 
 use countersign::document::operation::{Action, Operation};
 use countersign::intake::Intake;

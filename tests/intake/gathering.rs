@@ -1,4 +1,4 @@
-//! Files, folders and standard input: in the order of paths, and never beyond the limit.
+//! Reads files, folders and stdin in path order, within the size limit.
 
 use std::io::Read;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! What is taken in, as what; and what is refused, where, with which advice.
+//! Tests of `intake`: accepted input, and the locations and hints for refused input.
 
 mod accepted;
 mod answers;

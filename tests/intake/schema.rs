@@ -1,4 +1,4 @@
-//! The schemas say what the readers read: judged by another implementation of JSON Schema.
+//! The schemas agree with the parsers, according to an independent JSON Schema validator.
 
 use std::process::Command;
 

@@ -1,5 +1,5 @@
-//! Folders as teams have them, each with a target, a change of an object that is there and a new one,
-//! and what comes of it. Modelled on public repositories; see `README.md` beside this file.
+//! Realistic repository layouts, each with a target, one update and one new object. Modelled on
+//! public repositories; see `README.md` beside this file.
 //!
 //! Each layout is a folder here: `repo/` is the repository, `target.toml` the lines of its target, and
 //! `change.yaml` the operations. What the plan does stands in `snapshots/`.

@@ -1,5 +1,5 @@
-//! Killed at every durable step, on every kind of ledger: afterwards nothing was spent, or a process
-//! on another machine, which has seen nothing, goes on with the apply.
+//! Kills an apply at every durable step, on every backend. Either nothing was spent, or a fresh
+//! machine can resume.
 
 use std::path::Path;
 use std::sync::Mutex;

@@ -1,6 +1,5 @@
-//! A shared ledger behind a network that misbehaves: one table of faults, met by each step of an
-//! apply's work with the ledger, for every kind of store. Whatever happens: nothing is spent twice,
-//! what is said to have failed has not happened, and a second attempt ends the apply.
+//! Injects each network fault into each ledger step, on every shared backend. Nothing is spent
+//! twice, reported failures had no effect, and a second attempt completes the apply.
 
 use std::time::{Duration, Instant as Monotonic};
 

@@ -1,5 +1,4 @@
-//! The suite over a branch of a bare repository, with a clone for each process; and what only a
-//! branch can suffer.
+//! The ledger suite on a Git branch, with one clone per process, plus Git-specific failures.
 
 mod branch;
 mod faults;

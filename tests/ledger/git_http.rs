@@ -1,5 +1,4 @@
-//! A ledger in a branch that is reached over HTTP: the suite, who is let in, and what an apply asks
-//! of the server.
+//! A Git ledger over HTTP: the suite, authentication and request counts.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -1,5 +1,4 @@
-//! The kinds of ledger as several processes open them, each on a machine of its own: with a clone
-//! of its own, a state folder of its own, and whatever else a runner brings.
+//! Opens each ledger backend as separate machines would, each with its own clone and state folder.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,5 +1,5 @@
-//! The suite over a namespace of the test cluster, by a user who has the rights of a ledger and no
-//! others, and what only a namespace can suffer.
+//! The ledger suite on a namespace, with only the ledger's permissions, plus Kubernetes-specific
+//! failures.
 
 use std::sync::Arc;
 

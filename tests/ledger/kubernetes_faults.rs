@@ -1,4 +1,4 @@
-//! The table of faults over an API server.
+//! The fault table, run against an API server.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! The suite over a store of several machines, as the ledger sees one: every look asks, locks are
-//! leases, journals are records. Beneath it is a folder, so that nothing but the rules is tested.
+//! The ledger suite on a simulated shared store: uncached reads, leases as locks, journals as
+//! records. A folder backs it, so only the ledger's rules are tested.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,4 +1,4 @@
-//! The suite over a folder, and what only a folder can suffer.
+//! The ledger suite on a folder, plus file system failures.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! What a machine has seen of a shared ledger is still there, or the ledger is refused.
+//! A machine refuses a shared ledger that has lost records it saw earlier.
 
 use std::path::Path;
 use std::sync::Arc;

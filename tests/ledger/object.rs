@@ -1,4 +1,4 @@
-//! The suite over a bucket of LocalStack, and what only a bucket can suffer.
+//! The ledger suite on a LocalStack bucket, plus object store failures.
 
 use std::sync::Arc;
 

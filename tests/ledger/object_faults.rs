@@ -1,4 +1,4 @@
-//! The table of faults over S3 of LocalStack.
+//! The fault table, run against LocalStack's S3.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What a ledger does, whatever its home: each test takes a home and opens stores in it.
+//! Ledger behaviour common to all backends. Each test takes a backend and opens stores in it.
 
 use countersign::document::statement::Outcome;
 use countersign::ledger::store::{Change, Found, Name, Put, StoreError, Version};

@@ -1,4 +1,4 @@
-//! How often a shared store is asked for one apply: no more than is safe, and it stays so.
+//! Pins an apply's round trips to a shared store at the safe minimum.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Whatever a text is, reading it ends, with documents or problems, and every place lies within it.
+//! Parsing any text terminates with documents or errors, and every position is within the text.
 
 use countersign::manifest::cloudformation_tags::Dialect;
 use countersign::manifest::span::{Node, NodeKind};

@@ -1,4 +1,4 @@
-//! Files are read as `kubectl` reads them: it is given the same files, and says what it found.
+//! Compares the parser with `kubectl` on the same files.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! Who an object says it is: no spelling of a known kind but its own.
+//! Object identity: known kinds must be spelled exactly.
 
 use countersign::manifest::object::{self, ObjectError};
 use serde_json::{Value, json};

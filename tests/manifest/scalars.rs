@@ -1,5 +1,4 @@
-//! No reader takes a text that was written here for anything else, and none that is read here as a
-//! text is a number to another.
+//! Scalars that we write or read as strings are also strings to other YAML parsers.
 
 use countersign::manifest::emit;
 use countersign::manifest::scalar::{Plain, plain};

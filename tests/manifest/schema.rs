@@ -1,4 +1,4 @@
-//! What the API server would say of objects of Kubernetes' own kinds, before anybody approves them.
+//! Validates built-in kinds before approval, as the API server would.
 
 use std::path::Path;
 

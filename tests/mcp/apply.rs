@@ -1,4 +1,4 @@
-//! `plan_apply`: only with `--apply`, only what people approved, and to its end also where nobody waits.
+//! `plan_apply` needs `--apply` and approvals, and finishes even if the client stops waiting.
 
 use std::time::{Duration, Instant};
 

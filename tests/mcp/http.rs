@@ -1,4 +1,4 @@
-//! The server over HTTP: for whoever has the token, and for no page of the web.
+//! The HTTP transport requires the token and refuses requests from web pages.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;

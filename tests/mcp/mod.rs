@@ -1,4 +1,4 @@
-//! The MCP server, as clients speak to it: a line for each message, and nothing else on standard output.
+//! The MCP server as clients see it: one message per line, and nothing else on stdout.
 
 mod apply;
 mod http;

@@ -1,4 +1,4 @@
-//! The official clients, on standard input and over HTTP, in the protocol before 2026-07-28 and in that one.
+//! The official clients over stdio and HTTP, with protocol 2026-07-28 and its predecessor.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

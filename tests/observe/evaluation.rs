@@ -1,4 +1,4 @@
-//! What operations make of a folder, in memory.
+//! Evaluates operations on a folder in memory.
 
 use countersign::document::effect::{PreviewState, TargetIdentity};
 use countersign::targets::directory::preview::ObserveError;

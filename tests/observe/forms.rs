@@ -1,4 +1,4 @@
-//! Whether a kind has a namespace is no choice of whoever writes an object of it.
+//! An object's author cannot choose whether its kind is namespaced.
 
 use super::{observed, project, said, target};
 

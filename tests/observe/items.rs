@@ -1,4 +1,4 @@
-//! Whatever has a top-level `items` is a list to kubectl: nothing is smuggled past the scope in one.
+//! kubectl treats anything with top-level `items` as a list. That must not bypass the scope.
 
 use serde_json::json;
 

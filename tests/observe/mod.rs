@@ -1,5 +1,4 @@
-//! A folder of manifests: what is read of it, what is refused, and what operations make of it. And the
-//! same of a cluster.
+//! Observes folders and clusters: what is read, what is refused, and the results of operations.
 
 mod forms;
 mod items;

@@ -1,4 +1,4 @@
-//! No patch takes more memory, time or stack than it is given.
+//! Patches stay within their memory, time and stack limits.
 
 use std::time::{Duration, Instant};
 

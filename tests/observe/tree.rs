@@ -1,4 +1,4 @@
-//! What is read of a folder, and what in it is passed over.
+//! Which files in a folder are read or skipped.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::symlink;

@@ -1,4 +1,5 @@
-//! A module as most are: the provider for AWS, which stores much that no plan has, and a state in a bucket.
+//! A typical module: the AWS provider, which stores many values that no plan shows, and state in a
+//! bucket.
 
 use super::world::{World, usual};
 use crate::support::localstack;

@@ -1,4 +1,4 @@
-//! Whatever changed between the approval and the apply keeps the plan from being applied.
+//! Any change between approval and apply makes the plan stale.
 
 use super::world::{CANARY, World, usual};
 use crate::support::git::git;

@@ -1,4 +1,4 @@
-//! Nothing in the environment of whoever runs a command makes the program run something else.
+//! The caller's environment cannot make OpenTofu run other code.
 
 use super::world::{World, programs, usual};
 

@@ -1,4 +1,4 @@
-//! What a reviewer is told beside the class of a change.
+//! The flags that reviewers see next to a change's class.
 
 use serde_json::{Value, json};
 

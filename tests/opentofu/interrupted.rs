@@ -1,4 +1,4 @@
-//! Applies that stop half-way, and what goes on with them.
+//! Partial applies, and resuming them.
 
 use std::process::Child;
 use std::time::{Duration, Instant};

@@ -1,5 +1,4 @@
-//! A repository as people lay them out: environments with modules in common, `for_each`, and the state of one that
-//! another one reads.
+//! A realistic repository: environments with shared modules, `for_each` and remote state.
 
 use super::world::{HEAD, World, programs};
 use crate::support::git::git;

@@ -1,4 +1,4 @@
-//! Rules that are written for `show -json` judge the same document without its secrets.
+//! Rules written for `show -json` get that document with secrets masked.
 
 use super::world::{CANARY, World};
 

@@ -1,4 +1,4 @@
-//! What a Proposal asks of a module besides what its files say.
+//! Module options that a Proposal can set.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! Requests that change a module: nothing that they bring is run.
+//! Pull requests that change a module. Their code runs only once allowed, in a sandbox.
 
 use std::path::PathBuf;
 

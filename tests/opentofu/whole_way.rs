@@ -1,4 +1,4 @@
-//! The whole way of a module, from its files to the receipt.
+//! A module from its files to the receipt.
 
 use serde_json::{Value, json};
 

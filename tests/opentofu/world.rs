@@ -1,5 +1,5 @@
-//! A project whose target is a root module, made by the program's own commands, with the provider of the tests. Its
-//! secrets are looked for when the test is over: in all that was printed, and in every file but those that hold them.
+//! Fixture: a project whose target is a root module that uses the test provider. After each test,
+//! all output and files, except the secrets' own, are scanned for leaks.
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};

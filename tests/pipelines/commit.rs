@@ -1,5 +1,5 @@
-//! `apply --commit`: what it refuses before anything is locked, what the branch gets, and what is
-//! said where it gets nothing.
+//! `apply --commit`: checks before locking, the resulting commit, and errors when nothing is
+//! pushed.
 
 use countersign::clock::Instant;
 use countersign::document::exit_code::Code;

@@ -1,5 +1,5 @@
-//! `apply --commit`, ended by SIGKILL at each of its steps, and gone on with from a fresh clone by a
-//! machine that knows nothing of it: one commit in the end.
+//! Kills `apply --commit` at each step and resumes it on a fresh machine. Exactly one commit
+//! results.
 
 use countersign::clock::Instant;
 use countersign::document::exit_code::Code;

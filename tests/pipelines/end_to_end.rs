@@ -1,4 +1,4 @@
-//! The way of a change through both pipelines: proposed, planned, approved, merged, applied once.
+//! A change in both pipelines: proposed, planned, approved, merged and applied once.
 
 use super::runner::{Event, Service, run};
 use super::world::{BRANCH, World};

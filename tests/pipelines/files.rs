@@ -1,4 +1,4 @@
-//! What must stand in the files of the pipelines, whoever changes them.
+//! Invariants of the pipeline definitions.
 
 use std::path::PathBuf;
 

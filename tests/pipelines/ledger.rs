@@ -1,4 +1,4 @@
-//! What is said of a ledger in a branch to whoever finds it locked, gone, or to be something else.
+//! Messages for a Git ledger that is locked, missing or not a ledger.
 
 use super::world::{Ended, World, bash, end};
 

@@ -1,5 +1,5 @@
-//! The pipelines of `fixtures/pipelines`: what must stand in their files, and their shell steps run
-//! as the services run them, against a bare repository, each job on a runner that is born empty.
+//! Checks the pipelines in `fixtures/pipelines`, and runs their shell steps against a bare
+//! repository, each job on a fresh runner.
 
 mod commit;
 mod crash;

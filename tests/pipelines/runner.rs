@@ -1,5 +1,4 @@
-//! A runner of each service, as far as its documentation says what a job finds: a checkout, some
-//! variables, and the shell that runs the steps. Born empty, and gone with its folder.
+//! Simulates each CI service's ephemeral runner as documented: a checkout, variables and a shell.
 
 use std::collections::BTreeMap;
 use std::fs;

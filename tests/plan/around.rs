@@ -1,5 +1,5 @@
-//! A plan of a cluster, made of what was observed and what is read around it: no value of a Secret
-//! gets in, and what could not be read keeps it from being applied.
+//! Cluster plans with related objects. They contain no Secret values, and cannot be applied if a
+//! read failed.
 
 use std::collections::{BTreeMap, BTreeSet};
 

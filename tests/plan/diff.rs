@@ -1,4 +1,4 @@
-//! A diff says all that differs, and nothing else.
+//! Diffs contain every difference and nothing else.
 
 use std::process::Command;
 

@@ -1,5 +1,4 @@
-//! What stands in the files of a plan that anybody may have written: no list in disguise, and no
-//! more than fits in memory.
+//! Untrusted file contents in a plan: disguised lists and memory bombs are refused.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! A folder of which only a part is parsed gives the plan that the whole of it gives.
+//! Parsing only the relevant files gives the same plan as parsing all of them.
 
 use std::path::Path;
 

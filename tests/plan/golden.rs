@@ -1,5 +1,5 @@
-//! The digests of plans over the shop, pinned. What changes one of them changes what old approvals
-//! are bound to: if it is meant, raise `RULES` in `src/document/plan.rs`, and write the new ones here.
+//! Pins the digests of the shop's plans, which existing approvals are bound to. If a change is
+//! intended, raise `RULES` in `src/document/plan.rs` and update the digests here.
 
 use std::path::Path;
 

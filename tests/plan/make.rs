@@ -1,5 +1,5 @@
-//! A plan is a function of the proposal and the tree: the same bytes in whatever order the tree was
-//! made, reopened to the same meaning, and its files hold exactly what its changes say.
+//! A plan depends only on the proposal and the tree, not on file creation order. It round-trips,
+//! and its files match its changes exactly.
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -1,4 +1,5 @@
-//! A plan of rules 1 keeps its bytes, is judged by today's rules as well, and cannot be forged.
+//! A plan with rules version 1 keeps its bytes, is also evaluated under the current rules, and
+//! cannot be forged.
 
 use countersign::document::canonical;
 use countersign::document::effect::Class;

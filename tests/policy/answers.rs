@@ -1,4 +1,4 @@
-//! What a rule may answer, and what happens to anything else.
+//! Valid and invalid rule results.
 
 use super::{problems_of, verdict_of};
 

@@ -1,5 +1,5 @@
-//! Every built-in rule decides a plan that the program itself made from the shop: one that it
-//! minds, and one that it lets pass.
+//! Runs every built-in rule on two real plans for the shop: one that triggers it and one that
+//! passes.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! What is refused before any rule is asked.
+//! Static checks that run before any rule is evaluated.
 
 use super::{problems_of, verdict_of};
 

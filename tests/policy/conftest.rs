@@ -1,4 +1,4 @@
-//! Bundles of conftest, in the forms that its users write, run as they are.
+//! Typical conftest bundles run unchanged.
 
 use std::path::Path;
 

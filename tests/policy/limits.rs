@@ -1,4 +1,4 @@
-//! Policies that run away, and programs that are no worker: each ends, in time, as an error.
+//! Runaway policies and invalid worker programs fail with an error in bounded time.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;

@@ -1,5 +1,5 @@
-//! The policies and Open Policy Agent are asked the same expressions, made from a table
-//! (`tests/opa/expressions.txt`): each answer is the same, or the policies refuse to give one.
+//! Compares the engine with Open Policy Agent on `tests/opa/expressions.txt`. Each result is either
+//! the same or an error.
 
 use std::collections::BTreeMap;
 use std::io::Write as _;

@@ -1,4 +1,4 @@
-//! What the real server's answers are taken for.
+//! How real API server responses are classified.
 
 use countersign::document::operation::Propagation;
 use countersign::targets::kubernetes::client::{

@@ -1,4 +1,4 @@
-//! What is asked: the cluster's identity, its kinds, lists, permissions.
+//! Queries for the cluster's identity, kinds, lists and permissions.
 
 use countersign::targets::kubernetes::client::{Call, Change, Cluster, Permission, Reason, Writer};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! Whom a connection trusts, and by which way it reaches the server.
+//! Which CAs a connection trusts, and how it reaches the server.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

@@ -1,5 +1,4 @@
-//! The connection to a cluster: whom it trusts, how it reaches it, what it asks, and what the
-//! answers are taken for.
+//! The cluster connection: trust, transport, queries and response handling.
 
 mod answers;
 mod authorities;

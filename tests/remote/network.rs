@@ -1,4 +1,4 @@
-//! The network between, and a server in trouble: what is asked again, and what never is.
+//! Network and server failures: which requests are retried, and which never are.
 
 use std::time::{Duration, Instant};
 

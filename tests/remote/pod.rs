@@ -1,5 +1,4 @@
-//! A pod speaks to its own cluster by what it was given: with a token of its service account that the
-//! cluster made, and that is renewed in its file.
+//! In-cluster access with a real service account token that is rotated in its file.
 
 use std::path::Path;
 

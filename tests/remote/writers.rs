@@ -1,4 +1,4 @@
-//! Who may change something: ledgers and what executes plans alone name the way to do so.
+//! Only ledgers and executors reference the write API.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Charts of Helm.
+//! Helm charts.
 
 use countersign::document::exit_code::Code;
 

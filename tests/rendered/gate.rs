@@ -1,5 +1,5 @@
-//! No change of what is built passes the check of a request without an approved plan, however the repository is
-//! laid out; and what has nothing to do with it stops nobody.
+//! In any repository layout, a pull request that changes rendered output needs an approved plan.
+//! Unrelated files block nothing.
 
 use std::os::unix::fs::symlink;
 

@@ -1,4 +1,4 @@
-//! `init --gitops`: targets as Argo CD and Flux have them.
+//! `init --gitops` derives targets from Argo CD and Flux resources.
 
 use countersign::config::{Config, Target};
 use countersign::document::exit_code::Code;

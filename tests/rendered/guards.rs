@@ -1,4 +1,4 @@
-//! What is built comes from the repository alone, by the user's own programs, and never without being asked.
+//! Rendering uses only repository files and the user's own programs, and runs only on request.
 
 use std::os::unix::fs::PermissionsExt as _;
 

@@ -1,4 +1,4 @@
-//! Targets whose manifests Kustomize or Helm builds: what is approved is what comes out.
+//! Targets rendered by Kustomize or Helm. Approvals cover the rendered output.
 
 mod charts;
 mod clusters;

@@ -1,4 +1,4 @@
-//! Who opened a request cannot approve it, whatever the plan says and whatever their login is.
+//! A pull request's author cannot approve it, regardless of the plan's requester or their login.
 
 use countersign::document::exit_code::Code;
 use serde_json::json;

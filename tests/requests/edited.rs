@@ -1,4 +1,4 @@
-//! Edits that nobody could deploy, and plans that follow each other on one branch.
+//! Undeployable edits, and successive plans on one branch.
 
 use countersign::document::exit_code::Code;
 

@@ -1,5 +1,5 @@
-//! What the workflow for GitHub sends and reads, held to GitHub's own description of its API
-//! (`fixtures/github`), with the real `gh`.
+//! Checks the GitHub workflow against GitHub's API description (`fixtures/github`), with the real
+//! `gh`.
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::Path;

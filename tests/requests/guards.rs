@@ -1,4 +1,4 @@
-//! What would get past the approvals, or keep a request from being checked.
+//! Attempts to bypass approvals or to block the pull request check.
 
 use std::os::unix::fs::symlink;
 use std::path::Path;

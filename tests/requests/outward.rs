@@ -1,4 +1,4 @@
-//! A request whose configuration names an address: to read the request does not call there.
+//! Reviewing a pull request does not contact addresses in its configuration.
 
 use std::io::ErrorKind;
 use std::net::TcpListener;

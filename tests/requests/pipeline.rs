@@ -1,4 +1,4 @@
-//! `ci`: a request on its way, with the event file of GitHub and a bare repository as the remote.
+//! `ci` on a pull request, with a GitHub event file and a bare repository as the remote.
 
 use std::ffi::OsString;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! What is planned of an edit.
+//! How edits become plans.
 
 use std::os::unix::fs::PermissionsExt as _;
 

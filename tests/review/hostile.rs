@@ -1,4 +1,4 @@
-//! A plan in which every text tries to be more than text.
+//! A plan with an injection attempt in every string.
 
 use countersign::document::ids::Digest;
 use countersign::document::plan::PlanDocument;

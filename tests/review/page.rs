@@ -1,4 +1,4 @@
-//! What a person sees of ordinary plans.
+//! Rendering of ordinary plans.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Plans, verdicts and standings made by hand, as the documents that they are.
+//! Literal plans, verdicts and approval states for the tests.
 
 use countersign::document::plan::PlanDocument;
 use countersign::objects::assessment::Assessment;

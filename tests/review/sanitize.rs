@@ -1,4 +1,4 @@
-//! Whatever text goes in, what comes out is only read.
+//! Sanitized text is inert for any input.
 
 use countersign::review::escape;
 use countersign::review::sanitize::{Kind, Sanitized, sanitize, terminal};

@@ -1,4 +1,4 @@
-//! What a person sees of the plan of a stack.
+//! Rendering of stack plans.
 
 use countersign::document::stack::Export;
 use countersign::review::{self, Detail, Page, Style};

@@ -1,4 +1,4 @@
-//! How far a plan reaches, in words: who needs what, from the farthest to the change.
+//! Describes dependency paths, from the farthest dependent to the change.
 
 use countersign::document::ids::Digest;
 use countersign::document::plan::PlanDocument;

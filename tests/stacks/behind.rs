@@ -1,5 +1,5 @@
-//! What changes behind the reviewers' backs between a plan and its apply: each refusal has its code
-//! and its words, and the stack stays as it is.
+//! Changes between plan and apply. Each is refused with its code and message, and the stack is
+//! untouched.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! The whole way of a stack, from a user's template to the receipt.
+//! A stack from its template to the receipt.
 
 use serde_json::{Value, json};
 

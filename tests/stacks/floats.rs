@@ -1,4 +1,4 @@
-//! What would be found out only when a stack is applied is no plan, wherever it comes from.
+//! Template parts that resolve only at deploy time are flagged or refused.
 
 use serde_json::json;
 

@@ -1,5 +1,5 @@
-//! An apply whose process is killed at any of its requests is gone on with by another one, and the
-//! stack is changed once; a plan that is killed leaves something that the next one deletes.
+//! An apply killed at any request can be resumed and changes the stack once. The next plan cleans
+//! up after a killed one.
 
 use std::process::Child;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Stacks of CloudFormation: by the built program on LocalStack, for everything that it really does;
-//! by scripted answers for what it does not emulate.
+//! CloudFormation stacks: the binary against LocalStack, and scripted responses for what LocalStack
+//! does not emulate.
 
 mod behind;
 mod floats;

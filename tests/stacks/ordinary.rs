@@ -1,5 +1,4 @@
-//! Templates as people have them: each of these could not be planned, approved or applied once its
-//! account had answered.
+//! Regression tests for common template patterns.
 
 use super::project::{Project, TEMPLATE, guarded};
 

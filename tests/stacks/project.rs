@@ -1,6 +1,5 @@
-//! A project whose target is the stacks `shop-*` of an account of its own, made by the program's own
-//! commands, with the credentials where a user has them. Its stacks have a secret, which is looked
-//! for when the test is over: in all that was printed, in every file, and in the list of processes.
+//! Fixture: a project for the stacks `shop-*` in its own account, with credentials in the usual
+//! place. After each test, output, files and the process list are scanned for the stacks' secret.
 
 use std::net::SocketAddr;
 use std::process::Child;

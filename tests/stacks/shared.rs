@@ -1,4 +1,4 @@
-//! A ledger in a bucket of the same account: what one machine began, another one ends.
+//! With a ledger in a bucket of the same account, one machine finishes another's apply.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Small values for tests that lock, spend, write and finish.
+//! Ledger fixtures for tests that lock, spend, write and finish.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -18,7 +18,7 @@ pub(crate) fn label(text: &str) -> Label {
     text.parse().unwrap()
 }
 
-/// The id that belongs to a number.
+/// A deterministic approval id for `number`.
 pub(crate) fn id(number: u64) -> ApprovalId {
     ApprovalId::from_random(u128::from(number).to_be_bytes())
 }
@@ -61,8 +61,8 @@ pub(crate) fn locked(ledger: &Ledger, name: &str, plan: Digest, resume: bool) ->
     lock(ledger, name, plan, resume).unwrap()
 }
 
-/// Takes a lock whose holder has ended. The last renewal may still arrive a little later: then the
-/// first attempt is refused, and the second one takes the lock.
+/// Takes a lock whose holder has exited. Retries once, because the holder's last renewal may arrive
+/// late and fail the first attempt.
 pub(crate) fn lock(
     ledger: &Ledger,
     name: &str,
@@ -76,7 +76,7 @@ pub(crate) fn lock(
     }
 }
 
-/// An id that no other call gives.
+/// A new id on every call.
 pub(crate) fn fresh() -> ApprovalId {
     let mut bits = [0; 16];
     getrandom::fill(&mut bits).unwrap();

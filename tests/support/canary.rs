@@ -1,4 +1,4 @@
-//! Searches output, files and the list of processes for secret values.
+//! Searches output, files and the process list for secret values.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -10,12 +10,12 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 
-/// Values, in every spelling in which they could be found again.
+/// Secret values in every encoding in which they could leak.
 pub(crate) struct Canary(Vec<String>);
 
 impl Canary {
-    /// Values may end with `>~?`, which tells the alphabets of base64 apart; the part before it
-    /// counts alone, too.
+    /// Values may end with `>~?`, which encodes differently in each base64 alphabet. The value
+    /// without that suffix also counts as a leak.
     pub(crate) fn new(values: &[&str]) -> Self {
         let spelled = |value: &&str| {
             let hexadecimal = value.bytes().map(|byte| format!("{byte:02x}")).collect();
@@ -25,7 +25,7 @@ impl Canary {
         Self(values.iter().flat_map(spelled).collect())
     }
 
-    /// The first spelling that the text contains.
+    /// The first encoded secret found in `bytes`.
     pub(crate) fn is_in(&self, bytes: &[u8]) -> Option<&str> {
         let found = |spelling: &&String| {
             bytes.windows(spelling.len()).any(|part| part == spelling.as_bytes())
@@ -33,7 +33,7 @@ impl Canary {
         self.0.iter().find(found).map(String::as_str)
     }
 
-    /// Names of the files beneath a folder that hold one, and how many were looked at.
+    /// Returns the files under `folder` that contain a secret, and the number of files scanned.
     pub(crate) fn files(&self, folder: &Path) -> (BTreeSet<String>, usize) {
         let (mut files, mut seen) = (BTreeSet::new(), 0);
         for entry in std::fs::read_dir(folder).unwrap() {
@@ -53,14 +53,14 @@ impl Canary {
     }
 }
 
-/// Looks at the list of processes again and again, until it is ended or forgotten.
+/// Polls the process list until stopped or dropped.
 pub(crate) struct Watch {
     over: Arc<AtomicBool>,
     lines: Option<JoinHandle<BTreeSet<String>>>,
 }
 
 impl Watch {
-    /// Looks as often as this.
+    /// Starts polling at this interval.
     pub(crate) fn every(pause: Duration) -> Self {
         let over = Arc::new(AtomicBool::new(false));
         let ended = Arc::clone(&over);
@@ -68,7 +68,7 @@ impl Watch {
             let mut lines = BTreeSet::new();
             while !ended.load(Ordering::SeqCst) {
                 for entry in std::fs::read_dir("/proc").unwrap().flatten() {
-                    // One that has just ended is none any more.
+                    // The process may have just exited.
                     let line = std::fs::read(entry.path().join("cmdline")).unwrap_or_default();
                     lines.insert(String::from_utf8_lossy(&line).replace('\0', " "));
                 }
@@ -79,7 +79,7 @@ impl Watch {
         Self { over, lines: Some(lines) }
     }
 
-    /// The lines that were seen.
+    /// Stops polling and returns the command lines seen.
     pub(crate) fn ended(mut self) -> BTreeSet<String> {
         self.over.store(true, Ordering::SeqCst);
         self.lines.take().unwrap().join().unwrap()
@@ -92,7 +92,7 @@ impl Drop for Watch {
     }
 }
 
-/// What a list of processes shows while this goes on: their lines.
+/// Runs `work` and collects the command lines of all processes seen meanwhile.
 pub(crate) fn watched<T>(work: impl FnOnce() -> T) -> (T, BTreeSet<String>) {
     let watch = Watch::every(Duration::from_millis(2));
     (work(), watch.ended())

@@ -1,6 +1,5 @@
-//! A Kubernetes cluster: one for all tests of a run, started by the first one that wants it, and
-//! ended with this process, however that ends. Its API server keeps an audit log, from which a test
-//! says what was really sent.
+//! A Kubernetes cluster shared by all tests. It starts on first use and stops when this process
+//! exits or is killed. Tests check the API server's audit log for what was really sent.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -28,21 +27,21 @@ use client::Client;
 use supervisor::Supervisor;
 use user::User;
 
-/// In children, and for a cluster that was started by hand: its folder.
+/// Points to the folder of a running cluster: the parent process's, or one started manually.
 const FOLDER: &str = "COUNTERSIGN_TEST_CLUSTER";
-/// Users with a token, which are named when the API server starts.
+/// Number of token users. They must be declared when the API server starts.
 const USERS: usize = 1000;
 /// A running cluster.
 #[derive(Debug)]
 pub(crate) struct Cluster {
     place: Arc<Place>,
-    /// The tokens that were handed out.
+    /// Number of tokens handed out.
     users: AtomicUsize,
-    /// `None` in a child, where another process has it.
+    /// `None` if another process owns the cluster.
     supervisor: Option<Mutex<Supervisor>>,
 }
 
-/// What one needs to reach a cluster.
+/// A cluster's addresses and credentials.
 #[derive(Debug)]
 pub(crate) struct Place {
     server: String,
@@ -55,8 +54,8 @@ pub(crate) struct Place {
 
 static RUNNING: OnceLock<Cluster> = OnceLock::new();
 
-/// The cluster of this run. Whatever a test does to all of it (a webhook for every namespace, a
-/// restart) belongs into [`Cluster::alone`].
+/// The shared cluster. Tests with cluster-wide effects (a global webhook, a restart) must use
+/// [`Cluster::dedicated`].
 pub(crate) fn cluster() -> &'static Cluster {
     RUNNING.get_or_init(|| match std::env::var_os(FOLDER) {
         Some(folder) => Cluster::at(Path::new(&folder), None),
@@ -64,7 +63,7 @@ pub(crate) fn cluster() -> &'static Cluster {
     })
 }
 
-/// What a child needs to find the cluster, if there is one.
+/// The environment variable that points a child process to the cluster, if it is running.
 pub(crate) fn for_children() -> Option<(&'static str, &'static Path)> {
     RUNNING.get().map(|running| (FOLDER, running.place.folder.as_path()))
 }
@@ -77,8 +76,8 @@ pub(crate) fn random() -> String {
 }
 
 impl Cluster {
-    /// One of the test's own, which ends with the value: etcd and the API server, without
-    /// controllers, scheduler and nodes.
+    /// Starts a private cluster that stops on drop: etcd and the API server, without controllers,
+    /// scheduler or nodes.
     pub(crate) fn alone() -> Self {
         Self::start(&["bare"])
     }
@@ -126,12 +125,12 @@ impl Cluster {
         self.place.address
     }
 
-    /// Who signed the certificates of the API server, and of those who come with one.
+    /// The CA that signs server and client certificates.
     pub(crate) fn authority(&self) -> &Authority {
         &self.place.authority
     }
 
-    /// Its certificate.
+    /// The CA certificate.
     pub(crate) fn ca_pem(&self) -> &str {
         self.place.authority.pem()
     }
@@ -143,17 +142,17 @@ impl Cluster {
         answer["metadata"]["uid"].as_str().unwrap().to_owned()
     }
 
-    /// The user `admin`, who may do everything.
+    /// A client for `admin`, who has all permissions.
     pub(crate) fn admin(&self) -> Client {
         self.administrator().client()
     }
 
-    /// The same as a user, with a certificate.
+    /// The `admin` user, with a client certificate.
     pub(crate) fn administrator(&self) -> User {
         self.user_by_certificate("admin", &["system:masters"])
     }
 
-    /// A user that no other test has, with a token, and without any right but those of everybody.
+    /// A new token user with only the default permissions.
     pub(crate) fn user(&self) -> User {
         assert!(self.supervisor.is_some(), "a child is given its users by the parent");
         let at = self.users.fetch_add(1, Ordering::SeqCst);
@@ -161,12 +160,12 @@ impl Cluster {
         User::with_token(Arc::clone(&self.place), user_name(at), token.clone())
     }
 
-    /// A user who comes with a certificate in this name.
+    /// A user who authenticates with a client certificate.
     pub(crate) fn user_by_certificate(&self, name: &str, groups: &[&str]) -> User {
         User::with_certificate(Arc::clone(&self.place), name, groups)
     }
 
-    /// A namespace that no other test has.
+    /// Creates a unique namespace.
     pub(crate) fn namespace(&self, prefix: &str) -> Namespace {
         let name = format!("{prefix}-{}", random());
         let body = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
@@ -203,19 +202,19 @@ impl Cluster {
         assert_eq!(supervisor.answer(), "restarted");
     }
 
-    /// A proxy that injects faults, for the API server. Users with a token can use it, by
-    /// [`User::kubeconfig_by`].
+    /// A fault-injecting proxy for the API server. Token users connect to it with
+    /// [`User::kubeconfig_via`].
     pub(crate) fn proxy(&self) -> Proxy {
         self.proxy_shown_by(self.authority())
     }
 
-    /// The same, with a certificate of another authority.
+    /// Like [`Cluster::proxy`], with a certificate from another CA.
     pub(crate) fn proxy_shown_by(&self, authority: &Authority) -> Proxy {
         Proxy::before_tls(self.address(), TlsProxy::new(authority, self.authority()))
     }
 
-    /// Writes an object past the API server, as one that an older server has kept: `resource` as in
-    /// a path, such as `validatingwebhookconfigurations`.
+    /// Writes an object directly to etcd, as if an older API server had stored it. `resource` is
+    /// the plural name, such as `validatingwebhookconfigurations`.
     pub(crate) fn kept(&self, resource: &str, object: &Value) {
         let key = format!("/registry/{resource}/{}", object["metadata"]["name"].as_str().unwrap());
         let body = json!({
@@ -225,13 +224,13 @@ impl Cluster {
         assert_eq!(status, 200, "{answer}");
     }
 
-    /// Where the servers keep their data, until the cluster ends.
+    /// The servers' data folder, removed when the cluster stops.
     pub(crate) fn folder(&self) -> &Path {
         &self.place.folder
     }
 }
 
-/// A namespace of a test.
+/// A namespace owned by one test.
 #[derive(Clone, Debug)]
 pub(crate) struct Namespace {
     name: String,
@@ -243,12 +242,12 @@ impl Namespace {
         &self.name
     }
 
-    /// The path of the objects of a kind of the core group, such as `configmaps`.
+    /// The API path of a core resource, such as `configmaps`.
     pub(crate) fn path(&self, resource: &str) -> String {
         format!("/api/v1/namespaces/{}/{resource}", self.name)
     }
 
-    /// The path of the objects of a kind of another group, such as `apps/v1` and `deployments`.
+    /// The API path of a resource in another group, such as `apps/v1` and `deployments`.
     pub(crate) fn path_of(&self, group: &str, resource: &str) -> String {
         format!("/apis/{group}/namespaces/{}/{resource}", self.name)
     }

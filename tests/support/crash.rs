@@ -1,5 +1,5 @@
-//! Processes that SIGKILL ends at a chosen durable step. A child is this test binary, which runs one
-//! ignored test.
+//! Kills a child process with SIGKILL at a chosen durable step. The child is this test binary,
+//! running one ignored test.
 
 use std::path::Path;
 use std::process::{Command, ExitStatus, Stdio};
@@ -42,7 +42,7 @@ pub(crate) fn watch_steps() {
     }));
 }
 
-/// Runs the child undisturbed; the steps that it took.
+/// Runs the child to completion and returns its steps.
 pub(crate) fn undisturbed(mut child: Command, folder: &Path) -> Vec<String> {
     let status = child.env(DIES_AT, "0").status().unwrap();
     assert!(status.success(), "{status}");
@@ -50,20 +50,20 @@ pub(crate) fn undisturbed(mut child: Command, folder: &Path) -> Vec<String> {
     steps.lines().map(str::to_owned).collect()
 }
 
-/// Runs the child until it dies at its step number `at`, from 1.
+/// Runs the child and kills it at step `at` (1-based).
 pub(crate) fn killed(mut child: Command, at: usize) {
     let status = child.env(DIES_AT, at.to_string()).status().unwrap();
     assert!(died(status), "{status}");
 }
 
-/// Runs the child until its step number `at`; whether it died there (else it succeeded before).
+/// Returns true if the child was killed at step `at`, false if it succeeded before that.
 pub(crate) fn killed_if_reached(mut child: Command, at: usize) -> bool {
     let status = child.env(DIES_AT, at.to_string()).status().unwrap();
     assert!(died(status) || status.success(), "{status}");
     died(status)
 }
 
-/// Runs every case on its own, a few at a time: each waits for the disk most of its time.
+/// Runs a few cases at a time, since each mostly waits for the disk.
 pub(crate) fn side_by_side<T: Send>(
     cases: impl IntoIterator<Item = T>,
     run: impl Fn(T) + Send + Sync,
@@ -71,7 +71,7 @@ pub(crate) fn side_by_side<T: Send>(
     so_many_side_by_side(6, cases, run);
 }
 
-/// The same, for cases that wait for something else.
+/// Like [`run_parallel`], with `count` threads.
 pub(crate) fn so_many_side_by_side<T: Send>(
     count: usize,
     cases: impl IntoIterator<Item = T>,
@@ -93,12 +93,12 @@ pub(crate) fn so_many_side_by_side<T: Send>(
     });
 }
 
-/// A child that may not write where its folder is read-only, not even if the tests run as root.
+/// A child that is subject to file permissions even if the tests run as root.
 pub(crate) fn unprivileged(test: &str, folder: &Path) -> Command {
     use std::os::unix::process::CommandExt as _;
     let mut command = child(test, folder);
     if rustix::process::geteuid().is_root() {
-        // Nobody must be able to reach the program, wherever it was built.
+        // Copy the binary so that user `nobody` can run it, wherever it was built.
         let program = folder.join("program");
         given_to(folder, 65534);
         std::fs::copy(std::env::current_exe().unwrap(), &program).unwrap();
@@ -110,7 +110,7 @@ pub(crate) fn unprivileged(test: &str, folder: &Path) -> Command {
     command
 }
 
-/// Hands everything in a folder to another user, who may be held to own it.
+/// Changes the owner of a folder and its contents, so that ownership checks pass.
 fn given_to(path: &Path, user: u32) {
     std::os::unix::fs::lchown(path, Some(user), Some(user)).unwrap();
     if path.is_dir() && !path.is_symlink() {

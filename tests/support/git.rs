@@ -1,4 +1,4 @@
-//! Bare repositories and clones of them, made by the real git without the settings of the user.
+//! Bare repositories and clones, created with the real git and no user configuration.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ use std::time::Duration;
 use countersign::clock::Instant;
 use countersign::git::{Remote, Repository, Surroundings};
 
-/// An environment without the settings of the user and the machine.
+/// An environment without user or system Git configuration.
 pub(crate) fn environment(home: &Path) -> Vec<(OsString, OsString)> {
     vec![
         ("PATH".into(), std::env::var_os("PATH").unwrap()),
@@ -30,7 +30,7 @@ pub(crate) fn surroundings(home: &Path) -> Surroundings {
     }
 }
 
-/// The path of git. With a path, the program starts without a copy of this large process.
+/// The path of git. A full path lets it spawn without forking this large process.
 fn program() -> &'static Path {
     static FOUND: OnceLock<PathBuf> = OnceLock::new();
     FOUND.get_or_init(|| {
@@ -49,7 +49,7 @@ pub(crate) fn output(folder: &Path, arguments: &[&str]) -> Output {
     command.args(arguments).output().unwrap()
 }
 
-/// As [`output`], which must end well; what it wrote on stdout, without its last line feed.
+/// Like [`output`], but asserts success and returns stdout without the trailing newline.
 pub(crate) fn git(folder: &Path, arguments: &[&str]) -> String {
     let output = output(folder, arguments);
     let said = String::from_utf8_lossy(&output.stderr);
@@ -57,7 +57,7 @@ pub(crate) fn git(folder: &Path, arguments: &[&str]) -> String {
     String::from_utf8(output.stdout).unwrap().trim_end().to_owned()
 }
 
-/// A bare repository with one commit on `main`, and room for clones beside it.
+/// A bare repository with one commit on `main`, in a folder that also holds its clones.
 pub(crate) struct Server {
     pub(crate) folder: tempfile::TempDir,
 }
@@ -110,20 +110,20 @@ impl Server {
         Repository::open(&self.clone(name, &[]), self.surroundings()).unwrap()
     }
 
-    /// Where a branch is; empty if it is missing.
+    /// The commit that a branch points to; empty if the branch is missing.
     pub(crate) fn tip(&self, branch: &str) -> String {
         let name = format!("refs/heads/{branch}");
         let found = output(&self.bare(), &["rev-parse", "--verify", "--quiet", &name]);
         String::from_utf8(found.stdout).unwrap().trim_end().to_owned()
     }
 
-    /// A hook of the server, a script of the shell.
+    /// Installs a shell script as a server-side hook.
     pub(crate) fn hook(&self, name: &str, script: &str) {
         script_at(&self.bare().join("hooks").join(name), script);
     }
 }
 
-/// A clone of `remote.git` in the folder beside it, made if it is not there.
+/// Clones `remote.git` into a sibling folder, unless the clone exists.
 pub(crate) fn cloned(folder: &Path, name: &str) -> PathBuf {
     let clone = folder.join(name);
     if !clone.exists() {
@@ -133,7 +133,7 @@ pub(crate) fn cloned(folder: &Path, name: &str) -> PathBuf {
     clone
 }
 
-/// Writes a script that can be run.
+/// Writes an executable script.
 pub(crate) fn script_at(path: &Path, script: &str) {
     use std::os::unix::fs::PermissionsExt as _;
     std::fs::write(path, format!("#!/bin/sh\n{script}\n")).unwrap();

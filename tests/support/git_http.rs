@@ -16,12 +16,12 @@ use super::tcp_server::{Listener, Peer, Port};
 
 mod tests;
 
-/// What a server lets people do.
+/// The server's access rules.
 #[derive(Clone, Debug)]
 pub(crate) struct Rights {
-    /// User and password that everything asks for.
+    /// The user and password required for every request.
     pub(crate) login: Option<(String, String)>,
-    /// Whether anybody may push.
+    /// Whether pushes are allowed.
     pub(crate) push: bool,
 }
 
@@ -37,12 +37,12 @@ impl Rights {
     }
 }
 
-/// What a client of Git requests.
+/// The kind of a Git client's request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum GitRequest {
-    /// Which protocol there is, and perhaps which refs, in order to fetch.
+    /// Protocol and ref discovery for a fetch.
     FetchRefs,
-    /// Which refs, in order to push.
+    /// Ref discovery for a push.
     PushRefs,
     /// One step of a fetch.
     Fetch,
@@ -52,7 +52,7 @@ pub(crate) enum GitRequest {
     Other,
 }
 
-/// A request, and the status of its answer.
+/// A request and its response status.
 pub(crate) type Served = (GitRequest, u16);
 
 /// The server.
@@ -126,11 +126,11 @@ impl Backend {
         };
         let wanted = STANDARD.encode(format!("{user}:{password}"));
         let given = request.head.field("authorization").and_then(|given| given.split_once(' '));
-        // The name of the scheme has no case; some clients write it small.
+        // The scheme is case-insensitive; some clients send it in lower case.
         given.is_some_and(|(scheme, rest)| scheme.eq_ignore_ascii_case("basic") && rest == wanted)
     }
 
-    /// Runs the backend for one request (RFC 3875); its answer, with the status.
+    /// Runs the backend for one request (RFC 3875), and returns status and response.
     fn run(&self, request: &Request) -> io::Result<(u16, Vec<u8>)> {
         let (path, query) = request.target().split_once('?').unwrap_or((request.target(), ""));
         let mut command = Command::new(&self.program);
@@ -164,7 +164,7 @@ impl Backend {
         let mut input = child.stdin.take().unwrap();
         let mut output = Vec::new();
         std::thread::scope(|scope| {
-            // A backend that refuses does not read all of it.
+            // A backend that rejects the request may not read the whole body.
             scope.spawn(move || drop(input.write_all(&request.body)));
             child.stdout.take().unwrap().read_to_end(&mut output)
         })?;
@@ -173,7 +173,7 @@ impl Backend {
     }
 }
 
-/// The answer for the output of a CGI script.
+/// Converts CGI output to an HTTP response.
 fn from_script(output: &[u8]) -> (u16, Vec<u8>) {
     let end = output.windows(4).position(|part| part == b"\r\n\r\n");
     let head = end.and_then(|end| std::str::from_utf8(&output[..end]).ok());

@@ -1,14 +1,14 @@
-//! HTTP/1.1 as far as the servers of the tests speak it: a message is its first line, its fields and
-//! its body, read to the end that its framing names, so that a connection can serve several.
+//! Minimal HTTP/1.1 for the test servers. Bodies are read according to their framing, so
+//! connections can be reused.
 
 use std::fmt::{self, Write as _};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 
-/// Longest line of a head, in bytes.
+/// Maximum length of a header line, in bytes.
 const MAX_LINE: u64 = 64 << 10;
 
-/// First line and fields of a message.
+/// The start line and headers of a message.
 #[derive(Clone, Debug)]
 pub(crate) struct Head {
     first: String,
@@ -31,7 +31,7 @@ impl Head {
         }
     }
 
-    /// The value of a field, whatever the case of its name.
+    /// Looks up a header, ignoring case.
     pub(crate) fn field(&self, name: &str) -> Option<&str> {
         let same = |(found, _): &&(String, String)| found.eq_ignore_ascii_case(name);
         self.fields.iter().find(same).map(|(_, value)| value.as_str())
@@ -42,7 +42,7 @@ impl Head {
         self.first.split(' ').nth(at).unwrap_or_default()
     }
 
-    /// As it is sent on, without the fields that were dealt with here.
+    /// The bytes to forward, without the headers handled here.
     fn bytes(&self) -> Vec<u8> {
         let mut text = format!("{}\r\n", self.first);
         for (name, value) in &self.fields {
@@ -77,11 +77,11 @@ enum Framing {
 /// A whole request.
 #[derive(Clone, Debug)]
 pub(crate) struct Request {
-    /// Its first line and fields.
+    /// The request line and headers.
     pub(crate) head: Head,
-    /// What it carries, out of its chunks.
+    /// The body, with chunked encoding removed.
     pub(crate) body: Vec<u8>,
-    /// The body as it came.
+    /// The body as received.
     framed: Vec<u8>,
 }
 
@@ -96,28 +96,28 @@ impl Request {
         self.head.word(1)
     }
 
-    /// Everything, as it is sent on.
+    /// The bytes to forward.
     pub(crate) fn bytes(&self) -> Vec<u8> {
         [self.head.bytes(), self.framed.clone()].concat()
     }
 }
 
-/// The status of an answer, and all of its bytes.
+/// A complete response.
 #[derive(Clone, Debug)]
 pub(crate) struct Answer {
     /// Such as 200.
     pub(crate) status: u16,
-    /// Its first line and fields.
+    /// The status line and headers.
     pub(crate) head: Head,
-    /// What it carries.
+    /// The decoded body.
     pub(crate) body: Vec<u8>,
-    /// All of it as it came.
+    /// The whole response as received.
     pub(crate) bytes: Vec<u8>,
-    /// Whether its end is the end of the connection.
+    /// Whether closing the connection ends the body.
     pub(crate) last: bool,
 }
 
-/// What bytes come from and go to: a socket, or TLS over one.
+/// A socket, with or without TLS.
 pub(crate) trait Stream: Read + Write + Send {}
 
 impl<S: Read + Write + Send> Stream for S {}
@@ -161,7 +161,7 @@ impl Connection {
         Ok(Some(Request { head, body, framed }))
     }
 
-    /// The answer to a request; its bytes are also handed on as they come.
+    /// Reads a response, passing its bytes to the callback as they arrive.
     pub(crate) fn answer(
         &mut self,
         method: &str,
@@ -186,9 +186,9 @@ impl Connection {
         }
     }
 
-    /// Waits until the other side has left.
+    /// Waits until the peer closes the connection.
     pub(crate) fn wait_for_the_end(&mut self) {
-        // An error is an end, too.
+        // An error also means that it is closed.
         drop(io::copy(&mut self.from, &mut io::sink()));
     }
 
@@ -220,7 +220,7 @@ impl Connection {
                     let before = body.len();
                     self.piece(length, &mut body, on)?;
                     framed.extend(&body[before..]);
-                    // The line feed after a chunk; fields may follow the last chunk.
+                    // The line break after a chunk; trailers may follow the last chunk.
                     loop {
                         let after = line(&mut self.from)?.ok_or(io::ErrorKind::UnexpectedEof)?;
                         let after = format!("{after}\r\n");
@@ -270,7 +270,7 @@ impl Connection {
     }
 }
 
-/// A line without its end; `None` where the connection ended before it.
+/// Reads a line without its terminator; `None` at the end of the stream.
 fn line(from: &mut impl BufRead) -> io::Result<Option<String>> {
     let mut bytes = Vec::new();
     from.take(MAX_LINE).read_until(b'\n', &mut bytes)?;
@@ -286,7 +286,7 @@ fn line(from: &mut impl BufRead) -> io::Result<Option<String>> {
     String::from_utf8(bytes).map(Some).map_err(|_| io::ErrorKind::InvalidData.into())
 }
 
-/// The bytes of an answer with a body of a known length; `fields` are whole lines.
+/// Builds a response with a `Content-Length`. `fields` are complete header lines.
 pub(crate) fn answer(status: &str, fields: &str, body: &[u8]) -> Vec<u8> {
     let head = format!("HTTP/1.1 {status}\r\n{fields}Content-Length: {}\r\n\r\n", body.len());
     [head.as_bytes(), body].concat()

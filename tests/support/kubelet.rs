@@ -1,4 +1,4 @@
-//! A kubelet that only has logs: the API server asks it for them, by way of an
+//! A fake kubelet that only serves logs. The API server reaches it through an
 //! [`Egress`](super::cluster::egress::Egress).
 
 use std::sync::Arc;
@@ -14,8 +14,7 @@ use super::tls::TlsProxy;
 /// Name of its node.
 pub(crate) const NODE: &str = "one";
 
-/// Answers each request for the log of a container before its last restart with this text, and has a node in the
-/// cluster.
+/// Registers a node and serves `log` as every container's previous log.
 pub(crate) fn kubelet(cluster: &Cluster, log: String) -> Listener {
     let authority = Authority::new();
     let tls = Arc::new(TlsProxy::new(&authority, &authority));
@@ -40,7 +39,7 @@ pub(crate) fn kubelet(cluster: &Cluster, log: String) -> Listener {
     listener
 }
 
-/// A pod of the Deployment `owner` on its node, as a kubelet reports it: well, or killed again and again.
+/// A pod of the Deployment `owner` on that node, either healthy or crash-looping.
 pub(crate) fn pod(namespace: &str, owner: &str, number: usize, is_well: bool) -> serde_json::Value {
     let name = format!("{owner}-7c9-{number}");
     let ready = if is_well { "True" } else { "False" };

@@ -1,5 +1,5 @@
-//! LocalStack, which answers as AWS does: one for all tests of a run, started by the first one that
-//! wants it, and ended with this process, however that ends.
+//! LocalStack, an AWS emulator, shared by all tests. It starts on first use and stops when this
+//! process exits or is killed.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use countersign::ledger::object_store::Bucket;
 
-/// In children, and for a server that was started by hand: its address.
+/// Holds the address of a running server: the parent process's, or one started manually.
 const ADDRESS: &str = "COUNTERSIGN_TEST_LOCALSTACK";
 /// The services that tests use.
 const SERVICES: [&str; 12] = [
@@ -27,12 +27,12 @@ const SERVICES: [&str; 12] = [
     "ssm",
     "sts",
 ];
-/// An access key id of twelve digits chooses an account of LocalStack.
+/// A twelve-digit access key id selects the LocalStack account.
 pub(crate) const ACCOUNT: &str = "111111111111";
 
 struct Running {
     address: String,
-    /// It ends when its standard input does, and that does with this process.
+    /// Exits when its stdin closes, so it cannot outlive this process.
     _server: Option<Child>,
 }
 
@@ -43,7 +43,7 @@ pub(crate) fn address() -> &'static str {
     &RUNNING.get_or_init(start).address
 }
 
-/// What a child needs to find the server, if there is one.
+/// The environment variable that points a child process to the server, if it is running.
 pub(crate) fn for_children() -> Option<(&'static str, &'static str)> {
     RUNNING.get().map(|running| (ADDRESS, running.address.as_str()))
 }
@@ -68,7 +68,7 @@ fn start() -> Running {
     Running { address: address.trim_end().to_owned(), _server: Some(server) }
 }
 
-/// A ledger's place in a new bucket that no other test has.
+/// A ledger location in a new, unique bucket.
 pub(crate) fn bucket() -> Bucket {
     let mut bits = [0; 8];
     getrandom::fill(&mut bits).unwrap();
@@ -78,7 +78,7 @@ pub(crate) fn bucket() -> Bucket {
     at(&format!("s3://{name}/shop"))
 }
 
-/// A ledger's place in a bucket that is there, for children too.
+/// A ledger location in an existing bucket. Also works in child processes.
 pub(crate) fn at(url: &str) -> Bucket {
     Bucket {
         url: url.to_owned(),
@@ -90,7 +90,7 @@ pub(crate) fn at(url: &str) -> Bucket {
     }
 }
 
-/// An environment with credentials for it.
+/// An environment lookup that provides LocalStack credentials.
 pub(crate) fn credentials(name: &str) -> Option<String> {
     match name {
         "AWS_ACCESS_KEY_ID" => Some(ACCOUNT.to_owned()),
@@ -99,8 +99,8 @@ pub(crate) fn credentials(name: &str) -> Option<String> {
     }
 }
 
-/// One request past the store; LocalStack looks at the access key id, and verifies no signature.
-/// Gives back the status and the whole answer.
+/// Sends a raw request, bypassing the store, and returns status and response. LocalStack reads the
+/// access key id but verifies no signature.
 pub(crate) fn request(method: &str, path: &str, body: &[u8]) -> (u16, String) {
     let host = address().strip_prefix("http://").unwrap();
     let mut stream = TcpStream::connect(host).unwrap();

@@ -1,4 +1,4 @@
-//! What several tests share.
+//! Shared test helpers.
 
 pub(crate) mod apply;
 pub(crate) mod canary;

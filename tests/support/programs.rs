@@ -1,4 +1,4 @@
-//! Where the programs of others are that tests run.
+//! Locates the third-party programs that tests run.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -1,5 +1,5 @@
-//! A whole project in a folder of its own: manifests, keys, trust root, policies and ledger, made by
-//! the program's own commands. Every command runs in this process, with a clock of the test.
+//! A complete temporary project (manifests, keys, trust root, policies and ledger), created with
+//! Countersign's own commands. Commands run in-process with a clock that the test controls.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -100,7 +100,7 @@ operations:
   dependsOn: [gone]
 ";
 
-/// How a command ended, and what it printed.
+/// A command's exit code and output.
 #[derive(Debug)]
 pub(crate) struct CommandOutput {
     pub(crate) code: Code,
@@ -109,14 +109,14 @@ pub(crate) struct CommandOutput {
 }
 
 impl CommandOutput {
-    /// Fails unless the command ended so; gives what it wrote to stderr.
+    /// Asserts the exit code and returns stderr.
     #[track_caller]
     pub(crate) fn must(&self, code: Code) -> &str {
         assert_eq!(self.code, code, "{}\n{}", self.out, self.err);
         &self.err
     }
 
-    /// Fails unless the command ended so, and its message contains `what`.
+    /// Asserts the exit code and that the message contains `what`.
     #[track_caller]
     pub(crate) fn must_say(&self, code: Code, what: &str) {
         self.must(code);
@@ -124,10 +124,10 @@ impl CommandOutput {
     }
 }
 
-/// What a test gives for the time.
+/// A clock that the test controls.
 pub(crate) type Clock = Arc<dyn Fn() -> Instant + Send + Sync>;
 
-/// Where a command runs in this process.
+/// The environment of an in-process command.
 pub(crate) struct Place {
     pub(crate) directory: PathBuf,
     pub(crate) home: PathBuf,
@@ -136,12 +136,12 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    /// Runs one command line by this clock.
+    /// Runs one command line with this clock.
     pub(crate) fn run(self, clock: &Clock, arguments: &[&str]) -> CommandOutput {
         self.run_with(clock, None, arguments)
     }
 
-    /// The same at a terminal, with this answer to every question.
+    /// Like [`Self::run`], optionally on a terminal that gives this answer to every prompt.
     pub(crate) fn run_with(
         self,
         clock: &Clock,
@@ -175,14 +175,14 @@ impl Place {
     }
 }
 
-/// Every file beneath a folder: its bytes, or where it points to.
+/// The contents or symlink target of every file under a folder.
 pub(crate) type Snapshot = BTreeMap<String, Vec<u8>>;
 
 pub(crate) struct Project {
     root: PathBuf,
     _kept: Option<tempfile::TempDir>,
     clock: Clock,
-    /// Folders of further programs.
+    /// Extra folders to search for programs.
     programs: Vec<PathBuf>,
 }
 
@@ -216,17 +216,17 @@ impl Project {
         Self { root: root.to_owned(), _kept: None, clock: Arc::new(now), programs: Vec::new() }
     }
 
-    /// This project, with a clock of the test.
+    /// Replaces the clock.
     pub(crate) fn with_clock(self, clock: impl Fn() -> Instant + Send + Sync + 'static) -> Self {
         Self { clock: Arc::new(clock), ..self }
     }
 
-    /// This project, with no other programs than these and Git.
+    /// Limits the available programs to these and Git.
     pub(crate) fn with_programs(self, programs: Vec<PathBuf>) -> Self {
         Self { programs, ..self }
     }
 
-    /// This project, so many seconds later.
+    /// Moves the clock forward by `seconds`.
     pub(crate) fn later(self, seconds: i64) -> Self {
         self.with_clock(move || now().plus_seconds(seconds))
     }
@@ -238,7 +238,7 @@ impl Project {
         Self { root, _kept: Some(folder), clock: Arc::new(now), programs: Vec::new() }
     }
 
-    /// A copy of this project into a folder that is there.
+    /// Copies the project into an existing folder.
     pub(crate) fn copied_to(&self, folder: &Path) -> Self {
         copy(&self.root, folder);
         Self::at(folder)
@@ -285,7 +285,7 @@ impl Project {
         self
     }
 
-    /// The folder of everything.
+    /// The temporary folder that contains everything.
     pub(crate) fn root(&self) -> &Path {
         &self.root
     }
@@ -295,12 +295,12 @@ impl Project {
         self.root.join("shop").join(name)
     }
 
-    /// A file of the plan's folder.
+    /// A file in the plan's folder.
     pub(crate) fn paper(&self, name: &str) -> PathBuf {
         self.file(PLAN).join(name)
     }
 
-    /// Replaces one text by another in a file of the project; it must be there.
+    /// Replaces `from`, which must occur, with `to` in a project file.
     pub(crate) fn edit(&self, name: &str, from: &str, to: &str) {
         let path = self.file(name);
         let text = std::fs::read_to_string(&path).unwrap();
@@ -313,7 +313,7 @@ impl Project {
         self.place().run(&self.clock, arguments)
     }
 
-    /// The same at a terminal, with this answer to every question.
+    /// Like [`Project::run`], on a terminal that gives this answer to every prompt.
     pub(crate) fn answered(&self, answer: &str, arguments: &[&str]) -> CommandOutput {
         self.place().run_with(&self.clock, Some(answer), arguments)
     }
@@ -417,12 +417,12 @@ impl Project {
         }
     }
 
-    /// Puts an approval of this plan beside it, signed with this key.
+    /// Signs an approval with `key` and writes it to the plan's folder.
     pub(crate) fn put(&self, key: &SecretKey, approval: Approval) {
         self.put_for(self.digest(), key, approval);
     }
 
-    /// As [`Project::put`], for a plan of this digest.
+    /// Like [`Project::write_approval`], for the plan with this digest.
     pub(crate) fn put_for(&self, plan: Digest, key: &SecretKey, approval: Approval) {
         let id: String = approval.approval_id.as_str().chars().take(12).collect();
         let name = format!("{}-{id}.intoto.json", approval.principal);
@@ -430,15 +430,15 @@ impl Project {
         self.put_paper(&name, &seal(&statement.to_bytes().unwrap(), key).unwrap());
     }
 
-    /// Puts these bytes among the approvals.
+    /// Writes raw bytes to the approvals folder.
     pub(crate) fn put_paper(&self, name: &str, bytes: &[u8]) {
         let folder = self.paper("approvals");
         std::fs::create_dir_all(&folder).unwrap();
         std::fs::write(folder.join(name), bytes).unwrap();
     }
 
-    /// Everything that must stay as it was: project, plans, and what the ledger says. Locks that
-    /// nobody holds and the empty files of [`files::Hold`](countersign::files::Hold) say nothing.
+    /// Captures the project, plans and ledger for comparison. Ignores released locks and empty lock
+    /// files.
     pub(crate) fn snapshot(&self) -> Snapshot {
         let mut all = Snapshot::new();
         walk(&self.root, "", &mut all);

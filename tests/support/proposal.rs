@@ -1,4 +1,4 @@
-//! Proposals that are read from their texts.
+//! Parses proposals for tests.
 
 use countersign::config::Limits;
 use countersign::document::proposal::Proposal;
@@ -6,7 +6,7 @@ use countersign::intake::{Defaults, Source, read};
 
 use super::trust::label;
 
-/// A project and its planner; the text says the rest.
+/// Defaults that set only the project and its planner.
 pub(crate) fn defaults(project: &str) -> Defaults {
     Defaults {
         project: label(project),
@@ -24,7 +24,7 @@ pub(crate) fn defaults(project: &str) -> Defaults {
     }
 }
 
-/// The proposal in a text, which must be one.
+/// Parses a proposal that must be valid.
 pub(crate) fn proposed(project: &str, text: String) -> Proposal {
     let source = Source { name: "p".to_owned(), bytes: text.into_bytes() };
     read(&[source], &defaults(project), &Limits::default()).unwrap().proposal

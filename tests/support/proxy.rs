@@ -52,17 +52,17 @@ struct Held {
     waiting: usize,
     /// How often the gate was opened.
     opened: usize,
-    /// Whether those that waited then were forwarded.
+    /// Whether the last opening forwarded the waiting requests.
     forwards: bool,
     /// Whether requests are no longer held.
     closed: bool,
 }
 
-/// How long a test waits for a request to come.
+/// How long to wait for a request to arrive.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 impl Gate {
-    /// Waits; whether the request is to be forwarded.
+    /// Blocks until released, and returns whether to forward the request.
     fn wait(&self) -> bool {
         let mut state = self.state.lock().unwrap();
         state.waiting += 1;
@@ -74,9 +74,9 @@ impl Gate {
         state.forwards && !state.closed
     }
 
-    /// Sets whether requests are no longer held; connections of those that are held are cut.
+    /// Disables or re-enables holding. Requests already held are disconnected.
     fn close(&self, closed: bool) {
-        // Also after a test failed with the lock: a second panic would hide the first.
+        // Tolerate a poisoned lock: a second panic would hide the first.
         let mut state = self.state.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         state.closed = closed;
         drop(state);
@@ -120,7 +120,7 @@ impl Upstream {
 enum Endpoint {
     Open(Listener),
     Closed(Port),
-    /// While it changes; it stays so only after a panic.
+    /// Between the other two states; persists only after a panic.
     Moving,
 }
 
@@ -131,12 +131,12 @@ struct State {
 }
 
 impl Proxy {
-    /// A proxy that forwards.
+    /// Starts a proxy in front of `upstream`.
     pub(crate) fn before(upstream: SocketAddr) -> Self {
         Self::of(Upstream { address: upstream, tls: None })
     }
 
-    /// The same for a server with TLS.
+    /// Starts a proxy in front of a TLS server.
     pub(crate) fn before_tls(upstream: SocketAddr, tls: TlsProxy) -> Self {
         Self::of(Upstream { address: upstream, tls: Some(tls) })
     }
@@ -154,12 +154,12 @@ impl Proxy {
         self.address
     }
 
-    /// Adds a rule; of several that meet a request the first decides.
+    /// Adds a rule. The first matching rule wins.
     pub(crate) fn add(&self, rule: Rule) {
         self.state.lock().unwrap().rules.push(rule);
     }
 
-    /// Waits until so many requests are held by [`Fault::Gate`].
+    /// Waits until [`Fault::Gate`] holds `count` requests.
     pub(crate) fn held(&self, count: usize) {
         let state = self.gate.state.lock().unwrap();
         let enough = |state: &mut Held| state.waiting < count;
@@ -172,17 +172,17 @@ impl Proxy {
         self.gate.state.lock().unwrap().waiting > 0
     }
 
-    /// Forwards what is held.
+    /// Forwards the held requests.
     pub(crate) fn forward_held(&self) {
         self.gate.open(true);
     }
 
-    /// Cuts the connections of what is held; none of it reaches the server.
+    /// Disconnects the held requests without forwarding them.
     pub(crate) fn cut_held(&self) {
         self.gate.open(false);
     }
 
-    /// Refuses every connection from now on, and cuts the ones it has.
+    /// Refuses new connections and closes the open ones.
     pub(crate) fn refuse(&self) {
         self.gate.close(true);
         let mut endpoint = self.endpoint.lock().unwrap();
@@ -206,7 +206,7 @@ impl Proxy {
         };
     }
 
-    /// The requests since the last call, in the order in which they were complete.
+    /// The requests since the last call, in the order they were fully received.
     pub(crate) fn take_seen(&self) -> Vec<Seen> {
         std::mem::take(&mut self.state.lock().unwrap().seen)
     }

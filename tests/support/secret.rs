@@ -1,9 +1,9 @@
-//! The text of a private key in a setting that was filled in wrongly.
+//! Malformed private keys, as they might be pasted into a setting.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 
-/// Spellings of a key file that are not read as one, each with its name.
+/// Named variants of a key file that do not parse as a key.
 pub(crate) fn spellings(text: &str) -> Vec<(&'static str, String)> {
     let lines: Vec<&str> = text.lines().collect();
     let body = &lines[1..lines.len() - 1];
@@ -41,7 +41,7 @@ pub(crate) fn spellings(text: &str) -> Vec<(&'static str, String)> {
     ]
 }
 
-/// A part of the value that the output contains; the words around a key do not count.
+/// Finds a part of the value in the output, ignoring the key's armor lines.
 pub(crate) fn leaked(value: &str, said: &str) -> Option<String> {
     let letters: Vec<char> = value.chars().collect();
     let parts = letters.windows(10).map(|part| part.iter().collect::<String>());

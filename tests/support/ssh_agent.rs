@@ -25,7 +25,7 @@ impl SshAgent {
         Self::asking(folder, Path::new(""))
     }
 
-    /// One that asks with this program before it signs with keys that want that.
+    /// Starts an agent that runs `program` for keys that need confirmation.
     pub(crate) fn asking(folder: &Path, program: &Path) -> Self {
         let socket = folder.join("agent.sock");
         let mut command = Command::new("ssh-agent");
@@ -35,7 +35,7 @@ impl SshAgent {
         let child = command.spawn().expect("ssh-agent is installed");
         let running = Self { child, socket };
         let began = Instant::now();
-        // The file is there before the agent listens.
+        // The socket file exists before the agent listens.
         while UnixStream::connect(&running.socket).is_err() {
             assert!(began.elapsed().as_secs() < 20, "ssh-agent does not listen");
             std::thread::sleep(Duration::from_millis(5));

@@ -1,4 +1,4 @@
-//! An account of the test's own on LocalStack, and requests to it that do not use the program.
+//! A LocalStack account for one test, with a client that bypasses Countersign.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -24,7 +24,7 @@ impl Account {
         Self(format!("2{:011}", u64::from_le_bytes(bits) % 100_000_000_000))
     }
 
-    /// The connection of the library to this address.
+    /// Countersign's connection settings for this endpoint.
     pub(crate) fn access(&self, endpoint: &str) -> Access {
         let credentials = Credentials::new(&self.0, "secret", None, None, "test");
         Access {
@@ -37,7 +37,7 @@ impl Account {
         }
     }
 
-    /// A request to CloudFormation, as a form; status and XML.
+    /// Sends a form-encoded CloudFormation request, and returns status and XML.
     pub(crate) fn ask(&self, action: &str, parameters: &[(&str, &str)]) -> (u16, String) {
         let encoded = |text: &str| {
             let plain = |c: &u8| c.is_ascii_alphanumeric() || b"-._~".contains(c);
@@ -108,7 +108,7 @@ impl Account {
         elements(&answer, "ChangeSetName")
     }
 
-    /// How often a stack began to be created, updated or deleted.
+    /// The number of create, update and delete operations started on a stack.
     pub(crate) fn operations(&self, stack: &str) -> usize {
         let id = self.stack_id(stack);
         let (_, answer) = self.ask("DescribeStackEvents", &[("StackName", &id)]);
@@ -131,7 +131,7 @@ impl Account {
         self.wait_until_stable(stack);
     }
 
-    /// Waits until no operation on a stack is in progress; its status then.
+    /// Waits until the stack has no operation in progress, and returns its status.
     pub(crate) fn wait_until_stable(&self, stack: &str) -> String {
         let since = Instant::now();
         loop {

@@ -1,5 +1,5 @@
-//! A server of states with locking on loopback, as the `http` backend of OpenTofu and Terraform speaks to it. It can
-//! refuse to store.
+//! A loopback state server with locking, for the `http` backend of OpenTofu and Terraform. It can
+//! be set to reject writes.
 
 use std::net::{SocketAddr, TcpListener};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,7 +8,7 @@ use std::thread;
 
 use super::http::Connection;
 
-/// See the module.
+/// Serves one state and its lock.
 pub(crate) struct StateServer {
     address: SocketAddr,
     held: Arc<Held>,
@@ -49,7 +49,7 @@ impl StateServer {
         Self { address, held }
     }
 
-    /// The block of a module that keeps its state here.
+    /// The backend block that points a module to this server.
     pub(crate) fn backend(&self) -> String {
         let at = format!("http://{}/state", self.address);
         format!(
@@ -57,7 +57,7 @@ impl StateServer {
         )
     }
 
-    /// From now on it stores nothing, or does.
+    /// Sets whether writes are rejected.
     pub(crate) fn refuses(&self, refuses: bool) {
         self.held.refuses.store(refuses, Ordering::SeqCst);
     }
@@ -66,12 +66,12 @@ impl StateServer {
         self.held.lock.lock().unwrap().is_some()
     }
 
-    /// Frees the state, whoever holds it.
+    /// Force-unlocks the state.
     pub(crate) fn unlock(&self) {
         *self.held.lock.lock().unwrap() = None;
     }
 
-    /// Has somebody else hold the state.
+    /// Locks the state as another user.
     pub(crate) fn lock(&self) {
         let who = r#"{"ID":"0b1c","Operation":"OperationTypeApply","Who":"bob@laptop","Created":"2026-01-31T09:00:00Z"}"#;
         *self.held.lock.lock().unwrap() = Some(who.into());

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use rustix::io::{Errno, FdFlags, fcntl_setfd};
 use rustix::net::{AddressFamily, SocketType, bind, getsockname, listen, socket, sockopt};
 
-/// Connections that wait to be accepted.
+/// Maximum number of connections waiting to be accepted.
 const WAITING: i32 = 64;
 /// How long clients have to notice that a connection ended, before it is cut.
 const NOTICE: Duration = Duration::from_secs(2);
@@ -32,9 +32,9 @@ impl Port {
     fn at(address: SocketAddr) -> Self {
         let socket = socket(AddressFamily::INET, SocketType::STREAM, None).unwrap();
         fcntl_setfd(&socket, FdFlags::CLOEXEC).unwrap();
-        // Connections that just ended here hold the port for a while otherwise.
+        // Otherwise recently closed connections would block the port for a while.
         sockopt::set_socket_reuseaddr(&socket, true).unwrap();
-        // A child process shares the old socket until it runs its program.
+        // A forked child shares the old socket until it calls exec.
         let bound = (0..1000).any(|_| match bind(&socket, &address) {
             Err(Errno::ADDRINUSE) => {
                 std::thread::sleep(Duration::from_millis(2));
@@ -83,8 +83,8 @@ impl Listener {
         self.address
     }
 
-    /// Refuses new connections and ends the open ones. Clients get time to notice: they cannot know
-    /// whether a request arrived that they send on a connection that has just ended.
+    /// Refuses new connections and closes the open ones. Gives clients time to notice, because a
+    /// request sent on a just-closed connection has an unknown outcome.
     pub(crate) fn close(mut self) -> Port {
         let address = self.address;
         self.stop_accepting();
@@ -112,12 +112,12 @@ impl Drop for Listener {
     fn drop(&mut self) {
         self.stop_accepting();
         for stream in self.peers.streams.lock().unwrap().drain(..) {
-            // It may have ended by itself.
+            // It may already be closed.
             drop(stream.shutdown(Shutdown::Both));
         }
         let threads: Vec<_> = self.peers.threads.lock().unwrap().drain(..).collect();
         for thread in threads {
-            // A panic of it has been printed; the test sees its connection cut.
+            // Any panic was already printed; the test sees a dropped connection.
             drop(thread.join());
         }
     }
@@ -149,7 +149,7 @@ impl Peers {
     }
 
     fn track(&self, stream: &TcpStream) {
-        // An answer of several writes would wait for the other side's acknowledgement.
+        // Nagle's algorithm would delay a response made of several writes.
         stream.set_nodelay(true).unwrap();
         let mut streams = self.streams.lock().unwrap();
         // Dropping the ended ones frees their descriptors.
@@ -161,7 +161,7 @@ impl Peers {
 /// One connection; dropping it ends it.
 #[derive(Debug)]
 pub(crate) struct Peer {
-    /// To the other side.
+    /// The socket to the peer.
     pub(crate) stream: TcpStream,
     peers: Arc<Peers>,
 }
@@ -172,7 +172,7 @@ impl Peer {
         let stream = TcpStream::connect(to)?;
         self.peers.track(&stream);
         let peer = Self { stream, peers: Arc::clone(&self.peers) };
-        // The listener may have ended its connections before it knew this one.
+        // The listener may have closed its connections before this one was tracked.
         let stopping = self.peers.stopping.load(Ordering::SeqCst);
         if stopping { Err(io::ErrorKind::Interrupted.into()) } else { Ok(peer) }
     }
@@ -180,7 +180,7 @@ impl Peer {
 
 impl Drop for Peer {
     fn drop(&mut self) {
-        // The clone that the list has would keep the connection open.
+        // The tracked clone would keep the connection open.
         drop(self.stream.shutdown(Shutdown::Both));
     }
 }

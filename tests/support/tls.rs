@@ -1,4 +1,4 @@
-//! TLS for clients and servers of the loopback interface, which trust one authority and nobody else.
+//! TLS for loopback clients and servers that trust a single CA.
 
 use std::io;
 use std::net::{SocketAddr, TcpStream};
@@ -13,7 +13,7 @@ use rustls::{
 
 use super::cluster::authority::Authority;
 
-/// For a client whose certificate, if any, is still to be set.
+/// A client configuration that trusts `authority`, with client authentication still to be set.
 pub(crate) fn trusting(authority: &Authority) -> ConfigBuilder<ClientConfig, WantsClientCert> {
     let mut roots = RootCertStore::empty();
     roots.add(authority.der()).unwrap();
@@ -41,7 +41,7 @@ pub(crate) struct TlsProxy {
 }
 
 impl TlsProxy {
-    /// With a certificate of `own`, for a server that has one of `upstream`.
+    /// Presents a certificate signed by `own`, and verifies the server against `upstream`.
     pub(crate) fn new(own: &Authority, upstream: &Authority) -> Self {
         let leaf = own.server();
         let server = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))

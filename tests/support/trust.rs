@@ -1,4 +1,4 @@
-//! Keys and trust roots for tests. The keys are those of fixed seeds and protect nothing.
+//! Keys and trust roots for tests. The keys come from fixed seeds and protect nothing.
 
 use std::path::Path;
 use std::process::Command;
@@ -10,7 +10,7 @@ use countersign::trust::root::{RootError, TrustRoot};
 use countersign::trust::sign::Sign as _;
 use serde_json::{Value, json};
 
-/// The key of a seed that is this byte, 32 times.
+/// The key whose seed is this byte repeated 32 times.
 pub(crate) fn secret(seed: u8) -> SecretKey {
     SecretKey::from_seed(&[seed; 32]).unwrap()
 }
@@ -47,9 +47,9 @@ pub(crate) fn entry(environment: &str, class: &str, require: &[(&str, u32)]) -> 
            "requesterMayApprove": false})
 }
 
-/// A trust root with three people and two machines, as a value to be spoilt. Alice (seed 1) and bob
-/// (2) are of role `sre`, carol (3) is of role `dba` and `sre`; alice owns `planner` (4) and bob
-/// `applier` (5). Environment `prod` asks for one sre, from `outage` on for one dba more.
+/// A trust root with three people and two machines, as JSON that tests can corrupt. Alice (seed 1)
+/// and bob (2) have role `sre`, carol (3) has `dba` and `sre`; alice owns `planner` (4) and bob
+/// `applier` (5). `prod` requires one sre, plus one dba for `outage` or worse.
 pub(crate) fn root() -> Value {
     json!({
         "apiVersion": "countersign/v1", "kind": "TrustRoot", "version": 7,
@@ -70,7 +70,7 @@ pub(crate) fn root() -> Value {
     })
 }
 
-/// The bytes of a trust root in its one spelling, if its lists are sorted.
+/// The normalized bytes of a trust root whose lists are already sorted.
 pub(crate) fn spelled(root: &Value) -> Vec<u8> {
     let mut bytes = serde_json::to_vec_pretty(root).unwrap();
     bytes.push(b'\n');
@@ -81,13 +81,13 @@ pub(crate) fn load(root: &Value) -> Result<TrustRoot, RootError> {
     TrustRoot::parse(&spelled(root))
 }
 
-/// The Python that `tests/run` prepared with others' libraries.
+/// The Python in which `tests/run` installed third-party libraries.
 pub(crate) fn python() -> String {
     std::env::var("COUNTERSIGN_TEST_PYTHON")
         .expect("COUNTERSIGN_TEST_PYTHON is not set; run the tests with tests/run")
 }
 
-/// Runs a program to its end; its stdout. Fails with its stderr.
+/// Runs a program and returns its stdout. Panics with its stderr on failure.
 pub(crate) fn run(command: &mut Command) -> String {
     let output = command.output().unwrap_or_else(|error| panic!("{command:?}: {error}"));
     let stderr = String::from_utf8_lossy(&output.stderr);
@@ -95,7 +95,7 @@ pub(crate) fn run(command: &mut Command) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// A key pair made by `ssh-keygen` in a folder; the path of its private half.
+/// Generates a key pair with `ssh-keygen` and returns the private key's path.
 pub(crate) fn keygen(folder: &Path, name: &str, arguments: &[&str]) -> std::path::PathBuf {
     let path = folder.join(name);
     let mut command = Command::new("ssh-keygen");

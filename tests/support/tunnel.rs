@@ -40,7 +40,7 @@ impl Tunnel {
     }
 }
 
-/// Whether the peer was accepted, at the end of the connection.
+/// Serves the connection until it closes, and returns whether the peer was accepted.
 fn serve(mut peer: Peer, authorization: Option<&str>) -> io::Result<bool> {
     let mut reader = BufReader::new(peer.stream.try_clone()?);
     let mut head = Vec::new();

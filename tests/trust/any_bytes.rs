@@ -1,4 +1,4 @@
-//! Whatever bytes come in, a reader answers; nothing but the good ones gets through.
+//! The parsers handle arbitrary bytes and accept only valid input.
 
 use countersign::custody::key_file::SecretKey;
 use countersign::custody::passphrase;

@@ -1,4 +1,4 @@
-//! Edits of a trust root: the next version of one that loads, or none.
+//! Editing a trust root gives a valid next version or an error.
 
 use countersign::document::effect::Class;
 use countersign::document::statement::ApprovalId;

@@ -1,5 +1,5 @@
-//! The page in a real Chromium: the whole way by mouse and by keyboard, every width, light and dark, and what
-//! axe-core says of it.
+//! The page in real Chromium: mouse and keyboard workflows, all widths, light and dark themes, and
+//! axe-core checks.
 
 use std::path::Path;
 use std::process::Command;

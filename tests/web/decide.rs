@@ -1,4 +1,4 @@
-//! Decisions by forms, as a browser without scripts sends them.
+//! Approving and rejecting through forms, without JavaScript.
 
 use super::Web;
 use crate::cli::shop::{Shop, fixtures};

@@ -1,5 +1,5 @@
-//! Another user of the machine, another page in the same browser, and a name that leads to this machine: none of
-//! them is answered. Each request stands in `fixtures/web/`: why, the status, and the request.
+//! Other local users, cross-site requests and DNS rebinding are all refused. Each file in
+//! `fixtures/web/` has a reason, the expected status and the request.
 
 use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt as _;

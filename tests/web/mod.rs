@@ -1,4 +1,4 @@
-//! The local web page, as a browser asks for it: who is answered, what is signed, and what a plan can say there.
+//! The local web page over HTTP: access control, signing and escaping.
 
 mod browser;
 mod decide;

@@ -1,4 +1,4 @@
-//! What others push is told, and taken over when somebody says so.
+//! Pushes by others are announced, and pulled on request.
 
 use std::time::{Duration, Instant};
 

@@ -1,5 +1,5 @@
-//! What nobody could preview when it was planned: what the cluster makes of it beyond what was asked is
-//! in the receipt, and stops the apply where it is worse than what was approved.
+//! Fields that the cluster adds to a deferred change appear in the receipt, and stop the apply if
+//! they exceed the approved risk.
 
 use countersign::document::statement::{Fate, Outcome};
 use serde_json::{Value, json};

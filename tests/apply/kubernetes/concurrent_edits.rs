@@ -1,5 +1,5 @@
-//! Somebody else at work: between the plan and the apply, and again between the look at every object
-//! and the write. Nothing of theirs is lost, and nothing is written that was not in the plan.
+//! Concurrent edits between plan and apply, and between preflight and write. No edit is lost, and
+//! nothing unplanned is written.
 
 use std::cell::Cell;
 

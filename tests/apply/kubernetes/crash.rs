@@ -1,5 +1,5 @@
-//! An apply whose process is killed at any of its requests, before or after that had its effect, is
-//! gone on with by another process: every object is written once.
+//! An apply killed before or after any request takes effect is resumed by another process. Every
+//! object is written once.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

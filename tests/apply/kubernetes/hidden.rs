@@ -1,5 +1,5 @@
-//! What a plan does not show: nobody can have it written by leaving it out of sight, and whoever
-//! works behind a plan that has begun does not get more out of it than was approved.
+//! Neither hiding a change from the plan nor editing the cluster mid-apply causes more to be
+//! written than was approved.
 
 use countersign::custody::vault::Vault;
 use countersign::document::canonical;

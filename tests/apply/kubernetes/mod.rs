@@ -1,4 +1,4 @@
-//! The executor for clusters, on a real one: through the library, as a user with the rights that the
+//! The cluster executor against a real cluster, through the library, with the permissions that
 //! docs/kubernetes.md lists for applying.
 
 mod beyond;

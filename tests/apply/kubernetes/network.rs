@@ -1,6 +1,5 @@
-//! A network that breaks in the middle of an apply: what became of a request is found out before
-//! anything else begins, nothing is sent twice that had its effect, and nothing is claimed that is
-//! not known.
+//! Network failures during an apply. A request's outcome is resolved before the next one starts, no
+//! successful write is repeated, and unknown outcomes are reported as unknown.
 
 use std::cell::Cell;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! When an object is ready: each kind that has a rule of its own, both ways.
+//! Ready and not-ready cases for each kind that has its own readiness rule.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! A secret value goes to its place in the cluster, and nowhere else: not into a report, a receipt, a
-//! digest that could be guessed, a progress line, or what is told of an error.
+//! A secret value reaches the cluster, but never a report, receipt, guessable digest, progress line
+//! or error message.
 
 use std::time::Duration;
 

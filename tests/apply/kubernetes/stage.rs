@@ -1,4 +1,4 @@
-//! A namespace of a cluster, a user who may apply there, a ledger, and plans made for real.
+//! Fixture: a namespace, a user who may apply there, a ledger and real plans.
 
 use std::cell::RefCell;
 use std::sync::OnceLock;

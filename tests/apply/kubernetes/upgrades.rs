@@ -1,4 +1,4 @@
-//! Changes of objects that somebody else had made before, and of kinds that the same plan changes.
+//! Changes to objects that others created, and to kinds that the same plan redefines.
 
 use countersign::document::statement::{Fate, Outcome};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! What an apply waits for before it goes on, and how it ends when that does not come.
+//! What an apply waits for, and how it ends when the wait fails.
 
 use std::cell::Cell;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! What a whole apply does, and that it sends no more than that.
+//! Complete applies, which send only the necessary requests.
 
 use std::cell::Cell;
 use std::time::Duration;

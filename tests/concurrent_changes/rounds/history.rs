@@ -1,4 +1,4 @@
-//! Every version that the objects of a namespace had, and whose it was.
+//! Records every version of a namespace's objects, and who wrote it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,6 +1,5 @@
-//! Somebody edits the objects of a namespace at random while plans for them are made, approved and
-//! applied. Afterwards every version of every object is gone through: one that the program wrote
-//! stands upon the very version that its plan was made for, and is what that plan says.
+//! Edits objects at random while plans are made, approved and applied. Every version that
+//! Countersign wrote must match its plan and directly follow the version it was planned against.
 
 mod history;
 mod somebody;

@@ -1,4 +1,4 @@
-//! Somebody else, who does what comes to mind, and knows afterwards what it was.
+//! A concurrent user who makes random edits and records them.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;

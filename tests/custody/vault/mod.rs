@@ -1,5 +1,5 @@
-//! Values go from their source to the places that the configuration names, and nowhere else: not
-//! into an error, a `Debug`, a message of a server, or what a plan holds.
+//! Secret values reach only their configured destinations: never an error, `Debug` output, server
+//! message or plan.
 
 mod shown;
 

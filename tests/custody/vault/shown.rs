@@ -1,4 +1,4 @@
-//! What is sent has the values; what is kept, shown or said has masks.
+//! Requests contain secret values; anything stored or displayed contains masks.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

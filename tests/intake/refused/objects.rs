@@ -1,4 +1,4 @@
-//! What an object may not say, or must.
+//! Required and forbidden fields of objects.
 
 use super::super::{filled, problems, proposal, take};
 use super::{check, op, raw};

@@ -1,4 +1,4 @@
-//! What a proposal may not say, besides its objects, and how much of it there may be.
+//! Invalid operations and proposals, and size limits.
 
 use countersign::config::Limits;
 use countersign::intake::{MOST_PROBLEMS, read};

@@ -1,4 +1,4 @@
-//! A branch that is a ledger, is none, or is one no longer.
+//! Valid, foreign and damaged ledger branches.
 
 use countersign::git::Repository;
 use countersign::ledger::git::Git;

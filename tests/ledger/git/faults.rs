@@ -1,4 +1,4 @@
-//! A remote that refuses, hangs, answers late or is not there; locks that git left behind.
+//! Remotes that refuse, hang, respond late or are missing, and stale Git lock files.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! A remote over HTTP: git's own server side, behind a network that fails where it hurts.
+//! A real Git HTTP backend behind a network that fails at critical moments.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! A ledger is made only where it can be kept, and found only in the cluster that is meant.
+//! A ledger is created only in a suitable namespace, and opened only in the pinned cluster.
 
 use std::time::Duration;
 

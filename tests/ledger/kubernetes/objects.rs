@@ -1,4 +1,4 @@
-//! What stands in the namespace: records, and nothing that only looks like one.
+//! How records are stored in the namespace. Lookalike objects do not count.
 
 use super::*;
 

@@ -1,5 +1,4 @@
-//! A ledger that comes out of a backup has forgotten what was spent since: also a machine that has seen
-//! nothing of it is told so.
+//! A ledger restored from a backup lacks later spends. Even a fresh machine refuses it.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Stores that keep to conditions, and such that only seem to.
+//! Stores that honour conditional writes, and stores that only appear to.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

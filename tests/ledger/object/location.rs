@@ -1,4 +1,4 @@
-//! Where a bucket is, and whose word counts for that.
+//! Bucket locations, which only the configuration controls.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

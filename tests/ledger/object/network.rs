@@ -1,5 +1,4 @@
-//! What a network or a server does to requests: nothing is said to be written that was not, and
-//! nothing is said not to be that was.
+//! Under network and server faults, a write is never wrongly reported as done or as not done.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};

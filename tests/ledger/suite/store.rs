@@ -1,4 +1,4 @@
-//! What every store does, before the ledger's rules.
+//! The store contract that the ledger builds on.
 
 use countersign::ledger::store::{Change, Found, Name, Put, StoreError};
 

@@ -1,4 +1,4 @@
-//! The highest trust root of a ledger, whatever its home.
+//! Every backend records the highest trust root version.
 
 use countersign::ledger::{Ledger, LedgerError, Spending};
 

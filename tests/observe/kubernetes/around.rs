@@ -1,4 +1,4 @@
-//! What stands around the changes.
+//! Lists the objects related to a change.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Which fields count, and whose they are.
+//! Ignored fields and field ownership.
 
 use countersign::custody::vault::Vault;
 use countersign::document::effect::PreviewState;

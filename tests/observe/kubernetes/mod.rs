@@ -1,5 +1,5 @@
-//! A cluster: what is read of it, what it says to each operation, and that nothing is changed. The
-//! user has the rights that docs/kubernetes.md lists for planning, and those for pods.
+//! Read-only previews on a cluster. The user has the planning permissions from docs/kubernetes.md,
+//! plus those for pods.
 
 mod around;
 mod fields;

@@ -1,4 +1,4 @@
-//! Each answer of the API server has an outcome of its own.
+//! Maps each API server response to a preview outcome.
 
 use std::time::{Duration, Instant};
 

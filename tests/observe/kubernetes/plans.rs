@@ -1,4 +1,4 @@
-//! Whatever a cluster says, a plan follows that says the same when it is made again, and that opens.
+//! Any cluster response gives a valid, reproducible plan.
 
 use countersign::custody::vault::Vault;
 use countersign::document::effect::{PreviewState, Step};

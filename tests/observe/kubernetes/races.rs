@@ -1,4 +1,4 @@
-//! Somebody else is at work between the look and the dry run.
+//! Concurrent edits between the read and the dry run.
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! Where the cluster gives no result, a plan shows what would change, and not what the cluster had
-//! filled in.
+//! Without a dry-run result, a plan shows the real changes but not server-filled fields.
 
 use countersign::document::effect::PreviewState;
 use countersign::plan::diff;

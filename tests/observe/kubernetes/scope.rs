@@ -1,4 +1,4 @@
-//! Which cluster it is, what of it a target reaches, and what the plan makes first.
+//! Cluster identity, target scope, and prerequisites that the plan itself creates.
 
 use countersign::custody::vault::Vault;
 use countersign::document::effect::{PreviewState, TargetIdentity};

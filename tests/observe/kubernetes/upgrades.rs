@@ -1,5 +1,5 @@
-//! Objects that are there already: made by `kubectl apply`, or of a kind that the plan changes; and what
-//! the cluster would find out only later.
+//! Existing objects created by `kubectl apply` or whose kind the plan changes, and problems that a
+//! dry run cannot find.
 
 use countersign::document::effect::PreviewState;
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! Class, flags and radius, held to the cases of the reference, by their numbers.
+//! Checks class, flags and blast radius against the numbered reference cases.
 
 mod access;
 mod network_storage;

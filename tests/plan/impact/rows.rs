@@ -1,4 +1,4 @@
-//! Rows of the reference that no numbered case shows: one live object, and what each change of it is.
+//! Reference rows without a numbered case: one live object, and the class of each change to it.
 
 use serde_json::{Value, json};
 

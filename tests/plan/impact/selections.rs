@@ -1,5 +1,4 @@
-//! Many Services that select many workloads: the facts grow with their number, not with that of the
-//! pairs, and say the same.
+//! When many Services select many workloads, the facts grow linearly and keep their meaning.
 
 use countersign::document::effect::{Edge, Facts};
 use serde_json::{Value, json};

@@ -1,5 +1,5 @@
-//! A small plan over `fixtures/impact/shop.yaml`: live objects, edits of them, and what class,
-//! facts and radius make of that.
+//! Fixture: edits objects from `fixtures/impact/shop.yaml` and derives class, facts and blast
+//! radius.
 
 use std::collections::{BTreeMap, BTreeSet};
 

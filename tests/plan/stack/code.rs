@@ -1,4 +1,4 @@
-//! Code and definitions that can become others after the approval.
+//! Code and definitions that can change after approval.
 
 use serde_json::{Value, json};
 

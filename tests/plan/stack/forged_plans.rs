@@ -1,5 +1,4 @@
-//! A plan of a stack that leaves something out, makes something up, or sends something else than it
-//! says does not open.
+//! A stack plan is refused if it omits or invents something, or sends something it does not show.
 
 use countersign::document::canonical;
 use countersign::plan::Plan;

@@ -1,4 +1,4 @@
-//! Protections and openings beyond the cases of the reference.
+//! Protection and exposure flags beyond the reference cases.
 
 use countersign::document::effect::Because;
 use countersign::document::operation::Action;

@@ -1,5 +1,5 @@
-//! Plans of stacks: class, flags and radius held to the cases of the reference by their numbers, and
-//! documents that do not say what follows from them.
+//! Stack plans: class, flags and blast radius for the numbered reference cases, and inconsistent
+//! documents.
 
 mod cases;
 mod code;

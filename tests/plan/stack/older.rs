@@ -1,4 +1,4 @@
-//! Plans of stacks that were made when less was known of their types still open, and the worse counts.
+//! Stack plans made with older resource type data still open, and the worse class applies.
 
 use countersign::document::canonical;
 use countersign::document::effect::{Class, PreviewState};

@@ -1,4 +1,4 @@
-//! Where a stack holds secrets, in whichever way its templates say so; and that no plan holds one.
+//! Detects secrets in templates however they are declared, and keeps them out of plans.
 
 use std::collections::BTreeSet;
 

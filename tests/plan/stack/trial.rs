@@ -1,5 +1,4 @@
-//! A small stack: the resources of its template before and after, and what a change set says of the
-//! way there.
+//! Fixture: a small stack's resources before and after, and the change set between them.
 
 use std::collections::BTreeMap;
 

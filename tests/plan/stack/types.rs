@@ -1,5 +1,4 @@
-//! What the documents of AWS say of the most common types: who depends on them, what deletes their data, and
-//! what the service refuses.
+//! Documented behaviour of common AWS resource types: dependents, data loss and refused operations.
 
 use countersign::document::effect::PreviewState;
 use serde_json::{Value, json};

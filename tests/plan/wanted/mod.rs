@@ -1,5 +1,5 @@
-//! What is listed of a cluster before class and radius are settled: as little as the rules of these
-//! very changes look at, and enough that nothing else would make a difference.
+//! Planning lists only the related objects that these changes' rules need, yet enough that no other
+//! object would affect class or blast radius.
 
 mod worlds;
 

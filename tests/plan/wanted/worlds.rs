@@ -1,5 +1,4 @@
-//! Random small worlds: whatever stands in them and whatever is changed, what is read list by list is
-//! enough.
+//! For random small clusters and changes, the incrementally listed objects are sufficient.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! What a change set may say that LocalStack never does.
+//! Change set contents that LocalStack never produces.
 
 use countersign::document::effect::{Certainty, Class};
 use countersign::error_chain;

@@ -1,4 +1,4 @@
-//! New stacks whose creation fails, and what the trusted side wants to become of them then.
+//! Failed stack creations and the configured `on-failure` action.
 
 use countersign::document::statement::{Fate, Outcome};
 

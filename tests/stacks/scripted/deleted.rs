@@ -1,4 +1,4 @@
-//! Deletions that LocalStack never refuses, and what happens to a stack behind an approved one.
+//! Failing deletions, and stacks that change after their deletion is approved.
 
 use countersign::document::statement::{Fate, Outcome};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! What somebody changed outside of CloudFormation is told beside the plan, which compares templates.
+//! Drift is reported alongside the plan, which itself compares templates.
 
 use std::process::Command;
 

@@ -1,4 +1,4 @@
-//! Credentials that expire in the middle: LocalStack takes all of them.
+//! Credentials that expire mid-operation. LocalStack accepts any credentials.
 
 use countersign::document::statement::Outcome;
 use countersign::error_chain;

@@ -1,6 +1,5 @@
-//! Operations that are complete before the resources are ready: what is asked for, what is answered,
-//! and what was approved are the same, also of what becomes of a failure. The service rolls no such
-//! operation back unless it is told to.
+//! Express operations complete before resources are ready. Request, response and approval must
+//! agree on the mode and on failure handling, since AWS rolls them back only on request.
 
 use countersign::document::statement::Outcome;
 use countersign::error_chain;

@@ -1,4 +1,4 @@
-//! How an operation may end that LocalStack never ends so.
+//! Operation outcomes that LocalStack never produces.
 
 use countersign::document::statement::{Fate, Outcome};
 use serde_json::json;

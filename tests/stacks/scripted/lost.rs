@@ -1,5 +1,5 @@
-//! The answer to the request that begins an operation is lost. Whether it has begun, the stack says:
-//! what somebody else does there meanwhile is not what was approved.
+//! The response to starting an operation is lost. The stack shows whether it started, and somebody
+//! else's operation is not mistaken for it.
 
 use countersign::document::statement::Outcome;
 

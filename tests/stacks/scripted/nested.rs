@@ -1,4 +1,4 @@
-//! Stacks in a stack: the service makes a change set of each, and their resources stand in the plan.
+//! Nested stacks: each gets a change set, and the plan lists their resources.
 
 use countersign::document::canonical;
 use countersign::document::effect::Class;

@@ -1,4 +1,4 @@
-//! Every scripted answer is given to the `aws` program too, which has to read all that it holds.
+//! Validates each scripted response: the AWS CLI must parse all of its content.
 
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader, Write as _};

@@ -1,4 +1,4 @@
-//! Scripted rounds of one plan: an update of two queues, from the plan to the receipt.
+//! Scripted apply attempts for one plan that updates two queues.
 
 use std::cell::RefCell;
 use std::time::Duration;

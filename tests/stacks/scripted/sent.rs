@@ -1,4 +1,4 @@
-//! What the trusted side configures of a stack is what is sent. LocalStack ignores most of it.
+//! The trusted stack settings are sent as configured. LocalStack ignores most of them.
 
 use countersign::document::statement::Outcome;
 use serde_json::{Value, json};

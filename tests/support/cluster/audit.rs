@@ -1,4 +1,4 @@
-//! What was really sent to the API server, by its audit log: everything but reads.
+//! Reads the API server's audit log, which records all requests except reads.
 
 use std::collections::BTreeMap;
 use std::io::{Read as _, Seek as _, SeekFrom};
@@ -8,31 +8,31 @@ use serde_json::{Value, json};
 
 use super::Cluster;
 
-/// How long a request may be under way.
+/// How long to wait for an in-flight request.
 const PATIENCE: Duration = Duration::from_secs(70);
 
-/// A moment, as the length of the log.
+/// A byte offset in the audit log.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Mark(u64);
 
-/// A request that came, and was answered.
+/// A completed request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Event {
     /// `create`, `update`, `patch`, `delete`, `deletecollection`.
     pub(crate) verb: String,
     /// Path and query.
     pub(crate) uri: String,
-    /// The status of the answer; 0 if there was none.
+    /// The response status; 0 if there was no response.
     pub(crate) code: u16,
     /// Such as `deployments`; empty for a request that is not about an object.
     pub(crate) resource: String,
     /// Such as `status`, or empty.
     pub(crate) subresource: String,
-    /// Empty for what lies in none.
+    /// Empty for cluster-scoped requests.
     pub(crate) namespace: String,
-    /// Empty where a creation left it to the body.
+    /// Empty for a create request that has the name only in its body.
     pub(crate) name: String,
-    /// Whether it was one.
+    /// Whether the request was a dry run.
     pub(crate) dry_run: bool,
 }
 
@@ -59,7 +59,7 @@ impl Event {
         }
     }
 
-    /// Whether it was sent to change something. Reviews of the user's permissions store nothing.
+    /// Whether the request tried to change something. Access reviews store nothing.
     pub(crate) fn is_write(&self) -> bool {
         let asks = ["selfsubjectaccessreviews", "selfsubjectrulesreviews", "selfsubjectreviews"];
         !self.dry_run && !asks.contains(&self.resource.as_str())
@@ -67,13 +67,13 @@ impl Event {
 }
 
 impl Cluster {
-    /// Now.
+    /// The current end of the audit log.
     pub(crate) fn mark(&self) -> Mark {
         Mark(self.log().metadata().unwrap().len())
     }
 
-    /// What a user has sent since then, except reads, in the order in which it was answered. Every
-    /// request that was answered is in it; one that is still under way is waited for.
+    /// The user's non-read requests after `since`, in completion order. Waits for in-flight
+    /// requests.
     pub(crate) fn audit(&self, user: &str, since: Mark) -> Vec<Event> {
         let begun = Instant::now();
         loop {
@@ -86,7 +86,7 @@ impl Cluster {
         }
     }
 
-    /// Those that were sent to change something.
+    /// Like [`Cluster::audit`], but only the writes.
     pub(crate) fn writes(&self, user: &str, since: Mark) -> Vec<Event> {
         self.audit(user, since).into_iter().filter(Event::is_write).collect()
     }
@@ -95,21 +95,21 @@ impl Cluster {
         std::fs::File::open(self.folder().join("audit.log")).unwrap()
     }
 
-    /// Events, and what was received and not answered yet.
+    /// Returns the completed events and the requests still in flight.
     fn read_since(&self, user: &str, Mark(since): Mark) -> (Vec<Event>, Vec<String>) {
         let mut log = self.log();
         log.seek(SeekFrom::Start(since.saturating_sub(1))).unwrap();
         let mut bytes = Vec::new();
         log.read_to_end(&mut bytes).unwrap();
-        // Both ends may be pieces of a character.
+        // Either end may split a UTF-8 character.
         let text = String::from_utf8_lossy(&bytes);
         let mut events = Vec::new();
         let mut under_way = BTreeMap::new();
         // The last piece is empty, or a line that is being written.
         let whole = text.rfind('\n').map_or(0, |end| end + 1);
-        // So was perhaps the one at the mark, which belongs to what was before.
+        // The mark may also split a line; that line predates it.
         let first = if since == 0 { 0 } else { text.find('\n').map_or(whole, |end| end + 1) };
-        // Most lines are about others, and are not read any further.
+        // Skip other users' lines without parsing them.
         for line in text[first..whole].lines().filter(|line| line.contains(user)) {
             let line: Value = serde_json::from_str(line).unwrap();
             if line["user"]["username"] != user {
@@ -120,7 +120,7 @@ impl Cluster {
                 "RequestReceived" => {
                     under_way.insert(id, line["requestURI"].to_string());
                 }
-                // One that was received before the mark belongs to what was before.
+                // Ignore requests received before the mark.
                 "ResponseComplete" | "Panic" if under_way.remove(&id).is_some() => {
                     events.push(Event::of(&line));
                 }

@@ -1,5 +1,5 @@
-//! The authority that signs the certificates of a cluster. Each cluster has a new one, which can be
-//! made again from its key.
+//! A test cluster's certificate authority. Each cluster has its own, which can be rebuilt from its
+//! key.
 
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DistinguishedName, DnType,
@@ -23,12 +23,12 @@ pub(crate) struct Leaf {
 }
 
 impl Authority {
-    /// With a new key.
+    /// Creates a CA with a new key.
     pub(crate) fn new() -> Self {
         Self::by(KeyPair::generate().unwrap())
     }
 
-    /// The one that has this private key, PEM.
+    /// Rebuilds a CA from its PEM private key.
     pub(crate) fn of(key: &str) -> Self {
         Self::by(KeyPair::from_pem(key).unwrap())
     }
@@ -43,12 +43,12 @@ impl Authority {
         Self { issuer, pem }
     }
 
-    /// Its own certificate.
+    /// The CA certificate as PEM.
     pub(crate) fn pem(&self) -> &str {
         &self.pem
     }
 
-    /// The same, DER.
+    /// The CA certificate as DER.
     pub(crate) fn der(&self) -> CertificateDer<'static> {
         self.issuer.der().clone()
     }
@@ -58,7 +58,7 @@ impl Authority {
         self.issuer.key().serialize_pem()
     }
 
-    /// For a server on the loopback address.
+    /// Issues a server certificate for the loopback address.
     pub(crate) fn server(&self) -> Leaf {
         let mut params = CertificateParams::default();
         params.distinguished_name = named("server", &[]);
@@ -69,7 +69,7 @@ impl Authority {
         self.leaf(params, ExtendedKeyUsagePurpose::ServerAuth)
     }
 
-    /// For a user of this name, who is in these groups.
+    /// Issues a client certificate for this user and groups.
     pub(crate) fn client(&self, name: &str, groups: &[&str]) -> Leaf {
         let mut params = CertificateParams::default();
         params.distinguished_name = named(name, groups);
@@ -101,7 +101,7 @@ impl Leaf {
 fn named(name: &str, groups: &[&str]) -> DistinguishedName {
     let mut named = DistinguishedName::new();
     named.push(DnType::CommonName, name);
-    // A name holds one value of each type; a second group would take the place of the first.
+    // A distinguished name holds one value per type, so a second group would replace the first.
     assert!(groups.len() < 2, "{groups:?}");
     for group in groups {
         named.push(DnType::OrganizationName, *group);

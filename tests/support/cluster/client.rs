@@ -1,5 +1,5 @@
-//! Requests to the API server without any code of the product: one connection for each, and the
-//! answer as it came.
+//! An API server client that shares no code with Countersign. It opens one connection per request
+//! and returns raw responses.
 
 use std::io;
 use std::net::{SocketAddr, TcpStream};
@@ -14,9 +14,9 @@ use super::user::Credential;
 use crate::support::http::{Answer, Connection};
 use crate::support::tls::{to_server, trusting};
 
-/// How long a test waits for what a controller is to do.
+/// How long to wait for a controller.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// How long for an answer.
+/// How long to wait for a response.
 const ANSWER: Duration = Duration::from_secs(60);
 
 pub(crate) const JSON: &str = "application/json";
@@ -51,7 +51,7 @@ impl Client {
         Self { address, ..self.clone() }
     }
 
-    /// Sends a request and gives back the whole answer.
+    /// Sends a request and returns the full response.
     pub(crate) fn send(
         &self,
         method: &str,
@@ -96,20 +96,19 @@ impl Client {
         self.ask("DELETE", path, JSON, &body)
     }
 
-    /// The object at a path, which is there.
+    /// Gets an object that must exist.
     pub(crate) fn read(&self, path: &str) -> Value {
         let (status, answer) = self.get(path);
         assert_eq!(status, 200, "{path}: {answer}");
         answer
     }
 
-    /// Server-side apply in the name of a field manager of its own, `setup`, which takes what
-    /// others own; gives back the object.
+    /// Forces a server-side apply as field manager `setup`, and returns the object.
     pub(crate) fn apply(&self, object: &Value) -> Value {
         self.apply_as("setup", object)
     }
 
-    /// The same, for a field manager.
+    /// Like [`Client::apply`], as another field manager.
     pub(crate) fn apply_as(&self, manager: &str, object: &Value) -> Value {
         let path = format!("{}?fieldManager={manager}&force=true", path(object));
         let (status, answer) = self.patch(&path, APPLY, object);
@@ -117,7 +116,7 @@ impl Client {
         answer
     }
 
-    /// Makes an object as client-side `kubectl apply` does.
+    /// Creates an object as client-side `kubectl apply` does.
     pub(crate) fn apply_as_kubectl(&self, object: &Value) {
         let last = "kubectl.kubernetes.io/last-applied-configuration";
         let mut body = object.clone();
@@ -129,7 +128,7 @@ impl Client {
         assert_eq!(status, 201, "{answer}");
     }
 
-    /// Waits until the object at a path is as it should be (null: until it is gone).
+    /// Polls until the object satisfies the predicate. A missing object is passed as null.
     pub(crate) fn wait_for(&self, path: &str, what: &str, is_so: impl Fn(&Value) -> bool) -> Value {
         let begun = Instant::now();
         loop {
@@ -164,7 +163,7 @@ fn exchange(
     connection.answer(method, &mut |_| Ok(()))
 }
 
-/// Status and body; a body that is no JSON as a string.
+/// Returns status and body. A non-JSON body becomes a string.
 fn value(answer: &Answer) -> (u16, Value) {
     let text = || Value::String(String::from_utf8_lossy(&answer.body).into_owned());
     (answer.status, serde_json::from_slice(&answer.body).unwrap_or_else(|_| text()))
@@ -178,7 +177,7 @@ pub(super) fn plain(address: SocketAddr, path: &str, body: &Value) -> (u16, Valu
     value(&exchange(&mut connection, asked, address, "", body.as_bytes()).unwrap())
 }
 
-/// Where an object is, by its kind and name.
+/// The object's API path.
 pub(crate) fn path(object: &Value) -> String {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let (api, kind) = (text(&object["apiVersion"]), text(&object["kind"]).to_lowercase());

@@ -1,6 +1,6 @@
-//! Where the connections end that an API server opens by itself: to the Services of webhooks and
-//! APIServices, to webhooks by URL, to nodes and pods. `tests/kubernetes/serve.py` sends them all to a
-//! socket in the cluster's folder. Without an [`Egress`] nothing answers there.
+//! Intercepts the API server's outgoing connections to webhooks, APIServices, nodes and pods.
+//! `tests/kubernetes/serve.py` routes them all to a socket in the cluster's folder. Without an
+//! [`Egress`], nothing listens there.
 
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpStream};
@@ -15,7 +15,7 @@ use super::Cluster;
 /// As in `serve.py`.
 const SOCKET: &str = "egress.sock";
 
-/// Answers at the socket of one cluster: loopback addresses are connected, all others refused.
+/// Serves a cluster's egress socket. Connects to loopback addresses and refuses all others.
 #[derive(Debug)]
 pub(crate) struct Egress {
     socket: PathBuf,
@@ -64,7 +64,7 @@ fn accept(listener: &UnixListener, shared: &Arc<Shared>) {
             return;
         }
         let (Ok(stream), shared) = (stream, Arc::clone(shared)) else { continue };
-        // It ends with the connection, which ends with the API server at the latest.
+        // The thread exits when the connection closes, at the latest with the API server.
         std::thread::spawn(move || serve(stream, &shared));
     }
 }

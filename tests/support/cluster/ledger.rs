@@ -1,5 +1,5 @@
-//! A place for a ledger in the cluster of the tests, and a user who has exactly the rights that
-//! `fixtures/kubernetes/ledger-role.yaml` grants.
+//! A ledger namespace in the test cluster, and a user with exactly the permissions in
+//! `fixtures/kubernetes/ledger-role.yaml`.
 
 use std::path::PathBuf;
 use std::sync::OnceLock;
@@ -11,7 +11,7 @@ use countersign::targets::kubernetes::client::{Access, Cluster as Connection, Id
 use super::user::User;
 use super::{Cluster, Namespace, cluster, rights};
 
-/// Grants what the manifest grants, in a namespace that is there; names are this user's own.
+/// Grants the ledger role in an existing namespace, under names unique to this user.
 pub(crate) fn grant(cluster: &Cluster, namespace: &str, user: &User) {
     cluster.made(&rights::ledger(namespace, user.name()));
     for path in [
@@ -23,13 +23,12 @@ pub(crate) fn grant(cluster: &Cluster, namespace: &str, user: &User) {
     }
 }
 
-/// Waits until a user may read what is at a path: the API server learns of new rights a little later
-/// than they are granted.
+/// Waits until the user can read `path`: RBAC changes take a moment to propagate.
 pub(crate) fn allowed(user: &User, path: &str) {
     user.client().wait_for(path, "the right is in force", |answer| answer["code"] != 403);
 }
 
-/// A namespace that no other test has, and a user who may keep a ledger there.
+/// Creates a unique namespace and a user who may keep a ledger there.
 pub(crate) fn granted() -> (Namespace, User) {
     let cluster = cluster();
     let (namespace, user) = (cluster.namespace("ledger"), cluster.user());
@@ -37,7 +36,7 @@ pub(crate) fn granted() -> (Namespace, User) {
     (namespace, user)
 }
 
-/// What the cluster of the tests is.
+/// The test cluster's identity.
 pub(crate) fn identity() -> &'static Identity {
     static IDENTITY: OnceLock<Identity> = OnceLock::new();
     IDENTITY.get_or_init(|| {
@@ -55,7 +54,7 @@ fn access(kubeconfig: PathBuf) -> Access {
     Access { kubeconfig: vec![kubeconfig], context, patience, proxies, pod: None }
 }
 
-/// A ledger's place by this kubeconfig.
+/// A ledger location that uses this kubeconfig.
 pub(crate) fn location(kubeconfig: PathBuf, namespace: &str) -> Location {
     let Identity { uid, ca_spki } = identity().clone();
     Location {

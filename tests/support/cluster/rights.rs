@@ -1,4 +1,4 @@
-//! What `fixtures/kubernetes` grants, for the namespace and the users of a test.
+//! The RBAC manifests in `fixtures/kubernetes`, adapted to a test's namespace and users.
 
 use std::path::Path;
 
@@ -19,22 +19,22 @@ pub(crate) fn manifest(name: &str) -> Vec<Value> {
     serde_saphyr::from_multiple(&text).unwrap()
 }
 
-/// What [`TARGET`] grants, for one user in one namespace, under names of its own.
+/// [`TARGET`] for one user and namespace, with unique object names.
 pub(crate) fn target(namespace: &str, user: &str) -> Vec<Value> {
     own(TARGET, ("shop", &["planner", "applier"]), namespace, user)
 }
 
-/// The same of [`LEDGER`].
+/// Like [`target`], for [`LEDGER`].
 pub(crate) fn ledger(namespace: &str, user: &str) -> Vec<Value> {
     own(LEDGER, ("countersign", &["applier"]), namespace, user)
 }
 
-/// The same of [`EVIDENCE`].
+/// Like [`target`], for [`EVIDENCE`].
 pub(crate) fn evidence(namespace: &str, user: &str) -> Vec<Value> {
     own(EVIDENCE, ("shop", &["planner"]), namespace, user)
 }
 
-/// A manifest that names `from`: a namespace, and users who are all granted the same.
+/// Replaces the namespace and users in `from`, who all have the same grants, with the test's.
 fn own(name: &str, from: (&str, &[&str]), namespace: &str, user: &str) -> Vec<Value> {
     let mut objects = manifest(name);
     for object in &mut objects {
@@ -62,13 +62,13 @@ fn own(name: &str, from: (&str, &[&str]), namespace: &str, user: &str) -> Vec<Va
     objects
 }
 
-/// What a list of an object holds; nothing where it lacks.
+/// The items of an array field; empty if the field is missing.
 fn each<'o>(object: &'o mut Value, member: &str) -> impl Iterator<Item = &'o mut Value> + use<'o> {
     object.get_mut(member).and_then(Value::as_array_mut).into_iter().flatten()
 }
 
 impl Cluster {
-    /// Makes objects, or makes them so.
+    /// Creates or updates the objects.
     pub(crate) fn made(&self, objects: &[Value]) {
         let admin = self.admin();
         for object in objects {

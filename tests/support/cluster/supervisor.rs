@@ -1,4 +1,4 @@
-//! The process that has the servers of a cluster, and what it is given.
+//! The process that runs a cluster's servers, and its input files.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::os::unix::process::CommandExt as _;
@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::authority::{Authority, Leaf};
 use super::{USERS, random, user_name};
 
-/// Who the servers are, and the groups they are in.
+/// The user name and group of each server.
 const SERVERS: [(&str, &str); 4] = [
     ("supervisor", "system:masters"),
     ("kube-controller-manager", "system:masters"),
@@ -18,8 +18,7 @@ const SERVERS: [(&str, &str); 4] = [
     ("kwok", "system:masters"),
 ];
 
-/// The process that has the servers; it ends when its standard input does, and that does with this
-/// process.
+/// Runs the servers. It exits when its stdin closes, so it cannot outlive this process.
 #[derive(Debug)]
 pub(super) struct Supervisor {
     process: Child,
@@ -27,7 +26,7 @@ pub(super) struct Supervisor {
     answers: BufReader<ChildStdout>,
 }
 
-/// What the supervisor writes into the folder of the cluster.
+/// The files that the supervisor writes to the cluster's folder.
 pub(super) fn files(authority: &Authority) -> Value {
     let mut files = serde_json::Map::new();
     let mut pair = |name: &str, Leaf { pem, key }: Leaf| {
@@ -55,7 +54,7 @@ impl Supervisor {
             .args(arguments)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            // A signal to the group of the tests leaves it time to end the servers.
+            // A separate process group lets it stop the servers when the tests are signalled.
             .process_group(0)
             .spawn()
             .unwrap();
@@ -83,7 +82,7 @@ impl Supervisor {
 impl Drop for Supervisor {
     fn drop(&mut self) {
         drop(self.commands.take());
-        // Whether it ended well is of no concern any more.
+        // The exit status no longer matters.
         drop(self.process.wait());
     }
 }

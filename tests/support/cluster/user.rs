@@ -37,12 +37,12 @@ impl User {
         Self { place, name: name.to_owned(), credential: Credential::Certificate(leaf) }
     }
 
-    /// As the audit log has it.
+    /// The name in the audit log.
     pub(crate) fn name(&self) -> &str {
         &self.name
     }
 
-    /// The token of a user who has one.
+    /// The user's token. Only for token users.
     pub(crate) fn token(&self) -> &str {
         match &self.credential {
             Credential::Token(token) => token,
@@ -50,12 +50,12 @@ impl User {
         }
     }
 
-    /// The same user with a certificate, which a proxy that ends TLS does not pass on.
+    /// The same user with a client certificate, which a TLS-terminating proxy cannot forward.
     pub(crate) fn by_certificate(&self) -> Self {
         Self::with_certificate(Arc::clone(&self.place), &self.name, &[])
     }
 
-    /// Requests in this name.
+    /// A client that authenticates as this user.
     pub(crate) fn client(&self) -> Client {
         Client::new(self.place.address, &self.place.authority, &self.credential)
     }
@@ -65,21 +65,21 @@ impl User {
         self.kubeconfig_to(folder, &self.place.server, self.place.authority.pem())
     }
 
-    /// The same for another address, with the authority (PEM) of its server.
+    /// Writes a kubeconfig for another server and its CA (PEM).
     pub(crate) fn kubeconfig_to(&self, folder: &Path, server: &str, ca: &str) -> PathBuf {
         let path = folder.join("kubeconfig");
-        // YAML reads JSON.
+        // JSON is valid YAML.
         std::fs::write(&path, format!("{:#}\n", self.kubeconfig_value(server, ca))).unwrap();
         path
     }
 
-    /// The same by way of a proxy before this cluster.
+    /// Writes a kubeconfig that connects through `proxy`.
     pub(crate) fn kubeconfig_by(&self, folder: &Path, proxy: &Proxy) -> PathBuf {
         let server = format!("https://{}", proxy.address());
         self.kubeconfig_to(folder, &server, self.place.authority.pem())
     }
 
-    /// A kubeconfig, to be changed before it is written.
+    /// The kubeconfig as a value that tests can modify.
     pub(crate) fn kubeconfig_value(&self, server: &str, ca: &str) -> Value {
         let user = match &self.credential {
             Credential::Token(token) => json!({"token": token}),

@@ -1,4 +1,4 @@
-//! The server, with the `git` of the machine as its client.
+//! Tests the server with the installed `git` as its client.
 
 use std::process::Output;
 

@@ -14,17 +14,17 @@ pub(crate) enum Fault {
     Stall,
     /// It is forwarded, and its answer never comes back.
     StallAfter,
-    /// Its answer comes back so much later.
+    /// The response is delayed.
     Delay(Duration),
-    /// It is forwarded so much later, even if nobody waits for its answer any more.
+    /// The request is delayed, then forwarded even if the client has left.
     Hold(Duration),
-    /// It is held until the test forwards or cuts it; see [`super::Proxy::held`].
+    /// It is held until the test forwards or cuts it; see [`super::Proxy::wait_until_held`].
     Gate,
     /// A part of its head is forwarded, then both connections are cut.
     CutHead,
-    /// The same with half of its body; with all but the end of its head where it has none.
+    /// Cuts after half of the body or, without a body, just before the end of the head.
     CutBody,
-    /// It is forwarded and was answered; the connection is cut instead of the answer.
+    /// The server handles it, but the connection is cut before the response.
     CutAfter,
     /// As [`Fault::CutAfter`], with half of the answer.
     CutWithin,
@@ -37,7 +37,7 @@ pub(crate) enum Fault {
 }
 
 impl Fault {
-    /// What the proxy answers by itself.
+    /// The response that the proxy sends without forwarding, if any.
     pub(super) fn answered(self) -> Option<Vec<u8>> {
         match self {
             Self::Answer(status) => {
@@ -74,7 +74,7 @@ impl Fault {
     }
 }
 
-/// A method, or several with `|` between them, and a part of path or query; either may be empty.
+/// Methods separated by `|`, and a substring of the path or query. Either may be empty.
 pub(crate) type Kind = (&'static str, &'static str);
 
 fn is_of((methods, target): Kind, request: &Request) -> bool {
@@ -114,28 +114,28 @@ pub(crate) struct Rule {
 }
 
 impl Rule {
-    /// Every request, without an end.
+    /// Applies `fault` to every request.
     pub(crate) fn each(fault: Fault) -> Self {
         let which = |_: &Request| true;
         Self { fault, of: ("", ""), which, after: None, skip: 0, times: usize::MAX, met: None }
     }
 
-    /// Those of this kind.
+    /// Only requests that match this pattern.
     pub(crate) fn on(self, of: Kind) -> Self {
         Self { of, ..self }
     }
 
-    /// Only those for which this is true, such as [`writes`].
+    /// Only requests that satisfy this predicate, such as [`writes`].
     pub(crate) fn which(self, which: fn(&Request) -> bool) -> Self {
         Self { which, ..self }
     }
 
-    /// Those that come after the first one of this kind.
+    /// Only requests after the first match of this pattern.
     pub(crate) fn after(self, of: Kind) -> Self {
         Self { after: Some(of), ..self }
     }
 
-    /// From the one with this number on, counted from 1.
+    /// Starts at the matching request with this number (1-based).
     pub(crate) fn from(self, number: usize) -> Self {
         Self { skip: number - 1, ..self }
     }
