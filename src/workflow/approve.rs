@@ -1,4 +1,4 @@
-//! Decisions about plans: who decides has seen the plan, and signs its digest.
+//! Approves and rejects plans: a person reviews the plan and signs its digest.
 
 mod branch;
 mod confirm;
@@ -27,35 +27,35 @@ pub(crate) use confirm::{Question, questions};
 pub use push::Pushed;
 pub(crate) use push::branch_of_signatures;
 
-/// An approval that is asked for.
+/// The options of an approval.
 #[derive(Clone, Debug, Default)]
 pub struct ApproveRequest {
-    /// The plan's folder; without it, every plan that waits for this person.
+    /// The plan's folder. Defaults to every plan awaiting this person's approval.
     pub plan: Option<PathBuf>,
     /// Whether the plan is committed with the signature, and pushed.
     pub push: bool,
     /// A key file, or `agent:SHA256:…`; by default the one key that trust.json knows.
     pub key: Option<String>,
-    /// How long it holds, in seconds.
+    /// How long the approval is valid, in seconds.
     pub expires_in: i64,
-    /// Why, for those who read it later.
+    /// The reason to record in the approval.
     pub reason: String,
-    /// The whole digest of each plan, instead of being asked.
+    /// The full digest of each plan. Skips the confirmation prompts.
     pub digest: Vec<Digest>,
-    /// Classes of change that are known and wanted, instead of being asked.
+    /// Classes of change to accept without a prompt.
     pub acknowledge: Vec<Class>,
     /// Whether the statement is only written, to be signed by `ssh-keygen`.
     pub prepare: bool,
-    /// Digest of the plan that the person read before this call, if they did: another one is not signed.
+    /// The digest of the plan that the person already reviewed, if any. No other plan is signed.
     pub shown: Option<Digest>,
 }
 
-/// A rejection that is asked for.
+/// The options of a rejection.
 #[derive(Clone, Debug)]
 pub struct RejectRequest {
     /// The plan's folder.
     pub plan: PathBuf,
-    /// Why.
+    /// The reason to record in the rejection.
     pub reason: String,
     /// As for an approval.
     pub key: Option<String>,
@@ -65,10 +65,10 @@ pub struct RejectRequest {
     pub push: bool,
 }
 
-/// A decision that was signed, or prepared.
+/// A decision that was signed or prepared for signing.
 #[derive(Clone, Debug)]
 pub struct Signed {
-    /// What it says.
+    /// Approval or rejection.
     pub decision: Decision,
     /// Its id.
     pub id: ApprovalId,
@@ -76,29 +76,29 @@ pub struct Signed {
     pub principal: Label,
     /// Digest of the plan.
     pub plan: Digest,
-    /// Until when it counts.
+    /// When it expires.
     pub expires: Instant,
-    /// The file that has it.
+    /// The file it was written to.
     pub file: String,
-    /// The command that signs it, where it was only prepared.
+    /// The command to sign it, if it was only prepared.
     pub sign: Option<String>,
-    /// What comes next, for people; empty if nothing does.
+    /// The next step to display; empty if there is none.
     pub next: String,
 }
 
-/// What came of an approval.
+/// The result of [`approve`].
 #[derive(Clone, Debug, Default)]
 pub struct Approved {
-    /// What was signed now; nothing where all signatures were there already.
+    /// The new signatures; empty if all of them already existed.
     pub signed: Vec<Signed>,
-    /// The branch that has them.
+    /// The branch they were pushed to.
     pub pushed: Option<Pushed>,
 }
 
-/// Signs an approval of a plan, or of all that wait for this person.
+/// Approves one plan, or all plans awaiting this person's approval.
 ///
 /// # Errors
-/// [`WorkflowError`]; nothing is signed where an answer is wrong.
+/// [`WorkflowError`]. Nothing is signed if a confirmation prompt is answered incorrectly.
 pub fn approve(
     args: &ApproveRequest,
     session: &mut Session<'_>,
@@ -128,12 +128,12 @@ pub fn approve(
     Ok(Approved { signed, pushed })
 }
 
-/// A plan that may be decided about, and what was found in it.
+/// A plan to approve or reject, with the results of the offline checks.
 struct PlanUnderReview<'t> {
     folder: PlanFolder,
     trusted: &'t Trusted,
     examined: Examined,
-    /// Whether an apply of it was begun, and may have done a part.
+    /// Whether an apply has started and may have made some of the changes.
     begun: bool,
 }
 
@@ -158,7 +158,7 @@ fn desk<'t>(
     Ok(PlanUnderReview { folder, trusted, examined, begun })
 }
 
-/// Refuses a plan that is another one than the person read.
+/// Fails if the plan differs from the one that the person reviewed.
 fn unchanged_since(shown: Option<Digest>, desk: &PlanUnderReview<'_>) -> Result<(), WorkflowError> {
     let digest = desk.examined.plan().digest();
     match shown {
@@ -168,18 +168,18 @@ fn unchanged_since(shown: Option<Digest>, desk: &PlanUnderReview<'_>) -> Result<
         )
         .because(format!("you read {shown}"))
         .because(format!("the plan is now {digest}"))
-        .hint("read it again, and decide about what it does now")),
+        .hint("review the current plan, then decide again")),
         Some(_) | None => Ok(()),
     }
 }
 
-/// What the folder of a plan has against it: it has changed since.
+/// Returns an error if the target's files changed after planning.
 fn stale(desk: &PlanUnderReview<'_>, session: &mut Session<'_>) -> Option<WorkflowError> {
     let stale = drift::of_files(&desk.examined, desk.begun, desk.trusted, session)?;
     Some(WorkflowError::refusal(&stale, &desk.folder.shown))
 }
 
-/// The statement that is to be signed.
+/// Builds the statement to sign.
 fn approval(
     args: &ApproveRequest,
     desk: &PlanUnderReview<'_>,
@@ -191,7 +191,7 @@ fn approval(
     if args.expires_in > most {
         return Err(WorkflowError::new(
             Code::Error,
-            format!("trust.json lets nobody approve for longer than {hours} hours"),
+            format!("trust.json does not allow approvals for longer than {hours} hours"),
         )
         .hint("choose a shorter --expires-in"));
     }
@@ -210,7 +210,7 @@ fn approval(
     })
 }
 
-/// What this person said to the contrary where the clock was ahead: its time is later than now.
+/// Finds this person's `said` decisions that are dated after `now` because of clock skew.
 fn ahead(
     desk: &PlanUnderReview<'_>,
     person: &Person,
@@ -222,7 +222,7 @@ fn ahead(
     own.filter(|one| one.approved_at > now).map(|one| one.approval_id.clone()).collect()
 }
 
-/// Signs a no, which refuses the plan; it also takes back one's own approval.
+/// Signs a rejection, which blocks the plan and withdraws the signer's own approval.
 ///
 /// # Errors
 /// [`WorkflowError`].
@@ -253,7 +253,7 @@ pub fn reject(args: &RejectRequest, session: &mut Session<'_>) -> Result<Signed,
     Ok(signed)
 }
 
-/// Everything that stands against the plan but missing approvals: those are what this is for.
+/// Fails if the plan is refused for a reason that an approval cannot fix.
 fn refuse_what_no_approval_mends(desk: &PlanUnderReview<'_>) -> Result<(), WorkflowError> {
     let approvals_mend = |refusal: &&Refusal| {
         matches!(
@@ -272,8 +272,8 @@ fn refuse_what_no_approval_mends(desk: &PlanUnderReview<'_>) -> Result<(), Workf
     Err(fault)
 }
 
-/// Refuses an approval that would neither fill a place nor take back a no: a signature for nothing
-/// misleads whoever sees it.
+/// Fails if the approval would neither count towards the quorum nor withdraw a rejection. Such a
+/// signature would be misleading.
 fn would_count(desk: &PlanUnderReview<'_>, approval: &Approval) -> Result<(), WorkflowError> {
     let standing = desk.examined.count_with(desk.trusted, approval);
     let standing = standing.map_err(|error| {
@@ -291,7 +291,7 @@ fn would_count(desk: &PlanUnderReview<'_>, approval: &Approval) -> Result<(), Wo
     }
     if standing.rejected.contains(who) {
         return Err(WorkflowError::new(Code::Error, format!("{who} rejected this plan just now"))
-            .because("of two statements of the same second, the no counts")
+            .because("a rejection overrides an approval signed in the same second")
             .hint("run the same command again"));
     }
     let wanted: Vec<_> =
@@ -303,14 +303,14 @@ fn would_count(desk: &PlanUnderReview<'_>, approval: &Approval) -> Result<(), Wo
         Code::Error,
         format!("an approval by {who} would not count for this plan"),
     )
-    .because(format!("it needs {}; who could: {could}", wanted.join(" and ")))
+    .because(format!("it needs {}; eligible approvers: {could}", wanted.join(" and ")))
     .because(
-        "whoever asked for a plan, or owns its planner, approves it only where trust.json says so",
+        "the requester and the planner's owner can approve only if trust.json allows it",
     )
-    .hint("ask one of those who could"))
+    .hint("ask one of the eligible approvers"))
 }
 
-/// Signs a decision, or prepares that, and says what comes next unless it is `pushed`.
+/// Signs a decision or prepares it for signing. Suggests a next step unless it will be `pushed`.
 fn sign(
     desk: &PlanUnderReview<'_>,
     person: &Person,
@@ -358,14 +358,14 @@ fn sign(
     Ok(signed)
 }
 
-/// What comes next: others see a decision once it is committed.
+/// Describes the next step. Others see a decision only after it is committed.
 fn next(desk: &PlanUnderReview<'_>, person: &Person, decision: Decision) -> String {
     let PlanFolder { shown, folder, .. } = &desk.folder;
     let (word, back) = match decision {
         Decision::Approve => ("Approve", String::new()),
         Decision::Reject => {
             let who = &person.principal;
-            ("Reject", format!("{who} takes it back with: countersign approve {shown}\n"))
+            ("Reject", format!("{who} can withdraw it with: countersign approve {shown}\n"))
         }
     };
     let next = match files::git_work_tree_above(folder.path()) {

@@ -1,5 +1,5 @@
-//! Asks the user's model with evidence, and has its proposal planned like any other. What leaves the machine
-//! is shown before, unless the trusted configuration lets that kind of it go.
+//! Sends a question and evidence to the user's model, and plans its proposal like any other.
+//! Evidence is shown for confirmation first, unless the trusted configuration allows its kind.
 
 mod conversation;
 mod giving;
@@ -24,50 +24,50 @@ use crate::intake;
 use crate::model::{Client, ModelError};
 use crate::review::Detail;
 
-/// Requests for one question, at most.
+/// The maximum number of requests per question.
 const REQUESTS: usize = 4;
-/// How often a model is told what is wrong with its proposal.
+/// How many times the model may correct an invalid proposal.
 const CORRECTIONS: usize = 2;
-/// Part of what a model can read that goes to evidence.
+/// The share of the model's input budget that is used for evidence.
 const EVIDENCE_PERCENT: usize = 70;
-/// Tokens of evidence at most: more makes answers slower and not better.
+/// The evidence limit in tokens. More makes answers slower without improving them.
 const MOST_EVIDENCE: usize = 40_000;
 
-/// What is asked, and of whom.
+/// A question for a model, with its options.
 #[derive(Clone, Debug, Default)]
 pub struct AskRequest {
     /// The question, with the target that it is about.
     pub evidence: EvidenceRequest,
     /// Name of the model in the configuration; by default the only one.
     pub model: Option<Label>,
-    /// Whether a proposal is wanted, and not only an explanation.
+    /// Whether to ask for a proposal instead of an explanation.
     pub plans: bool,
     /// Name of the plan.
     pub name: Option<Label>,
-    /// Person who asked.
+    /// The person who requested the change.
     pub requested_by: Option<Label>,
-    /// How much of the texts of a plan is shown.
+    /// How much of the plan to show.
     pub detail: Option<Detail>,
     /// Folder that evidence, requests and answers are written to.
     pub save: Option<PathBuf>,
-    /// Whether nothing is sent: the first request is only made.
+    /// Whether to build the first request without sending it.
     pub dry_run: bool,
 }
 
-/// What came of it.
+/// The result of [`ask`].
 #[derive(Debug, Default)]
 pub struct Asked {
-    /// What the model says. Untrusted.
+    /// The model's answer. Untrusted.
     pub answer: String,
-    /// The same without its proposal.
+    /// The answer without its proposal.
     pub words: String,
-    /// The plan, if one was wanted and proposed.
+    /// The plan, if one was requested and proposed.
     pub planned: Option<Planned>,
     /// The exact bytes of the first request.
     pub request: Vec<u8>,
-    /// Tokens that were read and written, in all.
+    /// Total input and output tokens.
     pub tokens: (u64, u64),
-    /// Requests that were answered.
+    /// The number of answered requests.
     pub requests: usize,
     /// Name of the model.
     pub model: String,
@@ -76,11 +76,11 @@ pub struct Asked {
 /// Asks a model.
 ///
 /// # Errors
-/// [`WorkflowError`]: nothing may be sent, the model gives no answer, or no proposal that can be planned.
+/// Sending is not allowed, the model does not answer, or its proposal cannot be planned.
 pub fn ask(args: &AskRequest, session: &mut Session<'_>) -> Result<Asked, WorkflowError> {
     let trusted = session.trusted(false)?;
     let (name, entry) = chosen(args, &trusted)?;
-    // The address gets the key: that of a request's checkout gets none.
+    // The API key is sent to the configured URL, so a pull request must not be able to set it.
     outward::confirmed(&trusted.config, session)?;
     session.catch_signals().map_err(|error| WorkflowError::of(Code::Error, &error))?;
     let found = evidence(&args.evidence, session)?;
@@ -111,13 +111,13 @@ pub fn ask(args: &AskRequest, session: &mut Session<'_>) -> Result<Asked, Workfl
     Ok(asking.done)
 }
 
-/// One question while it is asked.
+/// The state of a question in progress.
 struct Asking<'a> {
     args: &'a AskRequest,
     entry: &'a ModelEntry,
     client: &'a Client,
     found: &'a Found,
-    /// Digests of what was sent of it.
+    /// Digests of the evidence sent so far.
     evidence: Vec<Digest>,
     done: Asked,
 }
@@ -151,7 +151,7 @@ impl Asking<'_> {
             let masked = self.found.masker.text(&answer.text);
             if let Some(ids) = intake::wanted(&answer.text) {
                 if number == REQUESTS {
-                    return Err(WorkflowError::new(Code::Error, "the model goes on asking for evidence")
+                    return Err(WorkflowError::new(Code::Error, "the model keeps asking for evidence")
                         .hint("ask about fewer objects with `--about`, or give the model a larger `context-tokens`"));
                 }
                 let room = self.entry.context_tokens.saturating_sub(self.entry.answer_tokens);
@@ -169,7 +169,7 @@ impl Asking<'_> {
             }
             let words = intake::words_around(&answer.text).filter(|_| self.args.plans);
             let Some(words) = words else {
-                // An explanation; also why it proposes nothing.
+                // The answer is an explanation, possibly of why nothing is proposed.
                 self.done.words = answer.text;
                 return Ok(());
             };
@@ -184,18 +184,18 @@ impl Asking<'_> {
             let is_of_the_answer = matches!(error.code(), Code::Error | Code::NotApplyable);
             if !is_of_the_answer || corrections == CORRECTIONS || number == REQUESTS {
                 return Err(error.hint(
-                    "ask in other words, or write the change yourself: `countersign plan -f FILE`",
+                    "rephrase the question, or write the change yourself: `countersign plan -f FILE`",
                 ));
             }
             corrections += 1;
-            session.note("The proposal cannot be planned; the model is told why.");
-            // It quotes values of the target, which nobody agreed to send.
+            session.note("The proposal cannot be planned; asking the model to correct it.");
+            // The error may quote values from the target that the user has not agreed to send.
             let problems = masker::unquoted(&error.lines(None), &conversation.text());
             conversation.correct(masked, &self.found.masker.text(&problems));
         }
     }
 
-    /// Has the answer planned, like a file that somebody gave.
+    /// Plans the answer like any input file.
     fn planned(
         &self,
         answer: &str,
@@ -211,7 +211,7 @@ impl Asking<'_> {
         let args = PlanRequest {
             file: vec![PathBuf::from("-")],
             name: self.args.name.clone(),
-            // Where there are several targets, the objects say which one is meant.
+            // With several targets, the proposal's objects determine the target.
             env: Some(self.found.environment.clone()),
             target: self.found.target.clone(),
             requested_by: self.args.requested_by.clone(),
@@ -225,7 +225,7 @@ impl Asking<'_> {
         plan(&args, &mut Session::new(&context, &mut giving))
     }
 
-    /// Lets evidence go, or asks whether it may.
+    /// Asks before sending evidence, unless the configuration allows all of its kinds.
     fn may_send(
         &mut self,
         evidence: &Evidence,
@@ -247,10 +247,10 @@ impl Asking<'_> {
         let kinds = kinds.join(", ");
         let refused = |message: &str| {
             WorkflowError::new(Code::Error, message)
-                .hint(format!("`countersign evidence` shows what would be sent; `send` of the model in countersign.toml lets kinds of it go: {kinds}"))
+                .hint(format!("`countersign evidence` shows what would be sent; to allow it, add to the model's `send` in countersign.toml: {kinds}"))
         };
         if !session.answers() {
-            return Err(refused("evidence would be sent, and nobody can be asked"));
+            return Err(refused("sending evidence needs confirmation, but input is not interactive"));
         }
         session.hear(Event::Sending { text: evidence.text(), address });
         let question = format!("Type yes to send this ({kinds}) to {address}:");
@@ -260,13 +260,13 @@ impl Asking<'_> {
         Ok(())
     }
 
-    /// An error of the provider, who may repeat the key.
+    /// Masks a provider error, which may echo the API key.
     fn fault(&self, error: &ModelError) -> WorkflowError {
         let said = self.found.masker.text(&error.to_string());
         WorkflowError::new(model_fault(error).code(), said.as_str()).hint(error.hint())
     }
 
-    /// Looks whether the folder for that is new or empty: files of two questions would pass for one.
+    /// Requires the `--save` folder to be new or empty, so that two questions are not mixed up.
     fn may_save(&self, session: &Session<'_>) -> Result<(), WorkflowError> {
         let Some(typed) = &self.args.save else { return Ok(()) };
         let is_used = std::fs::read_dir(session.path(typed)).is_ok_and(|found| found.count() > 0);
@@ -277,7 +277,7 @@ impl Asking<'_> {
         Ok(())
     }
 
-    /// Writes down what was sent and answered, where somebody wants that.
+    /// Writes a file to the `--save` folder, if there is one.
     fn keep(&self, name: &str, bytes: &[u8], session: &Session<'_>) -> Result<(), WorkflowError> {
         let Some(folder) = &self.args.save else { return Ok(()) };
         let path = session.path(folder);
@@ -287,7 +287,7 @@ impl Asking<'_> {
     }
 }
 
-/// The model that is named, or the only one.
+/// Selects the named model, or the only configured one.
 fn chosen(args: &AskRequest, trusted: &Trusted) -> Result<(Label, ModelEntry), WorkflowError> {
     let models = &trusted.config.models;
     let names: Vec<&str> = models.keys().map(Label::as_str).collect();

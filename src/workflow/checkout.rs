@@ -1,4 +1,4 @@
-//! The checkout that the project lies in, for commands about edits and requests.
+//! Access to the project's Git checkout, for commands that handle edits and pull requests.
 
 use std::time::Duration;
 
@@ -12,10 +12,10 @@ use crate::request::{RequestError, WorkTree, write_rules};
 use crate::workflow::Session;
 use crate::workflow::WorkflowError;
 
-/// Opens it; each run of git may take this long.
+/// Opens the checkout, with a timeout for each Git command.
 ///
 /// # Errors
-/// There is none, or git fails.
+/// The project is not in a checkout, or Git fails.
 pub(crate) fn open(
     patience: Duration,
     session: &mut Session<'_>,
@@ -25,7 +25,7 @@ pub(crate) fn open(
     WorkTree::of(&project, &surroundings).map_err(|error| fault(&error))
 }
 
-/// Configuration, trust root and policies of a commit, in a folder of their own for as long as the value lives.
+/// Extracts a commit's configuration, trust root and policies into a temporary folder.
 ///
 /// # Errors
 /// They cannot be read or written.
@@ -39,7 +39,7 @@ pub(crate) fn rules(
     Ok(files)
 }
 
-/// A new private folder for copies of files.
+/// Creates a private temporary folder.
 pub(crate) fn scratch(kind: &str, session: &Session<'_>) -> Result<Scratch, WorkflowError> {
     let name: ApprovalId = keys::random_id()?;
     let made = Scratch::made(&session.state()?.join(kind), name.as_str());

@@ -1,4 +1,4 @@
-//! How a command reaches the target of a proposal.
+//! Connects to the target of a proposal.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -24,21 +24,21 @@ use crate::workflow::WorkflowError;
 pub(crate) struct Purpose<'p> {
     /// The target that a plan was made for.
     pub(crate) planned: Option<&'p TargetIdentity>,
-    /// Namespace of objects that name none.
+    /// The default namespace for objects without one.
     pub(crate) namespace: Option<&'p Label>,
-    /// Whether what is previewed is going to be executed.
+    /// Whether the previewed changes will be executed.
     pub(crate) executes: bool,
-    /// Whether only files of the project are looked at, so that no secret is needed.
+    /// Whether only project files are read, so that no secrets are needed.
     pub(crate) files_only: bool,
 }
 
 impl Purpose<'_> {
-    /// Finding out whether files belong to a target.
+    /// Options for checking which files belong to a target.
     pub(crate) const FILES: Self =
         Self { planned: None, namespace: None, executes: false, files_only: true };
 }
 
-/// The connection to the target of a proposal.
+/// Opens a connection to the target of a proposal.
 pub(crate) fn target<'a>(
     proposal: &Proposal,
     purpose: Purpose<'_>,
@@ -46,7 +46,7 @@ pub(crate) fn target<'a>(
     session: &mut Session<'_>,
 ) -> Result<Box<dyn Execute + 'a>, WorkflowError> {
     let config = &trusted.config;
-    // A target that is not there is for whoever looks for it to say.
+    // An unknown target is reported later, when it is used.
     let target = config.target(&proposal.environment, &proposal.target).ok();
     let starts = target.is_some_and(Target::is_previewed_by_writing) && !purpose.files_only;
     if starts {
@@ -86,7 +86,7 @@ pub(crate) fn target<'a>(
 }
 
 #[cfg(feature = "kube-client")]
-/// The way to a cluster by the name of a context, as `kubectl` finds it.
+/// The connection settings for a kubeconfig context, resolved as `kubectl` does.
 pub(crate) fn access(context: &str, session: &mut Session<'_>) -> Access {
     let directory = session.directory.clone();
     Access::of(context, &session.environment, &directory, connect::PATIENCE)

@@ -1,5 +1,5 @@
-//! What a workflow works with: the project it is in, the trusted side, and the user's state folder. Found
-//! when asked for, never guessed.
+//! Locates the project, the trusted side and the user's state folder, on demand and without
+//! guessing.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -18,15 +18,14 @@ use crate::document::ids::{Digest, Label};
 use crate::gate::{Trusted, TrustedError};
 use crate::ledger::{Ledger, TargetKey};
 
-/// Names the user's state folder.
+/// The environment variable that overrides the state folder.
 const STATE: &str = "COUNTERSIGN_STATE";
 
-/// See the module.
+/// The environment that a workflow runs in.
 pub struct Context {
-    /// Environment variables that the program knows.
+    /// The environment variables that Countersign itself reads.
     pub variables: BTreeMap<String, String>,
-    /// The whole environment: for the program git, and for credentials, which are found in it as their
-    /// own tools find them.
+    /// The full environment, for running Git and for finding credentials as their own tools do.
     pub environment: Vec<(OsString, OsString)>,
     /// The folder to work in.
     pub directory: PathBuf,
@@ -36,30 +35,30 @@ pub struct Context {
     pub program: PathBuf,
     /// Host name, for locks.
     pub host: String,
-    /// Whether a person started this at a terminal. Where nobody did, `trusted` must be named for
-    /// whatever decides.
+    /// Whether the session is interactive. If not, commands that enforce approvals require an
+    /// explicit `trusted` folder.
     pub attended: bool,
     /// Reads the clock.
     pub clock: Arc<dyn Fn() -> Instant + Send + Sync>,
-    /// Whether somebody asked to stop.
+    /// Set when an interrupt is received.
     pub interrupted: Arc<AtomicBool>,
     pub(crate) known: Mutex<Known>,
 }
 
-/// What was found out, and is not asked again.
+/// State cached for the duration of one command.
 #[derive(Default)]
 pub(crate) struct Known {
     ledgers: Vec<Kept>,
-    /// Whether the configuration may start programs and reach addresses, once that was asked.
+    /// The cached result of confirming the settings that run programs or contact addresses.
     pub(super) outward: Option<Result<(), WorkflowError>>,
-    /// What was built from the work tree, by environment and target.
+    /// Manifests rendered from the work tree, by environment and target.
     pub(super) built: BTreeMap<(Label, Label), Built>,
-    /// The target of the ledger that was asked for last.
+    /// The target whose ledger was opened last.
     target: Option<TargetKey>,
     spends: bool,
 }
 
-/// A ledger that is open.
+/// An open ledger and its cache key.
 struct Kept {
     configured: config::Ledger,
     files: bool,
@@ -67,7 +66,7 @@ struct Kept {
 }
 
 impl fmt::Debug for Context {
-    /// Without the environment, which can hold credentials.
+    /// Omits the environment, which can contain credentials.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { directory, trusted, host, attended, .. } = self;
         f.debug_struct("Context")
@@ -99,7 +98,7 @@ impl Context {
         }
     }
 
-    /// The same in another folder. Trust and state still come from where they were named.
+    /// Changes the working directory. The trusted side and state folder keep their locations.
     #[must_use]
     pub fn in_folder(mut self, directory: PathBuf) -> Self {
         self.trusted = self.trusted.as_ref().map(|folder| self.path(folder));
@@ -111,7 +110,7 @@ impl Context {
         Self { directory, ..self }
     }
 
-    /// The same with nothing found out yet: for each call of a program that runs for long.
+    /// Returns a copy with an empty cache. Servers use one per call.
     #[must_use]
     pub fn renewed(&self) -> Self {
         Self {
@@ -128,7 +127,7 @@ impl Context {
         }
     }
 
-    /// The same, with trust from this folder.
+    /// Returns a copy that uses `folder` as the trusted side.
     #[must_use]
     pub fn trusting(&self, folder: &Path) -> Self {
         Self { trusted: Some(folder.to_owned()), ..self.renewed() }
@@ -138,8 +137,8 @@ impl Context {
         look(&mut self.known.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// From now on approvals may be spent and the target changed: a failure is what it says it is,
-    /// and no interrupt stands for it.
+    /// Records that approvals may now be spent and the target changed. Later failures are reported
+    /// as they are, never as a plain interrupt.
     pub(super) fn spend(&self) {
         self.known(|known| known.spends = true);
     }
@@ -149,13 +148,13 @@ impl Context {
         self.known(|known| known.spends)
     }
 
-    /// A ledger that was opened before: one is asked for once, however many plans a command is about.
+    /// Looks up an open ledger. Each is opened once per command, however many plans there are.
     pub(super) fn ledger(&self, configured: &config::Ledger, files: bool) -> Option<Arc<Ledger>> {
         let same = |kept: &&Kept| kept.configured == *configured && kept.files == files;
         self.known(|known| known.ledgers.iter().find(same).map(|kept| Arc::clone(&kept.ledger)))
     }
 
-    /// Keeps a ledger that was opened.
+    /// Caches an open ledger.
     pub(super) fn keep_ledger(
         &self,
         configured: config::Ledger,
@@ -173,7 +172,7 @@ impl Context {
         self.known(|known| known.target = target);
     }
 
-    /// Applies that began on that target and are not finished, as far as its ledger can be read.
+    /// Plans with an unfinished apply on the current target. Ignores unreadable ledgers.
     pub fn unfinished(&self) -> Vec<Digest> {
         self.known(|known| {
             let Some(target) = &known.target else { return Vec::new() };
@@ -182,20 +181,20 @@ impl Context {
         })
     }
 
-    /// The time.
+    /// The current time.
     pub fn now(&self) -> Instant {
         (self.clock)()
     }
 
-    /// Whether somebody asked to stop.
+    /// Whether an interrupt was received.
     pub fn is_interrupted(&self) -> bool {
         self.interrupted.load(Ordering::SeqCst)
     }
 
-    /// From now on, SIGINT and SIGTERM ask to stop instead of ending the process.
+    /// Makes SIGINT and SIGTERM set the interrupt flag instead of terminating the process.
     ///
     /// # Errors
-    /// The system refuses.
+    /// A signal handler cannot be registered.
     pub fn catch_signals(&self) -> std::io::Result<()> {
         for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM] {
             signal_hook::flag::register(signal, Arc::clone(&self.interrupted))?;
@@ -203,24 +202,24 @@ impl Context {
         Ok(())
     }
 
-    /// A variable that the program knows, if it is set and not empty.
+    /// Looks up `name` in `variables`. An empty value counts as unset.
     pub fn variable(&self, name: &str) -> Option<String> {
         self.variables.get(name).filter(|value| !value.is_empty()).cloned()
     }
 
-    /// A variable of the whole environment, as a pipeline sets it; `None` if it is empty.
+    /// Looks up `name` in the full environment. An empty value counts as unset.
     pub(crate) fn environment(&self, name: &str) -> Option<String> {
         let found = self.environment.iter().find(|(known, _)| known == name);
         let value = found.and_then(|(_, value)| value.to_str()).map(str::to_owned);
         value.filter(|value| !value.is_empty())
     }
 
-    /// A path as the user typed it.
+    /// Resolves a user-supplied path against the working directory.
     pub fn path(&self, typed: &Path) -> PathBuf {
         self.directory.join(typed)
     }
 
-    /// The project: the nearest folder upwards that holds countersign.toml.
+    /// Finds the project: the nearest enclosing folder that contains countersign.toml.
     ///
     /// # Errors
     /// There is none.
@@ -236,8 +235,7 @@ impl Context {
         })
     }
 
-    /// The folder of the trusted side. `demanded` says that it must be named where nobody sits at a
-    /// terminal.
+    /// The folder of the trusted side. With `demanded`, a non-interactive session must specify it.
     pub(crate) fn trusted_folder(&self, demanded: bool) -> Result<PathBuf, WorkflowError> {
         match &self.trusted {
             Some(folder) => Ok(self.path(folder)),
@@ -252,7 +250,7 @@ impl Context {
         }
     }
 
-    /// The trusted side.
+    /// Loads the trusted side.
     ///
     /// # Errors
     /// As [`Context::trusted_folder`], or it does not load.
@@ -280,26 +278,26 @@ impl Context {
         }
     }
 
-    /// The user's state folder, if it is there a plain folder that is this user's alone.
+    /// The user's state folder. If it exists, it must be a regular folder private to this user.
     pub(crate) fn state_checked(&self, code: Code) -> Result<PathBuf, WorkflowError> {
         let root = self.state()?;
         match State::open(&root) {
             Ok(_) => Ok(root),
-            // What is missed in it is named by whoever looks for it.
+            // The caller reports the specific file that is missing.
             Err(StateError::File(error)) if error.is_absent() => Ok(root),
             Err(error) => Err(state_fault(code, &error)),
         }
     }
 }
 
-/// What a state folder that cannot be used looks like.
+/// Converts a state folder error and adds a hint.
 pub(crate) fn state_fault(code: Code, error: &StateError) -> WorkflowError {
     WorkflowError::of(code, error).hint(
         "the state folder must be yours alone and outside every checkout; COUNTERSIGN_STATE names another",
     )
 }
 
-/// What a trusted side that does not load looks like.
+/// Converts an error from loading the trusted side and adds a hint.
 pub(crate) fn trusted_fault(error: &TrustedError) -> WorkflowError {
     let code = match error {
         TrustedError::Bundle(_) => Code::Error,
@@ -310,13 +308,13 @@ pub(crate) fn trusted_fault(error: &TrustedError) -> WorkflowError {
     };
     let hint = match error {
         TrustedError::File(file) if file.is_absent() => {
-            "restore it (`git checkout` knows the last version); in a new project `countersign init` makes countersign.toml, trust.json and policies/"
+            "restore it with `git checkout`; in a new project `countersign init` creates countersign.toml, trust.json and policies/"
         }
         TrustedError::File(_) | TrustedError::Text(_) | TrustedError::Config(_) => {
             "fix it on the trusted side; `countersign schema config` describes countersign.toml"
         }
         TrustedError::Root(_) => {
-            "restore the last good version; `countersign trust --help` lists the changes that load"
+            "restore the last good version; `countersign trust --help` lists commands to edit it"
         }
         TrustedError::Bundle(_) => "fix that file on the trusted side",
     };

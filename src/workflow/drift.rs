@@ -1,13 +1,13 @@
-//! Whether files have changed since a plan of them was made. A cluster, a stack or the state of a module is asked
-//! only where somebody wants that: `verify --live`, `apply`.
+//! Detects local files that changed after planning. Clusters, stacks and module state are queried
+//! only by `verify --live` and `apply`.
 
 use super::connect;
 use super::connect::Purpose;
 use crate::gate::{self, Examined, Refusal, Trusted};
 use crate::workflow::Session;
 
-/// What the files of a plan's target have against it, if they lie in this checkout. `resumes`: an
-/// apply of the plan is not finished, so that some of its files may be written.
+/// Checks the target's files for drift, if they are in this checkout. `resumes` means that an
+/// unfinished apply may already have written some of them.
 pub(crate) fn of_files(
     examined: &Examined,
     resumes: bool,
@@ -22,7 +22,7 @@ pub(crate) fn of_files(
         let target = connect::target(proposal, Purpose::FILES, sides, session).ok()?;
         return gate::same_files(examined.plan(), &*target).err();
     }
-    // Reading a plan starts no program.
+    // Skip rendered targets: reading a plan must not run a program.
     target.as_directory().filter(|folder| folder.render.is_none())?;
     let project = session.project().ok()?;
     session.progress("reading the target");

@@ -1,5 +1,4 @@
-//! Any error of the modules above as a person and a program see it: code, what went wrong, why, and
-//! what to do next. Decided once, here.
+//! The error type that all interfaces report: exit code, message, causes and hints.
 
 use std::error::Error as StdError;
 
@@ -11,7 +10,7 @@ use crate::error_chain;
 use crate::gate::{Refusal, Refused, short};
 use crate::review;
 
-/// What is said of a target that was left alone.
+/// The phrase that messages use for an unmodified target.
 const UNCHANGED: &str = "nothing was changed";
 
 /// How a command failed.
@@ -24,35 +23,35 @@ pub struct WorkflowError {
     message: String,
     causes: Vec<String>,
     hints: Vec<String>,
-    /// Where an input is wrong, for a program that fixes it; only in JSON.
+    /// Machine-readable locations of input errors. Only in JSON output.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     problems: Vec<serde_json::Value>,
 }
 
 impl WorkflowError {
-    /// A failure in one sentence.
+    /// Creates an error with a one-sentence message.
     pub fn new(code: Code, message: impl Into<String>) -> Self {
         let number = code.number();
         let (causes, hints, problems) = (Vec::new(), Vec::new(), Vec::new());
         Self { number, code, message: message.into(), causes, hints, problems }
     }
 
-    /// An error and its sources, each a cause.
+    /// Converts an error. Each of its sources becomes a cause.
     pub fn of(code: Code, error: &(dyn StdError + 'static)) -> Self {
         let mut fault = Self::new(code, error.to_string());
         fault.causes = error_chain::of(error);
         fault
     }
 
-    /// What this program was built without.
+    /// The error for a Cargo feature that this build lacks.
     pub fn left_out(feature: &str) -> Self {
         Self::new(Code::Error, format!("this program was built without `{feature}`"))
-            .hint(format!("build it with `--features {feature}`, or take a released one"))
+            .hint(format!("build it with `--features {feature}`, or use a release binary"))
     }
 
-    /// A question that nobody answers; `flag` gives the answer beforehand.
+    /// The error for a prompt in a non-interactive session. `flag` supplies the answer.
     pub fn unanswered(question: &str, flag: &str) -> Self {
-        Self::new(Code::Error, "an answer is missing, and nobody can be asked")
+        Self::new(Code::Error, "an answer is required, but input is not interactive")
             .because(format!("asked for: {}", question.trim_end_matches(':')))
             .hint(format!("give it with {flag}"))
     }
@@ -74,20 +73,20 @@ impl WorkflowError {
         self
     }
 
-    /// Adds a problem of an input, with its file, line, column and pointer as members.
+    /// Adds an input diagnostic with its file, line, column and pointer.
     #[must_use]
     pub fn problem<T: Serialize>(mut self, problem: &T) -> Self {
         self.problems.extend(serde_json::to_value(problem));
         self
     }
 
-    /// Whether it says that the target is as it was.
+    /// Whether the error claims that nothing was changed.
     pub fn says_unchanged(&self) -> bool {
         let texts = [&self.message].into_iter().chain(&self.causes).chain(&self.hints);
         texts.into_iter().any(|text| text.contains(UNCHANGED))
     }
 
-    /// Says so of this run only, where applies of these plans began on the target and are not finished.
+    /// Limits "nothing was changed" to this run, and lists the `plans` with unfinished applies.
     #[must_use]
     pub fn beside_unfinished(mut self, plans: &[Digest]) -> Self {
         if plans.is_empty() {
@@ -113,7 +112,7 @@ impl WorkflowError {
         &self.message
     }
 
-    /// Why, outermost first.
+    /// The causes, outermost first.
     pub fn causes(&self) -> &[String] {
         &self.causes
     }
@@ -123,7 +122,7 @@ impl WorkflowError {
         &self.hints
     }
 
-    /// A failure as text: what went wrong, why, and what to do next.
+    /// Renders the message, causes and hints as text.
     pub fn lines(&self, columns: Option<usize>) -> String {
         let first = format!("{} [{}]", self.message, self.code.name());
         let mut text = review::message("Error: ", &first, columns);
@@ -136,7 +135,7 @@ impl WorkflowError {
         text
     }
 
-    /// The same as an entry of a list.
+    /// Renders the error as an indented list entry.
     pub fn entry(&self) -> String {
         let neutral = review::sanitize::terminal;
         let mut text = format!("  {} [{}]\n", neutral(&self.message), self.code.name());
@@ -149,7 +148,7 @@ impl WorkflowError {
         text
     }
 
-    /// A refusal of the gate; `plan` is how the user named the plan.
+    /// Converts all refusals from the gate. `plan` is the path that the user gave.
     pub fn refused(refused: &Refused, plan: &str) -> Self {
         let mut fault = Self::refusal(&refused.first, plan);
         for other in &refused.others {
@@ -160,7 +159,7 @@ impl WorkflowError {
         fault
     }
 
-    /// One refusal of the gate.
+    /// Converts one refusal from the gate.
     pub fn refusal(refusal: &Refusal, plan: &str) -> Self {
         let mut fault = Self::of(refusal.code(), refusal);
         fault.causes.extend(refusal.details());

@@ -1,4 +1,4 @@
-//! Gathers what is known of a target, masks it, and keeps to a budget. Nothing is sent anywhere.
+//! Gathers facts about a target, masks them and trims them to a budget. Nothing is sent anywhere.
 
 use std::time::Duration;
 
@@ -16,17 +16,17 @@ use crate::gate::Trusted;
 use crate::git::Repository;
 use crate::workflow::ledger::open::git_surroundings;
 
-/// Commits and receipts that are facts.
+/// How many recent commits and receipts to include.
 const COMMITS: usize = 15;
 const RECEIPTS: usize = 10;
-/// Targets that are read for one question.
+/// The maximum number of targets per question.
 const TARGETS: usize = 8;
 /// How long git may take.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// Tokens of evidence, unless somebody says otherwise.
+/// The default token budget.
 pub(crate) const TOKENS: usize = 12_000;
 
-/// What is to be found out, and where.
+/// A question and the targets to gather evidence from.
 #[derive(Clone, Debug, Default)]
 pub struct EvidenceRequest {
     /// The question.
@@ -37,10 +37,10 @@ pub struct EvidenceRequest {
     pub target: Option<Label>,
 }
 
-/// What was found.
+/// All gathered facts, before a budget is applied.
 #[derive(Debug)]
 pub struct Found {
-    /// Every fact, for whoever wants to see more of one.
+    /// Every fact in full, for follow-up requests.
     pub(super) facts: Vec<Fact>,
     pub(super) gathered: Gathered,
     pub(super) heading: Heading,
@@ -48,17 +48,17 @@ pub struct Found {
     question: Question,
     /// The environment.
     pub environment: Label,
-    /// The target, if it is one.
+    /// The target, if there is exactly one.
     pub target: Option<Label>,
 }
 
 impl Found {
-    /// As much of it as a budget has room for.
+    /// Selects as much evidence as fits in `tokens`.
     pub fn within(&self, tokens: usize) -> Evidence {
         Evidence::of(&self.question, &self.heading, self.gathered.clone(), tokens, &self.masker)
     }
 
-    /// Facts by their ids, whole.
+    /// Selects complete facts by id.
     pub fn wanted(&self, ids: &Wanted, tokens: usize) -> Evidence {
         Evidence::wanted(ids, &self.facts, tokens, &self.masker)
     }
@@ -67,7 +67,7 @@ impl Found {
 /// Reads a target, its history and its receipts.
 ///
 /// # Errors
-/// The target cannot be reached. What may not be read is named in what was found.
+/// The target is unreachable. Data that the user may not read is listed in the result instead.
 pub fn evidence(
     request: &EvidenceRequest,
     session: &mut Session<'_>,
@@ -83,7 +83,7 @@ pub fn evidence(
         history(&place, &trusted, session, &mut of_one);
         receipts(&place, session, &mut of_one);
         if targets.len() > 1 {
-            // Two of them can have objects of one name.
+            // Different targets can have objects with the same name.
             of_one.facts.iter_mut().for_each(|fact| fact.id = format!("{target}:{}", fact.id));
         }
         gathered.append(of_one);
@@ -104,7 +104,7 @@ pub fn evidence(
     Ok(Found { facts, gathered, heading, masker, question, environment, target })
 }
 
-/// The target that is named, or all of an environment.
+/// Selects the named target, or all targets of an environment.
 fn chosen(
     request: &EvidenceRequest,
     trusted: &Trusted,
@@ -132,7 +132,7 @@ fn chosen(
         }
         many => {
             let names: Vec<&str> = many.iter().map(|(name, _)| name.as_str()).collect();
-            let fault = WorkflowError::new(Code::Error, "the question is about which environment?");
+            let fault = WorkflowError::new(Code::Error, "countersign.toml has several environments");
             Err(fault.hint(format!("name it with `--env`: {}", names.join(", "))))
         }
     }
@@ -145,7 +145,7 @@ fn of_target(
     session: &mut Session<'_>,
 ) -> Result<Gathered, WorkflowError> {
     let name = |text: &str| text.parse().map_err(|error| WorkflowError::of(Code::Error, &error));
-    // Connections are made for proposals; this one asks for nothing.
+    // Connecting requires a proposal, so use an empty one.
     let nothing = Proposal {
         project: trusted.config.name.clone(),
         name: name("evidence")?,
@@ -162,7 +162,7 @@ fn of_target(
     connection.evidence(&request.question).map_err(|error| observe_fault(&error))
 }
 
-/// The last commits that touched the files of the target.
+/// Adds the latest commits that touched the target's files.
 fn history(
     (environment, target): &(Label, Label),
     trusted: &Trusted,
@@ -177,7 +177,7 @@ fn history(
     let Some(folder) = folder else { return };
     let surroundings = git_surroundings(PATIENCE, session);
     let repository = Repository::open(&project.join(folder), surroundings);
-    // A project in no repository has no commits.
+    // A project outside a repository has no commits.
     let Ok(repository) = repository else { return };
     match repository.last_commits(COMMITS) {
         Ok(commits) => {
@@ -194,7 +194,7 @@ fn history(
     }
 }
 
-/// What was applied last.
+/// Adds the target's latest receipts.
 fn receipts(
     (environment, target): &(Label, Label),
     session: &mut Session<'_>,

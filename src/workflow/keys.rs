@@ -1,5 +1,5 @@
-//! Which key signs: the person's for approvals, a machine's for plans and receipts. Every key must
-//! be one that trust.json knows in that role.
+//! Selects signing keys: a person's for approvals, a machine's for plans and receipts. Each key
+//! must be enrolled in trust.json for that role.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -32,19 +32,19 @@ pub(crate) struct Machine {
 pub(crate) struct Person {
     /// Their principal in trust.json.
     pub(crate) principal: Label,
-    /// The key that signs, or is meant to.
+    /// The fingerprint of the signing key.
     pub(crate) fingerprint: Fingerprint,
-    /// Where the private half is; for the person to see.
+    /// The location of the private key, for display.
     pub(crate) place: String,
-    /// What signs; `None` where only the public half was asked for.
+    /// The signer; `None` if only the public key was requested.
     pub(crate) signer: Option<PersonSigner>,
 }
 
-/// What signs for a person.
+/// How a person signs.
 pub(crate) enum PersonSigner {
-    /// A key that signs by itself, once it is open.
+    /// A key that needs no interaction once it is unlocked.
     Key(Signer),
-    /// A security key, by the file of its handle: it wants to be touched.
+    /// A hardware security key and its key handle file. Signing requires a touch.
     SecurityKey(PublicKey, PathBuf),
 }
 
@@ -53,26 +53,26 @@ pub(crate) fn random_id() -> Result<ApprovalId, WorkflowError> {
     Ok(ApprovalId::from_random(random_bits()?))
 }
 
-/// 128 random bits that are no secret.
+/// 128 random bits, for values that are not secret.
 pub(crate) fn random_bits() -> Result<[u8; 16], WorkflowError> {
     let bits = random::bytes::<16>().map_err(|error| WorkflowError::of(Code::Error, &error))?;
     Ok(*bits)
 }
 
-/// How a passphrase is asked for: at the terminal, or not at all.
+/// Returns the passphrase prompt, which always fails in a non-interactive session.
 fn ask(session: &mut Session<'_>) -> fn(&Path) -> Result<zeroize::Zeroizing<String>, Unanswered> {
-    // A key is read next: whoever types at the prompt must not be written over.
+    // Progress output must not overwrite the prompt.
     session.pause();
     if session.answers() { passphrase::on_terminal } else { passphrase::nobody }
 }
 
-/// Where this person's keys are looked for.
+/// The user's `~/.ssh` folder and ssh-agent socket.
 fn places(session: &mut Session<'_>) -> (Option<PathBuf>, Option<PathBuf>) {
     let home = session.variable("HOME").map(|home| Path::new(&home).join(".ssh"));
     (home, session.variable("SSH_AUTH_SOCK").map(PathBuf::from))
 }
 
-/// People of the trust root whose private key this user can read without a passphrase, and where.
+/// Finds enrolled people whose unencrypted private key this user can read, with the key's path.
 pub(crate) fn exposed(trusted: &Trusted, session: &Session<'_>) -> BTreeMap<Label, PathBuf> {
     let home = session.variable("HOME").map(|home| Path::new(&home).join(".ssh"));
     let person = |(key, path): (PublicKey, PathBuf)| {
@@ -105,12 +105,12 @@ fn signer_fault(error: &SignerError) -> WorkflowError {
     WorkflowError::of(Code::Error, error).hint(hint)
 }
 
-/// `named`: by an option or a variable, so that `init` would find another key.
+/// `named` means that the key came from an option or variable, so `init` would not find it.
 fn not_enrolled(key: &PublicKey, role: &str, named: bool, trusted: &Trusted) -> WorkflowError {
     let version = trusted.root.version();
     let fault =
         WorkflowError::new(Code::Error, format!("key {} may not sign here", key.fingerprint()))
-            .because(format!("trust.json version {version} has it for no {role}"));
+            .because(format!("trust.json version {version} does not list it for any {role}"));
     if !named {
         return fault.hint(
             "`countersign init` prints the commands that enrol this machine; they count once they are merged on the trusted side",
@@ -123,7 +123,7 @@ fn not_enrolled(key: &PublicKey, role: &str, named: bool, trusted: &Trusted) -> 
     ))
 }
 
-/// The key of a machine role: from the variable, or the one that `init` made.
+/// Loads the key for a machine role from `variable`, or else the one that `init` created.
 pub(crate) fn machine(
     role: &str,
     variable: &str,
@@ -163,7 +163,7 @@ fn enrolled(
     }
 }
 
-/// The applier's key: the one that was named, or as [`machine`].
+/// Loads the named applier key, or falls back to [`load_machine`].
 pub(crate) fn applier(
     named: Option<&str>,
     trusted: &Trusted,
@@ -196,7 +196,7 @@ fn parse(named: &str, session: &mut Session<'_>) -> Result<Named, WorkflowError>
     })
 }
 
-/// The person's key: the one that was named, or the only one that trust.json knows as a person's.
+/// Loads the named key, or else the only available key that trust.json lists for a person.
 /// With `public_only`, no private key is touched.
 pub(crate) fn person(
     named: Option<&str>,
@@ -242,7 +242,7 @@ pub(crate) fn person(
         Some(found) => Err(WorkflowError::new(
             Code::Error,
             format!(
-                "key {} is the machine {}'s; only people decide",
+                "key {} belongs to the machine {}; only people can approve or reject",
                 public.fingerprint(),
                 found.id()
             ),
@@ -251,12 +251,12 @@ pub(crate) fn person(
     }
 }
 
-/// The public key that an option names: by its `.pub` file, or by the text of one.
+/// Reads a public key from an option value: the path or the contents of a `.pub` file.
 pub(crate) fn named_public_key(
     named: &Path,
     session: &mut Session<'_>,
 ) -> Result<PublicKey, WorkflowError> {
-    // No path begins with a kind of key and a space, unless somebody means to confuse.
+    // No realistic path starts with a key type followed by a space.
     let is_text = |text: &&str| {
         let kind = text.split_once(' ').map_or("", |(kind, _)| kind);
         ["ssh-", "ecdsa-", "sk-"].iter().any(|start| kind.starts_with(start))
@@ -272,7 +272,7 @@ pub(crate) fn named_public_key(
     public_key(named, &bytes)
 }
 
-/// The key of an OpenSSH `.pub` file.
+/// Parses an OpenSSH `.pub` file.
 fn public_key(path: &Path, bytes: &[u8]) -> Result<PublicKey, WorkflowError> {
     PublicKey::from_openssh(&String::from_utf8_lossy(bytes)).map_err(|error| {
         WorkflowError::new(Code::Error, format!("{} holds no key that can be used", path.display()))
@@ -281,7 +281,7 @@ fn public_key(path: &Path, bytes: &[u8]) -> Result<PublicKey, WorkflowError> {
     })
 }
 
-/// The public half of the named key, or of the only one that is accepted.
+/// Finds the public key and location of the named key, or of the only accepted one.
 fn public(
     named: Option<&Named>,
     places: Places<'_>,

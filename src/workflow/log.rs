@@ -16,12 +16,12 @@ use crate::trust::envelope::Envelope;
 use crate::trust::key::PublicKey;
 use reasons::Reasons;
 
-/// What a ledger holds.
+/// The receipts in a ledger.
 pub(crate) struct Log {
-    /// Oldest first, one target after the other.
+    /// Grouped by target, oldest first.
     pub(crate) receipts: Vec<Logged>,
     trusted: Trusted,
-    /// The plan that was asked for alone.
+    /// The plan that the log is filtered by, if any.
     only: Option<Digest>,
 }
 
@@ -60,7 +60,7 @@ pub(crate) fn log(
     Ok(Log { receipts, trusted, only })
 }
 
-/// Every ledger that the configuration names, each with its receipts or why they cannot be read.
+/// Reads the log of every configured ledger. Each can fail independently.
 pub(crate) fn every_log(
     session: &mut Session<'_>,
 ) -> Result<Vec<Result<Log, WorkflowError>>, WorkflowError> {
@@ -89,13 +89,13 @@ impl Log {
         !self.receipts.iter().any(|one| matches!(one.link, Link::Broken(_)))
     }
 
-    /// The receipts, and why people approved or rejected what they are about.
+    /// Renders the receipts with the reasons for approvals and rejections.
     pub(crate) fn text(&self, style: Style, session: &Session<'_>) -> String {
         self.read(session, |entries, rejections| review::receipts(entries, rejections, style))
     }
 
-    /// Shows the receipts with why people approved what they are about, and why they rejected the one plan that
-    /// was asked for.
+    /// Calls `show` with the receipts and their approval reasons. If the log is filtered by plan,
+    /// it also gets that plan's rejection reasons.
     pub(crate) fn read<T>(
         &self,
         session: &Session<'_>,
@@ -121,8 +121,8 @@ impl Log {
     }
 }
 
-/// How a receipt hangs on the one before it, which the ledger has checked, and whether the applier
-/// that it names signed it. A key that was revoked since still made the receipts it made.
+/// Verifies that the named applier signed the receipt; the ledger has already checked the chain.
+/// Receipts stay valid after their key is revoked.
 fn signed(receipt: &StoredReceipt, trusted: &Trusted) -> Link {
     let named = &receipt.statement.predicate.principal;
     let principal = trusted.root.principal(named);
@@ -131,6 +131,6 @@ fn signed(receipt: &StoredReceipt, trusted: &Trusted) -> Link {
     match verified {
         Ok(_) if receipt.number == 1 => Link::First,
         Ok(_) => Link::Follows,
-        Err(error) => Link::Broken(format!("{error}, as {named} of today's trust.json")),
+        Err(error) => Link::Broken(format!("{error}, as {named} in the current trust.json")),
     }
 }

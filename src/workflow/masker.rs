@@ -1,4 +1,4 @@
-//! Which values a masker knows: those that this process could repeat.
+//! Builds a masker for the secret values that this process could leak.
 
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
@@ -11,7 +11,7 @@ use crate::custody::masked::Masker;
 use crate::files;
 use crate::gate::Trusted;
 
-/// Names of variables that hold a secret, by a part of them in upper case.
+/// Upper-case substrings that mark an environment variable as secret.
 const NAMES: [&str; 9] = [
     "TOKEN",
     "SECRET",
@@ -23,11 +23,11 @@ const NAMES: [&str; 9] = [
     "MASKING_KEY",
     "_PAT",
 ];
-/// Most bytes of a file with secrets.
+/// The size limit for a file of secrets.
 const MOST: u64 = 1 << 20;
 
-/// A masker that knows the credentials of this process, and the secrets that the configuration has in variables
-/// and files. Nothing is run for it.
+/// Builds a masker for this process's credentials and for configured secrets from variables and
+/// files. Does not run secret commands.
 pub(crate) fn of(trusted: &Trusted, context: &Context) -> Result<Masker, WorkflowError> {
     let folder = context.trusted_folder(false)?;
     let secrets = trusted.config.secrets.values();
@@ -47,7 +47,7 @@ pub(crate) fn of(trusted: &Trusted, context: &Context) -> Result<Masker, Workflo
     Ok(Masker::knowing(values.iter().map(|value| value.as_slice())))
 }
 
-/// An error without what it quotes, unless `known` holds that: errors about a target quote its values.
+/// Redacts quoted strings that do not occur in `known`. Errors can quote a target's values.
 pub(crate) fn unquoted(text: &str, known: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
@@ -70,7 +70,7 @@ pub(crate) fn unquoted(text: &str, known: &str) -> String {
     out + rest
 }
 
-/// What a masker knows without a project.
+/// Secrets from environment variables and AWS profiles. Needs no project.
 pub(crate) fn of_environment(context: &Context) -> Vec<Zeroizing<Vec<u8>>> {
     let telling = |name: &str| NAMES.iter().any(|part| name.to_ascii_uppercase().contains(part));
     let named = context
@@ -81,7 +81,7 @@ pub(crate) fn of_environment(context: &Context) -> Vec<Zeroizing<Vec<u8>>> {
     named.chain(of_profiles(context)).collect()
 }
 
-/// Keys of the profiles of AWS.
+/// The keys in the AWS credentials file.
 fn of_profiles(context: &Context) -> Vec<Zeroizing<Vec<u8>>> {
     let home = context.environment("HOME").map(|home| Path::new(&home).join(".aws/credentials"));
     let path = context.environment("AWS_SHARED_CREDENTIALS_FILE").map(Into::into).or(home);

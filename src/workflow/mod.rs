@@ -1,6 +1,6 @@
-//! Everything that people and programs do with plans, a function each: the interfaces parse their input,
-//! call one of them, and show what it gives. A [`Context`] is owned and shared between threads; whoever
-//! calls implements [`User`], who hears of progress and answers questions.
+//! One function per operation on plans. Each interface parses its input, calls a workflow and
+//! displays the result. A [`Context`] is owned and can be shared between threads. Callers implement
+//! [`User`] to receive events and answer prompts.
 
 pub(crate) mod apply;
 #[cfg(feature = "model")]

@@ -1,5 +1,5 @@
-//! What a checked-out configuration may start and reach. It may be that of somebody's request, and to
-//! read a request must start nothing of it.
+//! Controls which programs a checked-out configuration may run and which addresses it may contact.
+//! It may come from a pull request, and reviewing a pull request must not run any of its code.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,16 +15,16 @@ use crate::review::Untrusted;
 use crate::workflow::WorkflowError;
 use crate::workflow::{Session, state_fault};
 
-/// How long git may take to say what the protected branch has.
+/// The timeout for reading the protected branch.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// The folder of the state folder with what was confirmed on this machine.
+/// The subfolder of the state folder that records confirmed settings.
 const CONFIRMED: &str = "confirmed";
 
-/// Makes sure that the settings which start programs or name addresses are those of `--trusted` or of the
-/// protected branch, or that a person confirmed them on this machine.
+/// Ensures that settings which run programs or name addresses come from `--trusted` or the
+/// protected branch, or were confirmed on this machine.
 ///
 /// # Errors
-/// Nobody did, and nobody can be asked, or the answer is no.
+/// The settings are unconfirmed, and the user declines or cannot be prompted.
 pub(crate) fn confirmed(config: &Config, session: &mut Session<'_>) -> Result<(), WorkflowError> {
     if let Some(known) = session.known(|known| known.outward.clone()) {
         return known;
@@ -45,7 +45,7 @@ fn asked(config: &Config, session: &mut Session<'_>) -> Result<(), WorkflowError
         return Ok(());
     }
     let refused = || {
-        let message = "countersign.toml of this checkout is not that of the protected branch, and nobody confirmed on this machine what it starts or reaches";
+        let message = "countersign.toml in this checkout differs from the protected branch, and its programs and addresses are not confirmed on this machine";
         let fault = WorkflowError::new(Code::Error, message);
         let fault = settings.iter().fold(fault, |fault, setting| fault.because(setting.clone()));
         fault.hint("if these settings are yours: `--trusted .`, or answer yes on a terminal")
@@ -53,7 +53,7 @@ fn asked(config: &Config, session: &mut Session<'_>) -> Result<(), WorkflowError
     if !session.answers() {
         return Err(refused());
     }
-    session.warn("countersign.toml of this checkout is not that of the protected branch. It says:");
+    session.warn("countersign.toml in this checkout differs from the protected branch. It says:");
     for setting in &settings {
         session.warn(&format!("  {}", Untrusted::value(setting)));
     }
@@ -65,13 +65,13 @@ fn asked(config: &Config, session: &mut Session<'_>) -> Result<(), WorkflowError
     remember(config, session)
 }
 
-/// Name and text of the file that says that settings were confirmed.
+/// The name and contents of the file that marks `settings` as confirmed.
 fn mark(settings: &BTreeSet<String>) -> (String, String) {
     let text: String = settings.iter().map(|setting| format!("{setting}\n")).collect();
     (Digest::of(text.as_bytes()).to_string(), text)
 }
 
-/// Takes note that a person of this machine wants the settings of a configuration.
+/// Records the configuration's settings as confirmed on this machine.
 ///
 /// # Errors
 /// The state folder cannot be written.
@@ -87,8 +87,8 @@ pub(crate) fn remember(config: &Config, session: &Session<'_>) -> Result<(), Wor
     written.map_err(|error| WorkflowError::of(Code::Error, &error))
 }
 
-/// Whether the settings are in no checkout of Git, so that no request can have brought them, or are those of the
-/// protected branch.
+/// Whether the settings cannot come from a pull request: the project has no Git history, or the
+/// protected branch has them too.
 fn is_own(settings: &BTreeSet<String>, session: &mut Session<'_>) -> Result<bool, WorkflowError> {
     let project = session.project()?;
     if files::git_work_tree_above(&project).is_ok_and(|found| found.is_none()) {

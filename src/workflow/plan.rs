@@ -1,4 +1,4 @@
-//! From a proposal, or from edited files, to plans: each is written, judged and shown.
+//! Creates plans from a proposal or from edited files, then writes, evaluates and shows them.
 
 mod again;
 mod earlier;
@@ -38,22 +38,22 @@ use crate::policy::evaluate::{WorkerLimits, judge_plan};
 use crate::review::{Detail, Page, Prerendered, StandingView, Untrusted};
 use crate::trust::envelope;
 
-/// What to plan. Without `file`, `again` or `delete`: what was edited in the folders of the targets.
+/// What to plan. Without `file`, `again` or `delete`, plans the edits in the targets' folders.
 #[derive(Clone, Debug, Default)]
 pub struct PlanRequest {
     /// A proposal, manifests, a folder of them, or a model's answer (`-`: standard input).
     pub file: Vec<PathBuf>,
-    /// Plan what was edited since the branch left this one.
+    /// Plan the edits since the branch diverged from this revision.
     pub base: Option<String>,
     /// Plan the proposal of this plan again.
     pub again: Option<PathBuf>,
-    /// Whether the former texts are put into the work tree, too.
+    /// Whether `undo` also restores the previous file contents in the work tree.
     pub edit: bool,
-    /// The set that the manifests are all of.
+    /// The set that the manifests fully describe. Other members are pruned.
     pub set: Option<Label>,
     /// Whether more than half of a set may be deleted.
     pub allow_large_prune: bool,
-    /// Plan what takes back what this plan did.
+    /// Plan the reversal of this plan.
     pub undo: Option<PathBuf>,
     /// Name of the plan, if the proposal has none.
     pub name: Option<Label>,
@@ -61,13 +61,13 @@ pub struct PlanRequest {
     pub env: Option<Label>,
     /// Target, if the proposal has none.
     pub target: Option<Label>,
-    /// Person who asked.
+    /// The person who requested the change.
     pub requested_by: Option<Label>,
     /// Model that wrote the proposal.
     pub model: Option<String>,
     /// The prompt; only its digest is kept.
     pub prompt: Option<PathBuf>,
-    /// Digests of the request to a model that this answers, and of the evidence in it.
+    /// The digests of the model request and the evidence that produced this proposal.
     pub asked: Option<(Digest, Digest)>,
     /// Whether the plan must equal the committed one, and nothing is written.
     pub locked: bool,
@@ -81,15 +81,15 @@ pub struct PlanRequest {
     pub tags: Vec<String>,
     /// Capabilities that are acknowledged.
     pub capabilities: Vec<String>,
-    /// Whether what cannot be changed in place may be deleted and made anew.
+    /// Whether resources that cannot be updated in place may be deleted and recreated.
     pub allow_replace: bool,
-    /// Longest wait until an object is ready, in seconds, where the proposal does not say.
+    /// The readiness timeout in seconds, unless the proposal sets one.
     pub wait: Option<u32>,
-    /// Namespace of objects that name none.
+    /// The default namespace for objects without one.
     pub namespace: Option<Label>,
-    /// Whether programs that a target brings run in a sandbox.
+    /// Whether to run the target's modules and providers in a sandbox.
     pub sandbox: bool,
-    /// How much of the texts will be shown, if any: they are compared while the policies decide.
+    /// How much of the diffs will be shown, if any. They are computed during policy evaluation.
     pub detail: Option<Detail>,
 }
 
@@ -104,24 +104,24 @@ pub struct PlannedOne {
     pub written: bool,
 }
 
-/// What came of a request.
+/// The result of [`plan`].
 #[derive(Debug, Default)]
 pub struct Planned {
     /// The plans that change something, in the order in which they were shown.
     pub plans: Vec<PlannedOne>,
     /// Whether edited files were planned.
     pub of_edits: bool,
-    /// Targets that are as proposed already.
+    /// Targets that already match the proposal.
     pub unchanged: Vec<Label>,
-    /// What built manifests were built from, and how it was edited. No plan has it.
+    /// Edits to the sources of rendered manifests. They are not part of any plan.
     pub sources: Vec<FileChange>,
-    /// Edited files of no target.
+    /// Edited files that belong to no target.
     pub strays: Vec<String>,
     /// Whether the configuration exempts files.
     pub has_exempt: bool,
 }
 
-/// What every plan of a request is made with.
+/// The inputs shared by all plans of one command.
 pub(crate) struct Planning<'a> {
     args: &'a PlanRequest,
     project: PathBuf,
@@ -130,7 +130,7 @@ pub(crate) struct Planning<'a> {
     planner: Machine,
 }
 
-/// Makes plans and writes them. Nothing is changed.
+/// Creates and writes plans without changing any target.
 ///
 /// # Errors
 /// [`WorkflowError`], with what to do next.
@@ -150,7 +150,7 @@ pub fn plan(args: &PlanRequest, session: &mut Session<'_>) -> Result<Planned, Wo
         again::proposal(typed, &planner.principal, args.requested_by.as_ref(), most, session)
     });
     let again = again.transpose()?;
-    // What was edited is planned again from the files as they are now.
+    // A plan of edits is recreated from the current files.
     let edits = again.as_ref().and_then(|(asked, _)| again::as_edits(asked, args));
     let is_edits = edits.is_some() || (args.file.is_empty() && again.is_none() && !args.delete);
     let args = edits.as_ref().unwrap_or(args);
@@ -165,7 +165,7 @@ pub fn plan(args: &PlanRequest, session: &mut Session<'_>) -> Result<Planned, Wo
         return planning.edits(session);
     }
     if edits::are_files(args, &planning, session) && planning.trusted.config.builds_any() {
-        // What is built is changed by the files that it is built from.
+        // Rendered manifests are changed by editing their sources.
         let found = edits::find(args, &planning, session)?;
         if found.has_built(&planning.trusted.config) {
             return planning.each(found, session);
@@ -179,7 +179,7 @@ pub fn plan(args: &PlanRequest, session: &mut Session<'_>) -> Result<Planned, Wo
         });
     let name = args.name.clone().or_else(|| write::named_after(&planning.root, &stack?));
     let (plan, notes, input) = make(&planning, name, again, session)?;
-    // A manifest that was edited in its place is as it says.
+    // A manifest that was edited in place already matches the target, so plan the edit instead.
     if plan.is_empty() && edits::are_files(args, &planning, session) {
         let found = edits::find(args, &planning, session)?;
         if !found.targets.is_empty() {
@@ -191,27 +191,27 @@ pub fn plan(args: &PlanRequest, session: &mut Session<'_>) -> Result<Planned, Wo
     Ok(done)
 }
 
-/// What is said where nothing was edited since a revision.
+/// The message for when nothing was edited since `base`.
 pub fn unedited(base: Option<&str>) -> String {
     let since = base.unwrap_or("the last commit");
     format!("No change: no file of a target was edited since {since}. Nothing was written.\n")
 }
 
-/// What is said of a target that is as proposed.
+/// The message for a target that already matches the proposal.
 pub fn unchanged(target: &Label) -> String {
     format!("No change: target {target} is already as proposed. Nothing was written.\n")
 }
 
-/// Names edited manifests that no plan has, if there are any.
+/// The message for edited manifests that belong to no target, if there are any.
 pub fn strays(paths: &[String]) -> Option<String> {
     let (first, more) = paths.split_first()?;
     let more = if more.is_empty() { String::new() } else { format!(" and {} more", more.len()) };
     let first = Untrusted::value(first);
-    Some(format!("Edited, and of no target in countersign.toml: {first}{more}."))
+    Some(format!("Edited, but not part of any target in countersign.toml: {first}{more}."))
 }
 
 impl Planning<'_> {
-    /// Whether a plan of edits may be written.
+    /// Checks a plan of edits against the schemas and the size limit.
     fn checked(&self, plan: &Plan) -> Result<(), WorkflowError> {
         let written = Written::of_edits(plan, &self.trusted);
         schema::check(plan, Some(&written), &self.trusted.config.limits)?;
@@ -232,7 +232,7 @@ impl Planning<'_> {
         Ok(done)
     }
 
-    /// One plan for each target.
+    /// Creates one plan per edited target.
     fn each(&self, found: Edits, session: &mut Session<'_>) -> Result<Planned, WorkflowError> {
         let mut done = Planned { of_edits: true, ..Planned::default() };
         for target in &found.targets {
@@ -245,7 +245,7 @@ impl Planning<'_> {
         Ok(done)
     }
 
-    /// Writes a plan, or compares it, and shows it with what else is known.
+    /// Writes the plan (or compares it, with `--locked`), evaluates the policies and shows it.
     fn finish(
         &self,
         plan: Plan,
@@ -258,7 +258,7 @@ impl Planning<'_> {
         let shown = shown(project, &plan, session);
         if args.locked {
             write::locked(root, &shown, &plan)?;
-            session.note(&format!("{shown}/plan.json is what comes out."));
+            session.note(&format!("{shown}/plan.json is up to date."));
         }
         if plan.is_empty() {
             let target = plan.document().proposal.target.clone();
@@ -287,9 +287,9 @@ impl Planning<'_> {
             let written = write::write(root, &shown, &plan, &envelope)?;
             session.note(&written);
         }
-        session.progress("asking the policies");
+        session.progress("evaluating policies");
         let worker = session.program.clone();
-        // Meanwhile what can be shown of the plan alone is drawn.
+        // Render the parts that need no verdict in parallel.
         let (verdict, drawn) = std::thread::scope(|scope| {
             let asked = scope
                 .spawn(|| judge_plan(&worker, &trusted.bundle, &plan, WorkerLimits::default()));
@@ -304,7 +304,7 @@ impl Planning<'_> {
                 ))
                 .hint("fix the policies, then `countersign policy check` the plan")
         })?;
-        // Approvals that lie there already are for `status` to judge.
+        // Leave existing approvals for `status` to evaluate.
         let standing = match args.detail.is_none() || write::is_decided(root, &plan) {
             true => None,
             false => gate::required(&plan, trusted, &verdict).ok(),
@@ -332,14 +332,14 @@ impl Planning<'_> {
     }
 }
 
-/// This program, with the one that built the manifests, if one did.
+/// Identifies this program and the manifest renderer, if one was used.
 fn generator(plan: &PlanDocument, session: &Session<'_>) -> String {
     let key = (plan.proposal.environment.clone(), plan.proposal.target.clone());
     let built = session.known(|known| known.built.get(&key).map(|built| built.program.clone()));
     built.map_or_else(|| GENERATOR.to_owned(), |program| format!("{GENERATOR}, {program}"))
 }
 
-/// Whoever asks is kept from approving, so a name that is nobody's would keep nobody.
+/// Rejects an unknown requester, which would exclude nobody from approving.
 fn known(requester: &Label, trusted: &Trusted) -> Result<(), WorkflowError> {
     let root = &trusted.root;
     if root.principal(requester).is_some() {
@@ -349,16 +349,16 @@ fn known(requester: &Label, trusted: &Trusted) -> Result<(), WorkflowError> {
     let people: Vec<_> = people.map(|one| one.id().as_str()).collect();
     Err(WorkflowError::new(
         Code::Error,
-        format!("{requester} is nobody in trust.json version {}", root.version()),
+        format!("{requester} is not listed in trust.json version {}", root.version()),
     )
-    .because("--requested-by keeps whoever asked from approving, so it names one of trust.json")
-    .hint(format!("people there: {}", people.join(", ")))
+    .because("--requested-by excludes a person from approving, so they must be in trust.json")
+    .hint(format!("known people: {}", people.join(", ")))
     .hint(format!(
         "or enrol them on the trusted side: `countersign trust add {requester} --key FILE.pub --role ROLE`"
     )))
 }
 
-/// Intake, observation, plan.
+/// Reads the input, observes the target and builds the plan.
 fn make(
     Planning { args, trusted, planner, .. }: &Planning<'_>,
     name: Option<Label>,
@@ -386,8 +386,7 @@ fn make(
     Ok((plan, notes, input))
 }
 
-/// The plan of a proposal on its target as it is now, and what there is to say of it that is no part of
-/// it.
+/// Plans a proposal against the live target. Also returns notes, which are not part of the plan.
 fn observed(
     proposal: Proposal,
     namespace: Option<&Label>,
@@ -428,7 +427,7 @@ fn small_enough(plan: &Plan, trusted: &Trusted) -> Result<(), WorkflowError> {
         .hint("split the proposal, or raise `limits.max-plan-bytes` on the trusted side"))
 }
 
-/// The plan's folder as the user would type it from where they are.
+/// The plan's folder, relative to the working directory.
 fn shown(project: &Path, plan: &Plan, session: &Session<'_>) -> String {
     let below = &session.directory;
     let depth = below.strip_prefix(project).map_or(0, |rest| rest.components().count());

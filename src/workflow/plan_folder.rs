@@ -1,4 +1,4 @@
-//! A plan's folder: where it is, what is read from it, and what is written to it.
+//! Opens, reads and writes a plan's folder.
 
 use std::path::{Path, PathBuf};
 
@@ -12,16 +12,16 @@ use crate::review;
 use crate::workflow::Session;
 use crate::workflow::WorkflowError;
 
-/// A plan as the user named it.
+/// An open plan folder.
 #[derive(Debug)]
 pub(crate) struct PlanFolder {
-    /// As typed, for programs.
+    /// The path as typed, for machine-readable output.
     pub(crate) typed: String,
-    /// The same for people, harmless, and quoted where a shell wants that.
+    /// The path for display: sanitized and, if necessary, shell-quoted.
     pub(crate) shown: String,
     /// The folder.
     pub(crate) folder: Folder,
-    /// The bytes of plan.json, read once; with LF, whatever the checkout has.
+    /// The bytes of plan.json, read once, with line endings normalized to LF.
     pub(crate) bytes: Vec<u8>,
 }
 
@@ -54,14 +54,14 @@ pub(crate) fn open(
 }
 
 impl PlanFolder {
-    /// The plan, believed only if it can be derived again.
+    /// Parses the plan and verifies it by deriving it again.
     pub(crate) fn plan(&self) -> Result<Plan, WorkflowError> {
         Plan::open(self.bytes.clone()).map_err(|error| {
             WorkflowError::refused(&Refused::from(Refusal::Plan(Box::new(error))), &self.shown)
         })
     }
 
-    /// What lies beside it, and in further folders of approvals.
+    /// Reads the attestations in this folder and the approvals in `more`.
     pub(crate) fn papers(
         &self,
         more: &[PathBuf],
@@ -76,10 +76,10 @@ impl PlanFolder {
         Ok(papers)
     }
 
-    /// What the offline gate finds in it.
+    /// Runs the gate's offline checks.
     ///
     /// # Errors
-    /// The bytes are no plan.
+    /// The bytes are not a valid plan.
     pub(crate) fn examined(
         &self,
         papers: &Attestations,
@@ -99,7 +99,7 @@ impl PlanFolder {
         })
     }
 
-    /// Writes a new file into a sub-folder of the plan, which is made if need be.
+    /// Creates a file in a subfolder, creating the subfolder if needed.
     pub(crate) fn add(&self, sub: &str, name: &str, bytes: &[u8]) -> Result<String, WorkflowError> {
         let written = self.folder.folder_made(sub).and_then(|f| f.create(name, bytes, Mode::Open));
         written.map_err(|error| file_fault(&error))?;

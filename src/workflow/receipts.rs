@@ -1,5 +1,5 @@
-//! Receipts that lie beside a plan: by them a clone without the ledger knows what was applied. They
-//! inform a person, and decide nothing.
+//! Reads the receipts in a plan's folder, which show a clone without the ledger what was applied.
+//! They are informational and authorize nothing.
 
 use super::plan_folder::PlanFolder;
 use crate::document::ids::Digest;
@@ -13,16 +13,16 @@ use crate::trust::envelope::{self, Envelope};
 use crate::trust::principal::APPLIER;
 use crate::trust::root::TrustRoot;
 
-/// What lies there.
+/// The receipts in a plan's folder.
 #[derive(Default)]
 pub(crate) struct Receipts {
-    /// The newest one that says what became of the target.
+    /// The newest receipt, ignoring applies that failed before writing.
     pub(crate) newest: Option<Receipt>,
-    /// Files that are no receipts of this plan.
+    /// Files that are not valid receipts for this plan.
     pub(crate) set_aside: Vec<SetAside>,
 }
 
-/// Reads the receipts beside a plan. Whatever cannot be believed is set aside.
+/// Reads the receipts in a plan's folder and sets aside those that fail verification.
 pub(crate) fn beside(folder: &PlanFolder, plan: Digest, root: &TrustRoot) -> Receipts {
     let mut found = Receipts::default();
     let mut aside = |file: &str, because: String| {
@@ -45,7 +45,7 @@ pub(crate) fn beside(folder: &PlanFolder, plan: Digest, root: &TrustRoot) -> Rec
         let most = u64::try_from(envelope::MAX_BYTES).unwrap_or(u64::MAX);
         let read = inner.read(name, most).map_err(|error| error_chain::line(&error));
         match read.and_then(|bytes| believed(&with_lf(bytes), plan, root)) {
-            // Nothing was written, and the approvals are spent: the plan stands where it stood.
+            // Nothing was written, so the plan's state is unchanged.
             Ok(receipt) if receipt.outcome == Outcome::FailedClean => {}
             Ok(receipt) => {
                 let later = |known: &Receipt| known.finished_at < receipt.finished_at;
@@ -60,8 +60,7 @@ pub(crate) fn beside(folder: &PlanFolder, plan: Digest, root: &TrustRoot) -> Rec
     found
 }
 
-/// Whether an apply left a receipt in the folder of a plan that says more than that nothing was changed.
-/// Verifies no signature.
+/// Whether the plan's folder has a receipt other than a clean failure. Does not verify signatures.
 pub(crate) fn was_applied(plan: &Folder) -> Result<bool, FileError> {
     if plan.kind("receipts")?.is_none() {
         return Ok(false);
@@ -76,8 +75,8 @@ pub(crate) fn was_applied(plan: &Folder) -> Result<bool, FileError> {
     Ok(false)
 }
 
-/// The receipt in an envelope, if it is of this plan and the applier that it names signed it. A key
-/// that was revoked since still made the receipts it made.
+/// Verifies that a receipt is for `plan` and signed by the applier it names. Receipts stay valid
+/// after their key is revoked.
 pub(crate) fn believed(bytes: &[u8], plan: Digest, root: &TrustRoot) -> Result<Receipt, String> {
     let appliers = root.machines().filter(|one| one.roles().any(|role| role.as_str() == APPLIER));
     let keys: Vec<_> = appliers.flat_map(|one| one.keys()).collect();
@@ -87,7 +86,7 @@ pub(crate) fn believed(bytes: &[u8], plan: Digest, root: &TrustRoot) -> Result<R
     let Statement { plan: subject, predicate } =
         statement.map_err(|error| error_chain::line(&error))?;
     if subject != plan {
-        return Err("it is of another plan".to_owned());
+        return Err("it is for another plan".to_owned());
     }
     match root.holder_of(verified.key()) {
         Some(holder) if *holder.id() == predicate.principal => Ok(predicate),

@@ -1,4 +1,4 @@
-//! Targets whose manifests are built: what edits of the work tree, or a request, change in what is built.
+//! Computes how work tree edits or a pull request change manifests rendered by Kustomize or Helm.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use crate::request::{ChangedFile, RequestError, WorkTree};
 /// How long git may take to list the files.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A target that is built.
+/// A target whose manifests are rendered.
 #[derive(Clone, Copy)]
 pub(crate) struct BuiltTarget<'c> {
     pub(crate) environment: &'c Label,
@@ -30,22 +30,22 @@ pub(crate) struct BuiltTarget<'c> {
     pub(crate) rendering: Rendering<'c>,
 }
 
-/// What was built from the files of the work tree.
+/// The manifests rendered from the work tree.
 #[derive(Clone, Debug)]
 pub(crate) struct Built {
-    /// An object in each file, at the path of the target.
+    /// One file per object, under the target's path.
     pub(crate) folder: Arc<Scratch>,
-    /// What built it.
+    /// The renderer and its version.
     pub(crate) program: String,
 }
 
-/// What is built before and after a change.
+/// The rendered manifests before and after a change.
 pub(crate) struct Sides {
     before: Manifests,
     after: Manifests,
 }
 
-/// Every target that is built.
+/// All rendered targets.
 pub(crate) fn targets(config: &Config) -> impl Iterator<Item = BuiltTarget<'_>> {
     config.environments.iter().flat_map(|(environment, inner)| {
         inner.targets.iter().filter_map(move |(name, target)| {
@@ -55,7 +55,7 @@ pub(crate) fn targets(config: &Config) -> impl Iterator<Item = BuiltTarget<'_>> 
 }
 
 impl Sides {
-    /// What differs, as a plan has it: with placeholders for secret values.
+    /// The changed files as a plan records them, with placeholders for secret values.
     pub(crate) fn changes(&self) -> Result<Vec<FileChange>, WorkflowError> {
         let masked = |(path, before, after): (&String, Option<&String>, Option<&String>)| {
             let masked =
@@ -68,7 +68,7 @@ impl Sides {
         self.differences().map(masked).collect()
     }
 
-    /// The same as files of a request, beneath a folder.
+    /// The changed files for a pull request check, with paths under `prefix`.
     pub(crate) fn files(&self, prefix: &str) -> Vec<ChangedFile> {
         let bytes = |text: Option<&String>| text.map(|text| text.clone().into_bytes());
         let file = |(path, before, after)| ChangedFile {
@@ -80,7 +80,7 @@ impl Sides {
         self.differences().map(file).collect()
     }
 
-    /// Keeps the new side, where that is the work tree: nobody has to build it again.
+    /// Caches the new manifests, which must come from the work tree, to avoid rendering again.
     pub(crate) fn keep(
         &self,
         target: BuiltTarget<'_>,
@@ -90,7 +90,7 @@ impl Sides {
         keep(target, &self.after, of, session).map(drop)
     }
 
-    /// The folders that both were built from.
+    /// The source folders of both sides.
     pub(crate) fn sources(&self) -> impl Iterator<Item = &String> {
         self.before.sources.iter().chain(&self.after.sources)
     }
@@ -103,7 +103,7 @@ impl Sides {
     }
 }
 
-/// What a target is built with, for one command.
+/// The state needed to render one target.
 struct Builder<'s> {
     job: Job,
     runner: Runner<'s>,
@@ -119,7 +119,7 @@ impl Builder<'_> {
     }
 }
 
-/// Runs `work` with what builds a target, once the configuration may start programs.
+/// Calls `work` with the target's builder, after confirming that programs may be run.
 fn with<T>(
     target: BuiltTarget<'_>,
     tree: &WorkTree,
@@ -140,7 +140,8 @@ fn with<T>(
     })
 }
 
-/// Builds both sides of a change, the new one twice: what comes out differently each time cannot be approved.
+/// Renders both sides of a change. The new side is rendered twice, because nondeterministic output
+/// cannot be approved.
 fn sides(
     target: BuiltTarget<'_>,
     (tree, before_files, after_files): (&WorkTree, &Snapshot<'_>, &Snapshot<'_>),
@@ -157,7 +158,7 @@ fn sides(
             let new = job.run(after_files, second, runner);
             (joined(old.join()), new, joined(again.join()))
         });
-        // What could not be built before is new as a whole: else nobody could mend it.
+        // Treat an old side that fails to render as empty, so that a fix can be planned.
         let before = old.unwrap_or_default();
         if !job.is_there(after_files) {
             return Ok(Sides { before, after: Manifests::default() });
@@ -180,7 +181,7 @@ fn scratch(session: &Session<'_>) -> Result<Scratch, WorkflowError> {
     checkout::scratch("render", session)
 }
 
-/// What is built from the work tree; once for a command.
+/// Renders a target from the work tree, at most once per command.
 pub(crate) fn of_work_tree(
     target: BuiltTarget<'_>,
     config: &Config,
@@ -204,7 +205,7 @@ pub(crate) fn of_work_tree(
     keep(target, &manifests, (&tree, config), session)
 }
 
-/// Keeps what was built from the work tree for the rest of the command.
+/// Caches the manifests rendered from the work tree for the rest of the command.
 fn keep(
     target: BuiltTarget<'_>,
     manifests: &Manifests,
@@ -243,7 +244,7 @@ fn snapshot<'t>(
     found.map_err(|error| WorkflowError::of(Code::Error, &error).hint(error.hint()))
 }
 
-/// Both sides of a change, before anything is built.
+/// The source files before and after a change.
 pub(crate) struct Change<'t> {
     tree: &'t WorkTree,
     before: Snapshot<'t>,
@@ -275,7 +276,7 @@ impl<'t> Change<'t> {
         Ok(Self { tree, before, after, files })
     }
 
-    /// How the edited files beneath some folders differ; without those whose secret values cannot be left out.
+    /// The edits under `folders`. Omits files whose secret values cannot be masked.
     pub(crate) fn texts(&self, folders: &[String]) -> Result<Vec<FileChange>, WorkflowError> {
         let mut found = Vec::new();
         for path in self.files.iter().filter(|path| folders.iter().any(|one| is_within(path, one)))
@@ -294,7 +295,7 @@ impl<'t> Change<'t> {
         Ok(found)
     }
 
-    /// Both sides of what is built for a target; `None` if nothing of it was touched.
+    /// Renders both sides for a target; `None` if its sources are unchanged.
     pub(crate) fn of(
         &self,
         target: BuiltTarget<'_>,
@@ -310,7 +311,7 @@ impl<'t> Change<'t> {
     }
 }
 
-/// What a request changes in what is built, by target.
+/// The rendered files that a pull request changes, by target.
 pub(crate) fn of_request(
     request: (&WorkTree, &ObjectId, &ObjectId),
     config: &Config,

@@ -1,5 +1,5 @@
-//! Whether a request may be merged. Everything that decides comes from the trusted
-//! checkout; what is checked out here is only looked at.
+//! Checks whether a pull request may be merged. All rules come from the trusted checkout; the pull
+//! request's checkout is only inspected.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -18,34 +18,34 @@ use crate::workflow::WorkflowError;
 use crate::workflow::plan::whole;
 use crate::workflow::{Session, trusted_fault};
 
-/// How long git may take to compare a request with its base.
+/// The timeout for comparing a pull request with its base.
 const PATIENCE: Duration = Duration::from_secs(120);
 
-/// A plan that the request brings.
+/// A plan included in the pull request.
 pub struct Brought {
     /// Name of its folder.
     pub(crate) name: String,
-    /// `None` where the bytes are no plan.
+    /// `None` if the bytes are not a valid plan.
     pub(crate) examined: Option<Examined>,
-    /// What stands against it, first what counts most.
+    /// The reasons to refuse the plan, most important first.
     pub(crate) faults: Vec<WorkflowError>,
 }
 
-/// What was found about a request.
+/// The result of checking a pull request.
 pub struct Checked {
     pub(crate) request: Request,
     pub(crate) plans: Vec<Brought>,
     pub(crate) coverage: Coverage,
-    /// Targets that it touches and has no plan for, by environment and name: nobody allowed that.
+    /// Affected module targets (`environment/name`) without a plan, as planning was not allowed.
     pub(crate) unplanned: Vec<String>,
-    /// Why the rules that the request brings cannot be used.
+    /// Why the pull request's new rules are invalid, if they are.
     broken: Option<WorkflowError>,
 }
 
-/// Looks at the request that is checked out, with its plans and those that were `planned` just now.
+/// Checks the checked-out pull request, with its committed plans and the newly `planned` ones.
 ///
 /// # Errors
-/// It cannot be compared, or a ledger cannot be read: nobody knows then which approvals are used.
+/// The comparison fails, or a ledger is unreadable so that spent approvals are unknown.
 pub(crate) fn check(
     trusted: &Trusted,
     (tree, base, with): (&WorkTree, &ObjectId, Compared),
@@ -95,8 +95,8 @@ pub(crate) fn check(
     Ok(Checked { request, plans, coverage, unplanned, broken })
 }
 
-/// Targets whose own program says what changes. It runs what the request brings, so that somebody has to allow
-/// it first.
+/// Lists the affected module targets. Planning them runs code from the pull request, which a
+/// maintainer has to allow first.
 fn unplanned(
     (tree, base, merged): (&WorkTree, &ObjectId, &ObjectId),
     trusted: &Trusted,
@@ -138,7 +138,8 @@ fn brought(
     Ok(Brought { name: name.to_owned(), examined: Some(examined), faults })
 }
 
-/// A trust root that was taken back, and not raised: machines that have seen the newer one refuse it.
+/// Returns an error if the trust root changed without a higher version. Machines that have seen
+/// the current one would refuse it.
 pub(crate) fn older(new: &TrustRoot, (version, digest): (u64, Digest)) -> Option<WorkflowError> {
     if new.digest() == digest || new.version() > version {
         return None;
@@ -150,25 +151,25 @@ pub(crate) fn older(new: &TrustRoot, (version, digest): (u64, Digest)) -> Option
     )
 }
 
-/// Where nobody says whose login the author of the request has, it may be that of somebody who approved.
+/// Returns an error if an approver has no configured login and could be the unidentified author.
 fn doubt(examined: &Examined, trusted: &Trusted) -> Option<WorkflowError> {
     let Some(Author::Login(login)) = &trusted.author else { return None };
     let logins = &trusted.config.requests.logins;
     let counted = examined.standing().map(|standing| standing.counted.as_slice());
     let mut people = counted.unwrap_or_default().iter().map(|counted| &counted.principal);
     let person = people.find(|person| !logins.contains_key(*person))?;
-    let message = format!("{person} approved it, and may be {}, who asks", Untrusted::value(login));
+    let message = format!("{person} approved it, and may be {}, the author", Untrusted::value(login));
     Some(WorkflowError::new(Code::ApprovalRequired, message).hint(format!(
         "say which login {person} has, on the protected branch: `logins.{person} = \"LOGIN\"` under `[requests]` in countersign.toml"
     )))
 }
 
 impl Checked {
-    /// Why the request may not be merged; `None` if it may.
+    /// Why the pull request may not be merged; `None` if it may.
     pub fn fault(&self) -> Option<WorkflowError> {
         let Self { request, plans, coverage, broken, .. } = self;
         if let Some(broken) = broken {
-            let message = "the request brings rules by which no later request could be checked";
+            let message = "the pull request has invalid rules that would break all later checks";
             let fault = WorkflowError::new(broken.code(), message).because(broken.message());
             let fault = broken.causes().iter().cloned().fold(fault, WorkflowError::because);
             return Some(broken.hints().iter().cloned().fold(fault, WorkflowError::hint));
@@ -176,11 +177,11 @@ impl Checked {
         let needs_plan =
             !coverage.uncovered.is_empty() || coverage.covered.iter().any(|one| one.plan.is_some());
         if !request.rules.is_empty() && needs_plan {
-            let message = "the request changes what decides about plans together with a target";
+            let message = "the pull request changes both the rules and a target";
             let fault = WorkflowError::new(Code::NotApplyable, message);
             let rules = request.rules.iter().map(|path| format!("it changes {path}"));
             return Some(rules.fold(fault, WorkflowError::because).hint(
-                "make it two requests: rules count for later requests, once they are merged",
+                "make it two requests: new rules take effect only after they are merged",
             ));
         }
         let refused = plans.iter().find_map(|one| one.faults.first());
@@ -197,7 +198,7 @@ impl Checked {
             Some(_) => Code::ApprovalRequired,
             None => refused.map_or(Code::ApprovalRequired, WorkflowError::code),
         };
-        let mut fault = WorkflowError::new(code, format!("{files} not as in an approved plan"));
+        let mut fault = WorkflowError::new(code, format!("{files} not covered by an approved plan"));
         for Uncovered { path, because, .. } in &coverage.uncovered {
             fault = fault.because(format!("{path}: {because}"));
         }
@@ -213,7 +214,7 @@ impl Checked {
         })
     }
 
-    /// With what stands against further plans.
+    /// Adds the remaining plan errors as causes of the first.
     fn with_others(&self, first: WorkflowError) -> WorkflowError {
         let others = self.plans.iter().flat_map(|one| one.faults.iter().map(move |f| (one, f)));
         others.skip(1).fold(first, |fault, (one, other)| {
@@ -235,7 +236,7 @@ impl Checked {
     }
 }
 
-/// Checks the request that is checked out against the trusted checkout of the protected branch.
+/// Checks the checked-out pull request against the trusted checkout of the protected branch.
 ///
 /// # Errors
 /// It cannot be compared, or a ledger cannot be read.

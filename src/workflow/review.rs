@@ -1,4 +1,4 @@
-//! Plans with everything that is known of them on this machine.
+//! Loads plans for review, with the verdict and approvals that are available locally.
 
 use std::path::PathBuf;
 
@@ -9,28 +9,28 @@ use crate::config::Limits;
 use crate::gate::{Examined, Trusted};
 use crate::plan::Plan;
 
-/// A plan and what is known beside its bytes.
+/// A plan, with its verdict and approvals if available.
 #[derive(Debug)]
 pub enum Read {
     /// With the verdict and the approvals.
     Examined(Box<Examined>),
-    /// Without, and why.
+    /// Only the plan, with notes that explain why.
     Alone(Box<Plan>, Vec<String>),
 }
 
-/// A plan to be read.
+/// A plan loaded for review.
 #[derive(Debug)]
 pub struct Reviewed {
-    /// Its folder, harmless on a terminal.
+    /// The plan's folder, sanitized for the terminal.
     pub place: String,
     /// The plan.
     pub read: Read,
 }
 
-/// Reads plans. Whoever has a plan alone can read it: then the verdict and the approvals are not known.
+/// Loads plans. This also works without a trusted side, but omits the verdict and approvals.
 ///
 /// # Errors
-/// One is no plan.
+/// One of the paths is not a valid plan.
 pub fn review(
     plans: &[PathBuf],
     session: &mut Session<'_>,
@@ -64,7 +64,7 @@ fn read(
         return alone(format!("It was applied: `countersign log {place}` says how that ended."));
     }
     let papers = folder.papers(&[], session)?;
-    // Not asked: a ledger, which may be far away. `status` and `verify` do.
+    // Skip the ledger, which may be remote. `status` and `verify` query it.
     let examined = folder.examined(&papers, trusted, None, session);
     let examined =
         examined.map_err(|refusal| WorkflowError::refused(&refusal.into(), &folder.shown))?;

@@ -1,5 +1,5 @@
-//! The secrets of one proposal: which it refers to, where they come from, and the key that masks
-//! them. A proposal without a Secret needs neither.
+//! Loads the secrets that a proposal refers to and the key that masks them. A proposal without a
+//! Secret needs neither.
 
 use std::path::Path;
 
@@ -16,7 +16,7 @@ use crate::gate::Trusted;
 use crate::workflow::WorkflowError;
 use crate::workflow::{Session, state_fault};
 
-/// The variable that holds the masking key where no state folder does.
+/// The environment variable that overrides the masking key in the state folder.
 const VARIABLE: &str = "COUNTERSIGN_MASKING_KEY";
 
 /// The vault of a proposal, opened for its target.
@@ -26,7 +26,7 @@ pub(crate) fn vault(
     session: &mut Session<'_>,
 ) -> Result<Vault, WorkflowError> {
     let target = trusted.config.target(&proposal.environment, &proposal.target);
-    // A target that is not there is for whoever looks for it to say.
+    // An unknown target is reported later, when it is used.
     if !target.is_ok_and(Target::takes_secrets) || !vault::touches_a_secret(proposal) {
         return Ok(Vault::empty());
     }
@@ -35,7 +35,7 @@ pub(crate) fn vault(
         Some(key) => {
             Some(of_plan(&key, proposal).map_err(|error| WorkflowError::of(Code::Error, &error))?)
         }
-        // A stack may have no secret at all; if it has, it cannot be shown.
+        // A stack may have no secrets. If it has any, they cannot be shown without a key.
         None if references.is_empty() && vault::may_show_secrets(proposal) => None,
         None => {
             return Err(WorkflowError::new(
@@ -45,7 +45,7 @@ pub(crate) fn vault(
             .hint(format!("`countersign init` makes one; a pipeline sets {VARIABLE}")));
         }
     };
-    // Where the configuration was read from, and so may not be looked for again.
+    // Secret sources are relative to the folder that the configuration was read from.
     let folder = session.trusted_folder(false)?;
     if !references.is_empty() {
         outward::confirmed(&trusted.config, session)?;
@@ -56,7 +56,7 @@ pub(crate) fn vault(
     })
 }
 
-/// Has something read from the sources of secrets, which count from the folder of the trusted configuration.
+/// Calls `read` with access to secret sources, relative to the trusted configuration's `folder`.
 pub(super) fn read<T>(
     folder: &Path,
     session: &Session<'_>,
@@ -95,7 +95,7 @@ fn masking_key(session: &Session<'_>) -> Result<Option<MaskingKey>, WorkflowErro
     }
 }
 
-/// A secret that cannot be used, with what to do next.
+/// Converts a vault error and adds a hint.
 pub(crate) fn vault_fault(error: &VaultError) -> WorkflowError {
     let hint = match error {
         VaultError::Unknown { .. } => {
@@ -106,12 +106,12 @@ pub(crate) fn vault_fault(error: &VaultError) -> WorkflowError {
         }
         VaultError::Unset { .. } => "set it where this command runs",
         VaultError::File { .. } => {
-            "a plain file of at most 1 MiB; its path counts from the folder of countersign.toml"
+            "use a regular file of at most 1 MiB; its path is relative to countersign.toml"
         }
         VaultError::Command { .. } => {
-            "run it by hand in the folder of countersign.toml: it must print the value and end with 0"
+            "run it by hand in the folder of countersign.toml: it must print the value and exit with 0"
         }
-        VaultError::Empty { .. } => "an empty value is taken for a mistake",
+        VaultError::Empty { .. } => "an empty value is treated as a mistake",
         VaultError::NotText { .. } => "`data` takes any bytes, `stringData` text only",
         VaultError::Literal { .. } => {
             "write `{\"$secret\": \"name\"}`, an entry of countersign.toml"

@@ -1,4 +1,4 @@
-//! One call of a workflow: its context, and who made it.
+//! The interface between a workflow and its caller.
 
 use std::io::Read;
 use std::ops::Deref;
@@ -10,60 +10,60 @@ use crate::custody::masked::Masked;
 use crate::document::ids::Label;
 use crate::review::Page;
 
-/// Something that a workflow has to say while it runs.
+/// An event that a workflow reports while it runs.
 #[derive(Debug)]
 pub enum Event<'e> {
-    /// What it is doing.
+    /// The current step.
     Progress(&'e str),
-    /// Something worth knowing.
+    /// An informational message.
     Note(&'e str),
-    /// Something that must be seen.
+    /// A message that must be shown even in quiet mode.
     Warning(&'e str),
-    /// A plan was made, or is unchanged: its page, and the digest of its bytes.
+    /// A plan was created or found to be unchanged, and is ready to display.
     Plan(&'e Page<'e>),
-    /// A target is as proposed already.
+    /// A target already matches the proposal.
     Unchanged(&'e Label),
     /// A decision was signed, or prepared.
     Signed(&'e Signed),
-    /// What is going to be sent to somebody else, if whoever is asked next says yes.
+    /// Text that will be sent to a third party if the user confirms the next prompt.
     Sending {
         /// The text.
         text: &'e Masked,
         /// Where it goes.
         address: &'e str,
     },
-    /// Something else is about to ask at the terminal, such as for a passphrase.
+    /// Another component is about to prompt on the terminal, for example for a passphrase.
     Asking,
 }
 
-/// Told from other threads what is being done.
+/// Reports progress from any thread.
 pub type Teller = Arc<dyn Fn(&str) + Send + Sync>;
 
-/// Who calls a workflow.
+/// The caller of a workflow.
 pub trait User {
-    /// Hears what happens, when it does.
+    /// Handles an event as it occurs.
     fn hear(&mut self, event: Event<'_>);
 
-    /// Whether anybody can be asked.
+    /// Whether the user can answer prompts.
     fn answers(&self) -> bool;
 
-    /// Asks for one line. `flag` gives the same answer beforehand.
+    /// Prompts for one line. `flag` is the option that supplies the answer non-interactively.
     ///
     /// # Errors
-    /// Nobody answers.
+    /// The user cannot be prompted.
     fn ask(&mut self, question: &str, flag: &str) -> Result<String, WorkflowError>;
 
-    /// Shows the page of a plan that is going to be signed. Gives whether all of it was shown.
+    /// Shows a plan before it is signed. Returns whether it was shown in full.
     fn review(&mut self, page: &Page<'_>) -> bool;
 
-    /// What `-` stands for among the input.
+    /// The stream to read for the input `-`.
     fn input(&mut self) -> &mut dyn Read;
 
-    /// Hears of progress from other threads.
+    /// Returns a callback for reporting progress from other threads.
     fn teller(&self) -> Teller;
 }
 
-/// See the module.
+/// One workflow call: its context and its caller.
 pub struct Session<'u> {
     context: Arc<Context>,
     user: &'u mut dyn User,
@@ -71,12 +71,12 @@ pub struct Session<'u> {
 }
 
 impl<'u> Session<'u> {
-    /// A call by `user`.
+    /// Starts a session for `user`.
     pub fn new(context: &Arc<Context>, user: &'u mut dyn User) -> Self {
         Self { context: Arc::clone(context), user, sandboxed: false }
     }
 
-    /// From now on, programs that a target brings run in a sandbox.
+    /// Runs modules and providers in a sandbox for the rest of the session.
     pub(super) fn sandbox(&mut self) {
         self.sandboxed = true;
     }
@@ -85,13 +85,13 @@ impl<'u> Session<'u> {
         self.sandboxed
     }
 
-    /// The context, for a session of somebody else.
+    /// The context, for sharing with another session.
     #[cfg(feature = "model")]
     pub(super) fn shared(&self) -> Arc<Context> {
         Arc::clone(&self.context)
     }
 
-    /// Who made the call.
+    /// The caller.
     #[cfg(feature = "model")]
     pub(super) fn user(&mut self) -> &mut dyn User {
         self.user
@@ -116,7 +116,7 @@ impl<'u> Session<'u> {
         self.user.hear(Event::Warning(text));
     }
 
-    /// What is asked from now on is no work in progress.
+    /// Pauses progress output before a prompt.
     pub(super) fn pause(&mut self) {
         self.user.hear(Event::Asking);
     }

@@ -1,4 +1,4 @@
-//! Where plans stand, and what comes next.
+//! Determines the state and next step of plans.
 
 mod text;
 
@@ -18,10 +18,10 @@ use crate::gate::{Examined, Refusal, Trusted};
 use crate::ledger::{AttemptState, Round};
 use crate::review::{self, SetAside};
 
-/// What a project without plans is told.
+/// The message for a project without plans.
 pub const NO_PLAN: &str = "No plan yet: `countersign plan -f FILE` makes one.\n";
 
-/// Where a plan stands.
+/// The state of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum State {
@@ -29,24 +29,24 @@ pub enum State {
     Applied,
     /// An apply began and did not finish.
     Begun,
-    /// It failed, and the target took everything back.
+    /// The apply failed and was rolled back.
     RolledBack,
-    /// Somebody gave a partial apply up.
+    /// A partial apply was abandoned.
     Abandoned,
     /// Approvals are missing.
     Waiting,
-    /// Everything offline speaks for it.
+    /// All offline checks pass.
     Ready,
-    /// Policies or a person refuse it.
+    /// Denied by policy or rejected by a person.
     Refused,
     /// The folder has changed since it was planned.
     Stale,
-    /// It cannot be believed, or never be applied.
+    /// It fails verification or can never be applied.
     Broken,
 }
 
 impl State {
-    /// It, for people.
+    /// The label to display.
     pub fn word(self) -> &'static str {
         match self {
             Self::Applied => "applied",
@@ -62,36 +62,36 @@ impl State {
     }
 }
 
-/// What is known of a plan.
+/// The state of a plan, with details.
 #[derive(Debug)]
 pub struct PlanStatus {
     /// Its folder, as typed.
     pub typed: String,
-    /// The same, harmless on a terminal.
+    /// Its folder, sanitized for the terminal.
     pub shown: String,
-    /// Where it stands.
+    /// Its state.
     pub state: State,
-    /// Digest of its bytes; `None` if they are no plan.
+    /// Its digest; `None` if the bytes are not a valid plan.
     pub digest: Option<Digest>,
-    /// What the offline gate found; `None` if the bytes are no plan.
+    /// The results of the offline checks; `None` if the bytes are not a valid plan.
     pub examined: Option<Box<Examined>>,
-    /// What stands against it, first what counts most.
+    /// The reasons to refuse it, most important first.
     pub refusals: Vec<WorkflowError>,
     /// The next step; empty if there is none.
     pub next: String,
-    /// Its newest apply, as far as there is a ledger to ask.
+    /// Its latest apply attempt, if a ledger is available.
     pub attempt: Option<Round>,
-    /// The newest receipt that lies beside it, where the ledger has none.
+    /// The newest receipt in its folder, if the ledger has no attempt.
     pub receipt: Option<Receipt>,
     /// Receipts that do not count.
     pub set_aside: Vec<SetAside>,
-    /// Why nobody knows whether its folder has changed.
+    /// The error that prevented the drift check, if any.
     pub unread: Option<WorkflowError>,
-    /// Whether there is a ledger to ask.
+    /// Whether a ledger is available.
     pub has_ledger: bool,
 }
 
-/// Says where plans stand; without names, every plan of the project.
+/// Returns the status of `plans`, or of all plans in the project if the list is empty.
 ///
 /// # Errors
 /// [`WorkflowError`], if one cannot be read at all.
@@ -205,7 +205,7 @@ fn one(
 fn ended(round: &Round) -> Option<Outcome> {
     match &round.state {
         AttemptState::Finished { outcome, .. } => Some(*outcome),
-        // Before its first write: it has left nothing behind.
+        // It stopped before its first write, so nothing changed.
         AttemptState::Stopped { outcome: Outcome::FailedClean, .. } => Some(Outcome::FailedClean),
         AttemptState::Begun | AttemptState::Stopped { .. } | AttemptState::Resumed => None,
     }
@@ -241,7 +241,7 @@ fn next(state: State, edited: bool, faults: &[WorkflowError], plan: &str) -> Str
     match state {
         State::Applied => String::new(),
         State::RolledBack => "fix the cause, then plan again".to_owned(),
-        State::Abandoned => "plan again for what is still wanted".to_owned(),
+        State::Abandoned => "plan the remaining changes again".to_owned(),
         State::Begun => format!("countersign apply {plan} --resume"),
         State::Waiting => format!("countersign approve {plan}"),
         State::Ready if edited => review::status::MERGE.to_owned(),

@@ -1,4 +1,4 @@
-//! What others pushed: the page asks for it while somebody looks, and takes it over when they say so.
+//! Polls the remote for changed plans while the web page is open, and pulls them on request.
 
 use std::time::Duration;
 
@@ -9,20 +9,20 @@ use crate::request::{News, follow, upstream_news};
 /// How long the remote may take.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Plans that others changed on the branch that is checked out; `None` where there is nothing new, no branch or no
-/// remote.
+/// Finds plans that changed upstream on the current branch. Returns `None` if there is nothing
+/// new, no branch or no remote.
 ///
 /// # Errors
-/// The remote cannot be asked.
+/// The remote is unreachable.
 pub(crate) fn news(session: &mut Session<'_>) -> Result<Option<News>, WorkflowError> {
     let tree = checkout::open(PATIENCE, session)?;
     upstream_news(&tree).map_err(|error| fault(&error))
 }
 
-/// Brings the checkout to them.
+/// Fast-forwards the checkout to the upstream changes.
 ///
 /// # Errors
-/// An edited file is in the way, or there are commits that the branch does not have.
+/// A local edit conflicts, or there are local commits that upstream lacks.
 pub(crate) fn update(news: &News, session: &mut Session<'_>) -> Result<(), WorkflowError> {
     let tree = checkout::open(PATIENCE, session)?;
     follow(&tree, news)

@@ -1,4 +1,4 @@
-//! Whether a plan can be applied, by everything that is known offline, and if asked by the live target.
+//! Checks whether a plan can be applied: offline, and optionally against the live target.
 
 use std::path::PathBuf;
 
@@ -10,12 +10,12 @@ use crate::document::ids::Digest;
 use crate::gate::{self, Cleared};
 use crate::review::Page;
 
-/// A plan that is to be checked.
+/// The options of a verification.
 #[derive(Clone, Debug, Default)]
 pub struct VerifyRequest {
-    /// Its folder.
+    /// The plan's folder.
     pub plan: PathBuf,
-    /// Further folders of approvals.
+    /// Additional folders of approvals.
     pub approvals: Vec<PathBuf>,
     /// Whether the live target is observed and compared, too.
     pub live: bool,
@@ -24,7 +24,7 @@ pub struct VerifyRequest {
 /// A plan that can be applied.
 #[derive(Debug)]
 pub struct Verified<T> {
-    /// Its folder, harmless on a terminal.
+    /// The plan's folder, sanitized for the terminal.
     pub place: String,
     /// The plan and its approvals.
     pub cleared: Cleared,
@@ -34,14 +34,14 @@ pub struct Verified<T> {
     pub trust_version: u64,
     /// What was not checked, and why.
     pub unchecked: Vec<&'static str>,
-    /// What the caller made of the plan's page.
+    /// The plan's page, as rendered by the caller.
     pub page: T,
 }
 
-/// Checks a plan. `show` makes of its page what the caller needs.
+/// Checks a plan and renders its page with `show`.
 ///
 /// # Errors
-/// Everything that stands against it, first what counts most.
+/// All reasons to refuse the plan, most important first.
 pub fn verify<T>(
     args: &VerifyRequest,
     show: impl FnOnce(&Page<'_>) -> T,
@@ -50,7 +50,7 @@ pub fn verify<T>(
     let trusted = session.trusted(true)?;
     let folder = plan_folder::open(&args.plan, trusted.config.limits.max_plan_bytes, session)?;
     let papers = folder.papers(&args.approvals, session)?;
-    // Without a ledger the rest can still be checked; what was not is said.
+    // The other checks work without a ledger. Skipped checks are reported.
     let ledger = LedgerSelection::of_plan(&folder.bytes).open_if_there(&trusted, session)?;
     let mut unchecked = Vec::new();
     if ledger.is_none() {
@@ -58,13 +58,13 @@ pub fn verify<T>(
             .push("whether approvals are spent and trust.json is rolled back: there is no ledger");
     }
     if !args.live {
-        unchecked.push("whether the live target still gives this plan: `--live` looks");
+        unchecked.push("whether the live target still gives this plan: use `--live`");
     }
     let examined = folder
         .examined(&papers, &trusted, ledger.as_deref(), session)
         .map_err(|refusal| WorkflowError::refused(&refusal.into(), &folder.shown))?;
     let page = shown(&examined, Some(&folder.shown), show);
-    // Looked at in any case, so that all that stands against the plan is told at once.
+    // Check even if the plan is already refused, to report all refusals at once.
     let stale = match args.live {
         false => None,
         true => {

@@ -1,4 +1,4 @@
-//! What is known of a plan beside its bytes, for the page that a person reads.
+//! Combines a plan with its verdict and approvals into a review page.
 
 use crate::document::statement::{Decision, Planned};
 use crate::gate::{CheckedApproval, Examined, Trusted};
@@ -6,7 +6,7 @@ use crate::review::approvals::{Reason, SetAside};
 use crate::review::html::RuleTexts;
 use crate::review::{Page, StandingView};
 
-/// Texts that a page refers to.
+/// Owns the data that a page borrows.
 pub(crate) struct View<'e> {
     examined: &'e Examined,
     set_aside: Vec<SetAside>,
@@ -24,7 +24,7 @@ impl<'e> View<'e> {
         Self { examined, set_aside, reasons: reasons(examined), notes: provenance(examined) }
     }
 
-    /// Where the plan stands with its approvers, if that could be counted.
+    /// The approval status, if the quorum could be evaluated.
     pub(crate) fn standing(&self) -> Option<StandingView<'_>> {
         self.examined.standing().map(|standing| StandingView {
             standing,
@@ -34,7 +34,7 @@ impl<'e> View<'e> {
         })
     }
 
-    /// The page, with what [`Self::standing`] gave; `place` is the plan's folder as one types it.
+    /// Builds the page from the result of [`Self::approval_status`]. `place` is the plan's path.
     pub(crate) fn page<'p>(
         &'p self,
         standing: Option<&'p StandingView<'p>>,
@@ -55,7 +55,7 @@ impl<'e> View<'e> {
     }
 }
 
-/// What a model was given, if it was asked by this program.
+/// Describes the model's input, if the plan came from `countersign ask`.
 fn provenance(examined: &Examined) -> Vec<String> {
     let asked = examined.planned().filter(|planned| !planned.evidence_digest.is_empty());
     let said = asked.map(|planned| {
@@ -67,7 +67,7 @@ fn provenance(examined: &Examined) -> Vec<String> {
     said.into_iter().collect()
 }
 
-/// Shows the page of a plan with everything that is known beside its bytes.
+/// Calls `show` with the plan's page, including its verdict and approvals.
 pub(crate) fn shown<T>(
     examined: &Examined,
     place: Option<&str>,
@@ -78,12 +78,12 @@ pub(crate) fn shown<T>(
     show(&view.page(standing.as_ref(), place))
 }
 
-/// The policies, for a page that shows the rules behind what it says.
+/// The policy sources, for pages that show the rules behind a verdict.
 pub(crate) fn rule_texts(trusted: &Trusted) -> RuleTexts {
     trusted.bundle.files().iter().map(|file| (file.name(), file.text.clone())).collect()
 }
 
-/// Why those whose yes or no counts decided so. Who gave no reason is not listed.
+/// The non-empty reasons of the approvals and rejections that count.
 fn reasons(examined: &Examined) -> Vec<Reason> {
     let Some(standing) = examined.standing() else { return Vec::new() };
     let valid = examined.approvals().iter().filter_map(|weighed| weighed.result.as_ref().ok());

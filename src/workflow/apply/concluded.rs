@@ -1,5 +1,5 @@
-//! An earlier apply that has its receipt, and whose process died before the ledger said so: it is ended
-//! by that receipt, and told as it would have been.
+//! Recovers an apply that wrote its receipt but died before the ledger marked it as finished.
+//! The attempt is closed from that receipt and reported as usual.
 
 use super::ApplyRequest;
 use crate::apply::{self, Applied};
@@ -16,8 +16,8 @@ use crate::workflow::ledger::ledger_fault;
 use crate::workflow::plan_folder::PlanFolder;
 use crate::workflow::receipts::believed;
 
-/// What an earlier apply did that this command was to finish or to give up; `None` if that is still to
-/// be done, or there is nothing to say of it.
+/// Returns the result of an earlier apply if it already did what `--resume` or `--abandon` asks
+/// for, and `None` otherwise.
 pub(crate) fn concluded(
     args: &ApplyRequest,
     (folder, plan): (&PlanFolder, Digest),
@@ -40,7 +40,7 @@ pub(crate) fn concluded(
     let receipt = believed(&found.envelope, plan, &trusted.root).map_err(|because| {
         WorkflowError::new(
             Code::LedgerUnusable,
-            "an apply of this plan has a receipt that cannot be believed",
+            "an apply of this plan has a receipt that cannot be verified",
         )
         .because(because)
         .hint("look at the target, and find out who wrote to the ledger: `countersign log`")

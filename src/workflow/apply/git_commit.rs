@@ -1,4 +1,4 @@
-//! `apply --commit`: which branch of which remote, and what is said of it.
+//! Resolves the remote, branch and base commit for `apply --commit`.
 
 use super::ApplyRequest;
 use crate::apply::commit::{Asked, Base, CommitError};
@@ -13,7 +13,7 @@ use crate::workflow::ledger::open;
 use crate::workflow::ledger::selection::LedgerSelection;
 use crate::workflow::plan_folder::PlanFolder;
 
-/// What is asked for, as far as options and configuration go.
+/// The commit settings from the command line and the configuration.
 pub(crate) struct Wish<'t> {
     remote: Remote,
     branch: Option<RefName>,
@@ -21,7 +21,7 @@ pub(crate) struct Wish<'t> {
     ledger: &'t GitLedger,
 }
 
-/// What `--commit` and `--branch` ask for; `None` without them.
+/// Validates `--commit` and `--branch`. Returns `None` without `--commit`.
 pub(crate) fn wish<'t>(
     args: &ApplyRequest,
     whose: &LedgerSelection,
@@ -36,7 +36,7 @@ pub(crate) fn wish<'t>(
     let Some(config::Ledger::Git(ledger)) = ledger else {
         return Err(WorkflowError::new(
             Code::Usage,
-            "--commit needs a ledger of kind `git`: only there branch and ledger change in one stroke",
+            "--commit needs a ledger of kind `git`, so that branch and ledger are updated atomically",
         )
         .hint("leave it out and commit the files yourself, or set `[ledger] kind = \"git\"` on the trusted side"));
     };
@@ -52,7 +52,7 @@ pub(crate) fn wish<'t>(
     Ok(Some(Wish { remote, branch, target, ledger }))
 }
 
-/// The commit that is built upon.
+/// Finds the parent of the new commit.
 pub(crate) fn base(
     wish: Option<&Wish<'_>>,
     plan: &Plan,

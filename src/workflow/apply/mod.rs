@@ -1,4 +1,4 @@
-//! Applies a plan, goes on with an apply that stopped half-way, or gives it up.
+//! Applies a plan, or resumes or abandons a partial apply.
 
 mod concluded;
 mod git_commit;
@@ -21,26 +21,26 @@ use crate::ledger::LedgerError;
 use crate::review::typed;
 use crate::trust::sign::Sign as _;
 
-/// An apply that is asked for.
+/// The options of an apply.
 #[derive(Clone, Debug, Default)]
 pub struct ApplyRequest {
     /// The plan's folder.
     pub plan: PathBuf,
-    /// Further folders of approvals.
+    /// Additional folders of approvals.
     pub approvals: Vec<PathBuf>,
-    /// Digest that the plan must have, if it is named.
+    /// The digest that the plan must have, if given.
     pub digest: Option<Digest>,
-    /// Whether approvals count by people whose private key this user can read without a passphrase.
+    /// Whether to count approvals by people whose unencrypted private key this user can read.
     pub exposed_keys: ExposedKeys,
-    /// Key of the applier, if it is named.
+    /// The applier's key, if given.
     pub key: Option<String>,
-    /// Whether to go on with an apply that stopped half-way.
+    /// Whether to resume a partial apply.
     pub resume: bool,
-    /// Whether to give it up.
+    /// Whether to abandon a partial apply.
     pub abandon: bool,
-    /// Why it is given up.
+    /// The reason for abandoning it.
     pub reason: Option<String>,
-    /// Another file that gets the receipt.
+    /// An additional file to write the receipt to.
     pub receipt: Option<PathBuf>,
     /// Whether the changed files and the receipt are committed.
     pub commit: bool,
@@ -48,22 +48,22 @@ pub struct ApplyRequest {
     pub branch: Option<String>,
 }
 
-/// What an approval is worth that this process could have signed itself.
+/// How to treat an approval that this process could have signed itself.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ExposedKeys {
-    /// As much as every other.
+    /// Count it like any other.
     #[default]
     Count,
-    /// Nothing.
+    /// Do not count it.
     Refuse,
 }
 
-/// A plan that was applied, or not to its end.
+/// The result of an apply, whether or not it completed.
 #[derive(Debug)]
 pub struct AppliedPlan {
     /// Digest of the plan.
     pub plan: Digest,
-    /// Its folder, harmless on a terminal.
+    /// The plan's folder, sanitized for the terminal.
     pub place: String,
     /// What was done.
     pub applied: Applied,
@@ -74,7 +74,7 @@ pub struct AppliedPlan {
 /// Applies a plan: all checks first, then exactly the approved bytes, then a signed receipt.
 ///
 /// # Errors
-/// [`WorkflowError`] where there is no receipt; an apply that failed half-way has one.
+/// Fails only if no receipt was produced. A partial apply returns `Ok` with its receipt.
 pub fn apply(args: &ApplyRequest, session: &mut Session<'_>) -> Result<AppliedPlan, WorkflowError> {
     let mut trusted = session.trusted(true)?;
     match args.exposed_keys {
@@ -85,10 +85,10 @@ pub fn apply(args: &ApplyRequest, session: &mut Session<'_>) -> Result<AppliedPl
     let mut folder = plan_folder::open(&args.plan, trusted.config.limits.max_plan_bytes, session)?;
     let digest = Digest::of(&folder.bytes);
     if let Some(wanted) = args.digest.filter(|wanted| *wanted != digest) {
-        let message = format!("{} is another plan than the one that was asked for", folder.shown);
+        let message = format!("{} is not the requested plan", folder.shown);
         return Err(WorkflowError::new(Code::PlanIntegrity, message)
             .because(format!("its digest is {digest}, not {wanted}"))
-            .hint("review it as it is now, and name its digest"));
+            .hint("review the current plan and pass its digest"));
     }
     let whose = LedgerSelection::of_plan(&folder.bytes);
     let wish = crate::workflow::apply::git_commit::wish(args, &whose, &trusted)?;
@@ -141,7 +141,7 @@ pub fn apply(args: &ApplyRequest, session: &mut Session<'_>) -> Result<AppliedPl
     let examined = folder
         .examined(&papers, &trusted, Some(&ledger), session)
         .map_err(|refusal| WorkflowError::refused(&refusal.into(), &shown))?;
-    // The plan that was examined has them too, and those of many objects are large.
+    // Free the bytes: they can be large, and the verified plan has its own copy.
     folder.bytes = Vec::new();
     let cleared = examined.clear().map_err(refused)?;
     if session.is_interrupted() {
@@ -184,11 +184,11 @@ pub fn apply(args: &ApplyRequest, session: &mut Session<'_>) -> Result<AppliedPl
     Ok(finish(args, folder, digest, applied, session))
 }
 
-/// Whoever resumes what was to be committed says so again: nothing else remembers it.
+/// Adds a reminder to repeat `--commit` when resuming, because the flag is not recorded.
 fn begun(args: &ApplyRequest, fault: WorkflowError) -> WorkflowError {
     match args.commit && fault.code() == Code::LockHeld {
         true => fault
-            .hint("resume it with `--commit` as well: without it, nothing gets into the branch"),
+            .hint("resume it with `--commit` as well, or nothing will be committed to the branch"),
         false => fault,
     }
 }
@@ -197,14 +197,14 @@ fn apply_fault(error: &ApplyError, plan: &str) -> WorkflowError {
     if let ApplyError::Ledger(inner) = error
         && matches!(**inner, LedgerError::NothingBegun(_))
     {
-        // No receipt was made yet: the ledger's own words are the whole story.
+        // There is no receipt yet, so the ledger's error is enough.
         return WorkflowError::of(error.code(), &**inner).hint(inner.hint());
     }
     WorkflowError::of(error.code(), error).hint(error.hint().replace("{plan}", plan))
 }
 
-/// Copies the receipt beside the plan, and where else it is wanted. The ledger has it: a copy that cannot be
-/// written is a warning, not a failure.
+/// Copies the receipt to the plan's folder and to `--receipt`. A failed copy is only a warning,
+/// because the ledger has the receipt.
 fn finish(
     args: &ApplyRequest,
     folder: PlanFolder,
@@ -236,13 +236,13 @@ fn finish(
 }
 
 impl AppliedPlan {
-    /// Where the receipt is, for people.
+    /// The location of the receipt, for display.
     pub fn receipt_place(&self) -> String {
         self.file.as_deref().map_or_else(|| "the ledger".to_owned(), typed)
     }
 }
 
-/// Writes the receipt where the user wants it, too.
+/// Writes a copy of the receipt to `path`.
 fn copy(path: &Path, envelope: &[u8]) -> Result<(), String> {
     let (Some(parent), Some(name)) = (path.parent(), path.file_name().and_then(|n| n.to_str()))
     else {

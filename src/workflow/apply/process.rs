@@ -1,4 +1,4 @@
-//! An apply as a process of its own: it goes on when whoever asked for it gives up waiting, or ends.
+//! Runs an apply in a separate process, so that it continues if the caller times out or exits.
 
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
@@ -7,8 +7,8 @@ use std::process::{Command, Stdio};
 use crate::document::ids::Digest;
 use crate::workflow::{Context, WorkflowError};
 
-/// The command that applies the plan in this folder if it still has this digest. Approvals by people whose key
-/// this user can read do not count with `refuse_exposed`.
+/// Builds the command that applies `plan` if it still has `digest`. With `refuse_exposed`,
+/// approvals by people whose key this user can read do not count.
 ///
 /// # Errors
 /// There is no trusted side or no state folder.
@@ -27,7 +27,7 @@ pub(crate) fn command(
     command.current_dir(&context.directory);
     command.env_clear().envs(context.environment.iter().map(|(name, value)| (name, value)));
     command.env("COUNTERSIGN_STATE", context.state()?);
-    // Whoever ends the group of processes of the one that asked does not end an apply half-way.
+    // A signal to the caller's process group must not stop the apply halfway.
     command.process_group(0);
     command.stdin(Stdio::null());
     Ok(command)

@@ -1,4 +1,4 @@
-//! `approve` without a plan: every plan of the branch that waits for this person, after one review.
+//! `approve` without a plan: reviews and signs all plans on the branch that await this person.
 
 use super::{
     ApproveRequest, PlanUnderReview, approval, confirm, desk, refuse_what_no_approval_mends,
@@ -21,16 +21,16 @@ use crate::workflow::keys;
 use crate::workflow::receipts::was_applied;
 use crate::workflow::status::every_plan;
 
-/// How long git may take for one step.
+/// The timeout for each Git command.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A plan that is signed with others: what was found in it, and the approval to be.
+/// A plan in the batch, with its unsigned approval.
 struct Waiting<'t> {
     desk: PlanUnderReview<'t>,
     approval: Approval,
 }
 
-/// Signs them all. Gives the folders of all that this person signed, and what was signed now.
+/// Signs all pending plans. Returns the folders to push and the new signatures.
 pub(crate) fn run(
     args: &ApproveRequest,
     trusted: &Trusted,
@@ -55,7 +55,7 @@ pub(crate) fn run(
                 .note(&format!("{shown} is merged already, and left out: name it to approve it."));
             continue;
         }
-        // One that cannot be examined keeps nobody from signing the others.
+        // A broken plan must not prevent signing the others.
         let desk = match desk(&typed, trusted, session) {
             Ok(desk) if desk.begun => continue,
             Ok(desk) => desk,
@@ -90,12 +90,12 @@ pub(crate) fn run(
         person = Some(signer);
     }
     if waiting.is_empty() && !folders.is_empty() {
-        session.note("Your signatures are there already.");
+        session.note("You have already signed these plans.");
         return Ok((folders, signed));
     }
     let (Some(person), false) = (person, waiting.is_empty()) else {
-        return Err(WorkflowError::new(Code::Error, "no plan here waits for an approval of yours").hint(
-            "`countersign status` lists the plans; `countersign plan` makes one of what was edited",
+        return Err(WorkflowError::new(Code::Error, "no plan here is waiting for your approval").hint(
+            "run `countersign status` to list plans, or `countersign plan` to plan your edits",
         ));
     };
     for one in &waiting {

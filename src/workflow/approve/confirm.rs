@@ -1,5 +1,5 @@
-//! What an approver must have read before anything is signed: the page, what the signature covers,
-//! the names of what is destroyed, and the digest. A wrong answer signs nothing.
+//! Confirmation before signing: shows the plan and what the signature covers, then asks for the
+//! names of objects that lose data and for the digest. Nothing is signed after a wrong answer.
 
 use super::{ApproveRequest, PlanUnderReview};
 use crate::document::effect::{Change, Class};
@@ -11,18 +11,18 @@ use crate::workflow::WorkflowError;
 use crate::workflow::keys::Person;
 use crate::workflow::view::shown;
 
-/// What a person types before a plan is signed.
+/// A confirmation prompt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Question {
-    /// What is asked.
+    /// The prompt text.
     pub(crate) text: String,
-    /// The only answer that lets it go on.
+    /// The required answer.
     pub(crate) answer: String,
-    /// What gives the answer beforehand.
+    /// The flag that supplies the answer non-interactively.
     flag: &'static str,
 }
 
-/// Everything that is asked before this plan alone is signed, in order.
+/// The prompts for signing a single plan, in order.
 pub(crate) fn questions(plan: &Plan) -> Vec<Question> {
     let mut all = about_losses(plan);
     all.push(about_digest(plan));
@@ -34,12 +34,12 @@ fn about_losses(plan: &Plan) -> Vec<Question> {
     let changes = &plan.document().effect.changes;
     let lost: Vec<_> = changes.iter().filter(|change| change.class == Class::DataLoss).collect();
     if lost.len() > 3 {
-        let text = format!("{} objects lose data. Type that number to go on:", lost.len());
+        let text = format!("{} objects lose data. Type that number to continue:", lost.len());
         return vec![Question { text, answer: lost.len().to_string(), flag }];
     }
     let of_name = |change: &&Change| {
         let ResourceRef { kind, name, .. } = &change.resource;
-        let text = format!("{kind} {name} loses data. Type its name to go on:");
+        let text = format!("{kind} {name} loses data. Type its name to continue:");
         Question { text, answer: name.clone(), flag }
     };
     lost.iter().map(of_name).collect()
@@ -76,21 +76,21 @@ pub(super) fn show(desk: &PlanUnderReview<'_>, person: &Person, session: &mut Se
     }
 }
 
-/// Names the key that signs: by default it was found, not given.
+/// Shows the signing key, which may have been selected automatically.
 pub(super) fn signing(person: &Person, session: &mut Session<'_>) {
     let Person { principal, fingerprint, place, signer: _ } = person;
     session.note(&format!("Signing as {principal} with key {fingerprint} ({place})."));
-    // Whoever is root where one is logged in can have a forwarded agent sign whatever they like, and what
-    // is shown here is shown by that machine.
+    // Root on a remote machine can make a forwarded agent sign anything, and also controls what
+    // is displayed here.
     let agent = person.signer.is_some() && person.place.starts_with("agent:");
     if agent && session.variable("SSH_CONNECTION").is_some() {
         session.warn(
-            "warning: you are logged in over SSH and an agent signs. If it is forwarded, this machine can have it sign anything: sign where you sit, or name a key file with --key.",
+            "warning: you are logged in over SSH and an agent signs. If it is forwarded, this machine can make it sign anything: sign on your local machine, or pass a key file with --key.",
         );
     }
 }
 
-/// Asks for the names of what is destroyed, each plan for itself.
+/// Asks for the names of objects that lose data, or checks `--digest` and `--acknowledge`.
 pub(crate) fn losses(
     args: &ApproveRequest,
     desk: &PlanUnderReview<'_>,
@@ -118,7 +118,7 @@ pub(crate) fn losses(
                         "the plan has changes of class {word}, and --acknowledge does not name it"
                     ),
                 )
-                .hint(format!("if that is wanted: `--acknowledge {word}`")));
+                .hint(format!("if this is intended, pass `--acknowledge {word}`")));
             }
         }
         return Ok(());

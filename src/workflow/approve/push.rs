@@ -1,4 +1,4 @@
-//! `approve --push`: others see a signature once the branch has it.
+//! `approve --push`: commits and pushes signatures so that others can see them.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -10,20 +10,20 @@ use crate::workflow::WorkflowError;
 use crate::workflow::checkout;
 use crate::workflow::checkout::fault;
 
-/// How long the remote may take.
+/// The timeout for each Git command.
 const PATIENCE: Duration = Duration::from_secs(120);
 
-/// The branch that has the signatures.
+/// The branch that the signatures were pushed to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pushed {
     /// Its name.
     pub branch: String,
-    /// The start of the commit's id; `None` where the branch had them already.
+    /// The abbreviated commit id; `None` if the branch already had the signatures.
     pub commit: Option<String>,
 }
 
-/// Commits the folders of these plans and pushes them to the branch that is checked out. `verb` begins the
-/// message of the commit.
+/// Commits the plan folders and pushes them to the current branch. The commit message starts with
+/// `verb`.
 pub(crate) fn push(
     verb: &str,
     folders: &[PathBuf],
@@ -31,7 +31,7 @@ pub(crate) fn push(
 ) -> Result<Pushed, WorkflowError> {
     session.progress("pushing the signatures");
     let kept = |fault: WorkflowError| {
-        fault.because("the signatures lie beside their plans, and no branch has them")
+        fault.because("the signatures were saved next to their plans, but not pushed")
     };
     let all = session.project()?.join("plans");
     let name = |folder: &PathBuf| -> Option<String> {
@@ -52,7 +52,7 @@ pub(crate) fn push(
     Ok(Pushed { branch: to.branch.short().to_owned(), commit })
 }
 
-/// The branch that would get a signature; `None` outside of a checkout with a remote.
+/// The branch that signatures would be pushed to; `None` outside a checkout with a remote.
 pub(crate) fn branch_of_signatures(session: &mut Session<'_>) -> Option<String> {
     let tree = checkout::open(Duration::from_secs(10), session).ok()?;
     let to = Destination::of_checkout(&tree).ok()?;

@@ -1,18 +1,18 @@
-//! A user who gives a text as the input of a plan, and is the same person for everything else.
+//! Supplies a model's answer as the standard input of `plan`.
 
 use std::io::{Cursor, Read};
 
 use crate::review::Page;
 use crate::workflow::{Event, Teller, User, WorkflowError};
 
-/// See the module.
+/// Replaces a user's input with fixed text and delegates everything else.
 pub(super) struct Giving<'u> {
     input: Cursor<Vec<u8>>,
     user: &'u mut dyn User,
 }
 
 impl<'u> Giving<'u> {
-    /// One that gives this text.
+    /// Wraps `user` so that its input is `text`.
     pub(super) fn new(text: &str, user: &'u mut dyn User) -> Self {
         Self { input: Cursor::new(text.as_bytes().to_vec()), user }
     }

@@ -1,4 +1,4 @@
-//! The key of a model, from where the trusted configuration says.
+//! Reads a model's API key from the source in the trusted configuration.
 
 use zeroize::Zeroizing;
 
@@ -27,7 +27,7 @@ pub(super) fn of(
     session.progress("reading the key of the model");
     let value = secrets::read(&folder, session, |sources| read_source(name, &source, sources))?;
     let text = std::str::from_utf8(&value).map_err(|_| {
-        WorkflowError::new(Code::Error, format!("the key of model {name} is no text"))
+        WorkflowError::new(Code::Error, format!("the key of model {name} is not valid UTF-8"))
     })?;
     let value = Zeroizing::new(text.to_owned());
     Ok(Some(Key { value, header: header.clone().unwrap_or_default() }))

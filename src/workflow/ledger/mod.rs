@@ -1,4 +1,4 @@
-//! Ledgers, as a workflow opens them.
+//! Selects and opens ledgers.
 
 #[cfg(feature = "ledger-kubernetes")]
 mod kubernetes;

@@ -1,5 +1,5 @@
-//! Opens the home of a ledger of each kind: with the user's credentials, the memory of this machine,
-//! and its own journals where the target is files of it.
+//! Opens each kind of ledger backend with the user's credentials, this machine's rollback guard
+//! and, for directory targets, local journals.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -24,28 +24,28 @@ use crate::workflow::WorkflowError;
 use crate::workflow::outward;
 use crate::workflow::{Session, state_fault};
 
-/// What a home is opened for.
+/// Whether to open an existing ledger or create one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// A ledger that is there.
+    /// Open an existing ledger.
     Use {
-        /// Whether the target is a folder of this machine, so that its journal may be here too.
+        /// Whether the target is a local folder, so that its journal can be local too.
         files: bool,
     },
-    /// A ledger that is to be made.
+    /// Create a new ledger.
     Make,
 }
 
-/// A home, and what was found out about it, for people.
+/// An open backend, with the result of its self-test for display.
 pub(crate) struct Opened {
     pub(crate) home: Home,
     pub(crate) proof: Option<String>,
 }
 
-/// Opens the home of a ledger.
+/// Opens the backend of a ledger.
 ///
 /// # Errors
-/// A fault of this machine's side; else what the store says.
+/// The outer error is a local failure; the inner one comes from the store.
 pub(crate) fn open(
     config: &Config,
     ledger: &config::Ledger,
@@ -64,7 +64,7 @@ pub(crate) fn open(
     let (store, proof) = match opened {
         Ok(opened) => opened,
         Err(StoreError::Missing(place)) => {
-            // One that was seen here before is not simply missing.
+            // A ledger that this machine has seen before was removed, which is a different error.
             let seen = memory(&place, session)?;
             let seen = seen.and_then(|seen| seen.check_missing().map(|()| seen));
             return Ok(Err(seen.err().unwrap_or(LedgerError::Missing(place))));
@@ -114,7 +114,7 @@ fn folder(
     Ok(opened.map_err(|error| LedgerError::store(error, &place)))
 }
 
-/// Where a ledger of one machine is kept.
+/// The path of a local ledger.
 pub(crate) fn path(
     config: &Config,
     ledger: &LocalLedger,
@@ -151,10 +151,10 @@ fn branch(
     Ok(store.map(|store| (Arc::new(store) as Arc<dyn Store>, None)))
 }
 
-/// The clone that the project lies in, with git as it is to be run for a ledger.
+/// Opens the project's Git repository with the ledger's timeout.
 ///
 /// # Errors
-/// A fault if there is none, or git cannot be run.
+/// The project is not in a repository, or Git cannot be run.
 pub(crate) fn repository(
     ledger: &GitLedger,
     session: &mut Session<'_>,
@@ -200,7 +200,7 @@ fn namespace(
     Err(WorkflowError::left_out("ledger-kubernetes"))
 }
 
-/// What this machine has seen of the ledger that is configured, whether or not it is there.
+/// Opens the rollback guard of the configured ledger, even if the ledger no longer exists.
 pub(crate) fn memory_of(
     config: &Config,
     ledger: &config::Ledger,
@@ -226,7 +226,7 @@ pub(crate) fn memory_of(
     }
 }
 
-/// What this machine has seen of a shared ledger.
+/// Opens this machine's record of what it has seen of a shared ledger.
 fn memory(
     place: &str,
     session: &Session<'_>,
@@ -236,7 +236,7 @@ fn memory(
     Ok(Memory::open(folder, place))
 }
 
-/// Where journals of targets that are files of this machine are kept.
+/// Opens the local store for the journals of directory targets.
 fn journals(project: &Label, session: &Session<'_>) -> Result<Local, WorkflowError> {
     let folder = made(session)?.folder().private_folder_made("journals");
     let folder = folder.map_err(|error| WorkflowError::of(Code::LedgerUnusable, &error))?;

@@ -1,5 +1,5 @@
-//! Which ledger is meant: that of a target, of an environment, or of the project, as the trusted
-//! configuration says; a message about it names the command for the same one.
+//! Selects the ledger of a target, an environment or the project from the trusted configuration.
+//! Hints include the flags that select the same ledger.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::workflow::Session;
 use crate::workflow::WorkflowError;
 use crate::workflow::outward;
 
-/// What a plan is for: the little of it that is read before it is believed.
+/// The part of a plan that is read before verification, to find its target.
 #[derive(serde::Deserialize)]
 struct PlanHeader {
     proposal: TargetHeader,
@@ -27,19 +27,19 @@ struct TargetHeader {
     target: Label,
 }
 
-/// Whose ledger; the project's where neither is given.
+/// Selects a ledger. Defaults to the project's.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct LedgerSelection {
-    /// The ledger of this environment, if it has its own
+    /// Use this environment's ledger, if it has its own
     #[arg(long, value_name = "ENVIRONMENT")]
     pub(crate) env: Option<Label>,
-    /// The ledger of this target, if it has its own; without --env, of the only environment
+    /// Use this target's ledger, if it has its own (needs --env with several environments)
     #[arg(long)]
     pub(crate) target: Option<Label>,
 }
 
 impl LedgerSelection {
-    /// That of the target that a plan is for; the project's if the plan cannot be read.
+    /// Selects the ledger of the plan's target, or the project's if the plan is unreadable.
     pub(crate) fn of_plan(plan: &[u8]) -> Self {
         let place = || {
             let PlanHeader { proposal } = serde_json::from_slice(plan).ok()?;
@@ -49,7 +49,7 @@ impl LedgerSelection {
         Self { env, target }
     }
 
-    /// With the only environment, where a target is named alone.
+    /// Validates the names. A target without an environment defaults to the only environment.
     ///
     /// # Errors
     /// A name that the configuration does not have.
@@ -57,7 +57,7 @@ impl LedgerSelection {
         let unknown = |error| WorkflowError::of(Code::Error, &error);
         let env = match (&self.env, &self.target) {
             (None, Some(target)) => Some(config.only_environment().ok_or_else(|| {
-                WorkflowError::new(Code::Error, format!("target {target} of which environment?"))
+                WorkflowError::new(Code::Error, format!("target {target} needs an environment"))
                     .hint("name it with --env")
             })?),
             (Some(_), _) | (None, None) => self.env,
@@ -84,7 +84,7 @@ impl LedgerSelection {
         }
     }
 
-    /// The ledger.
+    /// Opens the ledger.
     ///
     /// # Errors
     /// Any [`LedgerError`], with its code.
@@ -96,8 +96,8 @@ impl LedgerSelection {
         self.opened(trusted, session)?.map_err(|error| self.fault(&error, &trusted.config))
     }
 
-    /// The ledger, if there is one and the configuration may name it: only that it is missing on this machine, and may be on another,
-    /// lets a command go on without it. A shared one that is missing is missing everywhere.
+    /// Opens the ledger. Returns `None` if its settings are not confirmed, or if it is local and
+    /// missing, because it may exist on another machine. A missing shared ledger is an error.
     ///
     /// # Errors
     /// Any other [`LedgerError`], with its code.
@@ -149,7 +149,7 @@ impl LedgerSelection {
         }
     }
 
-    /// Whether it is asked for a target that is a folder of this machine.
+    /// Whether the selected target is a local folder.
     fn is_of_files(&self, config: &Config) -> bool {
         let target = self.env.as_ref().zip(self.target.as_ref());
         let target = target.and_then(|(env, target)| config.target(env, target).ok());
@@ -166,7 +166,7 @@ impl LedgerSelection {
             config::Ledger::Git(_)
             | config::Ledger::ObjectStore(_)
             | config::Ledger::Kubernetes(_) => fault.hint(
-                "if there was one, find out who took it away and restore it: in an empty one, approvals that were spent count again",
+                "if a ledger existed, find out who removed it and restore it: in an empty one, approvals that were spent count again",
             ),
         };
         fault.hint(format!(
@@ -175,7 +175,7 @@ impl LedgerSelection {
         ))
     }
 
-    /// The flags that name this ledger and no other: as few as the configuration asks for.
+    /// The minimal flags that select this ledger.
     fn flags(&self, config: &Config) -> String {
         let Some(env) = &self.env else {
             return String::new();

@@ -1,5 +1,5 @@
-//! Why people approved or rejected the plans that lie in the project: receipts name approvals by
-//! their ids alone.
+//! Reads the reasons for approvals and rejections from plan folders, because receipts contain only
+//! approval ids.
 
 use std::collections::BTreeMap;
 
@@ -11,19 +11,18 @@ use crate::gate::{Attestations, Trusted};
 use crate::review::approvals::Reason;
 use crate::workflow::Session;
 
-/// What people signed about plans, as far as it lies beside them.
+/// The reasons from the signed decisions in the project's plan folders.
 #[derive(Default)]
 pub(super) struct Reasons {
-    /// Names of the plans that somebody decided about.
+    /// The names of plans that have a decision.
     names: BTreeMap<Digest, String>,
-    /// Who signs chooses the id: two people may have chosen the same.
+    /// Signers choose their own ids, so two people may have used the same one.
     approvals: BTreeMap<(Digest, ApprovalId), Vec<Reason>>,
     rejections: BTreeMap<Digest, Vec<Reason>>,
 }
 
 impl Reasons {
-    /// Reads the statements beside every plan. What cannot be read explains nothing, and a log does
-    /// not fail for it.
+    /// Reads the statements of every plan, skipping unreadable ones.
     pub(super) fn read(trusted: &Trusted, session: &Session<'_>) -> Self {
         let mut reasons = Self::default();
         let project = session.project().ok().and_then(|path| files::open_folder(&path).ok());

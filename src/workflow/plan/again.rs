@@ -1,4 +1,4 @@
-//! `plan --again`: the proposal of a plan that is there already.
+//! `plan --again`: reuses the proposal of an existing plan.
 
 use std::path::Path;
 
@@ -15,7 +15,7 @@ use crate::workflow::Session;
 use crate::workflow::WorkflowError;
 use crate::workflow::plan_folder;
 
-/// What plans the edits of a proposal of edited files anew; `None` for any other proposal.
+/// The options to replan a proposal of edited files; `None` for any other proposal.
 pub(crate) fn as_edits(asked: &Proposal, args: &PlanRequest) -> Option<PlanRequest> {
     let (operation, _) = asked.edit()?;
     Some(PlanRequest {
@@ -29,8 +29,8 @@ pub(crate) fn as_edits(asked: &Proposal, args: &PlanRequest) -> Option<PlanReque
     })
 }
 
-/// Reads the proposal of the plan at `typed`. Nothing else of that plan is used, so it need not be one
-/// that this version believes.
+/// Reads the proposal of the plan at `typed`. The rest is ignored, so the plan does not have to
+/// pass this version's verification.
 pub(crate) fn proposal(
     typed: &Path,
     planner: &Label,

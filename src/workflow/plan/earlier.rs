@@ -1,5 +1,5 @@
-//! Plans of edits that were committed on this branch since: they and their approvals stay, and the next plan has
-//! the edits that came after.
+//! Handles existing plans whose edits are already committed on this branch. They keep their
+//! approvals, and the next plan covers only later edits.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use crate::files;
 use crate::manifest::secret_files::{as_planned, most_bytes};
 use crate::request::TargetEdits;
 
-/// The plan of this name, if there is one that can be read.
+/// Reads the named plan, if it exists and is readable.
 fn read(name: &str, of: &Planning<'_>) -> Option<Value> {
     let most = u64::try_from(of.trusted.config.limits.max_plan_bytes).unwrap_or(u64::MAX);
     let folder = of.root.folder(&format!("plans/{name}")).ok()?;
@@ -27,12 +27,12 @@ fn files_of(plan: &Value) -> Vec<FileChange> {
     files.and_then(|files| serde_json::from_value(files.clone()).ok()).unwrap_or_default()
 }
 
-/// The files of the plan of this name.
+/// The file changes in the named plan.
 fn planned(name: &Label, of: &Planning<'_>) -> Vec<FileChange> {
     read(name.as_str(), of).as_ref().map(files_of).unwrap_or_default()
 }
 
-/// The folder of another plan with the same edits, which somebody made by hand; `merged` ones do not count.
+/// Finds a plan with the same edits, such as one created manually. Ignores `merged` plans.
 pub(crate) fn by_another_name(
     plan: &PlanDocument,
     merged: &BTreeSet<String>,
@@ -56,7 +56,7 @@ pub(crate) fn by_another_name(
     names.find(|name| !merged.contains(name) && is_same(name))
 }
 
-/// Whether the plan of this name is one of another target.
+/// Whether the named plan belongs to another target.
 pub(crate) fn is_of_another(
     name: &Label,
     (environment, target): (&Label, &Label),
@@ -69,7 +69,7 @@ pub(crate) fn is_of_another(
     !is("/proposal/environment", environment) || !is("/proposal/target", target)
 }
 
-/// Whether a plan has edits that are there, and none of which is edited again.
+/// Whether all of the plan's edits are in the work tree and none of its files was edited again.
 pub(crate) fn stays(name: &Label, edits: &TargetEdits, of: &Planning<'_>) -> bool {
     let planned = planned(name, of);
     let Some(folder) = folder_of(&of.trusted.config, edits) else { return false };
@@ -83,8 +83,8 @@ pub(crate) fn stays(name: &Label, edits: &TargetEdits, of: &Planning<'_>) -> boo
     !planned.is_empty() && planned.iter().all(|file| !again(file) && is_there(file))
 }
 
-/// Refuses edits that go on from those of a plan: a request has one change of each file, from where it began to
-/// where it ends.
+/// Rejects edits on top of the named plan's edits. A pull request must cover each file with a
+/// single change, from its base to its final contents.
 pub(crate) fn none_goes_on(
     name: &Label,
     edits: &TargetEdits,

@@ -27,20 +27,20 @@ use crate::workflow::rendered::{self, Change};
 /// How long git may take to find what was edited.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// What was edited, and what plans of it are called.
+/// The edits in the work tree, with the information needed to name their plans.
 pub(crate) struct Edits {
     pub(crate) targets: Vec<TargetEdits>,
     /// Edited files that manifests are built from.
     pub(crate) sources: Vec<FileChange>,
     /// Edited manifests that belong to no target.
     pub(crate) strays: Vec<String>,
-    /// The branch as a label; `None` where a commit is checked out without one.
+    /// The branch name as a label; `None` with a detached HEAD.
     name: Option<Label>,
     /// Names of merged plans.
     pub(crate) taken: BTreeSet<String>,
 }
 
-/// The edits of the work tree, of the files that `args` names or of all.
+/// Finds the edits in the work tree, limited to the files in `args` if there are any.
 pub(crate) fn find(
     args: &PlanRequest,
     of: &Planning<'_>,
@@ -70,14 +70,14 @@ pub(crate) fn find(
     Ok(Edits { targets, sources, strays, name: branch.as_deref().and_then(label), taken })
 }
 
-/// Whether no other environment or target is named.
+/// Whether the target matches `--env` and `--target`.
 fn is_wanted(args: &PlanRequest, environment: &Label, target: &Label) -> bool {
     args.env.as_ref().is_none_or(|wanted| wanted == environment)
         && args.target.as_ref().is_none_or(|wanted| wanted == target)
 }
 
-/// Adds what the edits change in what is built, and takes from `strays` what something is built from. Gives how
-/// that was edited.
+/// Adds changes in rendered manifests to `found` and removes their sources from `strays`. Returns
+/// the edits to those sources.
 fn built(
     args: &PlanRequest,
     tree: &WorkTree,
@@ -115,13 +115,13 @@ fn built(
 }
 
 impl Edits {
-    /// Whether something that is built comes out differently.
+    /// Whether any rendered target changes.
     pub(crate) fn has_built(&self, config: &Config) -> bool {
         let target = |one: &TargetEdits| config.target(&one.environment, &one.target).ok();
         self.targets.iter().filter_map(target).any(|one| one.rendering().is_some())
     }
 
-    /// The same for a branch of this name, whatever is checked out.
+    /// Names the plans after `branch` instead of the current branch.
     pub(crate) fn of_branch(self, branch: &str) -> Self {
         Self { name: label(branch), ..self }
     }
@@ -171,7 +171,7 @@ impl Edits {
         Ok((plan, notes, input))
     }
 
-    /// This name, or the next one that no other plan needs; `None` if it is no name.
+    /// Returns `name` or its next available numbered form; `None` if that is not a valid label.
     fn free(
         &self,
         name: &str,
@@ -179,7 +179,7 @@ impl Edits {
         args: &PlanRequest,
         of: &Planning<'_>,
     ) -> Result<Option<Label>, WorkflowError> {
-        // What is planned from where the branch began has all edits.
+        // A plan made with `--base` covers all edits, so earlier plans need not be kept.
         let since_commit = args.base.is_none() && args.name.is_none();
         let is_taken = |name: &Label| args.name.is_none() && self.taken.contains(name.as_str());
         let stays =
@@ -191,7 +191,7 @@ impl Edits {
         Ok(free)
     }
 
-    /// The branch, with the target where the project has several folders.
+    /// Names a plan after the branch, plus the target if the project has several folders.
     fn name_of(
         &self,
         edits: &TargetEdits,
@@ -203,7 +203,7 @@ impl Edits {
         let name = args.name.as_ref().or(self.name.as_ref()).ok_or_else(|| {
             WorkflowError::new(
                 Code::Error,
-                "a commit is checked out without its branch, which would name the plan",
+                "HEAD is detached, so the plan cannot be named after a branch",
             )
             .hint("name the plan with --name")
         })?;
@@ -222,12 +222,12 @@ impl Edits {
     }
 }
 
-/// The folder of the project that edits of a target are beneath.
+/// The project folder of the edited target.
 pub(crate) fn folder_of<'c>(config: &'c Config, edits: &TargetEdits) -> Option<&'c TargetPath> {
     config.target(&edits.environment, &edits.target).ok()?.folder()
 }
 
-/// A branch as the name of a plan: `feature/Scale_Web` is `feature-scale-web`.
+/// Converts a branch name to a plan name: `feature/Scale_Web` becomes `feature-scale-web`.
 pub(super) fn label(branch: &str) -> Option<Label> {
     let plain = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' };
     let text: String = branch.chars().map(plain).collect();
@@ -235,7 +235,7 @@ pub(super) fn label(branch: &str) -> Option<Label> {
     text.trim_matches('-').parse().ok()
 }
 
-/// Whether an input of `plan -f` is a file or folder of the project, where an edit may stand.
+/// Whether all `-f` inputs are in the project's work tree, so they may be edited in place.
 pub(crate) fn are_files(args: &PlanRequest, of: &Planning<'_>, session: &Session<'_>) -> bool {
     let inside = |typed: &PathBuf| session.path(typed).starts_with(&of.project);
     args.again.is_none()

@@ -1,4 +1,4 @@
-//! Why there is no plan, or no verdict on it, with what to do next.
+//! Converts planning and policy errors into workflow errors with hints.
 
 use serde_json::json;
 
@@ -7,11 +7,11 @@ use crate::policy::evaluate::PolicyError;
 use crate::target::ObserveError;
 use crate::workflow::WorkflowError;
 
-/// A policy that cannot be used: each problem with its place and what to do.
+/// Converts a policy error, with the location and hint of each problem.
 pub(crate) fn policy_fault(error: &PolicyError) -> WorkflowError {
     let mut fault = WorkflowError::of(Code::Error, error);
     for (at, problem) in error.problems().iter().enumerate() {
-        // The error says the first one itself.
+        // The message already includes the first problem.
         if at > 0 {
             fault = fault.because(problem.to_string());
         }
@@ -20,7 +20,7 @@ pub(crate) fn policy_fault(error: &PolicyError) -> WorkflowError {
     fault
 }
 
-/// Every operation that cannot be carried out: each a cause, and a problem for a program to fix.
+/// Converts an observation error. Multiple failures each become a cause and a JSON problem.
 pub(crate) fn observe_fault(error: &ObserveError) -> WorkflowError {
     let lines = error.lines();
     let code = match error.is_of_another_target() {

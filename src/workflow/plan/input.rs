@@ -1,4 +1,4 @@
-//! Reads what a plan is made of: files, folders and standard input.
+//! Reads the input of a plan from files, folders and standard input.
 
 use super::schema::Written;
 use super::{PlanRequest, target, template};
@@ -13,7 +13,7 @@ use crate::intake::{self, Defaults, GatherError, Input};
 use crate::workflow::Session;
 use crate::workflow::WorkflowError;
 
-/// What the input asks for, its digest, and the input itself where it is needed later.
+/// Reads the proposal and the input's digest. Keeps the input if later diagnostics need it.
 pub(crate) fn proposal(
     args: &PlanRequest,
     name: Option<Label>,
@@ -36,7 +36,7 @@ pub(crate) fn proposal(
         None => intake::gather(&inputs, session.input(), &limits)
             .map_err(|error| gather_fault(&error))?,
     };
-    // As the user typed it, for whoever reads about a place in it.
+    // Diagnostics should show paths as the user typed them.
     let beneath = format!("{}/", session.directory.display());
     for source in &mut sources {
         if let Some(typed) = source.name.strip_prefix(&beneath) {
@@ -92,16 +92,16 @@ fn gather_hint(error: &GatherError) -> &'static str {
             "-f names a folder of manifests, a file, or - for standard input"
         }
         GatherError::Files(FileError::Surprise { .. }) => {
-            "name plain files and folders, and what a symlink points to"
+            "pass regular files and folders; for a symlink, pass the path it points to"
         }
-        GatherError::Files(_) => "see that you may read it, and that it is small enough",
+        GatherError::Files(_) => "check that it is readable and within the size limit",
         GatherError::Standard(_) => "save the input as a file, and name that",
         GatherError::Depth { .. } => "name a folder further down",
         GatherError::Several(_) => "",
     }
 }
 
-/// Every problem of an input: each a cause of its own.
+/// Converts an intake error. Each problem becomes a cause.
 fn input_fault(error: &intake::IntakeError) -> WorkflowError {
     let mut fault = match error.floats {
         true => WorkflowError::new(

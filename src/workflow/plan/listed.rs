@@ -1,5 +1,5 @@
-//! Whether the Kustomizations of a folder still fit the files that an edit adds and deletes. A plan of edits has
-//! the files as they are, so that whoever edits them has to fix the lists.
+//! Checks Kustomization resource lists against added and deleted files. A plan of edits takes the
+//! files as they are, so the author has to update the lists.
 
 use std::collections::BTreeSet;
 
@@ -11,10 +11,10 @@ use crate::files::open_folder;
 use crate::manifest::kustomization::{self, Unfitting, split};
 use crate::manifest::object;
 
-/// What Kustomize does not build of the files that come, in words.
+/// Returns a note for each added file that Kustomize would not build.
 ///
 /// # Errors
-/// [`WorkflowError`], where a list has files that go: Kustomize would build nothing.
+/// A Kustomization lists a deleted file, which would fail the build.
 pub(crate) fn check(
     files: &[FileChange],
     target: &DirectoryTarget,

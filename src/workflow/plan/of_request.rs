@@ -1,4 +1,4 @@
-//! The plans of a request, one for each target that it edits.
+//! Plans a pull request, with one plan per edited target.
 
 use super::{PlanRequest, Planned, Planning, earlier, edits, strays, write};
 use crate::document::ids::{Digest, Label};
@@ -9,27 +9,27 @@ use crate::review::Detail;
 use crate::workflow::plan_folder::file_fault;
 use crate::workflow::{Session, WorkflowError, keys};
 
-/// What is planned.
+/// The options for planning a pull request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Asked<'r> {
     /// The protected branch.
     pub(crate) base: &'r str,
-    /// The branch of the request, which names the plans.
+    /// The pull request's branch, which the plans are named after.
     pub(crate) branch: &'r str,
-    /// Whether a maintainer allowed to run the modules and providers that it brings.
+    /// Whether a maintainer allowed running its modules and providers.
     pub(crate) may_run: bool,
 }
 
-/// What came of it.
+/// The result of planning a pull request.
 #[derive(Debug, Default)]
 pub(crate) struct Brought {
     /// Names of the plans.
     pub(crate) names: Vec<String>,
-    /// Why a module that was allowed has none.
+    /// The first error from planning an allowed module.
     pub(crate) fault: Option<WorkflowError>,
 }
 
-/// Plans what a request edits. A plan that comes out as it lies there stays as it is, with its approvals.
+/// Plans the edits of a pull request. Unchanged plans are kept, with their approvals.
 pub(crate) fn of_request(
     asked: Asked<'_>,
     requested_by: Option<Label>,
@@ -74,7 +74,7 @@ pub(crate) fn of_request(
     if asked.may_run {
         session.sandbox();
         for proposal in planning.edited_by(asked.branch, &found.taken, session)? {
-            // No plan waits for one that fails.
+            // One failure must not block the other plans.
             let made = planning.of_whole(proposal, session).and_then(|found| match found {
                 Some((plan, notes, input)) => planning.kept(plan, &notes, input, session).map(Some),
                 None => Ok(None),
@@ -89,7 +89,7 @@ pub(crate) fn of_request(
 }
 
 impl Planning<'_> {
-    /// Writes a plan, unless it lies there already. Gives its name.
+    /// Writes a plan unless it is already on disk, and returns its name.
     fn kept(
         &self,
         plan: Plan,

@@ -1,4 +1,4 @@
-//! What a plan would write and no API server takes, placed in the input that asks for it.
+//! Reports fields that an API server would reject, with their location in the input.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +18,7 @@ pub(crate) struct Written {
 }
 
 impl Written {
-    /// Keeps the input for a folder of manifests; clusters and stacks check what they are sent.
+    /// Keeps the input for directory targets. Clusters and stacks do their own validation.
     pub(crate) fn kept(
         proposal: &Proposal,
         trusted: &Trusted,
@@ -56,7 +56,7 @@ impl Written {
     }
 }
 
-/// Refuses a plan that would write what its kinds do not have: each place a cause of its own.
+/// Rejects a plan whose objects do not match their schemas. Each mismatch becomes a cause.
 pub(crate) fn check(
     plan: &Plan,
     written: Option<&Written>,
@@ -71,6 +71,6 @@ pub(crate) fn check(
         None => wrong.into_iter().map(|(_, problem)| problem).collect(),
     };
     let fault =
-        WorkflowError::new(Code::Error, "what the plan would write does not match its kinds");
+        WorkflowError::new(Code::Error, "the planned objects do not match their schemas");
     Err(wrong.iter().fold(fault, |fault, one| fault.because(one.with_hint()).problem(one)))
 }

@@ -1,5 +1,4 @@
-//! `plan --set`: manifests that are all of a set. What was in the set before and is none of them any more is
-//! deleted.
+//! `plan --set`: treats the manifests as a complete set and prunes members missing from them.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +21,7 @@ use crate::workflow::{Session, WorkflowError};
 const LABEL: &str = "countersign/set";
 const POINTER: &str = "/metadata/labels/countersign~1set";
 
-/// The proposal with the label on each object, and with a deletion for each member that is gone.
+/// Labels each object in the proposal and adds a deletion for each missing member.
 pub(super) fn completed(
     mut asked: Proposal,
     set: &Label,
@@ -36,27 +35,27 @@ pub(super) fn completed(
         let resource = operation.action.resource();
         let (Action::Apply(object), Some(resource)) = (&mut operation.action, resource) else {
             let message =
-                format!("{} is no manifest, and a set has all of its manifests", operation.id);
+                format!("{} is not a manifest, and `--set` takes only manifests", operation.id);
             return Err(WorkflowError::new(Code::Error, message)
                 .hint("plan patches and deletions without `--set`"));
         };
         label(object, set);
         if resource.namespace.is_empty() {
-            // The cluster knows whether its kind has one.
+            // Only the cluster knows whether the kind is namespaced, so keep both ids.
             wanted.insert(ResourceRef { namespace: default.to_owned(), ..resource.clone() }.id());
         }
         wanted.insert(resource.id());
     }
     let project = session.project()?;
     let target = connect::target(&asked, Purpose::default(), (&project, trusted), session)?;
-    session.progress("looking for what the set had before");
+    session.progress("listing the current members of the set");
     let members =
         target.members(&format!("{LABEL}={set}")).map_err(|error| observe_fault(&error))?;
     if !members.unread.is_empty() {
         let kinds = members.unread.into_iter().collect::<Vec<_>>().join(", ");
-        session.note(&format!("Not looked for, as you may not list them: {kinds}."));
+        session.note(&format!("Skipped kinds that you may not list: {kinds}."));
     }
-    // Each object once, and none that is wanted as another kind.
+    // Deduplicate by uid, because one object can be served under several kinds.
     let stay = members.found.iter().filter(|(one, _)| wanted.contains(&one.id()));
     let mut seen: BTreeSet<&String> = stay.map(|(_, uid)| uid).collect();
     let staying = seen.len();
@@ -67,8 +66,8 @@ pub(super) fn completed(
         let gone = gone.len();
         let message = format!("{gone} of the {all} objects of set {set} would be deleted");
         return Err(WorkflowError::new(Code::Error, message)
-            .because("that is more than half of it, as if the input lacked a part")
-            .hint("see that the input is whole; if it is, add `--allow-large-prune`"));
+            .because("that is more than half of it, so the input may be incomplete")
+            .hint("check that the input is complete; if it is, add `--allow-large-prune`"));
     }
     for (number, resource) in gone.into_iter().enumerate() {
         let id = format!("prune-{}", number + 1);

@@ -1,4 +1,4 @@
-//! Which target is meant where nobody named one: the folder that holds the objects.
+//! Infers the target when none is given, from the folder that contains the objects.
 
 use std::path::Path;
 
@@ -21,7 +21,7 @@ pub(crate) fn only(trusted: &Trusted) -> Option<(Label, Label)> {
     all.next().filter(|_| all.next().is_none())
 }
 
-/// The environment and target of a plan, as far as the configuration and the objects say it.
+/// Infers the environment and target from the configuration and the input's objects.
 pub(crate) fn chosen(
     args: &PlanRequest,
     sources: &[Source],
@@ -44,7 +44,7 @@ pub(crate) fn chosen(
         .map(|(environment, (target, kind))| Some((environment, target, kind.as_directory()?)))
         .collect::<Option<_>>()?;
     let (environment, target, _) = folders.first()?;
-    // With any target, the input says which objects it is about.
+    // Any target will do for finding out which objects the input refers to.
     let only = Some(((*environment).clone(), (*target).clone()));
     let limits = trusted.config.limits;
     let read = intake::read(sources, &Defaults { only, ..defaults.clone() }, &limits).ok()?;

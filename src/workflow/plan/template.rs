@@ -1,4 +1,4 @@
-//! What the command line says of a stack: its parameters and tags, or that it is deleted.
+//! Converts the stack options (parameters, tags and deletion) into planning input.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -11,10 +11,10 @@ use crate::document::operation::{Consent, MEMBER};
 use crate::files;
 use crate::intake::{AsStack, Source};
 
-/// Bytes of a file of parameters at most: CloudFormation takes 200 of them, of 4 KiB each.
+/// The size limit for a parameters file. CloudFormation allows 200 parameters of 4 KiB each.
 const MOST_PARAMETERS: u64 = 2 << 20;
 
-/// A template that is given as a file; `None` where none is.
+/// The stack options for a template input; `None` without `--stack` or with `--delete`.
 pub(crate) fn as_stack(
     args: &PlanRequest,
     session: &Session<'_>,
@@ -70,7 +70,7 @@ fn pairs(option: &str, given: &[String]) -> Result<BTreeMap<String, String>, Wor
             return wrong(format!("{option} takes names with values"), "write it as KEY=VALUE");
         };
         if found.insert(name.to_owned(), value.to_owned()).is_some() {
-            return wrong(format!("{option}: {name} stands twice"), "keep one of them");
+            return wrong(format!("{option}: {name} is given twice"), "keep one of them");
         }
     }
     Ok(found)

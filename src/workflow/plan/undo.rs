@@ -1,4 +1,4 @@
-//! `plan --undo`: what takes back what a plan did, as far as the plan says how it was.
+//! `plan --undo`: reverses an applied plan, as far as it records the previous state.
 
 use std::path::Path;
 
@@ -21,7 +21,8 @@ use crate::workflow::plan_folder::file_fault;
 use crate::workflow::status::{State, status};
 use crate::workflow::{Session, WorkflowError};
 
-/// The plan that takes back the one at `typed`, what it cannot restore, and the digest of that plan.
+/// Plans the reversal of the plan at `typed`. Also returns notes on what cannot be restored, and
+/// the original plan's digest.
 pub(super) fn plan(
     typed: &Path,
     of: &Planning<'_>,
@@ -33,7 +34,7 @@ pub(super) fn plan(
     let Some((_, examined)) = applied else {
         let state = found.map_or("broken", |(one, _)| one.state.word());
         let message =
-            format!("there is nothing to take back: the plan is {state}, and not applied");
+            format!("there is nothing to undo: the plan is {state}, not applied");
         return Err(WorkflowError::new(Code::NotApplyable, message)
             .hint("`countersign status` lists the plans that were applied"));
     };
@@ -78,11 +79,11 @@ pub(super) fn plan(
 }
 
 fn elsewhere(hint: &str) -> WorkflowError {
-    WorkflowError::new(Code::NotApplyable, "this plan does not say how everything was before")
+    WorkflowError::new(Code::NotApplyable, "this plan does not record the full previous state")
         .hint(hint)
 }
 
-/// The former texts of files, which must be as the plan left them.
+/// Plans restoring the previous file contents. The files must be unchanged since the apply.
 fn files(
     document: &PlanDocument,
     names: Names,
@@ -103,7 +104,7 @@ fn files(
         edits.push(FileChange { path: file.path.clone(), before, after });
     }
     if edits.is_empty() {
-        let none = WorkflowError::new(Code::NotApplyable, "nothing of this plan can be taken back");
+        let none = WorkflowError::new(Code::NotApplyable, "nothing in this plan can be undone");
         return Err(notes.into_iter().fold(none, WorkflowError::because));
     }
     let asked = proposal(names, &edits, Consent::Allowed)
@@ -132,7 +133,7 @@ fn files(
     Ok((plan, notes))
 }
 
-/// Gives files their new texts.
+/// Writes the edits to the work tree.
 fn edit(folder: &Path, edits: &[FileChange]) -> Result<(), FileError> {
     let root = open_folder(folder)?;
     for file in edits {
@@ -145,7 +146,7 @@ fn edit(folder: &Path, edits: &[FileChange]) -> Result<(), FileError> {
     Ok(())
 }
 
-/// What brings back the former fields of an object.
+/// Builds the operation that restores an object's previous state.
 fn operation(change: &Change, notes: &mut Vec<String>) -> Option<Value> {
     let resource = &change.resource;
     let mut named = Map::new();
@@ -193,7 +194,7 @@ fn remove(value: &mut Value, pointer: &Pointer) {
     }
 }
 
-/// The JSON merge patch (RFC 7396) that makes one value of another; `None` if they are equal.
+/// The JSON merge patch (RFC 7396) that turns `from` into `to`; `None` if they are equal.
 fn merge_patch(from: &Value, to: &Value) -> Option<Value> {
     let (Value::Object(old), Value::Object(new)) = (from, to) else {
         return (from != to).then(|| to.clone());

@@ -1,4 +1,4 @@
-//! `plan` without `-f`, for targets that are planned as they lie there: what changes, their own program says.
+//! `plan` without `-f` for root modules, whose changes are computed by OpenTofu or Terraform.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -20,13 +20,13 @@ use crate::workflow::{Session, WorkflowError, checkout};
 /// How long git may take to find what was edited.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Characters of a plan's name at most, with room for a number.
+/// The maximum length of a plan name, leaving space for a numeric suffix.
 const LONGEST: usize = 58;
 
-/// A target with its environment and its name there.
+/// An environment name, a target name and the target.
 pub(super) type Named<'c> = (&'c Label, &'c Label, &'c Target);
 
-/// Those targets that the command line does not leave out.
+/// The module targets that match `--env` and `--target`.
 pub(super) fn targets<'c>(args: &PlanRequest, config: &'c Config) -> Vec<Named<'c>> {
     let all = config.environments.iter().flat_map(|(environment, inner)| {
         inner.targets.iter().map(move |(name, target)| (environment, name, target))
@@ -39,7 +39,7 @@ pub(super) fn targets<'c>(args: &PlanRequest, config: &'c Config) -> Vec<Named<'
     all.filter(is_wanted).collect()
 }
 
-/// Those targets that any of these files is a part of, by environment and name. Their programs are not asked.
+/// Lists the module targets that use any of `files`, as `environment/name`. Runs no module.
 ///
 /// # Errors
 /// The connection cannot be set up.
@@ -54,7 +54,7 @@ pub(crate) fn touched(
         let proposal = bare(&trusted.config, named)?;
         let sides = (project.as_path(), trusted);
         let target = connect::target(&proposal, Purpose::FILES, sides, session)?;
-        // What cannot be read may well be what the request broke.
+        // The pull request may be what made the module unreadable.
         if target.reads(files).unwrap_or(true) {
             found.push(format!("{}/{}", proposal.environment, proposal.target));
         }
@@ -62,7 +62,7 @@ pub(crate) fn touched(
     Ok(found)
 }
 
-/// The proposal to change a target to what its files say, by nobody yet.
+/// A proposal to apply a target's own files, with placeholders for the name and planner.
 fn bare(
     config: &Config,
     (environment, name, target): Named<'_>,
@@ -93,7 +93,8 @@ fn bare(
 }
 
 impl Planning<'_> {
-    /// Plans each of them: of several that nobody named, those that were edited, or all where nothing was.
+    /// Plans module targets. If there are several and none was selected, plans the edited ones, or
+    /// all of them if nothing was edited.
     pub(super) fn whole(
         &self,
         targets: Vec<Named<'_>>,
@@ -133,8 +134,8 @@ impl Planning<'_> {
         Ok(())
     }
 
-    /// The proposals for the targets that a request edits, whose branch names them; `taken` are the names of merged
-    /// plans. What cannot be read, such as a module that is deleted, has none.
+    /// Builds proposals, named after `branch`, for the modules that a pull request edits. `taken`
+    /// has the names of merged plans. Skips unreadable modules, such as deleted ones.
     pub(super) fn edited_by(
         &self,
         branch: &str,
@@ -159,7 +160,7 @@ impl Planning<'_> {
                 }
             }
             let end = if is_only { String::new() } else { format!("-{environment}-{name}") };
-            // The branch is cut off, not what tells two plans of it apart.
+            // Truncate the branch name, not the suffix that distinguishes its plans.
             let branch = edits::label(branch).map(|branch| branch.to_string()).unwrap_or_default();
             let begin: String = branch.chars().take(LONGEST.saturating_sub(end.len())).collect();
             let whole = format!("{begin}{end}");
@@ -175,8 +176,7 @@ impl Planning<'_> {
         Ok(found)
     }
 
-    /// The plan of a target as it lies there, with notes and the digest of what was asked; `None` where nothing
-    /// changes.
+    /// Plans one module. Returns the plan, notes and input digest, or `None` if nothing changes.
     pub(super) fn of_whole(
         &self,
         proposal: Proposal,
@@ -188,7 +188,7 @@ impl Planning<'_> {
         Ok((!plan.is_empty()).then(|| (plan, notes, Digest::of(&input))))
     }
 
-    /// Files that were edited, from the top of the repository; `None` where there is none.
+    /// The edited files, relative to the repository root; `None` without a Git history.
     fn edited(&self, session: &mut Session<'_>) -> Result<Option<BTreeSet<String>>, WorkflowError> {
         if files::git_work_tree_above(&self.project).is_ok_and(|found| found.is_none()) {
             return Ok(None);
@@ -217,8 +217,8 @@ impl Planning<'_> {
         })
     }
 
-    /// The name that was given, or that of the environment, with the target where there are several. A plan that
-    /// was applied stays as it is.
+    /// Returns `--name`, or else the environment's name, plus the target if it has several. The
+    /// default never reuses the name of an applied plan.
     fn name(&self, environment: &Label, target: &Label) -> Result<Label, WorkflowError> {
         if let Some(name) = &self.args.name {
             return Ok(name.clone());

@@ -1,4 +1,4 @@
-//! What `plan` writes, and what it compares with: the plan's folder in the project.
+//! Names, writes and compares plan folders.
 
 use std::path::Path;
 
@@ -23,7 +23,7 @@ pub(crate) fn locked(root: &Folder, shown: &str, plan: &Plan) -> Result<(), Work
         root.folder(&format!("plans/{name}")).and_then(|folder| folder.read("plan.json", u64::MAX));
     let committed = match committed {
         Ok(committed) => with_lf(committed),
-        // Nothing to do, and nothing is said to be done.
+        // An empty plan needs no committed file.
         Err(error) if error.is_absent() && plan.is_empty() => return Ok(()),
         Err(error) => {
             return Err(
@@ -43,7 +43,7 @@ pub(crate) fn locked(root: &Folder, shown: &str, plan: &Plan) -> Result<(), Work
         .hint("plan again without --locked, then ask for new approvals"))
 }
 
-/// Writes the plan's folder, and says what became of approvals that lay there.
+/// Writes the plan's folder. Returns a message that says what happened to existing approvals.
 pub(crate) fn write(
     root: &Folder,
     shown: &str,
@@ -60,22 +60,22 @@ pub(crate) fn write(
         )
         .hint("choose another name with --name; a plan that was applied stays as it is"));
     }
-    // Nothing is written where its approvals could not be removed.
+    // Fail before writing if the old approvals could not be removed afterwards.
     sub(&folder, "approvals").map_err(fault)?;
     let before = folder.read_if_there("plan.json", u64::MAX).map_err(fault)?.map(with_lf);
     let same = before.as_deref() == Some(plan.bytes());
-    // The plan last: until it has changed, what was decided about the old one holds.
+    // Write plan.json last, so that existing decisions stay valid until it is replaced.
     let files = [("planner.intoto.json", envelope), ("plan.json", plan.bytes())];
     let files = if same { files.get(..1).unwrap_or_default() } else { &files };
     folder.replace_all(files, Mode::Open).map_err(fault)?;
     let now = (plan.digest(), same);
     let dropped = remove_of_others(&folder, "approvals", now).map_err(fault)?;
-    // Of applies that changed nothing. The ledger keeps them.
+    // These receipts are from applies that changed nothing. The ledger keeps them.
     remove_of_others(&folder, "receipts", now).map_err(fault)?;
     Ok(match (before.is_some(), same, dropped) {
         (false, ..) => format!("Wrote {shown}/plan.json and its planner's statement."),
         (true, true, _) => {
-            format!("{shown}/plan.json comes out the same; approvals of it still count.")
+            format!("{shown}/plan.json is unchanged; its approvals still count.")
         }
         (true, false, 0) => format!("Wrote {shown}/plan.json again: the plan has changed."),
         (true, false, n) => format!(
@@ -86,7 +86,7 @@ pub(crate) fn write(
     })
 }
 
-/// Whether this very plan lies there already, with the statement of its planner.
+/// Whether exactly this plan is on disk, with its planner's statement.
 pub(crate) fn is_there(root: &Folder, plan: &Plan) -> bool {
     let folder = root.folder(&format!("plans/{}", plan.document().proposal.name));
     folder.is_ok_and(|folder| {
@@ -96,15 +96,15 @@ pub(crate) fn is_there(root: &Folder, plan: &Plan) -> bool {
     })
 }
 
-/// Whether somebody approved or rejected the plan that lies there.
+/// Whether the plan's folder contains an approval or rejection.
 pub(crate) fn is_decided(root: &Folder, plan: &Plan) -> bool {
     let name = &plan.document().proposal.name;
     let folder = root.folder(&format!("plans/{name}"));
     folder.is_ok_and(|folder| holds(&folder, "approvals").unwrap_or(true))
 }
 
-/// Removes the statements of a folder within a plan's that are about another plan; how many there were.
-/// What is about none goes with the plan that it lay beside: not if that is the `same`.
+/// Removes statements about other plans from the subfolder `inner` and returns their number. Files
+/// without a readable subject are removed too, unless the plan is the `same` as before.
 fn remove_of_others(
     folder: &Folder,
     inner: &str,
@@ -116,7 +116,7 @@ fn remove_of_others(
         entries.iter().filter(|entry| !entry.folder).map(|entry| entry.name.as_str()).collect();
     let mut removed = 0;
     for name in &names {
-        // A signature goes with what it signs.
+        // A detached signature is removed together with its statement.
         let signed = name.strip_suffix(".sig").filter(|signed| names.contains(signed));
         let of_other = || subject(&folder, name).map_or(!same, |about| about != plan);
         if signed.is_none() && of_other() {
@@ -131,7 +131,7 @@ fn remove_of_others(
     Ok(removed)
 }
 
-/// The plan that a statement is about, as it says itself; it need not be signed.
+/// The plan digest in a statement's subject. Does not verify the signature.
 fn subject(folder: &Folder, name: &str) -> Option<Digest> {
     let bytes = folder.read(name, envelope::MAX_BYTES as u64).ok()?;
     let value: Value = serde_json::from_slice(&bytes).ok()?;
@@ -145,8 +145,7 @@ fn subject(folder: &Folder, name: &str) -> Option<Digest> {
     statement.pointer("/subject/0/digest/sha256")?.as_str()?.parse().ok()
 }
 
-/// A name for a plan that was given none: that of its stack, with a number where somebody approved or
-/// applied a plan of that name, which stays as it is.
+/// Names a plan after its stack. Adds a number to avoid overwriting an approved or applied plan.
 pub(crate) fn named_after(root: &Folder, stack: &str) -> Option<Label> {
     let own = stack.to_lowercase();
     let free = |name: &Label| match root.folder(&format!("plans/{name}")) {
@@ -162,8 +161,8 @@ pub(crate) fn named_after(root: &Folder, stack: &str) -> Option<Label> {
         .find(free)
 }
 
-/// A name for the plan of a branch: with a number where a plan of that name was applied, or `stays`; that one
-/// is left as it is. `None` if it is no name.
+/// Returns `name`, with a number if a plan of that name was applied or `stays` reserves it.
+/// Returns `None` if the result is not a valid label.
 pub(crate) fn unapplied(
     root: &Folder,
     name: &str,
@@ -179,7 +178,7 @@ pub(crate) fn unapplied(
         .find(free)
 }
 
-/// Whether a folder within a plan's holds something.
+/// Whether the subfolder `inner` exists and is not empty.
 fn holds(folder: &Folder, inner: &str) -> Result<bool, files::FileError> {
     match sub(folder, inner)? {
         Some(inner) => Ok(!inner.entries()?.is_empty()),
@@ -194,7 +193,7 @@ fn sub(folder: &Folder, name: &str) -> Result<Option<Folder>, files::FileError> 
     }
 }
 
-/// The commit that is checked out, if the project is a Git checkout: evidence only, read from files.
+/// Reads the HEAD commit from the files in `.git`, if possible. Informational only.
 pub(crate) fn commit(project: &Path) -> String {
     let read = |folder: &Path, name: &str| -> Option<String> {
         let bytes = files::read_path(&folder.join(name), 4096).ok()?;

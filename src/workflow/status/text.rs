@@ -1,4 +1,4 @@
-//! Where a plan stands, as a person or an agent reads it.
+//! Renders the status of a plan as text, for people and agents.
 
 use super::{PlanStatus, State};
 use crate::ledger::Round;
@@ -7,7 +7,7 @@ use crate::workflow::WorkflowError;
 use crate::workflow::view::shown;
 
 impl PlanStatus {
-    /// A few lines. `quiet` leaves out what comes next.
+    /// Renders a short summary. `quiet` omits the next step.
     pub fn text(&self, style: Style, quiet: bool) -> String {
         let Self { shown: place, state, refusals, next, .. } = self;
         let mut lines = format!("{place}: {}\n", state.word());
@@ -16,7 +16,7 @@ impl PlanStatus {
             return lines;
         };
         match state {
-            // What was applied needs no approvals any more.
+            // Approvals no longer matter once an apply has started.
             State::Applied | State::RolledBack | State::Abandoned | State::Begun => {
                 if let Some(receipt) = &self.receipt {
                     let (at, by) = (receipt.finished_at, &receipt.principal);
