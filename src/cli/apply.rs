@@ -14,7 +14,7 @@ use crate::manifest::object;
 use crate::review::Untrusted;
 use crate::workflow::{self, AppliedPlan, ApplyRequest, ExposedKeys, WorkflowError};
 
-/// Apply a plan: the gate first, then exactly the approved bytes, then a signed receipt
+/// Verify a plan, apply exactly the approved bytes, and sign a receipt
 ///
 /// Example: countersign apply plans/scale-web --trusted .
 #[derive(Debug, Default, Args)]
@@ -22,41 +22,41 @@ pub(super) struct ApplyArgs {
     /// The plan's folder, or its plan.json
     #[arg(value_name = "PLAN")]
     plan: PathBuf,
-    /// A further folder of approvals
+    /// An additional folder of approvals
     #[arg(long, value_name = "DIR")]
     approvals: Vec<PathBuf>,
     /// Apply the plan only if it has this digest
     #[arg(long, value_name = "SHA256")]
     digest: Option<Digest>,
-    /// Count no approval by people whose private key this user can read without a passphrase
+    /// Ignore approvals by people whose private key this user can read without a passphrase
     #[arg(long)]
     refuse_exposed_keys: bool,
-    /// Key of the applier; by default COUNTERSIGN_APPLIER_KEY, or the one that `init` made
+    /// The applier's key; defaults to COUNTERSIGN_APPLIER_KEY, or the key that `init` created
     #[arg(long)]
     key: Option<String>,
-    /// Go on with an apply of this plan that stopped half-way
+    /// Resume a partial apply of this plan
     #[arg(long, conflicts_with = "abandon")]
     resume: bool,
-    /// Give up an apply of this plan that stopped half-way
+    /// Abandon a partial apply of this plan
     #[arg(long, requires = "reason")]
     abandon: bool,
-    /// Why it is given up
+    /// The reason for abandoning the apply
     #[arg(long, requires = "abandon")]
     reason: Option<String>,
     /// Also write the receipt to this file
     #[arg(long, value_name = "FILE")]
     receipt: Option<PathBuf>,
-    /// Commit the changed files and the receipt, and push that commit and the ledger's record of it
-    /// in one stroke: both land, or neither. A part of a change is never committed
+    /// Commit the changed files and the receipt, and push the commit atomically with the ledger
+    /// record. Partial changes are never committed
     #[arg(long, conflicts_with = "abandon")]
     commit: bool,
-    /// Branch that gets the commit, where a commit is checked out without its branch
+    /// The branch to commit to when HEAD is detached
     #[arg(long, value_name = "NAME", requires = "commit")]
     branch: Option<String>,
 }
 
 impl ApplyArgs {
-    /// Applies a plan as a pipeline does after a merge.
+    /// The arguments that a pipeline uses after a merge.
     pub(super) fn of(plan: PathBuf, commit: bool, branch: Option<String>) -> Self {
         Self { plan, commit, branch, ..Self::default() }
     }
@@ -92,7 +92,7 @@ pub(super) fn run(args: &ApplyArgs, session: &mut Session<'_, '_>) -> Result<Cod
     tell(args, &done, session)
 }
 
-/// Says that the branch has the commit, and whether the checkout follows it.
+/// Reports the pushed commit, and warns if the checkout could not be updated to it.
 fn landed(applied: &Applied, session: &mut Session<'_, '_>) {
     let Some(landed) = &applied.landed else { return };
     if !session.json() {
@@ -142,8 +142,8 @@ fn tell(
             landed(applied, session);
             return Ok(code);
         }
-        Outcome::NotReady => "everything was written, and not everything is ready",
-        Outcome::RolledBack => "apply failed, and the target took everything back",
+        Outcome::NotReady => "everything was written, but not everything is ready",
+        Outcome::RolledBack => "apply failed and was rolled back",
         Outcome::Abandoned => {
             let how = match (written, applied.stop.as_slice()) {
                 (0, [why, ..]) => format!("what is written of it is not known: {why}"),
@@ -168,7 +168,7 @@ fn tell(
         return Err(fault.hint("the target is free: fix the cause, then plan again"));
     }
     if receipt.outcome == Outcome::NotReady {
-        let hint = "nothing is left to be written, and the target is free: look at what is not ready; another plan fixes it, or takes it back";
+        let hint = "nothing is left to be written, and the target is free: inspect what is not ready, then fix or undo it with another plan";
         return Err(fault.hint(hint));
     }
     if receipt.outcome == Outcome::FailedClean {
@@ -179,7 +179,7 @@ fn tell(
     let mut resume = "--resume";
     if args.commit {
         resume = "--resume --commit";
-        fault = fault.hint("nothing was committed, because a part of a change never is: what was written stands in this checkout only");
+        fault = fault.hint("nothing was committed, because the apply is partial: the written files exist only in this checkout");
     }
     Err(fault.hint(format!("fix the cause, then `countersign apply {plan} {resume}`, or give up with `--abandon --reason …`")))
 }

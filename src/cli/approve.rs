@@ -11,36 +11,36 @@ use crate::document::exit_code::Code;
 use crate::document::ids::Digest;
 use crate::workflow::{self, ApproveRequest, RejectRequest, Signed, WorkflowError};
 
-/// Sign an approval of a plan, or of all that wait for yours
+/// Approve a plan, or all plans awaiting your approval
 ///
 /// Example: countersign approve plans/scale-web --expires-in 4h --reason "reviewed with bob"
 #[derive(Debug, Args)]
 pub(super) struct ApproveArgs {
-    /// The plan's folder, or its plan.json; without it, every plan here that waits for your approval
+    /// The plan's folder, or its plan.json; defaults to all plans awaiting your approval
     #[arg(value_name = "PLAN")]
     plan: Option<PathBuf>,
-    /// Commit the plan with your signature, and push it to the branch that is checked out
+    /// Commit the plan with your signature and push it to the current branch
     #[arg(long, conflicts_with = "prepare")]
     push: bool,
-    /// A key file, or `agent:SHA256:…`; by default the one key that trust.json knows
+    /// A key file or `agent:SHA256:…`; defaults to your only key in trust.json
     #[arg(long, env = "COUNTERSIGN_KEY", hide_env_values = true)]
     key: Option<String>,
-    /// How long it holds: `30m`, `8h`, `2d`
+    /// How long the approval is valid, such as `30m`, `8h` or `2d`
     #[arg(long, default_value = "8h", value_name = "TIME", value_parser = seconds)]
     expires_in: i64,
-    /// Why, for those who read it later
+    /// The reason to record in the approval
     #[arg(long, default_value = "")]
     reason: String,
-    /// The whole digest of the plan, instead of being asked; of several plans, all of them
+    /// The full digest of each plan to approve; skips the confirmation prompts
     #[arg(long, value_name = "HEX", value_delimiter = ',')]
     digest: Vec<Digest>,
-    /// Classes of change that are known and wanted, instead of being asked: `data-loss,outage`
+    /// Classes of change to accept when using --digest, such as `data-loss,outage`
     #[arg(long, value_delimiter = ',', value_name = "CLASS", value_parser = class)]
     acknowledge: Vec<Class>,
     /// Write the statement to be signed by `ssh-keygen -Y sign`, and print the command
     #[arg(long)]
     prepare: bool,
-    /// Show everything before it is signed, and not only what can be read at once
+    /// Show the full plan before signing, without folding
     #[arg(long)]
     full: bool,
 }
@@ -53,10 +53,10 @@ pub(super) struct RejectArgs {
     /// The plan's folder, or its plan.json
     #[arg(value_name = "PLAN")]
     plan: PathBuf,
-    /// Why
+    /// The reason to record in the rejection
     #[arg(long)]
     reason: String,
-    /// A key file, or `agent:SHA256:…`; by default the one key that trust.json knows
+    /// A key file or `agent:SHA256:…`; defaults to your only key in trust.json
     #[arg(long, env = "COUNTERSIGN_KEY", hide_env_values = true)]
     key: Option<String>,
 }
@@ -78,7 +78,7 @@ fn seconds(text: &str) -> Result<i64, String> {
 pub(super) fn class(text: &str) -> Result<Class, String> {
     serde_json::from_value(json!(text)).map_err(|_| {
         format!(
-            "{text:?} is no class; classes are data-loss, outage, disruptive, mutating, additive, none"
+            "{text:?} is not a class; classes are data-loss, outage, disruptive, mutating, additive, none"
         )
     })
 }
@@ -130,7 +130,7 @@ pub(super) fn reject(
     Ok(Code::Ok)
 }
 
-/// For programs.
+/// The JSON output for a decision.
 fn document(signed: &Signed) -> Value {
     let Signed { decision, id, principal, plan, expires, file, sign, next: _ } = signed;
     match sign {

@@ -10,7 +10,7 @@ use crate::document::exit_code::Code;
 use crate::document::ids::Label;
 use crate::workflow::WorkflowError;
 
-/// Ask your own model about a target, with evidence that you see before it goes
+/// Ask your own model about a target, reviewing the evidence before it is sent
 ///
 /// Example: countersign ask "why is web slow at noon?"
 #[derive(Debug, Args)]
@@ -20,16 +20,16 @@ pub(super) struct AskArgs {
     question: String,
     #[command(flatten)]
     place: Place,
-    /// Have the model propose a change, and plan it: nothing is changed
+    /// Ask the model to propose a change and plan it, without applying it
     #[arg(long)]
     plan: bool,
-    /// Name of the plan; by default the model's
+    /// Name of the plan; defaults to the name that the model proposes
     #[arg(long, requires = "plan")]
     name: Option<Label>,
-    /// Person who asked; cannot approve then
+    /// The person requesting the change, who then cannot approve it
     #[arg(long, value_name = "PERSON", requires = "plan")]
     requested_by: Option<Label>,
-    /// Model of countersign.toml; by default the only one
+    /// A model in countersign.toml; defaults to the only one
     #[arg(long, value_name = "NAME")]
     model: Option<Label>,
     /// Write evidence, requests and answers to this folder

@@ -8,7 +8,7 @@ use super::session::Session;
 use crate::document::exit_code::Code;
 use crate::workflow::WorkflowError;
 
-/// Print the completion script of a shell
+/// Print a shell completion script
 ///
 /// Example: countersign completion bash > /etc/bash_completion.d/countersign
 #[derive(Debug, Args)]

@@ -12,13 +12,13 @@ use crate::files::{self, Mode};
 use crate::workflow::plan_folder::file_fault;
 use crate::workflow::{self, WorkflowError, masker};
 
-/// Most bytes of a log that go into it: its end.
+/// How many bytes to include from the end of a log.
 const LOG: usize = 256 << 10;
-/// Variables whose values say how the program runs, and hold no secret.
+/// Variables whose values are useful for debugging and are not secret.
 const SHOWN: [&str; 8] =
     ["CI", "COUNTERSIGN_STATE", "HOME", "KUBECONFIG", "NO_COLOR", "PATH", "TERM", "XDG_STATE_HOME"];
 
-/// Write one file for a report of a fault, after you have seen it: nothing is sent
+/// Preview and write a diagnostics file for a bug report; nothing is sent
 ///
 /// Example: countersign apply plans/web --log web.log; countersign debug-bundle --include web.log
 #[derive(Debug, Args)]
@@ -29,7 +29,7 @@ pub(super) struct DebugBundleArgs {
     /// A log that was written with `--log`
     #[arg(long, value_name = "LOG")]
     include: Option<PathBuf>,
-    /// Write it without a question
+    /// Write the file without asking for confirmation
     #[arg(long)]
     yes: bool,
 }
@@ -63,15 +63,15 @@ pub(super) fn run(
     let folder = files::open_folder(path.parent().unwrap_or(Path::new("/")));
     let folder = folder.map_err(|error| file_fault(&error))?;
     let written = folder.create(&name, text.as_str().as_bytes(), Mode::Private);
-    written.map_err(|error| file_fault(&error).hint("name a file that is not there yet"))?;
+    written.map_err(|error| file_fault(&error).hint("name a file that does not exist yet"))?;
     session.say(&format!(
-        "Wrote {}. Read it once more before you give it to somebody.",
+        "Wrote {}. Review it before you share it.",
         args.file.display()
     ));
     Ok(Code::Ok)
 }
 
-/// What a reader needs first, each part on its own: one that fails says why instead.
+/// Collects the sections of the report. A section that cannot be read contains the error instead.
 fn sections(
     args: &DebugBundleArgs,
     session: &mut Session<'_, '_>,
@@ -129,14 +129,14 @@ fn program() -> String {
     )
 }
 
-/// Versions of the programs that it runs.
+/// The versions of external tools.
 fn tools() -> String {
     let version = |(name, arguments): &(&str, &[&str])| {
         let said = Command::new(name).args(*arguments).output();
         let said = said.map(|out| {
             String::from_utf8_lossy(&out.stdout).lines().next().unwrap_or_default().to_owned()
         });
-        format!("{name}: {}\n", said.unwrap_or_else(|_| "not there".to_owned()))
+        format!("{name}: {}\n", said.unwrap_or_else(|_| "not found".to_owned()))
     };
     let all: [(&str, &[&str]); 4] = [
         ("git", &["--version"]),
@@ -144,7 +144,7 @@ fn tools() -> String {
         ("kubectl", &["version", "--client"]),
         ("helm", &["version", "--short"]),
     ];
-    // OpenSSH tells its version only on the standard error of `ssh -V`.
+    // OpenSSH prints its version only to the stderr of `ssh -V`.
     all.iter().filter(|(name, _)| *name != "ssh-keygen").map(version).collect()
 }
 

@@ -14,20 +14,20 @@ use crate::workflow::evidence::TOKENS;
 use crate::workflow::plan_folder::file_fault;
 use crate::workflow::{self, EvidenceRequest, WorkflowError};
 
-/// Show what can be read of a target, with secrets taken out, as `ask` would send it: nothing is sent
+/// Show the masked evidence that `ask` would send about a target, without sending it
 ///
 /// Example: countersign evidence "why is web slow at noon?" --about Deployment/shop/web
 #[derive(Clone, Debug, Args)]
 pub(super) struct EvidenceArgs {
-    /// What you want to know; it decides what comes first
+    /// The question, which is used to rank the evidence
     #[arg(value_name = "QUESTION", default_value = "")]
     question: String,
     #[command(flatten)]
     place: Place,
-    /// Tokens that it may have
+    /// The maximum number of tokens
     #[arg(long, value_name = "N", default_value_t = TOKENS)]
     tokens: usize,
-    /// Also write it to a new file
+    /// Also write the evidence to a new file
     #[arg(long, value_name = "FILE")]
     save: Option<PathBuf>,
 }
@@ -35,16 +35,16 @@ pub(super) struct EvidenceArgs {
 /// What a question is about.
 #[derive(Clone, Debug, Args)]
 pub(super) struct Place {
-    /// An object that the question is about (again for each)
+    /// An object that the question is about (repeatable)
     #[arg(long, value_name = "KIND/NS/NAME")]
     about: Vec<String>,
     /// Environment; by default the only one
     #[arg(long, value_name = "ENVIRONMENT")]
     env: Option<Label>,
-    /// Target; by default all of the environment
+    /// Target; by default all targets of the environment
     #[arg(long)]
     target: Option<Label>,
-    /// Also ask what was spent; AWS charges 0.01 USD for that
+    /// Include cost data; AWS charges 0.01 USD for the query
     #[arg(long)]
     cost: bool,
 }
@@ -90,9 +90,9 @@ fn save(
     let path = session.path(typed);
     let name = path.file_name().and_then(|name| name.to_str());
     let (Some(folder), Some(name)) = (path.parent(), name) else {
-        return Err(WorkflowError::new(Code::Usage, "--save names a file"));
+        return Err(WorkflowError::new(Code::Usage, "--save must name a file"));
     };
     let folder = crate::files::open_folder(folder).map_err(|error| file_fault(&error))?;
     let written = folder.create(name, found.text().as_str().as_bytes(), Mode::Private);
-    written.map_err(|error| file_fault(&error).hint("name a file that is not there yet"))
+    written.map_err(|error| file_fault(&error).hint("name a file that does not exist yet"))
 }

@@ -37,48 +37,47 @@ use crate::workflow::{WorkflowError, outward};
 use attributes::Attributes;
 use policies::Policies;
 
-/// Make a project, or join one: configuration, trust root and policies, keys and the ledger
+/// Create or join a project: configuration, trust root, policies, keys and ledger
 ///
 /// Example: countersign init
 ///
-/// In a project that is there, such as a colleague's that you cloned, it makes the keys that this
-/// machine lacks and prints the commands that enrol them; nothing in the project is changed. There,
-/// --context, --stack or --opentofu prints the lines that make a cluster, stacks or a module a target.
+/// In an existing project, creates the keys that this machine lacks and prints the commands to
+/// enrol them, without changing the project. With --context, --stack or --opentofu, prints the
+/// configuration for the new target instead.
 #[derive(Debug, Args)]
 pub(super) struct InitArgs {
     /// The project's folder
     #[arg(value_name = "DIR")]
     folder: Option<PathBuf>,
-    /// Folder of manifests; by default the one that holds them
+    /// The folder of manifests; detected by default
     #[arg(long, value_name = "PATH")]
     manifests: Option<String>,
-    /// A cluster instead: a context of the kubeconfig
+    /// Target the cluster of this kubeconfig context
     #[arg(long, value_name = "NAME", conflicts_with = "manifests")]
     context: Option<String>,
-    /// Namespace of it that plans may change (again for each); by default the context's own
+    /// A namespace that plans may change (repeatable); defaults to the context's namespace
     #[arg(long = "namespace", value_name = "NS", requires = "context")]
     namespaces: Vec<Label>,
-    /// Plans may also change objects of it that have no namespace
+    /// Also allow plans to change cluster-scoped objects
     #[arg(long, requires = "context")]
     cluster_scoped: bool,
-    /// Stacks of CloudFormation instead: a name that plans may change (again for each); `*` at its
-    /// end stands for any rest
+    /// Target this CloudFormation stack (repeatable); a trailing `*` matches any suffix
     #[arg(long = "stack", value_name = "NAME", conflicts_with_all = ["manifests", "context"])]
     stacks: Vec<String>,
-    /// Region of the stacks; by default that of AWS_REGION or of the profile
+    /// The region of the stacks; defaults to AWS_REGION or the profile's region
     #[arg(long, requires = "stacks")]
     region: Option<String>,
-    /// Profile of the AWS configuration
+    /// The AWS profile to use
     #[arg(long, requires = "stacks")]
     profile: Option<String>,
-    /// Another address than that of AWS
+    /// A custom AWS endpoint
     #[arg(long, value_name = "URL", requires = "stacks")]
     endpoint: Option<String>,
-    /// Root modules of OpenTofu or Terraform instead: their folders. Of several, each is an environment of
-    /// its own, named after its folder
+    /// Target the OpenTofu or Terraform root modules in these folders. With several modules,
+    /// environments and names are derived from their paths
     #[arg(long, value_name = "DIR", num_args = 1.., conflicts_with_all = ["manifests", "context", "stacks"])]
     opentofu: Vec<PathBuf>,
-    /// The folders that Argo CD and Flux deploy from this repository, as their manifests in it say
+    /// Target the folders that this repository's Argo CD and Flux manifests deploy
     #[arg(long, conflicts_with_all = ["manifests", "context", "stacks", "opentofu"])]
     gitops: bool,
     /// Name of the project; by default the folder's
@@ -87,14 +86,15 @@ pub(super) struct InitArgs {
     /// Name of the person in trust.json; by default the user's
     #[arg(long)]
     person: Option<Label>,
-    /// The person's key: a `.pub` file, or its text; by default the only Ed25519 key of the agent or ~/.ssh
+    /// Your public key, as a `.pub` file or its contents; defaults to the only Ed25519 key in
+    /// ssh-agent or ~/.ssh
     #[arg(long, value_name = "PUB")]
     key: Option<PathBuf>,
     /// Name of the first environment
     #[arg(long, default_value = "prod")]
     env: Label,
-    /// In a project that is there, write the rights with which this user can propose changes of its clusters
-    /// and stacks, and make none
+    /// In an existing project, write permissions that let this user propose changes to its clusters
+    /// and stacks, but not make them
     #[arg(long, value_name = "USER", num_args = 0..=1, default_missing_value = "agent",
         conflicts_with_all = ["manifests", "context", "stacks", "opentofu", "name", "person", "key"])]
     agent: Option<Label>,
@@ -103,7 +103,7 @@ pub(super) struct InitArgs {
 pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     let path = match &args.folder {
         Some(folder) => session.path(folder),
-        // A command finds the project above its folder, and its hint to run `init` holds there, too.
+        // Other commands find the project from a subfolder and suggest `init`, so search here too.
         None if args.is_of_a_new_project() => session.directory.clone(),
         None => session.project().unwrap_or_else(|_| session.directory.clone()),
     };
@@ -111,7 +111,7 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
         return agent::write(user, &path, session);
     }
     let root = files::open_folder(&path).map_err(|error| {
-        file_fault(&error).hint("init makes a project of a folder that holds manifests already")
+        file_fault(&error).hint("run init in an existing folder that contains manifests")
     })?;
     let there = |name| root.kind(name).map_err(|error| file_fault(&error));
     if there("countersign.toml")?.is_some() {
@@ -124,9 +124,9 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
         let trust = path.join("trust.json").display().to_string();
         return Err(WorkflowError::new(
             Code::Error,
-            format!("{trust} is there already, without a countersign.toml; init never overwrites"),
+            format!("{trust} already exists, without a countersign.toml; init never overwrites"),
         )
-        .hint("restore countersign.toml (`git checkout` knows the last version), or remove trust.json to begin again"));
+        .hint("restore countersign.toml with `git checkout`, or remove trust.json to start over"));
     }
     let project = detect::name(args, &path)?;
     let person = detect::person(args, session)?;
@@ -152,7 +152,7 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
     let (applier, _) = scaffold::machine(&state, &project, "applier")?;
     scaffold::masking(&state)?;
     let toml = scaffold::toml(&project, &scaffold::id()?, &first.toml(&args.env)?, policies.folder);
-    // What is written must load, and the ledger is named by it.
+    // Validate the generated configuration, which also determines the ledger's name.
     let config = Config::parse(&toml).map_err(|error| WorkflowError::of(Code::Error, &error))?;
     let ledger = ledger::create(&config, &config.ledger, session)?.place;
     let trust = TrustRoot::initial(&Initial {
@@ -167,7 +167,7 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
     policies.write(&root)?;
     attributes.write(&root)?;
     scaffold::write(&root, &toml, &trust)?;
-    // Whoever runs this names the programs and addresses, and need not be asked about them.
+    // The user just chose these programs and addresses, so they need no confirmation.
     outward::remember(&config, &session.work())?;
 
     let next = first.next();
@@ -222,49 +222,49 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
 }
 
 impl InitArgs {
-    /// Whether it says something that only a project which is to be made can use.
+    /// Whether an option is set that only applies to a new project.
     fn is_of_a_new_project(&self) -> bool {
         self.manifests.is_some() || self.name.is_some()
     }
 }
 
-/// The target that a project begins with.
+/// The initial target of a project.
 enum First {
     /// Folders of manifests.
     Folders(folders::Folders),
-    /// Something else than files of the project.
+    /// A cluster, stacks, root modules or GitOps folders.
     Elsewhere(Box<dyn Pinned>),
 }
 
-/// A target that was asked who it is, and is pinned to that.
+/// A target that `init` discovered, pinned to its identity if it has one.
 trait Pinned {
-    /// A name for it where `main` is taken.
+    /// The name to use if `main` is taken.
     fn name(&self) -> Option<Label>;
     /// The lines of countersign.toml.
     fn toml(&self, environment: &Label, name: &Label) -> String;
-    /// Which one it is, for people.
+    /// Describes the target for display.
     fn told(&self) -> String;
-    /// The same, with the name of the target.
+    /// Describes the target, including its name.
     fn titled(&self, name: &str) -> String {
         format!("target {name}: {}", self.told())
     }
-    /// The same with the environment, for a new project.
+    /// Describes the target and its environment, for a new project.
     fn placed_in(&self, environment: &Label) -> String {
         format!("environment {environment}, {}", self.titled(MAIN))
     }
-    /// The same for programs.
+    /// Describes the target as JSON.
     fn json(&self) -> Value;
     /// The command that comes next.
     fn next(&self) -> String;
-    /// What to do for that, in words.
+    /// The instructions that precede the next command.
     fn before(&self) -> &'static str;
-    /// The environments that its lines have.
+    /// The environments that its configuration defines.
     fn environments(&self, environment: &Label) -> Vec<Label> {
         vec![environment.clone()]
     }
 }
 
-/// The way from the top of the repository to a project; empty where that is the top, or in no repository.
+/// The project's path from the repository root; empty at the root or outside a repository.
 fn from_top(project: &std::path::Path) -> Result<String, WorkflowError> {
     let top = files::git_work_tree_above(project).map_err(|error| file_fault(&error))?;
     let inner = top.and_then(|top| {
@@ -274,12 +274,12 @@ fn from_top(project: &std::path::Path) -> Result<String, WorkflowError> {
     Ok(inner.filter(|inner| !inner.is_empty()).map(|inner| inner + "/").unwrap_or_default())
 }
 
-/// Whether the target is no folder of the project.
+/// Whether the options select a cluster, stacks, root modules or GitOps folders.
 fn elsewhere(args: &InitArgs) -> bool {
     args.context.is_some() || !args.stacks.is_empty() || !args.opentofu.is_empty() || args.gitops
 }
 
-/// The target that is no folder of the project, if one is named.
+/// Discovers the cluster, root modules or stacks that the options select, if any.
 fn pinned(
     project: &std::path::Path,
     args: &InitArgs,
@@ -352,7 +352,7 @@ impl First {
         })
     }
 
-    /// The environments that it has.
+    /// The environments that its configuration defines.
     fn environments(&self, environment: &Label) -> Vec<Label> {
         match self {
             Self::Folders(_) => vec![environment.clone()],
@@ -369,15 +369,14 @@ impl First {
     }
 }
 
-/// Name of a target that is no folder.
+/// The default name of a target that is not a folder.
 const MAIN: &str = "main";
 
 fn main() -> Result<Label, WorkflowError> {
     MAIN.parse().map_err(|error| WorkflowError::of(Code::Error, &error))
 }
 
-/// Prints what makes a cluster or stacks a target of a project that is there; the project stays as it
-/// is.
+/// Prints the configuration for adding a target to an existing project, without changing it.
 fn add(
     root: &Folder,
     args: &InitArgs,
@@ -389,7 +388,7 @@ fn add(
     };
     let text = root.read("countersign.toml", 1 << 20).map_err(|error| file_fault(&error))?;
     let main = main()?;
-    // A configuration that cannot be read is for the next command to refuse.
+    // Leave an invalid configuration for the next command to report.
     let config = std::str::from_utf8(&text).ok().and_then(|text| Config::parse(text).ok());
     let environment = config.and_then(|config| config.environments.get(&args.env).cloned());
     let taken = environment.is_some_and(|one| one.targets.contains_key(&main));
@@ -400,7 +399,7 @@ fn add(
         return Ok(Code::Ok);
     }
     session.note(&found.titled(name.as_str()));
-    session.note("countersign.toml is there already and stays as it is; add these lines to it:");
+    session.note("countersign.toml already exists and was not changed; add these lines to it:");
     session.print(&lines);
     Ok(Code::Ok)
 }

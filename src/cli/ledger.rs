@@ -18,15 +18,15 @@ use crate::workflow::ledger::selection::LedgerSelection;
 /// Manage the ledger, which lets each approval be used once
 #[derive(Debug, Subcommand)]
 pub(super) enum LedgerCommand {
-    /// Make the empty ledger of this project, an environment or a target; never over another
+    /// Create an empty ledger for the project, an environment or a target; never overwrites
     ///
-    /// The folder, branch, bucket or namespace is the one that countersign.toml names; a namespace
-    /// is made, if you may. A bucket or cluster must show first that it keeps to conditional
-    /// writes: of two writers that collide, one is refused.
+    /// Uses the folder, branch, bucket or namespace in countersign.toml, and creates the namespace
+    /// if you have permission. A bucket or cluster must first pass a test of conditional writes:
+    /// one of two conflicting writes must fail.
     ///
     /// Example: countersign ledger create
     Create(LedgerSelection),
-    /// Show locks, what was begun, and the chains of receipts
+    /// Show locks, apply attempts and receipt chains
     ///
     /// Example: countersign ledger show
     Show(LedgerSelection),
@@ -34,7 +34,7 @@ pub(super) enum LedgerCommand {
     Forget(ForgetArgs),
 }
 
-/// Take away the lock of an apply whose process is gone
+/// Remove the lock of an apply whose process has died
 ///
 /// Example: countersign ledger unlock 5f0c…
 #[derive(Debug, Args)]
@@ -45,15 +45,15 @@ pub(super) struct UnlockArgs {
     whose: LedgerSelection,
 }
 
-/// Forget on this machine a shared ledger that was deleted or replaced on purpose
+/// Make this machine forget a shared ledger that was deliberately deleted or replaced
 ///
-/// What it had recorded as spent counts again wherever its approvals are still good: revoke them
-/// first (`countersign trust revoke`).
+/// Unexpired approvals that it recorded as spent become usable again. Revoke them first with
+/// `countersign trust revoke`.
 ///
 /// Example: countersign ledger forget 5f0c…
 #[derive(Debug, Args)]
 pub(super) struct ForgetArgs {
-    /// Id of the ledger that is gone, as the refusal names it
+    /// Id of the old ledger, as shown in the error message
     id: ApprovalId,
     #[command(flatten)]
     whose: LedgerSelection,
@@ -83,11 +83,11 @@ pub(super) fn run(
     Ok(Code::Ok)
 }
 
-/// A ledger that was made.
+/// A newly created ledger.
 pub(super) struct Made {
     /// Where it is.
     pub(super) place: String,
-    /// What its store proved, if it had to.
+    /// The result of the store's self-test, if one was required.
     proof: Option<String>,
 }
 
@@ -143,7 +143,7 @@ fn told(found: &Description) -> String {
             text.push_str(&match lease.has_ended() {
                 true => format!("    its holder ended at {at}; `--resume` need not wait for it\n"),
                 false => {
-                    format!("    renewed {at}; a holder that lives renews within {seconds} s\n")
+                    format!("    renewed {at}; a running holder renews within {seconds} s\n")
                 }
             });
         }
@@ -166,7 +166,7 @@ fn told(found: &Description) -> String {
 fn unlock(args: &UnlockArgs, session: &mut Session<'_, '_>) -> Result<(), WorkflowError> {
     let trusted = session.trusted(false)?;
     let ledger = args.whose.clone().known(&trusted.config)?.open(&trusted, &mut session.work())?;
-    session.progress("watching whether the holder of the lock is alive");
+    session.progress("checking whether the holder of the lock is alive");
     let was = ledger.unlock(&args.id).map_err(|error| ledger_fault(&error))?;
     let holder = &was.lock.holder;
     if session.json() {
@@ -194,7 +194,7 @@ fn forget(args: &ForgetArgs, session: &mut Session<'_, '_>) -> Result<(), Workfl
                 Code::Error,
                 format!("this machine has seen ledger {id} there"),
             )
-            .hint("name that one, if it is gone on purpose"));
+            .hint("pass that id if the ledger was removed on purpose"));
         }
         None => {
             return Err(WorkflowError::new(Code::Error, "this machine has seen no ledger there"));

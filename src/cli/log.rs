@@ -12,7 +12,7 @@ use crate::workflow::WorkflowError;
 use crate::workflow::ledger::selection::LedgerSelection;
 use crate::workflow::log::{Logged, log};
 
-/// Show the receipts, with their chain and their signatures verified
+/// Show receipts and verify their chain and signatures
 ///
 /// Example: countersign log plans/scale-web
 #[derive(Debug, Args)]
@@ -36,7 +36,7 @@ pub(super) fn run(args: &LogArgs, session: &mut Session<'_, '_>) -> Result<Code,
     Ok(if found.is_whole() { Code::Ok } else { Code::Error })
 }
 
-/// For programs.
+/// The JSON output for a receipt.
 fn document(Logged { target, receipt, link }: &Logged) -> Value {
     json!({
         "target": target.to_string(), "number": receipt.number, "digest": receipt.digest,

@@ -1,4 +1,4 @@
-//! `--log FILE`: what the program does, as JSON lines without secrets.
+//! `--log FILE`: writes a log as JSON lines, with secrets masked.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -15,12 +15,12 @@ use crate::custody::masked::Masker;
 use crate::document::exit_code::Code;
 use crate::workflow::{Context, WorkflowError, masker};
 
-/// Begins to write down what this process does. A file that is there is continued.
+/// Starts logging to a file, appending if it exists.
 ///
 /// # Errors
 /// The file cannot be written.
 pub(super) fn begin(typed: &Path, context: &Context) -> Result<(), WorkflowError> {
-    // Without a project, that of the environment is all there is.
+    // Without a project, only the secrets in the environment are known.
     let masker = match context.trusted(false).and_then(|trusted| masker::of(&trusted, context)) {
         Ok(masker) => masker,
         Err(_) => {
@@ -35,17 +35,17 @@ pub(super) fn begin(typed: &Path, context: &Context) -> Result<(), WorkflowError
     })?;
     let writer = MaskedFile(Arc::new((Mutex::new(file), masker)));
     let layer = tracing_subscriber::fmt::layer().json().flatten_event(true).with_writer(writer);
-    // Libraries tell of headers and bodies below this level.
+    // Below INFO, libraries log headers and bodies.
     let wanted = Targets::new()
         .with_default(LevelFilter::INFO)
         .with_target("countersign", LevelFilter::DEBUG);
     let subscriber = tracing_subscriber::registry().with(layer.with_filter(wanted));
-    // Only a program that runs several commands has one already.
+    // This fails only if the process has already run another command.
     let _kept = tracing::subscriber::set_global_default(subscriber);
     Ok(())
 }
 
-/// A file that is given only masked lines.
+/// A file writer that masks each line.
 #[derive(Clone)]
 struct MaskedFile(Arc<(Mutex<File>, Masker)>);
 

@@ -7,15 +7,15 @@ use super::session::Session;
 use crate::document::exit_code::Code;
 use crate::workflow::WorkflowError;
 
-/// Let an agent propose changes, by the Model Context Protocol
+/// Run a Model Context Protocol server that lets an agent propose changes
 ///
 /// Example: countersign mcp --print-config claude-code
 #[derive(Debug, Args)]
 pub(super) struct McpArgs {
-    /// Print how this client starts the server, and do nothing else
+    /// Print the server configuration for this client and exit
     #[arg(long, value_enum, value_name = "CLIENT")]
     print_config: Option<Client>,
-    /// Offer `plan_apply` as well: it applies what people approved
+    /// Also offer the `plan_apply` tool, which applies approved plans
     #[arg(long)]
     apply: bool,
     /// Serve on this port of 127.0.0.1 instead of standard input; by default a free one
@@ -23,7 +23,7 @@ pub(super) struct McpArgs {
     http: Option<u16>,
 }
 
-/// Programs that start such servers.
+/// Supported MCP clients.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Client {
     /// `.mcp.json` of the project.
@@ -40,7 +40,7 @@ pub(super) fn run(args: &McpArgs, session: &mut Session<'_, '_>) -> Result<Code,
     if let Some(client) = args.print_config {
         let (file, config) = configuration(client, args.apply, session)?;
         session.print_json(&config);
-        session.note(&format!("This belongs into {file}."));
+        session.note(&format!("Add this to {file}."));
         return Ok(Code::Ok);
     }
     serve(args, session)
@@ -64,12 +64,12 @@ fn serve(args: &McpArgs, session: &mut Session<'_, '_>) -> Result<Code, Workflow
         return Ok(Code::Ok);
     }
     if session.attended {
-        session.note("Waiting for a client on standard input; `--print-config CLIENT` prints how one starts this.");
+        session.note("Waiting for a client on standard input; `--print-config CLIENT` prints a client's configuration.");
     }
     mcp::serve(&context, applies).map(|()| Code::Ok)
 }
 
-/// Whether `plan_apply` is offered. It is not without the applier's key, and the client goes on without it.
+/// Whether to offer `plan_apply`. Without an applier key, the server runs without that tool.
 #[cfg(feature = "mcp")]
 fn can_apply(session: &mut Session<'_, '_>) -> Result<bool, WorkflowError> {
     match crate::mcp::can_apply(&session.context()) {
@@ -88,7 +88,7 @@ fn serve(_: &McpArgs, _: &Session<'_, '_>) -> Result<Code, WorkflowError> {
     Err(WorkflowError::left_out("mcp"))
 }
 
-/// The file of a client's configuration, and what belongs into it.
+/// The name of a client's configuration file and the entry to add to it.
 fn configuration(
     client: Client,
     applies: bool,
@@ -111,7 +111,7 @@ fn configuration(
             let server = json!({"type": "stdio", "command": "countersign", "args": arguments});
             (".vscode/mcp.json of the project", json!({"servers": {"countersign": server}}))
         }
-        // It starts programs in a folder and with a PATH of its own.
+        // This client starts servers with its own working directory and PATH.
         Client::ClaudeDesktop => {
             arguments.splice(0..0, [json!("-C"), json!(session.project()?)]);
             let server = json!({"command": session.program, "args": arguments});

@@ -1,5 +1,5 @@
-//! What a person types: one file per command. Nothing is decided here: a command reads its
-//! arguments, calls a workflow, and shows what it gives.
+//! The command-line interface, with one file per command. Commands make no decisions: they parse
+//! arguments, call a workflow and print the result.
 
 mod apply;
 mod approve;
@@ -42,7 +42,7 @@ use crate::workflow::{WorkflowError, masker};
 use process::World;
 use session::Session;
 
-/// Every variable that is looked at.
+/// The help text on environment variables and exit codes.
 const ENVIRONMENT: &str = "\
 Environment:
   COUNTERSIGN_KEY          key of approve and reject: a file, or agent:SHA256:...
@@ -53,15 +53,15 @@ Environment:
   COUNTERSIGN_STATE        folder of keys and ledgers, instead of ~/.local/state/countersign
   HOME, XDG_STATE_HOME     where that folder and ~/.ssh are
   SSH_AUTH_SOCK            the ssh-agent
-  SSH_CONNECTION           set where one is logged in from afar: the agent may be forwarded
+  SSH_CONNECTION           set in an SSH session, where the agent may be forwarded
   COUNTERSIGN_PAGER, PAGER  shows long pages on a terminal, instead of less; `cat` for none
-  NO_COLOR                 if set, no colour but with --color always
+  NO_COLOR                 if set, disables colour unless --color always is given
 
 Exit codes: 0 done, 1 error, 2 changes (plan --detailed-exitcode), 10 to 18 refused and nothing
-changed, 20 to 25 apply did not end well, 64 wrong usage, 130 interrupted.";
+changed, 20 to 25 apply did not succeed, 64 wrong usage, 130 interrupted.";
 
-/// Turns proposed changes into canonical plans, judges them by policy, gets them approved with
-/// local signatures, and applies exactly those bytes
+/// Turns proposed changes into canonical plans, checks them against policies, collects locally
+/// signed approvals, and applies exactly those bytes
 ///
 /// Example: countersign demo
 #[derive(Debug, Parser)]
@@ -74,7 +74,7 @@ struct Line {
 }
 
 /// Heading of the options that every command takes.
-const COMMON: &str = "Options of every command";
+const COMMON: &str = "Global options";
 
 /// Options that every command takes.
 #[derive(Clone, Debug, Args)]
@@ -82,36 +82,37 @@ pub(crate) struct Options {
     /// Work as if started in this folder
     #[arg(short = 'C', value_name = "DIR", global = true, help_heading = COMMON)]
     directory: Option<std::path::PathBuf>,
-    /// How results are written to stdout
+    /// The output format
     #[arg(short, long, value_enum, default_value_t = Output::Text, global = true, value_name = "FORMAT", help_heading = COMMON)]
     output: Output,
-    /// When colour is used
+    /// When to use colour
     #[arg(long, value_enum, default_value_t = Colour::Auto, global = true, value_name = "WHEN", help_heading = COMMON)]
     color: Colour,
-    /// Say less: no progress, no hints about what comes next
+    /// Hide progress and next-step hints
     #[arg(short, long, global = true, help_heading = COMMON)]
     quiet: bool,
-    /// Say more: why each change has its class
+    /// Explain why each change has its class
     #[arg(short, long, global = true, help_heading = COMMON)]
     verbose: bool,
-    /// Never ask: a missing answer is an error that names its flag
+    /// Never prompt; fail and name the required flag instead
     #[arg(long, global = true, help_heading = COMMON)]
     no_input: bool,
-    /// Write long pages to the terminal as they are, without a pager
+    /// Do not use a pager
     #[arg(long, global = true, help_heading = COMMON)]
     no_pager: bool,
-    /// Where countersign.toml, trust.json and policies come from (`.` in a pipeline on the trusted branch)
+    /// Read countersign.toml, trust.json and policies from this folder (`.` in a pipeline on the
+    /// trusted branch)
     #[arg(long, value_name = "DIR", global = true, help_heading = COMMON)]
     trusted: Option<std::path::PathBuf>,
-    /// Write what the program does to this file, as JSON lines without secrets
+    /// Write a log to this file, as JSON lines with secrets masked
     #[arg(long, value_name = "FILE", global = true, help_heading = COMMON)]
     log: Option<std::path::PathBuf>,
 }
 
-/// Formats of results.
+/// The format of results on stdout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Output {
-    /// For people.
+    /// Human-readable text.
     Text,
     /// Exactly one JSON document.
     Json,
@@ -179,8 +180,7 @@ pub fn main() -> ExitCode {
     ExitCode::from(code.number())
 }
 
-/// Runs one command line in a world, and says how it ended. Everything it prints goes to the
-/// world's streams.
+/// Runs one command line and returns its exit code. All output goes to the streams of `world`.
 pub fn run(arguments: impl IntoIterator<Item = OsString>, world: &mut World<'_>) -> Code {
     let arguments: Vec<OsString> = arguments.into_iter().collect();
     let line = match Line::try_parse_from(&arguments) {
@@ -197,7 +197,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>, world: &mut World<'_>)
         tracing::debug!(command = ?arguments.iter().skip(1).collect::<Vec<_>>(), "begun");
         dispatch(line.command, &mut session)
     });
-    // Nothing is being done any more, whatever is shown now.
+    // Stop progress output before printing the result.
     session.pause();
     match &result {
         Ok(code) => tracing::debug!(code = code.name(), "ended"),
@@ -223,7 +223,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>, world: &mut World<'_>)
 }
 
 impl Command {
-    /// Refuses a format that this command does not write.
+    /// Rejects an output format that this command does not support.
     fn takes(&self, output: Output) -> Result<(), WorkflowError> {
         let refused =
             |message: &str, hint: &str| Err(WorkflowError::new(Code::Usage, message).hint(hint));
@@ -238,29 +238,29 @@ impl Command {
                 "`countersign review PLAN -o html`; other commands take text or json",
             ),
             (Self::Ci(ci::CiCommand::Merged(_)), Output::Json) => refused(
-                "`ci merged` is told as text only",
+                "`ci merged` writes text only",
                 "leave `-o json` out; `countersign log PLAN -o json` has the receipts",
             ),
             (Self::Mcp(_), Output::Json) => {
                 refused("`mcp` speaks a protocol of its own", "leave `-o json` out")
             }
             (Self::DebugBundle(_), Output::Json) => {
-                refused("`debug-bundle` is text for people", "leave `-o json` out")
+                refused("`debug-bundle` writes text only", "leave `-o json` out")
             }
             (Self::Web(_), Output::Json) => {
                 refused("`web` serves pages", "leave `-o json` out; `status` and `log` write JSON")
             }
             (Self::Demo(_), Output::Json) => {
-                refused("the demo is told as text only", "leave `-o json` out")
+                refused("the demo writes text only", "leave `-o json` out")
             }
             (_, Output::Json) => Ok(()),
         }
     }
 }
 
-/// A failure before anything can be spent, in a run that somebody stopped, is the stop: the same
-/// key press ends the process that asks the policies. Any later one says itself what became of the
-/// target.
+/// Reports a failure as an interrupt if the run was interrupted before an apply started, because
+/// Ctrl-C also kills the policy worker. Later failures are kept, as they describe the target's
+/// state.
 fn interrupted(fault: WorkflowError, session: &mut Session<'_, '_>) -> WorkflowError {
     if session.world().is_interrupted() && !session.spends() {
         return WorkflowError::new(Code::Interrupted, "interrupted; nothing was changed");
@@ -268,12 +268,12 @@ fn interrupted(fault: WorkflowError, session: &mut Session<'_, '_>) -> WorkflowE
     fault
 }
 
-/// Output that is cut short is no success, except where the target was changed: its code says that.
+/// Reports a failed write to stdout. Once an apply has started, its exit code takes precedence.
 fn unwritten(code: Code, session: &mut Session<'_, '_>) -> Code {
     let Some(error) = session.unwritten() else { return code };
     let fault = WorkflowError::new(Code::Error, "standard output cannot be written")
         .because(error.to_string());
-    // Where that was to be JSON, it would not get there either.
+    // Use text on stderr, because JSON would go to the broken stdout.
     output::fault(&fault, Output::Text, session.world());
     if code == Code::Ok && !session.spends() { Code::Error } else { code }
 }

@@ -1,4 +1,4 @@
-//! How results and failures reach the streams. A stream that is closed ends nothing half-way.
+//! Writes results and errors to stdout and stderr. A closed stream never aborts a command.
 
 use std::io::{self, Write};
 use std::os::fd::AsFd;
@@ -10,29 +10,29 @@ use super::process::World;
 use crate::review::{self, escape};
 use crate::workflow::WorkflowError;
 
-/// Writes text as it is: a page, or what another program reads.
+/// Writes text verbatim and flushes the stream.
 ///
 /// # Errors
-/// The stream takes no more, though somebody still reads it: a full disk.
+/// The write fails for a reason other than a closed pipe, such as a full disk.
 pub(super) fn write(stream: &mut dyn Write, text: &str) -> io::Result<()> {
     match stream.write_all(text.as_bytes()).and_then(|()| stream.flush()) {
-        // Who closed the pipe does not want to read more; what was done stays done.
+        // The reader wants no more output, which does not affect the result.
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
         written => written,
     }
 }
 
-/// The same where nothing can be said of a failure any more.
+/// Writes text and ignores errors, for when there is nowhere to report them.
 pub(super) fn raw(stream: &mut dyn Write, text: &str) {
     let _nobody_to_tell = write(stream, text);
 }
 
-/// Writes a message of one line, whatever names are in it.
+/// Writes a sanitized one-line message.
 pub(super) fn line(stream: &mut dyn Write, text: &str, columns: Option<usize>) {
     raw(stream, &review::message("", text, columns));
 }
 
-/// One JSON document as it is written.
+/// Formats a value as a JSON document.
 pub(super) fn json<T: Serialize>(value: &T) -> String {
     escape::json(&serde_json::to_value(value).unwrap_or_default())
 }
@@ -46,7 +46,7 @@ pub(super) fn fault(fault: &WorkflowError, output: Output, world: &mut World<'_>
     raw(world.stderr, &fault.lines(columns));
 }
 
-/// Columns of a terminal; `None` if it is none, or does not say.
+/// The terminal width; `None` if it is unknown or the stream is not a terminal.
 pub(super) fn columns(stream: impl AsFd) -> Option<usize> {
     let size = rustix::termios::tcgetwinsize(stream).ok()?;
     Some(usize::from(size.ws_col)).filter(|columns| *columns > 0)

@@ -1,6 +1,5 @@
-//! A page that is read on a terminal goes through a pager, as with git: `COUNTERSIGN_PAGER`, then
-//! `PAGER`, then `less -FRX`. Only the user's environment names the program, never a file of the
-//! project that is read.
+//! Pages terminal output as Git does, with `COUNTERSIGN_PAGER`, `PAGER` or `less -FRX`. Only the
+//! user's environment selects the pager, never a file in the project.
 
 use std::ffi::{OsStr, OsString};
 use std::io::Write as _;
@@ -9,9 +8,9 @@ use std::process::{Command, Stdio};
 
 use super::process::World;
 
-/// Shows a text in a pager and waits until it is closed; `false` if there is none to be used.
+/// Shows text in a pager and waits for it to exit. Returns `false` if no pager can be used.
 pub(super) fn show(text: &str, world: &World<'_>) -> bool {
-    // A pipeline may have a terminal, and nobody sits there.
+    // CI jobs can have a terminal without a user.
     let dumb = world.variable("TERM") == Some("dumb");
     if !world.terminal || !world.watched || dumb || world.variable("CI").is_some() {
         return false;
@@ -22,18 +21,18 @@ pub(super) fn show(text: &str, world: &World<'_>) -> bool {
     if world.environment.iter().all(|(name, _)| name != "LESS") {
         command.env("LESS", "FRX");
     }
-    // The interrupt that leaves a search in the pager is not meant for this program.
+    // Ctrl-C to cancel a search in the pager must not terminate this process.
     let _caught = world.catch_signals();
     let Ok(mut child) = command.stdin(Stdio::piped()).spawn() else { return false };
     if let Some(mut stdin) = child.stdin.take() {
-        // Who has read enough closes the pager before the end.
+        // The user may quit the pager before the end.
         let _closed = stdin.write_all(text.as_bytes());
     }
-    // What a shell says of a program that it cannot find or start.
+    // A shell exits with 126 or 127 if it cannot run or find the program.
     !matches!(child.wait().map(|status| status.code()), Ok(Some(126 | 127)))
 }
 
-/// The pager; `None` if there is none, or none is wanted.
+/// The pager command; `None` if paging is unavailable or disabled.
 fn program(world: &World<'_>, path: &OsStr) -> Option<Command> {
     let chosen = ["COUNTERSIGN_PAGER", "PAGER"].iter().find_map(|name| world.variables.get(*name));
     match chosen.map(|chosen| chosen.trim()) {
@@ -52,7 +51,7 @@ fn program(world: &World<'_>, path: &OsStr) -> Option<Command> {
     }
 }
 
-/// Folders of programs without those that are relative: they could lie in the project.
+/// Removes relative entries from PATH, because they could point into the project.
 fn absolute(path: Option<&(OsString, OsString)>) -> OsString {
     let folders: Vec<PathBuf> =
         path.iter().flat_map(|(_, path)| std::env::split_paths(path)).collect();

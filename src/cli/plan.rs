@@ -11,31 +11,31 @@ use crate::document::ids::Label;
 use crate::review::{self, Detail};
 use crate::workflow::{self, PlanRequest, Planned, WorkflowError};
 
-/// Turn a proposal into a plan: nothing is changed
+/// Turn a proposal into a plan, without changing the target
 ///
 /// Example: countersign plan -f answer.md --name scale-web --requested-by alice
 #[derive(Clone, Debug, Default, Args)]
 pub(super) struct PlanArgs {
-    /// A proposal, manifests, a folder of them, or a model's answer (`-`: standard input); without it, what
-    /// was edited in the folders of the targets since the last commit
+    /// A proposal, manifests, a folder of them, or a model's answer (`-` for standard input);
+    /// defaults to the uncommitted edits in the targets' folders
     #[arg(short, long = "file", value_name = "FILE|DIR|-")]
     file: Vec<PathBuf>,
-    /// Plan what was edited since the branch left this one: a branch, tag or commit
+    /// Plan the edits since the current branch diverged from this branch, tag or commit
     #[arg(long, value_name = "REV", conflicts_with = "file")]
     base: Option<String>,
-    /// Plan the proposal of this plan again, on the target as it is now
+    /// Replan this plan's proposal against the current state of the target
     #[arg(long, value_name = "PLAN", conflicts_with_all = ["file", "name", "env", "target", "stack"])]
     again: Option<PathBuf>,
-    /// Also put the former texts into the work tree, for a request that has them
+    /// With --undo, also restore the previous file contents in the work tree, for a pull request
     #[arg(long, requires = "undo")]
     edit: bool,
-    /// The manifests are all of this set in a cluster: what was in it before and is none of them any more is deleted
+    /// Treat the manifests as all members of this set in a cluster, and delete its other members
     #[arg(long, value_name = "NAME", requires = "file", conflicts_with = "stack")]
     set: Option<Label>,
-    /// Delete more than half of the set
+    /// Allow deleting more than half of the set
     #[arg(long, requires = "set")]
     allow_large_prune: bool,
-    /// Plan what takes back what this applied plan did: the former texts of files, the former fields of objects
+    /// Plan the reversal of this applied plan, restoring previous file contents or object fields
     #[arg(long, value_name = "PLAN", conflicts_with_all = ["file", "base", "again", "env", "target", "stack", "namespace"])]
     undo: Option<PathBuf>,
     /// Name of the plan, if the proposal has none; by default the stack's with `--stack`
@@ -47,7 +47,7 @@ pub(super) struct PlanArgs {
     /// Target, if the proposal has none; by default the only one
     #[arg(long)]
     target: Option<Label>,
-    /// Person who asked; cannot approve then
+    /// The person requesting the change, who then cannot approve it
     #[arg(long, value_name = "PERSON")]
     requested_by: Option<Label>,
     /// Model that wrote the proposal, for the planner's statement
@@ -56,7 +56,7 @@ pub(super) struct PlanArgs {
     /// The prompt; only its digest is kept
     #[arg(long, value_name = "FILE")]
     prompt: Option<PathBuf>,
-    /// The plan must equal the committed one; nothing is written
+    /// Require the plan to equal the committed one, and write nothing
     #[arg(long)]
     locked: bool,
     /// The file is a CloudFormation template; plan this stack from it
@@ -65,28 +65,28 @@ pub(super) struct PlanArgs {
     /// Plan the deletion of the stack
     #[arg(long, requires = "stack", conflicts_with_all = ["file", "parameters", "tags", "capabilities", "allow_replace"])]
     delete: bool,
-    /// Parameters of the template, or their file as `aws` or a CodePipeline takes it
+    /// Template parameters, or a parameters file in `aws` or CodePipeline format
     #[arg(long, value_name = "FILE|KEY=VALUE", num_args = 1.., requires = "stack")]
     parameters: Vec<String>,
     /// Tags of the stack
     #[arg(long, value_name = "KEY=VALUE", num_args = 1.., requires = "stack")]
     tags: Vec<String>,
-    /// Acknowledge what the template may make, such as CAPABILITY_IAM
+    /// Capabilities to acknowledge, such as CAPABILITY_IAM
     #[arg(long, value_name = "CAPABILITY", value_delimiter = ',', num_args = 1.., requires = "stack")]
     capabilities: Vec<String>,
-    /// What cannot be changed in place may be deleted and made anew: resources of the stack, edited objects
+    /// Allow deleting and recreating stack resources or edited objects that cannot be updated
     #[arg(long, conflicts_with = "again")]
     allow_replace: bool,
-    /// Show everything: every change, every text, every line whole
+    /// Show all changes and diffs, without folding or truncation
     #[arg(long)]
     full: bool,
-    /// Longest wait of an apply until an object is ready, where the proposal does not say; 0: none [default: 600]
+    /// Readiness timeout per object, unless the proposal sets one; 0 skips the wait [default: 600]
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(..=86_400), conflicts_with = "stack")]
     wait: Option<u32>,
-    /// Namespace of objects that name none
+    /// The namespace for objects without one
     #[arg(short, long, conflicts_with = "stack")]
     namespace: Option<Label>,
-    /// Run modules and providers of OpenTofu and Terraform in a sandbox (needs bubblewrap): for changes of others
+    /// Sandbox OpenTofu and Terraform modules and providers, for untrusted code (needs bubblewrap)
     #[arg(long)]
     sandbox: bool,
     /// Exit with 2 if the plan changes something
@@ -137,12 +137,12 @@ pub(super) fn run(args: &PlanArgs, session: &mut Session<'_, '_>) -> Result<Code
         true => documents(&done, session),
         false => rest(&done, &request, session),
     }
-    // The program is about to end, and the system takes back at once what would be let go bit by bit.
+    // The process is about to exit, so skip the cost of dropping large plans.
     std::mem::forget(done);
     Ok(if changes && args.detailed_exitcode { Code::ChangesPresent } else { Code::Ok })
 }
 
-/// For programs: one document, or a list where edits may give several.
+/// Prints one plan as JSON, or a list of plans when planning edits.
 fn documents(done: &Planned, session: &mut Session<'_, '_>) {
     let reviews = session.take_reviews();
     let documents: Vec<_> = done
@@ -165,19 +165,19 @@ fn documents(done: &Planned, session: &mut Session<'_, '_>) {
     }
 }
 
-/// What there is to say besides the plans.
+/// Prints the notes that follow the plans.
 fn rest(done: &Planned, request: &PlanRequest, session: &mut Session<'_, '_>) {
     if done.of_edits && done.plans.is_empty() && done.unchanged.is_empty() {
         session.print(&workflow::unedited(request.base.as_deref()));
         if done.has_exempt {
-            session.note("Files that `exempt` of `[requests]` names need no plan.");
+            session.note("Files that match `exempt` in `[requests]` need no plan.");
         }
         if done.strays.is_empty() && request.base.is_none() {
             session.note("To plan what a branch changes, name where it began: `countersign plan --base main`. To plan an input, name it with `-f`.");
         }
     }
     if !done.sources.is_empty() && !session.quiet() {
-        session.print("\nBuilt from these edits, which are no part of a plan:\n\n");
+        session.print("\nBuilt from these edits, which are not part of a plan:\n\n");
         session.print(&review::differences(&done.sources, session.style()));
     }
     if let Some(strays) = workflow::strays(&done.strays) {

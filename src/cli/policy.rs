@@ -14,7 +14,7 @@ use crate::workflow::WorkflowError;
 use crate::workflow::plan::policy_fault;
 use crate::workflow::plan_folder;
 
-/// Judge plans by the trusted policies, and test those
+/// Evaluate and test the trusted policies
 #[derive(Debug, Subcommand)]
 pub(super) enum PolicyCommand {
     Check(CheckArgs),
@@ -22,13 +22,13 @@ pub(super) enum PolicyCommand {
     ///
     /// Example: countersign policy test
     Test,
-    /// Print the digest of every policy that is loaded, as approvals name it
+    /// Print the digest of the loaded policies, as recorded in approvals
     ///
     /// Example: countersign policy digest
     Digest,
 }
 
-/// The verdict on plans; offline
+/// Check plans against the policies, offline
 ///
 /// Example: countersign policy check plans/scale-web
 #[derive(Debug, Args)]
@@ -57,7 +57,7 @@ fn check(args: &CheckArgs, session: &mut Session<'_, '_>) -> Result<Code, Workfl
         let folder =
             plan_folder::open(typed, trusted.config.limits.max_plan_bytes, &session.work())?;
         let plan = folder.plan()?;
-        session.progress("asking the policies");
+        session.progress("evaluating policies");
         let verdict = judge_plan(&worker, &trusted.bundle, &plan, WorkerLimits::default())
             .map_err(|error| policy_fault(&error))?;
         verdicts.push((folder.typed, folder.shown, verdict));
@@ -76,7 +76,7 @@ fn check(args: &CheckArgs, session: &mut Session<'_, '_>) -> Result<Code, Workfl
     Ok(if denied { Code::PolicyDenied } else { Code::Ok })
 }
 
-/// Runs the Rego unit tests of every bundle
+/// Runs the Rego unit tests of every bundle.
 fn test(session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     let trusted = session.trusted(false)?;
     let worker = session.world().program.clone();
@@ -107,7 +107,7 @@ fn test(session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     Ok(if report.passes() { Code::Ok } else { Code::Error })
 }
 
-/// The digest of every policy that is loaded
+/// Prints the digest of the loaded policies.
 fn digest(session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     let trusted = session.trusted(false)?;
     if session.json() {

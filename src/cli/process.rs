@@ -1,5 +1,4 @@
-//! The world of a command: streams, environment, clock, and who sits there. The one place that
-//! reads the process's environment.
+//! Captures the streams, environment, clock and terminal state of the process for a command.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -12,7 +11,7 @@ use zeroize::Zeroizing;
 
 use crate::clock::Instant;
 
-/// Everything outside that a command may look at.
+/// The process state that a command may use.
 pub struct World<'w> {
     /// Standard input.
     pub stdin: &'w mut dyn Read,
@@ -20,32 +19,31 @@ pub struct World<'w> {
     pub stdout: &'w mut dyn Write,
     /// Progress and diagnostics.
     pub stderr: &'w mut dyn Write,
-    /// Environment variables that the program knows.
+    /// The environment variables that Countersign itself reads.
     pub variables: BTreeMap<String, String>,
-    /// The whole environment: for the program git, and for the credentials of a cloud, which are
-    /// found in it as their own tools find them.
+    /// The full environment, for running Git and for finding credentials as their own tools do.
     pub environment: Vec<(OsString, OsString)>,
-    /// The folder it was started in.
+    /// The working directory.
     pub directory: PathBuf,
     /// The program itself, which also runs the policy worker.
     pub program: PathBuf,
     /// Host name, for locks.
     pub host: String,
-    /// Whether somebody can answer.
+    /// Whether stdin and stderr are terminals, so that the user can be prompted.
     pub answers: bool,
     /// Whether stdout is a terminal.
     pub terminal: bool,
-    /// Whether a thread may say on the process's own stderr what is being done.
+    /// Whether the streams are the process's own, so that a thread may print progress to stderr.
     pub watched: bool,
     /// Reads the clock.
     pub clock: Arc<dyn Fn() -> Instant + Send + Sync>,
     /// Asks for a passphrase without showing it.
     pub passphrase: fn(&str) -> std::io::Result<Zeroizing<String>>,
-    /// Whether somebody asked to stop.
+    /// Set when an interrupt is received.
     pub interrupted: Arc<AtomicBool>,
 }
 
-/// Variables that are looked at, besides those that begin with `COUNTERSIGN_`.
+/// The variables that are read in addition to `COUNTERSIGN_*`.
 const KNOWN: [&str; 11] = [
     "HOME",
     "PATH",
@@ -61,7 +59,7 @@ const KNOWN: [&str; 11] = [
 ];
 
 impl World<'static> {
-    /// The world of this process.
+    /// Captures the current process.
     pub fn of_this_process() -> Self {
         let known = |name: &str| name.starts_with("COUNTERSIGN_") || KNOWN.contains(&name);
         let text = |(name, value): (OsString, OsString)| {
@@ -90,11 +88,11 @@ impl World<'static> {
     }
 }
 
-/// From now on, a write beyond the limit on the size of files (`ulimit -f`) fails as on a full disk;
-/// without a handler, SIGXFSZ ends the process without a word. Programs that it starts do not inherit it.
+/// Makes writes beyond the file size limit (`ulimit -f`) fail as on a full disk. By default,
+/// SIGXFSZ silently kills the process. Child processes do not inherit the handler.
 ///
 /// # Errors
-/// The system refuses.
+/// The signal handler cannot be registered.
 pub(super) fn fail_beyond_size_limit() -> std::io::Result<()> {
     let signal = rustix::process::Signal::XFSZ.as_raw();
     signal_hook::flag::register(signal, Arc::new(AtomicBool::new(false))).map(drop)
@@ -106,15 +104,15 @@ impl World<'_> {
         self.variables.get(name).map(String::as_str).filter(|value| !value.is_empty())
     }
 
-    /// Whether somebody asked to stop.
+    /// Whether an interrupt was received.
     pub fn is_interrupted(&self) -> bool {
         self.interrupted.load(Ordering::SeqCst)
     }
 
-    /// From now on, SIGINT and SIGTERM ask to stop instead of ending the process.
+    /// Makes SIGINT and SIGTERM set the interrupt flag instead of terminating the process.
     ///
     /// # Errors
-    /// The system refuses.
+    /// A signal handler cannot be registered.
     pub fn catch_signals(&self) -> std::io::Result<()> {
         for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM] {
             signal_hook::flag::register(signal, Arc::clone(&self.interrupted))?;

@@ -1,26 +1,25 @@
-//! What takes longer than half a second says on stderr what it is doing, even while it is doing it;
-//! what is faster says nothing.
+//! Prints progress to stderr once a command has run for half a second. Faster commands stay silent.
 
 use std::collections::VecDeque;
 use std::io::Write as _;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant as Moment};
 
-/// Before this, nothing is said.
+/// The delay before the first progress message.
 const PATIENCE: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
 struct State {
     began: Moment,
-    /// What is to be said.
+    /// Messages waiting to be printed.
     unsaid: VecDeque<String>,
-    /// What was said last.
+    /// The last message printed.
     said: String,
     over: bool,
 }
 
 impl State {
-    /// Says what is unsaid, if it is time for that.
+    /// Prints pending messages if the initial delay has passed.
     fn say(&mut self) {
         if self.began.elapsed() < PATIENCE {
             return;
@@ -34,7 +33,7 @@ impl State {
     }
 }
 
-/// The watch over one command; it ends with the value.
+/// The progress reporter of one command. Its thread stops when it is dropped.
 #[derive(Debug)]
 pub(super) struct Progress {
     shared: Arc<(Mutex<State>, Condvar)>,
@@ -52,7 +51,7 @@ impl Progress {
         Self { shared: Arc::new((Mutex::new(state), Condvar::new())), watched: false }
     }
 
-    /// From now on this is being done. Said once half a second has passed since the command began.
+    /// Sets the current step, which is printed once the initial delay has passed.
     pub(super) fn doing(&mut self, what: &str) {
         let mut state = lock(&self.shared.0);
         state.say();
@@ -62,12 +61,12 @@ impl Progress {
         if !self.watched {
             self.watched = true;
             let shared = Arc::clone(&self.shared);
-            // Without a thread there is no progress to be seen, and all else goes on.
+            // If the thread cannot be started, the command continues without it.
             let _watch = std::thread::Builder::new().spawn(move || watch(&shared));
         }
     }
 
-    /// Says what is being done by something that was begun already, every line of it in turn.
+    /// Returns a callback that queues further messages for the current step.
     pub(super) fn more(&self) -> impl Fn(&str) + use<> {
         let shared = Arc::clone(&self.shared);
         move |what| {
@@ -76,7 +75,7 @@ impl Progress {
         }
     }
 
-    /// Nothing is being done that needs words: a result is shown, or somebody is asked.
+    /// Flushes or discards pending messages before a result or prompt is shown.
     pub(super) fn pause(&self) {
         let mut state = lock(&self.shared.0);
         state.say();
@@ -96,7 +95,7 @@ fn watch((state, changed): &(Mutex<State>, Condvar)) {
     while !held.over {
         let left = PATIENCE.saturating_sub(held.began.elapsed());
         if left.is_zero() {
-            // While the lock is held, so that no result comes in between.
+            // Print under the lock, so that progress does not interleave with results.
             held.say();
             held = changed.wait(held).unwrap_or_else(PoisonError::into_inner);
         } else {

@@ -1,4 +1,4 @@
-//! `countersign verify --request`, and what is said of a request that was checked.
+//! `countersign verify --request`, and the report of a pull request check.
 
 use serde_json::json;
 
@@ -14,10 +14,10 @@ pub(super) fn run(report_only: bool, session: &mut Session<'_, '_>) -> Result<Co
     tell(&checked, report_only, session)
 }
 
-/// Says the verdict.
+/// Prints the result of the check.
 ///
 /// # Errors
-/// The request may not be merged, and more is asked for than a report.
+/// The pull request may not be merged, and `report_only` is not set.
 pub(super) fn tell(
     checked: &Checked,
     report_only: bool,
@@ -29,7 +29,7 @@ pub(super) fn tell(
         _ if session.json() => session.print_json(&document(checked)),
         None => session.print(&format!("The request may be merged.\n{}", lines(checked))),
         Some(fault) => session.print(&format!(
-            "The request could not be merged, were the check required.\n{}{}",
+            "This check would block the merge if it were required.\n{}{}",
             lines(checked),
             fault.entry()
         )),
@@ -37,7 +37,7 @@ pub(super) fn tell(
     Ok(Code::Ok)
 }
 
-/// What is as approved, in lines.
+/// Lists the covered files and the unplanned targets.
 fn lines(checked: &Checked) -> String {
     let Checked { request, plans, coverage, unplanned, .. } = checked;
     let later: String = unplanned.iter().map(|name| format!("  {}\n", not_planned(name))).collect();
@@ -58,14 +58,14 @@ fn lines(checked: &Checked) -> String {
     text + &later
 }
 
-/// What is said of a target that no request has a plan of.
+/// The message for a module target that the pull request changes without a plan.
 pub(super) fn not_planned(name: &str) -> String {
     format!(
         "{name} changes with this request, and has no plan. Planning runs modules and providers of the request: a maintainer allows that with `countersign ci request --allow COMMIT`, or plans after the merge."
     )
 }
 
-/// For programs.
+/// The JSON output for a check.
 fn document(checked: &Checked) -> serde_json::Value {
     let plans: Vec<_> = checked
         .plans

@@ -14,7 +14,7 @@ use crate::workflow::plan_folder;
 use crate::workflow::view::{View, rule_texts};
 use crate::workflow::{self, Read, Reviewed, WorkflowError};
 
-/// Show plans as a person reads them: a summary, then the changes, the worst first
+/// Show plans for review: a summary, then the changes, most severe first
 ///
 /// Example: countersign review plans/scale-web -o markdown
 #[derive(Debug, Args)]
@@ -22,7 +22,7 @@ pub(super) struct ReviewArgs {
     /// The plans' folders, or their plan.json
     #[arg(value_name = "PLAN", required = true)]
     plan: Vec<PathBuf>,
-    /// Show everything: every change, every text, every line whole
+    /// Show all changes and diffs, without folding or truncation
     #[arg(long)]
     full: bool,
 }
@@ -69,7 +69,7 @@ pub(super) fn run(args: &ReviewArgs, session: &mut Session<'_, '_>) -> Result<Co
     Ok(Code::Ok)
 }
 
-/// One file, which needs nothing else.
+/// Renders a self-contained HTML document.
 fn html(pages: &[Page<'_>], detail: Detail, rules: &RuleTexts) -> String {
     let several = pages.len() > 1;
     let article = |(at, page): (usize, &Page<'_>)| {
@@ -82,7 +82,7 @@ fn html(pages: &[Page<'_>], detail: Detail, rules: &RuleTexts) -> String {
     review::html::document(&names.join(", "), &articles)
 }
 
-/// For programs: what the plans' bytes say.
+/// Prints the plans as JSON, without verdicts or approvals.
 fn json(args: &ReviewArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     let mut plans = Vec::with_capacity(args.plan.len());
     for typed in &args.plan {

@@ -12,7 +12,7 @@ use crate::workflow::WorkflowError;
 /// Example: countersign schema proposal
 #[derive(Debug, Args)]
 pub(super) struct SchemaArgs {
-    /// Of what
+    /// The document to describe
     #[arg(value_enum)]
     of: Of,
 }

@@ -1,4 +1,4 @@
-//! A command line's side of a workflow: streams, options, progress and questions.
+//! Connects workflows to the terminal: streams, options, progress and prompts.
 
 use std::io::{self, Read};
 use std::ops::Deref;
@@ -16,7 +16,7 @@ use crate::review::sanitize::{Kind, sanitize, terminal};
 use crate::review::{self, Detail, Page, Style};
 use crate::workflow::{self, Context, Event, Signed, Teller, User, WorkflowError};
 
-/// A command's surroundings.
+/// The options and I/O state of one command.
 pub(crate) struct Session<'s, 'w> {
     options: Options,
     world: &'s mut World<'w>,
@@ -24,15 +24,15 @@ pub(crate) struct Session<'s, 'w> {
     progress: Progress,
     /// How much of a plan is shown.
     detail: Detail,
-    /// Reviews of plans for a program, until they are printed.
+    /// JSON reviews that have not been printed yet.
     reviews: Vec<Value>,
-    /// Whether something was shown, from which the next is set off.
+    /// Whether a result was printed, so that the next one needs a separator.
     shown: bool,
-    /// Why standard output took no more.
+    /// The first error from writing to stdout.
     unwritten: Option<io::Error>,
 }
 
-/// A line that others wrote, with its spaces.
+/// Sanitizes an untrusted line, preserving its spaces.
 fn source(line: &str) -> String {
     sanitize(line, Kind::Source, usize::MAX).text
 }
@@ -75,13 +75,13 @@ impl<'s, 'w> Session<'s, 'w> {
         }
     }
 
-    /// For a call of a workflow.
+    /// Creates a session for calling a workflow.
     pub(super) fn work(&mut self) -> workflow::Session<'_> {
         let context = Arc::clone(&self.context);
         workflow::Session::new(&context, self)
     }
 
-    /// For an interface that makes sessions of its own.
+    /// The shared context, for servers that create their own sessions.
     #[cfg(any(feature = "mcp", feature = "web"))]
     pub(super) fn context(&self) -> Arc<Context> {
         Arc::clone(&self.context)
@@ -95,17 +95,17 @@ impl<'s, 'w> Session<'s, 'w> {
         self.world
     }
 
-    /// From now on, plans are shown whole, or folded.
+    /// Sets whether plans are shown in full or folded.
     pub(super) fn show_all(&mut self, all: bool) {
         self.detail = if all { Detail::Full } else { Detail::Folded };
     }
 
-    /// The reviews of the plans that were made, for a program.
+    /// Takes the JSON reviews of the plans created so far.
     pub(super) fn take_reviews(&mut self) -> Vec<Value> {
         std::mem::take(&mut self.reviews)
     }
 
-    /// From now on, trust comes from this folder.
+    /// Uses `folder` as the trusted side.
     pub(super) fn trust(&mut self, folder: &Path) {
         self.context = Arc::new(self.context.trusting(folder));
     }
@@ -129,14 +129,14 @@ impl<'s, 'w> Session<'s, 'w> {
         Style { width: columns.unwrap_or(style.width).min(style.width), ..style }
     }
 
-    /// The same for lists that are searched line by line: broken on a terminal only.
+    /// A style that wraps lines only on a terminal, so that piped output can be searched.
     pub(super) fn unbroken(&self) -> Style {
         let style = self.style();
         let width = if self.world.terminal { style.width } else { usize::MAX };
         Style { width, ..style }
     }
 
-    /// Writes a long text to stdout, through a pager where somebody reads it on a terminal.
+    /// Writes long text to stdout, through a pager on a terminal.
     pub(super) fn page(&mut self, text: &str) {
         self.progress.pause();
         if self.options.no_pager || !pager::show(text, self.world) {
@@ -144,13 +144,13 @@ impl<'s, 'w> Session<'s, 'w> {
         }
     }
 
-    /// The same for a text of several lines in which others may have a say.
+    /// Sanitizes and pages untrusted multi-line text.
     pub(super) fn page_lines(&mut self, text: &str) {
         let text: String = text.lines().map(|line| source(line) + "\n").collect();
         self.page(&text);
     }
 
-    /// Text of somebody else, each line of it marked.
+    /// Pages untrusted text as a block quote.
     #[cfg(feature = "model")]
     pub(super) fn quote(&mut self, lead: &str, text: &str) {
         let quoted: String = text.lines().map(|line| format!("> {}\n", source(line))).collect();
@@ -173,7 +173,7 @@ impl<'s, 'w> Session<'s, 'w> {
         self.unwritten = self.unwritten.take().or(written.err());
     }
 
-    /// Why standard output took no more, if it did not.
+    /// Takes the first error from writing to stdout, if any.
     pub(super) fn unwritten(&mut self) -> Option<io::Error> {
         self.unwritten.take()
     }
@@ -183,46 +183,46 @@ impl<'s, 'w> Session<'s, 'w> {
         self.print(&output::json(value));
     }
 
-    /// Writes to stderr what must be seen even by who asked for quiet.
+    /// Writes text to stderr, even with `--quiet`.
     pub(super) fn tell(&mut self, text: &str) {
         self.progress.pause();
         output::raw(self.world.stderr, text);
     }
 
-    /// Writes a message of one line to stdout, whatever names are in it.
+    /// Writes a sanitized one-line message to stdout.
     pub(super) fn say(&mut self, text: &str) {
         self.progress.pause();
         let columns = output::columns(std::io::stdout()).filter(|_| self.world.watched);
         self.put(&review::message("", text, columns));
     }
 
-    /// The same to stderr, unless asked to be quiet.
+    /// Writes a sanitized message to stderr, unless `--quiet` is set.
     pub(super) fn note(&mut self, text: &str) {
         if !self.options.quiet {
             self.warn(text);
         }
     }
 
-    /// The same to stderr, also for who asked for quiet.
+    /// Writes a sanitized message to stderr, even with `--quiet`.
     pub(super) fn warn(&mut self, text: &str) {
         self.progress.pause();
         let columns = output::columns(std::io::stderr()).filter(|_| self.world.watched);
         output::line(self.world.stderr, text, columns);
     }
 
-    /// Says what is being done, if the command takes longer than half a second.
+    /// Reports the current step if the command takes longer than half a second.
     pub(super) fn progress(&mut self, text: &str) {
         if !self.options.quiet && self.world.watched {
             self.progress.doing(text);
         }
     }
 
-    /// What is shown or asked from now on is no work in progress.
+    /// Pauses progress output before a result or prompt.
     pub(super) fn pause(&self) {
         self.progress.pause();
     }
 
-    /// A folder named by `-C` that is none is an error: above it may lie another project.
+    /// Fails if `-C` is not a folder. Otherwise a different project could be found above it.
     pub(super) fn entered(&self) -> Result<(), WorkflowError> {
         let Some(typed) = &self.options.directory else {
             return Ok(());
@@ -289,7 +289,7 @@ impl User for Session<'_, '_> {
         let style = Style { detail: self.detail, ..self.style() };
         let rendered = review::terminal(page, style);
         if self.json() {
-            // It is read before it is signed, also by who asked for quiet.
+            // The plan must be shown before signing, even with `--quiet`.
             self.tell(&rendered.text);
         } else {
             self.print(&rendered.text);
@@ -306,21 +306,21 @@ impl User for Session<'_, '_> {
         if self.options.quiet || !self.world.watched {
             return Arc::new(|_: &str| {});
         }
-        // What it is told may come from elsewhere.
+        // Progress messages can contain untrusted text.
         let more = self.progress.more();
         Arc::new(move |text: &str| more(&terminal(text)))
     }
 }
 
 impl Session<'_, '_> {
-    /// Puts an empty line before what comes after something else.
+    /// Prints a blank line before every result except the first.
     fn set_off(&mut self) {
         if std::mem::replace(&mut self.shown, true) {
             self.print("\n");
         }
     }
 
-    /// Shows a text that is going to leave this machine, line by line.
+    /// Shows the text that is about to be sent to `address`.
     fn sending(&mut self, text: &str, address: &str) {
         self.tell(&format!("This would be sent to {}:\n\n", terminal(address)));
         let text: String = text.lines().map(|line| source(line) + "\n").collect();

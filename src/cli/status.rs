@@ -9,12 +9,12 @@ use super::session::Session;
 use crate::document::exit_code::Code;
 use crate::workflow::{self, PlanStatus, State, WorkflowError};
 
-/// Say where plans stand: verdict, approvals given and missing, what comes next
+/// Show the status of plans: verdict, given and missing approvals, and the next step
 ///
 /// Example: countersign status plans/scale-web
 #[derive(Debug, Args)]
 pub(super) struct StatusArgs {
-    /// The plans' folders; without any, every plan of the project
+    /// The plans' folders; defaults to all plans in the project
     #[arg(value_name = "PLAN")]
     plan: Vec<PathBuf>,
     /// Only plans in this state
@@ -41,7 +41,7 @@ pub(super) fn run(args: &StatusArgs, session: &mut Session<'_, '_>) -> Result<Co
     Ok(Code::Ok)
 }
 
-/// For programs.
+/// The JSON output for a plan's status.
 fn document(one: &PlanStatus) -> Value {
     let PlanStatus { typed, state, refusals, next, .. } = one;
     match &one.examined {

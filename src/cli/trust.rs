@@ -22,22 +22,22 @@ use crate::workflow::WorkflowError;
 use crate::workflow::keys;
 use crate::workflow::plan_folder::file_fault;
 
-/// Who may approve what; every change raises the version of trust.json
+/// Manage who may approve what; every change increments the version of trust.json
 #[derive(Debug, Subcommand)]
 pub(super) enum TrustCommand {
-    /// Show who is who, who may approve what, and what is revoked
+    /// Show principals, quorums and revocations
     ///
     /// Example: countersign trust show
     Show,
-    /// Say whether trust.json loads, and how long it holds
+    /// Validate trust.json and show when it expires
     ///
     /// Example: countersign trust check
     Check,
-    /// Say who trust.json takes you for, by your keys
+    /// Show which principals your keys belong to
     ///
     /// Example: countersign trust whoami
     Whoami,
-    /// Write trust.json in its usual form; after a merge, also with a version of its own
+    /// Format trust.json, and give it a new version after a merge
     ///
     /// Example: countersign trust fmt
     #[command(name = "fmt")]
@@ -49,23 +49,23 @@ pub(super) enum TrustCommand {
     Renew(RenewArgs),
 }
 
-/// Enrol a person or a machine, or a further key or role of one
+/// Enrol a person or a machine, or add a key or role to one
 ///
 /// Example: countersign trust add bob --key bob.pub --role approver
 #[derive(Debug, Args)]
 pub(super) struct AddArgs {
-    /// Its name
+    /// The principal's name
     name: Label,
-    /// Its public key, an OpenSSH Ed25519 `.pub` file or the text of one
+    /// The public key: an OpenSSH Ed25519 `.pub` file or its contents
     #[arg(long, value_name = "PUB")]
     key: PathBuf,
-    /// A role it gets
+    /// A role to grant (repeatable)
     #[arg(long, required = true)]
     role: Vec<Label>,
-    /// It is a machine: it never counts as an approver
+    /// Enrol a machine, which never counts as an approver
     #[arg(long, requires = "owner")]
     machine: bool,
-    /// The person who answers for the machine
+    /// The person responsible for the machine
     #[arg(long, requires = "machine", value_name = "PERSON")]
     owner: Option<Label>,
 }
@@ -75,7 +75,7 @@ pub(super) struct AddArgs {
 /// Example: countersign trust remove bob
 #[derive(Debug, Args)]
 pub(super) struct RemoveArgs {
-    /// Its name
+    /// The principal's name
     name: Label,
 }
 
@@ -96,31 +96,31 @@ pub(super) struct RevokeArgs {
 pub(super) struct QuorumArgs {
     /// The environment
     environment: Label,
-    /// The least class of change that it holds for
+    /// The lowest class of change that the quorum applies to
     #[arg(long, value_name = "CLASS", value_parser = super::approve::class, default_value = "none")]
     from: Class,
-    /// So many people of a role; each person fills one place
+    /// Require N people with this role; each person counts once
     #[arg(long, value_name = "ROLE=N", required = true, value_parser = demand)]
     require: Vec<Demand>,
-    /// Whoever asked for a plan may approve it, too (shown as "self-approved" everywhere)
+    /// Let requesters approve their own plans (always shown as "self-approved")
     #[arg(long)]
     requester_may_approve: bool,
 }
 
-/// Let trust.json hold for longer
+/// Extend the validity of trust.json
 ///
 /// Example: countersign trust renew --days 365
 #[derive(Debug, Args)]
 pub(super) struct RenewArgs {
-    /// From now on
+    /// The number of days from now until it expires
     #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u16).range(1..))]
     days: u16,
-    /// The longest that an approval may hold, from now on
+    /// Set the maximum lifetime of an approval
     #[arg(long, value_name = "HOURS")]
     approval_max_hours: Option<u32>,
 }
 
-/// Bytes of trust.json that are read at most.
+/// The size limit for trust.json.
 const MOST: u64 = 4 << 20;
 
 fn demand(text: &str) -> Result<Demand, String> {
@@ -151,7 +151,7 @@ pub(super) fn run(
         TrustCommand::Format => {
             let formatted = format::formatted(&root, folder.path(), session)?;
             if formatted.to_bytes() == bytes {
-                session.note("trust.json is in its usual form already.");
+                session.note("trust.json is already formatted.");
                 return Ok(Code::Ok);
             }
             formatted
@@ -188,7 +188,7 @@ pub(super) fn run(
     Ok(Code::Ok)
 }
 
-/// Says so where the configuration has no such environment: no plan would be held to the quorum.
+/// Warns if the environment is not configured, because the quorum would apply to no plan.
 fn known_environment(named: &Label, session: &mut Session<'_, '_>) {
     let folder = session.trusted_folder(false).ok();
     let Some((config, _)) = folder.and_then(|folder| read_settings(&folder).ok()) else { return };
@@ -201,12 +201,12 @@ fn known_environment(named: &Label, session: &mut Session<'_, '_>) {
     session.warn(&format!("countersign.toml has no environment {named}{near}"));
 }
 
-/// Two edits at once: neither is lost without a word.
+/// Converts a write error. A concurrent edit is reported, never silently lost.
 fn written_fault(error: &FileError) -> WorkflowError {
     match matches!(error, FileError::Changed { .. }) {
         true => {
             WorkflowError::new(Code::TrustInvalid, "trust.json changed meanwhile; run it again")
-                .hint("the other change stands, and this one was not made")
+                .hint("the other change was kept, and this one was not made")
         }
         false => file_fault(error),
     }

@@ -1,5 +1,4 @@
-//! A command line that cannot be understood is a failure like any other: with its code, its next
-//! step, and as JSON where JSON was asked for.
+//! Reports usage errors like any other error: with an exit code and hints, as JSON if requested.
 
 use std::ffi::OsString;
 
@@ -11,7 +10,7 @@ use super::{Line, Output, output};
 use crate::document::exit_code::Code;
 use crate::workflow::WorkflowError;
 
-/// Shows help, version or a usage error as clap found it, and says how the program ends.
+/// Prints clap's help, version or usage error, and returns the exit code.
 pub(super) fn show(error: &clap::Error, arguments: &[OsString], world: &mut World<'_>) -> Code {
     let text = error.render().to_string();
     if !error.use_stderr() {
@@ -32,7 +31,7 @@ pub(super) fn show(error: &clap::Error, arguments: &[OsString], world: &mut Worl
     Code::Usage
 }
 
-/// The format that was asked for, in a line that could not be read as a whole.
+/// Detects the requested output format in arguments that failed to parse.
 fn output(arguments: &[OsString]) -> Output {
     let texts: Vec<&str> = arguments.iter().filter_map(|argument| argument.to_str()).collect();
     let json = texts.iter().zip(texts.iter().skip(1).chain([&""])).any(|(one, next)| {
@@ -46,7 +45,7 @@ fn output(arguments: &[OsString]) -> Output {
     if json { Output::Json } else { Output::Text }
 }
 
-/// The command that the line names, as far as it names one: `countersign trust add`.
+/// The recognizable command in the arguments, such as `countersign trust add`.
 fn named(arguments: &[OsString]) -> String {
     let mut at = Line::command();
     let mut named = String::from("countersign");
@@ -60,7 +59,7 @@ fn named(arguments: &[OsString]) -> String {
     named
 }
 
-/// The parts of what clap renders: what is wrong, tips, and the usage of the command.
+/// Splits clap's rendered error into a message, causes and hints.
 fn fault(text: &str, command: &str) -> WorkflowError {
     let mut parts = text.split("\n\n").map(|part| {
         part.lines().map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join(" ")
@@ -76,7 +75,7 @@ fn fault(text: &str, command: &str) -> WorkflowError {
             fault = fault.hint(part.trim_start_matches("tip: "));
         }
     }
-    fault.hint(format!("`{command} --help` says more"))
+    fault.hint(format!("see `{command} --help`"))
 }
 
 #[cfg(test)]

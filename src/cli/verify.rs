@@ -19,17 +19,17 @@ pub(super) struct VerifyArgs {
     /// The plan's folder, or its plan.json
     #[arg(value_name = "PLAN", required_unless_present = "request")]
     plan: Option<PathBuf>,
-    /// Check the request that is checked out: each changed file of a target must be as exactly one approved
-    /// plan has it. `--trusted` names a checkout of the protected branch
+    /// Check the checked-out pull request: each changed file of a target must match exactly one
+    /// approved plan. `--trusted` must name a checkout of the protected branch
     #[arg(long, conflicts_with_all = ["plan", "live", "approvals"])]
     request: bool,
-    /// Say what is wrong with the request, and end well all the same
+    /// Report problems with the pull request but exit successfully
     #[arg(long, requires = "request")]
     report_only: bool,
     /// Also observe the live target and compare
     #[arg(long)]
     live: bool,
-    /// A further folder of approvals
+    /// An additional folder of approvals
     #[arg(long, value_name = "DIR")]
     approvals: Vec<PathBuf>,
 }

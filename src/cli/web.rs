@@ -8,12 +8,12 @@ use super::session::Session;
 use crate::document::exit_code::Code;
 use crate::workflow::WorkflowError;
 
-/// Read, approve and look up plans in the browser of this machine
+/// Browse, review and approve plans in a local web page
 ///
 /// Example: countersign web --apply
 #[derive(Debug, Args)]
 pub(super) struct WebArgs {
-    /// Let the page apply what people approved
+    /// Allow applying approved plans from the page
     #[arg(long)]
     apply: bool,
     /// Serve on this port of 127.0.0.1; by default a free one
@@ -22,7 +22,7 @@ pub(super) struct WebArgs {
     /// Serve on a Unix socket at this path instead, which `ssh -L` can forward
     #[arg(long, value_name = "PATH", conflicts_with = "port")]
     socket: Option<PathBuf>,
-    /// Only print the address, which works once
+    /// Print the single-use URL instead of opening a browser
     #[arg(long)]
     no_browser: bool,
 }
@@ -44,7 +44,7 @@ pub(super) fn run(args: &WebArgs, session: &mut Session<'_, '_>) -> Result<Code,
             session.print(&format!("{address}\n"));
         }
         let file = file.display();
-        session.note(&format!("Serving until Ctrl-C. Another browser gets in by opening {file}."));
+        session.note(&format!("Serving until Ctrl-C. To log in from another browser, open {file}."));
     })?;
     Ok(Code::Ok)
 }

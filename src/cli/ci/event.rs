@@ -1,4 +1,4 @@
-//! What a service says of the request or push that a job runs for. Sources: GitHub Actions, "Default
+//! Reads the pull request or push that triggered a CI job. Sources: GitHub Actions, "Default
 //! environment variables" and "Webhook events and payloads"; GitLab CI/CD, "Predefined variables".
 
 use std::path::PathBuf;
@@ -11,25 +11,25 @@ use crate::files;
 use crate::workflow::WorkflowError;
 use crate::workflow::plan_folder::file_fault;
 
-/// Bytes of an event file at most.
+/// The size limit for an event file.
 const MOST: u64 = 32 << 20;
 
-/// See the module. What the service does not say is `None`.
+/// The event that triggered the job. Fields that the CI service does not provide are `None`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Event {
     /// The commit that the protected branch is, or was, at.
     pub(super) base: Option<String>,
-    /// The protected branch, where the service does not say which commit it is at.
+    /// The name of the protected branch, if its commit is not provided.
     pub(super) target: Option<String>,
-    /// The branch of the request.
+    /// The pull request's branch.
     pub(super) branch: Option<String>,
     /// The commit that this branch is at.
     pub(super) head: Option<String>,
-    /// Who opened the request.
+    /// The login of the pull request's author.
     pub(super) author: Option<String>,
-    /// The project that the request goes to, where the job runs in another one.
+    /// The pull request's target project, if the job runs in a different one.
     pub(super) elsewhere: Option<String>,
-    /// Whether it is a group of a merge queue, whose branch belongs to the service.
+    /// Whether this is a merge queue group, whose branch belongs to the CI service.
     pub(super) is_queue: bool,
     /// Whether the branch is in another repository, which this job cannot push to.
     pub(super) is_fork: bool,
@@ -47,7 +47,7 @@ impl Event {
             let bytes = files::read_path(&session.path(&PathBuf::from(path)), MOST);
             let bytes = bytes.map_err(|error| file_fault(&error))?;
             let event: Value = serde_json::from_slice(&bytes).map_err(|error| {
-                WorkflowError::of(Code::Error, &error).because("GITHUB_EVENT_PATH names no JSON")
+                WorkflowError::of(Code::Error, &error).because("GITHUB_EVENT_PATH is not a JSON file")
             })?;
             let summary = variable("GITHUB_STEP_SUMMARY").map(PathBuf::from);
             return Ok(Self { summary, annotates: true, ..Self::of_github(&event) });
@@ -90,7 +90,7 @@ impl Event {
         let source = variable("CI_MERGE_REQUEST_SOURCE_PROJECT_PATH");
         let of_request = variable("CI_MERGE_REQUEST_IID").is_some();
         let base = match of_request {
-            // There only for merged results.
+            // Set only in merged results pipelines.
             true => first(&["CI_MERGE_REQUEST_TARGET_BRANCH_SHA"]),
             false => first(&["CI_COMMIT_BEFORE_SHA"]),
         };
@@ -111,7 +111,7 @@ impl Event {
     }
 }
 
-/// Whether a text is empty, or the id that stands for no commit.
+/// Whether `text` is empty or the all-zero commit id.
 fn is_nothing(text: &str) -> bool {
     text.bytes().all(|letter| letter == b'0')
 }

@@ -1,4 +1,4 @@
-//! `ci merged`: the check once more, for what is on the protected branch now, and then its plans.
+//! `ci merged`: checks the merged changes again and applies their plans.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -15,7 +15,7 @@ use crate::targets::directory::preview::unexpected_texts;
 use crate::workflow::WorkflowError;
 use crate::workflow::request_check::check;
 
-/// How long an apply waits for its turn, and the pause between two attempts.
+/// How long an apply waits for the lock, and the delay between attempts.
 const LONGEST: Duration = Duration::from_secs(10 * 60);
 const PAUSE: Duration = Duration::from_secs(3);
 
@@ -40,14 +40,14 @@ pub(super) fn run(args: &MergedArgs, session: &mut Session<'_, '_>) -> Result<Co
             None => good.push(one.name.clone()),
         }
     }
-    // Each holds a whole plan.
+    // Free the plans before applying, because they can be large.
     drop(checked);
     let project = session.project()?;
     let count = good.len();
     for name in good {
         let plan = project.join("plans").join(&name);
         let plan = plan.strip_prefix(&session.directory).map(Path::to_owned).unwrap_or(plan);
-        // No plan waits for one that fails.
+        // One failure must not block the other plans.
         let applied =
             apply_in_turn(&ApplyArgs::of(plan, args.commit, args.branch.clone()), session);
         if let Err(fault) = applied {
@@ -62,14 +62,14 @@ pub(super) fn run(args: &MergedArgs, session: &mut Session<'_, '_>) -> Result<Co
         Some(refusal) => Err(refusal),
         None => {
             if count == 0 {
-                session.print("The push brings no plan to apply.\n");
+                session.print("The push contains no plan to apply.\n");
             }
             Ok(Code::Ok)
         }
     }
 }
 
-/// Applies a plan once another job lets go of its target.
+/// Applies a plan, retrying while another job holds the target's lock.
 fn apply_in_turn(args: &ApplyArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     let since = Instant::now();
     loop {
@@ -83,7 +83,7 @@ fn apply_in_turn(args: &ApplyArgs, session: &mut Session<'_, '_>) -> Result<Code
     }
 }
 
-/// A plan whose files are not merged: this job would write them, and nobody would get them.
+/// Returns an error if the plan's files are not merged. Writes to this checkout would be lost.
 fn unwritten(examined: &Examined, step: &Step, session: &Session<'_, '_>) -> Option<WorkflowError> {
     let document = examined.plan().document();
     let proposal = &document.proposal;

@@ -1,4 +1,4 @@
-//! `countersign ci`: the steps of a pipeline, the same for GitHub, GitLab and by hand.
+//! `countersign ci`: pipeline steps that work the same on GitHub, on GitLab and locally.
 
 mod event;
 mod merged;
@@ -28,17 +28,17 @@ use crate::workflow::request_check::older;
 /// How long git may take for one step.
 const PATIENCE: Duration = Duration::from_secs(120);
 
-/// The steps of a pipeline: check a request, and apply what was merged
+/// Run pipeline steps: check a pull request, or apply merged plans
 #[derive(Debug, Subcommand)]
 pub(super) enum CiCommand {
     Request(RequestArgs),
     Merged(MergedArgs),
 }
 
-/// Plan what a request edits, and check whether it may be merged
+/// Plan a pull request's edits and check whether it may be merged
 ///
-/// Reads the environment of GitHub Actions or GitLab CI; options go before it. With a planner's key, plans
-/// that are new or others than before are pushed to the request's branch.
+/// Reads the GitHub Actions or GitLab CI environment; options take precedence. If a planner key is
+/// available, new and changed plans are pushed to the pull request's branch.
 ///
 /// Example: countersign ci request --comment comment.md
 #[derive(Clone, Debug, Args)]
@@ -46,25 +46,25 @@ pub(super) struct RequestArgs {
     /// Tip of the protected branch: a branch, tag or commit
     #[arg(long, value_name = "REV")]
     base: Option<String>,
-    /// Branch of the request, which gets its plans
+    /// The pull request's branch, which plans are pushed to
     #[arg(long, value_name = "NAME")]
     branch: Option<String>,
-    /// Who asks, by the name in trust.json; cannot approve then
+    /// The requester's name in trust.json; that person then cannot approve
     #[arg(long, value_name = "PERSON")]
     requested_by: Option<String>,
-    /// Write the comment for the request to this file, at most 65,536 characters
+    /// Write the pull request comment (at most 65,536 characters) to this file
     #[arg(long, value_name = "FILE")]
     comment: Option<std::path::PathBuf>,
-    /// Say what is wrong, and end well all the same: merges are not blocked
+    /// Report problems but exit successfully, so that merges are not blocked
     #[arg(long)]
     report_only: bool,
-    /// Run what this commit of the request brings: modules and providers in a sandbox, and what a fork builds
-    /// manifests from. Give it once somebody has read what the commit changes
+    /// Allow running code from this commit: modules and providers in a sandbox, and manifest builds
+    /// from a fork. Review the commit first
     #[arg(long, value_name = "COMMIT", alias = "build")]
     allow: Option<String>,
 }
 
-/// Check what was merged, and apply its plans: approvals are used once, and each has its receipt
+/// Check merged changes and apply their plans, using each approval once and signing receipts
 ///
 /// Example: countersign ci merged --base HEAD^
 #[derive(Clone, Debug, Args)]
@@ -72,10 +72,10 @@ pub(super) struct MergedArgs {
     /// The commit that the protected branch was at before the push
     #[arg(long, value_name = "REV")]
     base: Option<String>,
-    /// Commit receipts, and the files of plans that are not merged edits, to the branch
+    /// Commit receipts, and any planned files that are not merged yet, to the branch
     #[arg(long)]
     commit: bool,
-    /// That branch, where a commit is checked out without it
+    /// The branch to commit to when HEAD is detached
     #[arg(long, value_name = "NAME", requires = "commit")]
     branch: Option<String>,
 }
@@ -90,7 +90,7 @@ pub(super) fn run(
     }
 }
 
-/// What both steps begin with: the event, the checkout, and the trusted side of the base commit.
+/// The state that both steps need: the event, the checkout and the base commit's trusted side.
 struct Step {
     event: Event,
     tree: WorkTree,
@@ -100,7 +100,7 @@ struct Step {
 }
 
 impl Step {
-    /// `base`: as an option has it; else the event says it.
+    /// `base` overrides the base commit from the event.
     fn begin(
         base: Option<&str>,
         requested_by: Option<&str>,
@@ -109,7 +109,7 @@ impl Step {
         let mut event = Event::read(session)?;
         if let Some(project) = &event.elsewhere {
             let message = format!(
-                "this pipeline runs in a fork, and the request is one to {}",
+                "this pipeline runs in a fork, but the merge request targets {}",
                 Untrusted::value(project)
             );
             return Err(WorkflowError::new(Code::NotApplyable, message)
@@ -124,8 +124,8 @@ impl Step {
         let merged = merged.map(|head| merge_onto(&tree, head)).transpose();
         let merged = merged.map_err(|error| fault(&error))?.flatten();
         let named = base.or(merged.as_deref()).or(event.base.as_deref()).ok_or_else(|| {
-            WorkflowError::new(Code::Usage, "nothing says which commit the protected branch is at")
-                .hint("name it: `--base origin/main`; GitHub Actions and GitLab CI say it for requests and pushes")
+            WorkflowError::new(Code::Usage, "cannot determine the commit of the protected branch")
+                .hint("pass `--base origin/main`; GitHub Actions and GitLab CI provide it for pull requests and pushes")
         })?;
         let found = tree.repository().named_commit(named).map_err(RequestError::from);
         let found = found.and_then(|found| found.ok_or(missing(named)));
@@ -133,7 +133,7 @@ impl Step {
         if let (Some(head), true) = (&event.head, event.branch.is_some()) {
             is_checked_out(&tree, head)?;
         }
-        // Nothing that the request says of itself counts.
+        // Take the rules from the base commit, never from the pull request.
         let files = checkout::rules(&tree, &base, &session.work())?;
         session.trust(files.path());
         let (mut trusted, files) = match session.trusted(true) {
@@ -146,7 +146,7 @@ impl Step {
     }
 }
 
-/// Refuses a checkout without the request: what it has says nothing about that.
+/// Fails unless the checkout contains the pull request's head commit.
 fn is_checked_out(tree: &WorkTree, request: &str) -> Result<(), WorkflowError> {
     let repository = tree.repository();
     let found = || -> Result<bool, RequestError> {
@@ -158,14 +158,14 @@ fn is_checked_out(tree: &WorkTree, request: &str) -> Result<(), WorkflowError> {
         true => Ok(()),
         false => Err(WorkflowError::new(
             Code::NotApplyable,
-            "the request is not what is checked out",
+            "the pull request is not checked out",
         )
-        .hint("run this for the event `pull_request`, with the checkout that GitHub makes of it")),
+        .hint("run this for the event `pull_request`, with GitHub's default checkout")),
     }
 }
 
-/// The rules that a request brings, where those of the protected branch do not load and it changes nothing but
-/// them: no later request could be merged otherwise.
+/// Loads the pull request's own rules if those on the protected branch are broken and it changes
+/// nothing else. Otherwise a fix could never be merged.
 fn fixed(
     broken: WorkflowError,
     (tree, base): (&WorkTree, &ObjectId),
@@ -189,7 +189,7 @@ fn fixed(
     }
 }
 
-/// The person with a login: as the configuration says, or by the same name in the trust root.
+/// Maps a login to a person, through the configuration or an identical name in the trust root.
 fn author(login: &str, trusted: &Trusted) -> Author {
     let requests = &trusted.config.requests;
     let same_name = || {
@@ -203,7 +203,7 @@ fn author(login: &str, trusted: &Trusted) -> Author {
     }
 }
 
-/// A commit that is not here: known by its id, or by a name that nothing has.
+/// The error for a commit id or revision name that is not in this clone.
 fn missing(named: &str) -> RequestError {
     match named.len() >= 40 && named.bytes().all(|letter| letter.is_ascii_hexdigit()) {
         true => RequestError::NoBase(named.to_owned()),
@@ -211,7 +211,7 @@ fn missing(named: &str) -> RequestError {
     }
 }
 
-/// The newest commit of a branch of the remote, fetched where the clone does not have it.
+/// Returns the tip of a remote branch, fetching it if necessary.
 fn tip(tree: &WorkTree, branch: &str) -> Result<String, RequestError> {
     let (repository, remote) = (tree.repository(), "origin".parse::<Remote>()?);
     let from = RefName::branch(branch)?;
@@ -224,8 +224,8 @@ fn tip(tree: &WorkTree, branch: &str) -> Result<String, RequestError> {
     Ok(found.as_str().to_owned())
 }
 
-/// The tip of the protected branch, where a service checked out the merge of a request: it is newer than what
-/// the event says.
+/// Returns the first parent if HEAD is the CI service's merge of the pull request. That tip of the
+/// protected branch can be newer than the one in the event.
 fn merge_onto(tree: &WorkTree, head: &str) -> Result<Option<String>, RequestError> {
     let repository = tree.repository();
     let second = repository.named_commit("HEAD^2")?;

@@ -1,4 +1,4 @@
-//! What people see of the check of a request: a comment, the summary of the job, and annotations.
+//! Reports a pull request check as a comment, a job summary and annotations.
 
 use std::path::Path;
 
@@ -16,9 +16,9 @@ use crate::workflow::plan_folder::file_fault;
 use crate::workflow::request_check::Checked;
 use crate::workflow::view::View;
 
-/// By this line whoever posts the comment finds the one from before.
+/// Lets the step that posts the comment find the previous one.
 const MARK: &str = "<!-- countersign -->";
-/// Files that are named as not covered.
+/// The maximum number of uncovered files or error lines to list.
 const NAMED: usize = 20;
 
 /// Writes the comment, the summary and the annotations.
@@ -36,7 +36,7 @@ pub(super) fn write(
     Ok(())
 }
 
-/// The same where the request could not be checked.
+/// Writes the comment and the summary for a check that could not run.
 pub(super) fn write_fault(
     fault: &WorkflowError,
     event: &Event,
@@ -72,7 +72,7 @@ fn put(path: &Path, text: &str) -> Result<(), WorkflowError> {
     written.map_err(|error| file_fault(&error))
 }
 
-/// The comment. What is not ours stands in code spans and blocks: nobody is mentioned, nothing is linked.
+/// Renders the comment. Untrusted text is formatted as code to prevent mentions and links.
 fn document(checked: &Checked) -> String {
     let mut text = format!("{MARK}\n{}", heading(checked.fault().as_ref()));
     for Uncovered { path, because, .. } in checked.coverage.uncovered.iter().take(NAMED) {
@@ -113,7 +113,7 @@ fn heading(refusal: Option<&WorkflowError>) -> String {
     format!("**Not to be merged yet:** {message} `{code}`\n\n")
 }
 
-/// One line, without what could pass for words of ours.
+/// Sanitizes untrusted text into one short line.
 fn short(text: &str) -> String {
     sanitize(text, Kind::Value, 100).text
 }

@@ -1,4 +1,4 @@
-//! `ci request`: what the request edits is planned, and checked as it would be merged.
+//! `ci request`: plans a pull request's edits and checks the result of merging it.
 
 use super::event::Event;
 use super::{RequestArgs, Step, output};
@@ -28,13 +28,13 @@ pub(super) fn run(
         }
         Err(fault) => fault,
     };
-    // Whatever the result is, the request gets to know it, and no older comment stays.
+    // Write a comment on failure too, so that no outdated one remains.
     output::write_fault(&fault, &Event::read(session)?, comment, session)?;
-    // Whoever allows a commit wants to have its plans.
+    // `--allow` explicitly asks for plans, so its failures are errors even with `--report-only`.
     if !args.report_only || args.allow.is_some() || fault.code() == Code::Usage {
         return Err(fault);
     }
-    let message = "The request could not be merged, were the check required.";
+    let message = "This check would block the merge if it were required.";
     session.print(&format!("{message}\n{}", fault.entry()));
     Ok(Code::Ok)
 }
@@ -59,7 +59,7 @@ fn found(
     Ok((step.event, checked))
 }
 
-/// Refuses to run Kustomize or Helm on the files of somebody from outside, unless a maintainer has read them.
+/// Refuses to run Kustomize or Helm on a fork's files unless a maintainer allowed the commit.
 fn may_build(args: &RequestArgs, step: &Step) -> Result<(), WorkflowError> {
     let head = step.event.head.as_deref().unwrap_or_default();
     if !step.event.is_fork
@@ -74,10 +74,10 @@ fn may_build(args: &RequestArgs, step: &Step) -> Result<(), WorkflowError> {
         .hint("read what the commit changes, then run this job again with `--allow COMMIT`"))
 }
 
-/// Whether a maintainer has read the newest commit of the request.
+/// Whether `--allow` names the pull request's head commit.
 ///
 /// # Errors
-/// Another commit was allowed, or another one is checked out: nobody has read that.
+/// The allowed commit is not the head, or a different, unreviewed commit is checked out.
 fn is_allowed(args: &RequestArgs, step: &Step) -> Result<bool, WorkflowError> {
     let Some(allowed) = &args.allow else { return Ok(false) };
     let found = |named| {
@@ -87,7 +87,7 @@ fn is_allowed(args: &RequestArgs, step: &Step) -> Result<bool, WorkflowError> {
     };
     let here = found("HEAD")?;
     let head = head(step).map_or_else(|| here.clone(), str::to_owned);
-    // A service checks out what the request would be merged to.
+    // CI services check out a merge commit whose second parent is the head.
     let is_here = here == head || found("HEAD^2")? == head;
     if allowed.len() >= 12 && head.starts_with(&allowed.to_ascii_lowercase()) && is_here {
         return Ok(true);
@@ -99,13 +99,13 @@ fn is_allowed(args: &RequestArgs, step: &Step) -> Result<bool, WorkflowError> {
         .hint("read what that commit changes, then allow it by at least 12 digits"))
 }
 
-/// The newest commit of the request, where the event is about one; else it is what is checked out.
+/// The pull request's head commit; `None` for other events, which use HEAD.
 fn head(step: &Step) -> Option<&str> {
     step.event.head.as_deref().filter(|_| step.event.branch.is_some())
 }
 
-/// Whether this job has the key of a planner. A request from a fork gets no secrets, and its branch is
-/// somebody else's.
+/// Whether this job can plan, which needs a planner key. Jobs for forks get no secrets and cannot
+/// push to the branch.
 fn can_plan(step: &Step, session: &mut Session<'_, '_>) -> Result<bool, WorkflowError> {
     const KEY: &str = "COUNTERSIGN_PLANNER_KEY";
     let why = match (step.event.is_fork, step.event.is_queue) {
@@ -113,7 +113,7 @@ fn can_plan(step: &Step, session: &mut Session<'_, '_>) -> Result<bool, Workflow
         (_, true) => "its requests have their plans".to_owned(),
         (false, false) => match keys::machine("planner", KEY, &step.trusted, &mut session.work()) {
             Ok(_) => return Ok(true),
-            // A secret that there is none of is an empty variable.
+            // CI services pass an undefined secret as an empty variable.
             Err(fault) if session.environment(KEY).is_some_and(|key| !key.is_empty()) => {
                 return Err(fault);
             }
@@ -124,7 +124,7 @@ fn can_plan(step: &Step, session: &mut Session<'_, '_>) -> Result<bool, Workflow
     Ok(false)
 }
 
-/// Plans the edits, and pushes what is new to the request's branch. Gives the names of the plans.
+/// Plans the edits and pushes new plans to the pull request's branch. Returns the plan names.
 fn planned(
     args: &RequestArgs,
     step: &Step,
@@ -135,7 +135,7 @@ fn planned(
         None => step.tree.branch().map_err(|error| fault(&error))?,
     };
     let branch = branch.ok_or_else(|| {
-        WorkflowError::new(Code::Usage, "nothing says which branch the request has")
+        WorkflowError::new(Code::Usage, "cannot determine the branch of the pull request")
             .hint("name it with --branch")
     })?;
     let requested_by = match &step.trusted.author {

@@ -1,6 +1,6 @@
-//! The scratch shop: the same manifests and proposals that the tests use.
+//! The sample project, with the same manifests and proposals that the tests use.
 
-/// Path beneath `manifests/`, and text.
+/// The path under `manifests/` and the contents of each file.
 pub(super) const MANIFESTS: [(&str, &str); 19] = [
     ("_cluster/crd-coupons.yaml", include_str!("../../../fixtures/shop/_cluster/crd-coupons.yaml")),
     (

@@ -1,5 +1,5 @@
-//! `countersign demo`: the whole way on a scratch project, with the real program. It fails if a
-//! single refusal fails to happen.
+//! `countersign demo`: runs the real binary end to end on a sample project. Fails if any expected
+//! refusal does not happen.
 
 mod fixtures;
 mod runner;
@@ -20,12 +20,12 @@ use crate::workflow::WorkflowError;
 use crate::workflow::plan_folder::file_fault;
 use runner::{Stage, Step};
 
-/// See the whole way on a scratch project: five refusals, one apply
+/// Run an end-to-end demo on a sample project: five refusals, one apply
 ///
 /// Example: countersign demo
 #[derive(Debug, Args)]
 pub(super) struct DemoArgs {
-    /// The folder to play in, which must not exist; by default a new one in the system's temporary folder
+    /// The folder to create for the demo; defaults to a new temporary folder
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
 }
@@ -42,7 +42,7 @@ pub(super) fn run(args: &DemoArgs, session: &mut Session<'_, '_>) -> Result<Code
     let seconds = began.elapsed().as_secs();
     session.print(&format!("\n{refused} refused, {applied} applied, {seconds} s\n"));
     if !wrong.is_empty() {
-        let mut fault = WorkflowError::new(Code::Error, "the demo did not go as it must");
+        let mut fault = WorkflowError::new(Code::Error, "the demo did not run as expected");
         for what in wrong {
             fault = fault.because(what);
         }
@@ -65,14 +65,14 @@ fn scratch(args: &DemoArgs, session: &Session<'_, '_>) -> Result<Folder, Workflo
     if path.exists() {
         return Err(WorkflowError::new(
             Code::Error,
-            format!("{} is there already", path.display()),
+            format!("{} already exists", path.display()),
         )
         .hint("name a folder that does not exist: the demo makes it"));
     }
     if let Ok(Some(tree)) = files::git_work_tree_above(&path) {
         return Err(WorkflowError::new(
             Code::Error,
-            format!("{} lies in the Git work tree {}", path.display(), tree.display()),
+            format!("{} is inside the Git work tree {}", path.display(), tree.display()),
         )
         .hint("the demo makes private keys; name a folder outside of every checkout"));
     }
@@ -169,7 +169,7 @@ fn play(stage: &mut Stage<'_, '_, '_>, root: &Folder) -> Result<(), WorkflowErro
     stage.run(&["apply", "plans/scale-web", "--trusted", "."], Step::Refused(Code::ApprovalInvalid))
 }
 
-/// Alice with her own key through Countersign, Bob with plain `ssh-keygen` where that is installed.
+/// Alice signs through Countersign. Bob signs with plain `ssh-keygen`, if it is installed.
 fn approve(stage: &mut Stage<'_, '_, '_>, digest: &Digest) -> Result<(), WorkflowError> {
     let digest = digest.to_string();
     let sign = |key: &'static str| ["-q", "approve", "plans/scale-web", "--key", key, "--digest"];
@@ -198,7 +198,7 @@ fn digest(root: &Folder) -> Result<Digest, WorkflowError> {
     Ok(Digest::of(&bytes))
 }
 
-/// Every manifest with its path, in one order.
+/// Reads every manifest with its path, in a fixed order.
 fn texts(root: &Folder) -> Result<Vec<(String, Vec<u8>)>, WorkflowError> {
     let mut found = Vec::new();
     for (path, _) in fixtures::MANIFESTS {
@@ -221,10 +221,10 @@ fn checksum(root: &Folder) -> Result<Digest, WorkflowError> {
     Ok(Digest::of(&all))
 }
 
-/// How others' tools check what was made.
+/// Explains how to check the results with independent tools.
 fn closing(root: &Path, ssh_keygen: bool) -> String {
     let root = root.display();
-    // Without the program, Bob's approval is an envelope like Alice's.
+    // Without `ssh-keygen`, Bob's approval is an envelope like Alice's.
     let signature = match ssh_keygen {
         false => "",
         true => {

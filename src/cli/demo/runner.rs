@@ -1,5 +1,4 @@
-//! Where the demo plays: every command is run as its own process, and shown with its output and its
-//! exit code.
+//! Runs each demo command in its own process and shows its output and exit code.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -10,10 +9,10 @@ use crate::document::ids::Digest;
 use crate::review::sanitize;
 use crate::workflow::WorkflowError;
 
-/// What a command must come to.
+/// The expected result of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
-    /// It works, and changes no manifest.
+    /// It succeeds without changing a manifest.
     Works,
     /// It applies the plan.
     Applies,
@@ -26,11 +25,11 @@ pub(super) struct Stage<'a, 's, 'w> {
     root: PathBuf,
     session: &'a mut Session<'s, 'w>,
     search: String,
-    /// Refusals that happened as they must.
+    /// The number of expected refusals that happened.
     pub(super) refused: u32,
-    /// Applies that happened as they must.
+    /// The number of expected applies that happened.
     pub(super) applied: u32,
-    /// What did not happen as it must.
+    /// Descriptions of unexpected results.
     pub(super) wrong: Vec<String>,
 }
 
@@ -47,17 +46,17 @@ impl<'a, 's, 'w> Stage<'a, 's, 'w> {
         }
     }
 
-    /// A sentence of ours.
+    /// Prints a line of narration.
     pub(super) fn say(&mut self, text: &str) {
         self.session.print(&format!("{text}\n"));
     }
 
-    /// A command of a shell that the demo carries out itself.
+    /// Prints a shell command without running it.
     pub(super) fn shell(&mut self, command: &str) {
         self.session.print(&format!("   $ {command}\n"));
     }
 
-    /// Text under a heading.
+    /// Prints text under a heading.
     pub(super) fn output(&mut self, heading: &str, text: &str) {
         self.say(&format!("   {heading}"));
         self.quote(text);
@@ -83,7 +82,7 @@ impl<'a, 's, 'w> Stage<'a, 's, 'w> {
         Ok(())
     }
 
-    /// Runs this program, and shows only the end of what it prints: the page has been seen.
+    /// Runs this program and shows only the end of its output, as the plan was already shown.
     pub(super) fn briefly(&mut self, arguments: &[String]) -> Result<(), WorkflowError> {
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
         self.shell(&format!("countersign {}", arguments.join(" ")));
@@ -144,7 +143,7 @@ impl<'a, 's, 'w> Stage<'a, 's, 'w> {
         self.search.split(':').any(|folder| Path::new(folder).join(name).is_file())
     }
 
-    /// Compares with what `sha256sum` says, where it is installed.
+    /// Compares `digest` with the output of `sha256sum`, if it is installed.
     pub(super) fn sha256sum(&mut self, path: &str, digest: &str) -> Result<(), WorkflowError> {
         if !self.installed("sha256sum") {
             self.say("   (sha256sum is not installed here)");
@@ -184,7 +183,7 @@ impl<'a, 's, 'w> Stage<'a, 's, 'w> {
         Ok(())
     }
 
-    /// Says that something is as it was; if it is not, the demo has failed.
+    /// Prints the digest if it is unchanged, and records a failure otherwise.
     pub(super) fn same(&mut self, what: &str, before: Digest, after: Digest) {
         if before == after {
             self.say(&format!("   {what}, before and after: {before}"));

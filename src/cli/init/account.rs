@@ -1,5 +1,5 @@
-//! The AWS account of some credentials, as a target: asked who they are and pinned to that, so that
-//! any other account is refused from then on.
+//! Discovers the AWS account of the current credentials and pins the target to it, so that other
+//! accounts are refused.
 
 use serde_json::{Value, json};
 
@@ -22,7 +22,7 @@ pub(super) struct Found {
     stacks: Vec<String>,
 }
 
-/// Asks whose credentials these are. Nothing is changed.
+/// Looks up the caller's identity. Changes nothing.
 pub(super) fn find(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Found, WorkflowError> {
     let exported =
         || ["AWS_REGION", "AWS_DEFAULT_REGION"].iter().find_map(|name| session.variable(name));
@@ -65,7 +65,7 @@ impl Pinned for Found {
              region = {}\n\
              stacks = [{}]\n\
              {}",
-            line("profile", profile, "   # of the AWS configuration; no credential stands here"),
+            line("profile", profile, "   # AWS profile; no credentials are stored here"),
             quoted(&identity.account),
             quoted(region),
             stacks.join(", "),

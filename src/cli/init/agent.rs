@@ -1,5 +1,5 @@
-//! `countersign init --agent`: rights for the account of an agent, which can then read and propose, and
-//! change nothing.
+//! `countersign init --agent`: generates permissions that let an agent read and propose, but not
+//! write.
 
 use std::path::Path;
 
@@ -14,14 +14,14 @@ use crate::review;
 use crate::workflow::WorkflowError;
 use crate::workflow::plan_folder::file_fault;
 
-/// Where they are written, beneath the project.
+/// The output folder, relative to the project.
 const FOLDER: &str = "agent";
-/// Rights for planning on a cluster, and for nothing but dry runs. Both name the namespace `shop` and the
-/// user `planner`.
+/// Templates that allow planning on a cluster and restrict writes to dry runs. They use the
+/// namespace `shop` and the user `planner`.
 const ROLE: &str = include_str!("../../../fixtures/kubernetes/target-role.yaml");
 const DRY_RUNS: &str = include_str!("../../../fixtures/kubernetes/dry-runs-only.yaml");
 
-/// Rights for one target.
+/// The permissions for one target.
 struct Rights {
     /// Name of the file.
     file: String,
@@ -30,7 +30,7 @@ struct Rights {
     grant: String,
 }
 
-/// Writes the rights for every target that is no folder. Nobody is asked, and nothing is granted.
+/// Writes permission files for cluster and stack targets. Does not connect or grant anything.
 pub(super) fn write(
     user: &Label,
     path: &Path,
@@ -45,7 +45,7 @@ pub(super) fn write(
     });
     let rights: Vec<Rights> = targets
         .filter_map(|(name, target)| match target {
-            // Its providers say which rights they need.
+            // The permissions of a module depend on its providers.
             Target::Directory(_) | Target::Opentofu(_) => None,
             Target::Kubernetes(cluster) => Some(on_cluster(&name, cluster, user)),
             Target::Cloudformation(stacks) => Some(on_stacks(&name, stacks, user)),
@@ -62,9 +62,9 @@ pub(super) fn write(
         return Ok(Code::Ok);
     }
     if rights.is_empty() {
-        session.print("Every target is a folder of this project: an agent needs no rights but to its own clone.\n");
+        session.print("Every target is a folder of this project: an agent only needs access to its own clone.\n");
     } else {
-        session.print(&format!("Wrote what lets {user} read and propose, and change nothing:\n"));
+        session.print(&format!("Wrote permissions that let {user} read and propose, but change nothing:\n"));
         for one in &rights {
             session.print(&format!("  {FOLDER}/{}\n", one.file));
         }
@@ -73,11 +73,11 @@ pub(super) fn write(
             session.print(&format!("  {}\n", one.grant));
         }
     }
-    session.note("Keep keys that approve where the agent cannot read them: see docs/agents.md of Countersign.");
+    session.note("Keep approval keys where the agent cannot read them: see Countersign's docs/agents.md.");
     Ok(Code::Ok)
 }
 
-/// Writes a file that is not there yet: a person may have changed it.
+/// Creates the file. Never overwrites, because it may have been edited.
 fn put(root: &Folder, rights: &Rights) -> Result<(), WorkflowError> {
     let folder = root.folder_made(FOLDER).map_err(|error| file_fault(&error))?;
     let found = folder.read_if_there(&rights.file, 1 << 20).map_err(|error| file_fault(&error))?;
@@ -85,7 +85,7 @@ fn put(root: &Folder, rights: &Rights) -> Result<(), WorkflowError> {
         Some(found) if found == rights.text.as_bytes() => Ok(()),
         Some(_) => Err(WorkflowError::new(
             Code::Error,
-            format!("{FOLDER}/{} is there already, and says something else", rights.file),
+            format!("{FOLDER}/{} already exists with different contents", rights.file),
         )
         .hint("remove it to have it written again")),
         None => folder
@@ -132,7 +132,7 @@ fn on_cluster(name: &str, target: &KubernetesTarget, user: &Label) -> Rights {
     Rights { file, text, grant }
 }
 
-/// A manifest without the lines above its first member, which are about another use of it.
+/// Strips a manifest's leading comment, which describes its use as a fixture.
 fn without_comment(text: &str) -> &str {
     text.find("apiVersion:").and_then(|start| text.get(start..)).unwrap_or(text)
 }
@@ -183,7 +183,7 @@ fn on_stacks(name: &str, target: &CloudformationTarget, user: &Label) -> Rights 
     Rights { file, text: format!("{policy:#}\n"), grant }
 }
 
-/// The partition of a region, as its ARNs begin.
+/// The ARN partition of a region.
 fn partition(region: &str) -> &'static str {
     match region {
         _ if region.starts_with("cn-") => "aws-cn",

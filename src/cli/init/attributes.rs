@@ -1,21 +1,21 @@
-//! The lines of .gitattributes that keep plans, trust.json and policies as they are in every checkout.
+//! Adds .gitattributes rules that keep plans, trust.json and policies identical in every checkout.
 
 use crate::files::{Folder, Mode};
 use crate::workflow::WorkflowError;
 use crate::workflow::plan_folder::file_fault;
 
 const FILE: &str = ".gitattributes";
-/// Most bytes of it that are read; Git itself reads no more.
+/// The size limit for .gitattributes, which is the same as Git's.
 const MOST: u64 = 100 << 20;
 
-/// What .gitattributes lacks, found before anything is written.
+/// The current .gitattributes and the lines it lacks.
 pub(super) struct Attributes {
     before: Option<Vec<u8>>,
     missing: Vec<String>,
 }
 
 impl Attributes {
-    /// Looks at what is there. `policies`: the folder of policies.
+    /// Reads the current file. `policies` is the name of the policy folder.
     pub(super) fn find(root: &Folder, policies: &str) -> Result<Self, WorkflowError> {
         let before = root.read_if_there(FILE, MOST).map_err(|error| file_fault(&error))?;
         let text = String::from_utf8_lossy(before.as_deref().unwrap_or_default()).into_owned();
@@ -31,8 +31,7 @@ impl Attributes {
         Ok(Self { before, missing: wanted.into_iter().filter(|line| !there(line)).collect() })
     }
 
-    /// Adds the missing lines at the end, where they count for more than what stands before them. All
-    /// else stays as it is.
+    /// Appends the missing lines, so that they override earlier ones. Keeps everything else.
     pub(super) fn write(&self, root: &Folder) -> Result<(), WorkflowError> {
         if self.missing.is_empty() {
             return Ok(());
@@ -51,7 +50,7 @@ impl Attributes {
         written.map_err(|error| file_fault(&error))
     }
 
-    /// What was done, for people.
+    /// Summarizes the result for display.
     pub(super) fn describe(&self) -> String {
         match (&self.before, self.missing.len()) {
             (None, _) => "keeps the bytes of plans as they are".to_owned(),

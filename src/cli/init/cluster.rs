@@ -1,5 +1,5 @@
-//! The cluster of a context, as a target: asked who it is and pinned to that, so that another
-//! cluster, or a copy of this one, is refused from then on.
+//! Discovers the cluster of a kubeconfig context and pins the target to it, so that other clusters,
+//! including copies, are refused.
 
 use serde_json::{Value, json};
 
@@ -12,10 +12,10 @@ use crate::targets::kubernetes::client::{Cluster, ConnectError, Failure, Identit
 use crate::workflow::WorkflowError;
 use crate::workflow::connect;
 
-/// Namespaces that a hint names at most.
+/// The maximum number of namespaces to list in a hint.
 const SHOWN: usize = 20;
 
-/// A cluster, and what of it is in scope.
+/// A cluster and the scope that plans may change.
 pub(super) struct Found {
     context: String,
     server: String,
@@ -25,13 +25,13 @@ pub(super) struct Found {
     cluster_scoped: bool,
 }
 
-/// Asks the cluster of a context who it is, and for whom it takes the caller. Nothing is changed.
+/// Looks up the identities of the cluster and the caller. Changes nothing.
 pub(super) fn find(
     context: &str,
     args: &InitArgs,
     session: &mut Session<'_, '_>,
 ) -> Result<Found, WorkflowError> {
-    session.progress("asking the cluster who it is");
+    session.progress("identifying the cluster");
     let cluster = Cluster::connect(&connect::access(context, &mut session.work()), None)
         .map_err(|error| unreachable(&error))?;
     let namespaces = namespaces(context, args, &cluster)?;
@@ -40,7 +40,7 @@ pub(super) fn find(
         let identity = asked.identity().await?;
         Ok::<_, Failure>((identity, asked.user().await?))
     });
-    let broken = || Err(WorkflowError::new(Code::Error, "a request to the cluster was broken off"));
+    let broken = || Err(WorkflowError::new(Code::Error, "a request to the cluster was aborted"));
     let answers = answers.map(|answers| {
         answers.map_err(|failure| {
             WorkflowError::of(Code::Error, &failure)
@@ -59,7 +59,7 @@ pub(super) fn find(
     })
 }
 
-/// Those that were named, else the context's own: none is taken silently.
+/// Returns the given namespaces, or else the context's. Never assumes a default.
 fn namespaces(
     context: &str,
     args: &InitArgs,
@@ -86,7 +86,7 @@ fn namespaces(
     Ok(vec![own])
 }
 
-/// The namespaces that a user could mean, as far as this one may list them.
+/// Lists namespaces to suggest, if the user is allowed to list them.
 fn there(cluster: &Cluster) -> Vec<String> {
     let asked = cluster.clone();
     let named = |object: Value| object.pointer("/metadata/name")?.as_str().map(str::to_owned);
@@ -104,7 +104,7 @@ fn unreachable(error: &ConnectError) -> WorkflowError {
         ConnectError::Nothing { .. } => {
             "set KUBECONFIG to the kubeconfig that your cluster's provider gave you"
         }
-        ConnectError::Context { .. } => "KUBECONFIG may name several files, parted by colons",
+        ConnectError::Context { .. } => "KUBECONFIG may name several files, separated by colons",
         ConnectError::Kubeconfig { .. }
         | ConnectError::Unusable { .. }
         | ConnectError::Authority { .. } => "",
@@ -125,7 +125,7 @@ impl Pinned for Found {
         format!(
             "[environments.{environment}.targets.{name}]\n\
              kind = \"kubernetes\"\n\
-             context = {}   # of KUBECONFIG or ~/.kube/config; no credential stands here\n\
+             context = {}   # in KUBECONFIG or ~/.kube/config; no credentials are stored here\n\
              # The cluster: uid of its namespace kube-system, and the key of its certificate authority,\n\
              # because a copy has the same uid. Any other is refused.\n\
              cluster = {}\n\

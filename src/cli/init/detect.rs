@@ -1,4 +1,4 @@
-//! What `init` finds: the person and their key, and names.
+//! Detects the project name, the user's name and their key.
 
 use std::path::Path;
 
@@ -11,7 +11,7 @@ use crate::trust::key::PublicKey;
 use crate::workflow::WorkflowError;
 use crate::workflow::keys;
 
-/// Letters, digits and dashes of a text, as a label.
+/// Converts text to a label of lower-case letters, digits and dashes.
 pub(super) fn label(text: &str) -> Option<Label> {
     let plain = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' };
     let text: String = text.chars().map(plain).take(63).collect();
@@ -24,7 +24,7 @@ pub(super) fn name(args: &InitArgs, path: &Path) -> Result<Label, WorkflowError>
         label(full.file_name()?.to_str()?)
     };
     args.name.clone().or_else(of_folder).ok_or_else(|| {
-        WorkflowError::new(Code::Error, "the folder's name makes no project name")
+        WorkflowError::new(Code::Error, "cannot derive a project name from the folder's name")
             .hint("give one with --name")
     })
 }
@@ -38,7 +38,7 @@ pub(super) fn person(
         label(Path::new(&home).file_name()?.to_str()?)
     };
     args.person.clone().or_else(home).ok_or_else(|| {
-        WorkflowError::new(Code::Error, "there is no name for you").hint("give one with --person")
+        WorkflowError::new(Code::Error, "cannot determine your name").hint("give one with --person")
     })
 }
 
@@ -59,7 +59,7 @@ pub(super) fn key(
     }
 }
 
-/// What is said where one key is wanted, and these are there.
+/// The error for when several keys were found and one must be chosen.
 pub(super) fn several(many: &[&Candidate]) -> WorkflowError {
     let each = |one: &&Candidate| format!("{} ({})", one.place, one.public.fingerprint());
     let all: Vec<_> = many.iter().map(each).collect();

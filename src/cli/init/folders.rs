@@ -1,5 +1,4 @@
-//! Finds the folders of manifests that become targets: one for each overlay of Kustomize, and one for
-//! everything else.
+//! Finds the manifest folders that become targets: one per Kustomize overlay, and one for the rest.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -19,16 +18,16 @@ use crate::targets::directory::preview::{Standing, Survey, survey};
 use crate::workflow::WorkflowError;
 use crate::workflow::plan_folder::file_fault;
 
-/// Folders that people keep manifests in.
+/// Conventional names of manifest folders.
 const USUAL: [&str; 5] = ["manifests", "k8s", "kubernetes", "deploy", "base"];
 
-/// Targets that are named to people; all of them stand in the configuration.
+/// The maximum number of targets to display. The configuration has all of them.
 const SHOWN: usize = 3;
 
-/// A file that shares no more objects than this with others is no variant of them.
+/// A file must share more objects than this with other files to count as a variant.
 const MANY: usize = 3;
 
-/// What `kubectl` takes where nothing names a namespace.
+/// The default namespace of `kubectl`.
 const DEFAULT: &str = "default";
 
 /// The targets that a project begins with.
@@ -36,7 +35,7 @@ pub(super) struct Folders {
     targets: Vec<Found>,
     /// A manifest for the first plan.
     example: Option<String>,
-    /// Why these, where there was a choice.
+    /// Explanations of the choices that were made.
     because: Vec<String>,
     /// Folders that Kustomize builds from others.
     overlays: BTreeSet<String>,
@@ -50,7 +49,7 @@ struct Found {
     exclude: Vec<String>,
 }
 
-/// The targets of a project: the folder that was named, or what is found.
+/// Uses the `--manifests` folder as the target, or else detects the targets.
 pub(super) fn find(
     args: &InitArgs,
     project: &Path,
@@ -120,8 +119,8 @@ pub(super) fn find(
     Ok(Folders { targets, example, because, overlays })
 }
 
-/// A name that no other target has: that of the folder, its whole path where that is short enough, a part of it,
-/// or a number besides.
+/// Chooses an unused name. Tries the folder's name, its full path, suffixes of the path, and then
+/// numbered names.
 fn own_name(folder: &str, taken: impl Fn(&Label) -> bool) -> Option<Label> {
     const LONGEST: usize = 63;
     let starts = folder.rmatch_indices('/').map(|(at, _)| at + 1);
@@ -136,7 +135,7 @@ fn own_name(folder: &str, taken: impl Fn(&Label) -> bool) -> Option<Label> {
 }
 
 fn unnamed() -> WorkflowError {
-    WorkflowError::new(Code::Error, "folders have names that make no name of a target")
+    WorkflowError::new(Code::Error, "cannot derive target names from the folder names")
         .hint("name one folder with --manifests PATH")
 }
 
@@ -144,7 +143,7 @@ fn target_path(text: &str) -> Result<TargetPath, WorkflowError> {
     TargetPath::try_from(text.to_owned()).map_err(|error| WorkflowError::of(Code::Error, &error))
 }
 
-/// Overlays that lie in no other.
+/// The overlays that are not nested in another overlay.
 fn overlays(found: &Survey) -> Vec<String> {
     let mut all: Vec<String> = Vec::new();
     for build in found.builds.iter().filter(|build| build.is_overlay) {
@@ -155,7 +154,7 @@ fn overlays(found: &Survey) -> Vec<String> {
     all
 }
 
-/// The folder that holds these objects, each once; `None` if there are none.
+/// Finds a folder that contains the objects without duplicates; `None` if there are no objects.
 fn common(objects: &[&Standing], because: &mut Vec<String>) -> Option<String> {
     let top = |one: &&Standing| one.path.split_once('/').map_or(".", |(top, _)| top).to_owned();
     let tops: BTreeSet<String> = objects.iter().map(top).collect();
@@ -209,7 +208,7 @@ fn common(objects: &[&Standing], because: &mut Vec<String>) -> Option<String> {
     }
 }
 
-/// Files of a folder whose objects stand in a file with a shorter name, too.
+/// Finds files whose objects mostly duplicate those of files with shorter paths.
 fn variants(objects: &[&Standing], folder: &str, because: &mut Vec<String>) -> Vec<String> {
     let mut files = BTreeMap::<&str, BTreeSet<_>>::new();
     for one in objects.iter().filter(|one| folder == "." || is_within(&one.path, folder)) {
@@ -231,7 +230,7 @@ fn variants(objects: &[&Standing], folder: &str, because: &mut Vec<String>) -> V
     found
 }
 
-/// The namespace for manifests of a folder that name none, if there are any.
+/// The default namespace for a folder, if it needs one.
 fn namespace(found: &Survey, folder: &str) -> Option<String> {
     let named_nowhere = |one: &&Standing| {
         let (group, kind) = (one.resource.group(), one.resource.kind.as_str());
@@ -248,7 +247,7 @@ fn namespace(found: &Survey, folder: &str) -> Option<String> {
     Some(own.map(|build| build.namespace.as_str()).or(only).unwrap_or(DEFAULT).to_owned())
 }
 
-/// A manifest of the target that a first plan can change: nothing in it stands elsewhere, too.
+/// Picks a manifest for the first plan. It must have no Secrets and no duplicated objects.
 fn example(found: &Survey, target: &Found) -> Option<String> {
     let inner = |path: &str| {
         let start = target.path.prefix().len();
@@ -267,7 +266,7 @@ fn example(found: &Survey, target: &Found) -> Option<String> {
         let good = counts.get(&one.resource.id()) == Some(&1) && !one.resource.is_secret();
         *files.entry(&one.path).or_insert(true) &= good;
     }
-    // `_cluster` and its like come last: a first change is rarely meant for them.
+    // Sort folders like `_cluster` last, because a first change rarely belongs there.
     let last = |path: &str| path.split('/').any(|part| part.starts_with('_'));
     let mut good: Vec<&str> =
         files.into_iter().filter_map(|(path, ok)| ok.then_some(path)).collect();
@@ -289,7 +288,7 @@ impl Folders {
             ));
             if let Some(namespace) = namespace {
                 lines.push_str(&format!(
-                    "namespace = {}   # of manifests that name none\n",
+                    "namespace = {}   # for manifests without a namespace\n",
                     json!(namespace)
                 ));
             }
@@ -308,7 +307,7 @@ impl Folders {
         lines
     }
 
-    /// Which they are, for people.
+    /// Describes the targets for display.
     pub(super) fn describe(&self) -> String {
         let each = |one: &Found| format!("{}: {}/", one.name, one.path);
         let some: Vec<String> = self.targets.iter().take(SHOWN).map(each).collect();
@@ -320,12 +319,12 @@ impl Folders {
         format!("{word} {}{more}", some.join(", "))
     }
 
-    /// Why these, a line each.
+    /// Why these targets were chosen, one line per reason.
     pub(super) fn because(&self) -> &[String] {
         &self.because
     }
 
-    /// The same for programs.
+    /// Describes the targets as JSON.
     pub(super) fn json(&self) -> Value {
         let each = |one: &Found| json!({"name": one.name, "path": one.path.as_str()});
         self.targets.iter().map(each).collect()
@@ -341,7 +340,7 @@ impl Folders {
         self.example.as_deref().unwrap_or("proposal.yaml")
     }
 
-    /// What comes before the command that plans.
+    /// The instructions that precede the plan command.
     pub(super) fn before(&self) -> String {
         let copy = self.copy();
         let Some(example) = &self.example else {
@@ -352,8 +351,8 @@ impl Folders {
         format!("copy a manifest, change the copy, and plan it:\n  cp {example} {copy}\n")
     }
 
-    /// What the copy of the example is called. Where the project itself is a target, a name with a dot
-    /// keeps it out of that.
+    /// The file name for the copy of the example. If the project root is a target, a leading dot
+    /// keeps the copy out of it.
     pub(super) fn copy(&self) -> String {
         let name = self.example().rsplit('/').next().unwrap_or_default();
         let dot = if self.targets.iter().any(|one| one.path.as_str() == ".") { "." } else { "" };

@@ -1,5 +1,4 @@
-//! What Argo CD and Flux deploy from this repository, as targets: their own manifests say which folder is built,
-//! and how.
+//! Derives targets from Argo CD and Flux manifests, which say which folders are built and how.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,19 +15,19 @@ use crate::manifest::{Limits, object, read, text};
 use crate::workflow::WorkflowError;
 use crate::workflow::plan_folder::file_fault;
 
-/// Bytes of a manifest that is read.
+/// The size limit for a manifest.
 const MOST: u64 = 4 << 20;
-/// What stands in each manifest that is looked for.
+/// Only files that mention one of these API groups are parsed.
 const GROUPS: [&[u8]; 2] = [b"argoproj.io/", b"toolkit.fluxcd.io/"];
 
-/// See the module.
+/// The targets that Argo CD and Flux deploy from this repository.
 pub(super) struct Gitops {
     targets: Vec<Deployed>,
-    /// What was not understood.
+    /// Descriptions of settings that could not be imported.
     unclear: Vec<String>,
-    /// The way from the top of the repository to the project.
+    /// The project's path from the repository root.
     prefix: String,
-    /// Settings that change what is built, and are not used.
+    /// Settings that affect rendering but are ignored.
     ignored: BTreeSet<&'static str>,
 }
 
@@ -47,7 +46,7 @@ struct Deployed {
 
 /// Reads every Application, ApplicationSet, Kustomization and HelmRelease of the project.
 ///
-/// `prefix`: the way from the top of the repository, from where their paths count, to the project.
+/// Their paths are relative to the repository root. `prefix` is the project's path from there.
 pub(super) fn find(root: &Folder, prefix: &str) -> Result<Gitops, WorkflowError> {
     let mut files = BTreeSet::new();
     walk(root, "", &mut files).map_err(|error| file_fault(&error))?;
@@ -164,7 +163,7 @@ impl Gitops {
         }
     }
 
-    /// `place`: where its specification stands, as it is `written` there.
+    /// `place` locates the spec in its file. `written` is the spec before template substitution.
     fn application(
         &mut self,
         (place, written): (&str, &Value),
@@ -178,7 +177,7 @@ impl Gitops {
         let several = spec.get("sources").and_then(Value::as_array).into_iter().flatten();
         let several = several.enumerate().map(|(at, one)| (format!("/sources/{at}"), one));
         for (at, source) in one.into_iter().chain(several) {
-            // A chart of a registry is not built from files.
+            // A chart from a registry is not built from local files.
             let Some(path) = word(source, "/path").filter(|_| source.get("chart").is_none()) else {
                 continue;
             };
@@ -196,7 +195,7 @@ impl Gitops {
                         (Some(value), Some(written)) if value == written => {
                             deployed.values.push(format!("{place}{at}/helm/{inner}"));
                         }
-                        // Each Application has others.
+                        // The values differ for each generated Application.
                         (Some(_), _) => {
                             self.unclear
                                 .push(format!("{name}: `{inner}` has parameters of its set"));
@@ -211,10 +210,10 @@ impl Gitops {
         }
     }
 
-    /// Adds a file of values: named from the chart on, or from the top of the repository.
+    /// Adds a values file, whose path is relative to the chart or to the repository root.
     fn add_values(&mut self, deployed: &mut Deployed, named: &str, files: &BTreeSet<String>) {
         let from_top = named.strip_prefix('/').or_else(|| {
-            // `$values/FILE` is of a source that `ref` names: most often this repository.
+            // `$values/FILE` refers to the source with that `ref`, usually this repository.
             named.strip_prefix('$').and_then(|rest| rest.split_once('/')).map(|(_, file)| file)
         });
         let path = match from_top {
@@ -228,7 +227,7 @@ impl Gitops {
         }
     }
 
-    /// One target for each folder or element that it makes an Application of.
+    /// Adds a target for each Application that the set generates.
     fn application_set(&mut self, file: &str, manifest: &Value, files: &BTreeSet<String>) {
         let name = word(manifest, "/metadata/name").unwrap_or_default();
         let generators = manifest.pointer("/spec/generators").and_then(Value::as_array);
@@ -265,7 +264,7 @@ impl Gitops {
         let of_folder = |file: &&String| deployed.path == "." || file.starts_with(&beneath);
         if !files.iter().any(|file| of_folder(&file)) {
             let Deployed { name, path, .. } = deployed;
-            self.unclear.push(format!("{name}: {path} is no folder of this project"));
+            self.unclear.push(format!("{name}: {path} is not a folder of this project"));
             return;
         }
         let has = |is: &dyn Fn(&str) -> bool| {
@@ -329,7 +328,7 @@ impl Deployed {
     }
 }
 
-/// What a generator gives: the parameters of each Application. `None` for one that asks others.
+/// The parameters of each generated Application; `None` for an unsupported generator.
 fn elements(generator: &Value, files: &BTreeSet<String>) -> Option<Vec<BTreeMap<String, String>>> {
     if let Some(elements) = generator.pointer("/list/elements").and_then(Value::as_array) {
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -361,7 +360,7 @@ fn elements(generator: &Value, files: &BTreeSet<String>) -> Option<Vec<BTreeMap<
     Some(chosen.map(element).collect())
 }
 
-/// Whether a folder fits a pattern, in which `*` stands for a part of one name.
+/// Whether a folder matches a pattern. `*` matches within one path segment.
 fn matches(pattern: &str, folder: &str) -> bool {
     let (patterns, names): (Vec<_>, Vec<_>) =
         (pattern.split('/').collect(), folder.split('/').collect());
@@ -374,7 +373,7 @@ fn matches(pattern: &str, folder: &str) -> bool {
     patterns.len() == names.len() && patterns.iter().zip(&names).all(fits)
 }
 
-/// A template with its parameters filled in; `None` where one is not known.
+/// Substitutes parameters into a template; `None` if one is unknown.
 fn filled(template: &Value, parameters: &BTreeMap<String, String>) -> Option<Value> {
     Some(match template {
         Value::String(text) => {
@@ -417,7 +416,7 @@ impl Pinned for Gitops {
     }
 
     fn told(&self) -> String {
-        /// Folders that are named to people; all of them stand in the configuration.
+        /// The maximum number of folders to display. The configuration has all of them.
         const SHOWN: usize = 5;
         let word = |one: &Deployed| match one.renderer {
             Some("helm") => format!("{} ({})", one.path, Renderer::Helm.name()),

@@ -1,5 +1,5 @@
-//! A project that is there is joined: the keys that this machine lacks are made, and the commands
-//! that enrol them are printed. Nothing in the project is changed.
+//! Joins an existing project: creates the keys that this machine lacks and prints the commands to
+//! enrol them. Does not change the project.
 
 use std::path::Path;
 
@@ -20,7 +20,7 @@ use crate::workflow::WorkflowError;
 use crate::workflow::ledger::open;
 use crate::workflow::{state_fault, trusted_fault};
 
-/// A key of this machine, and what trust.json says of it.
+/// A key of this machine and its status in trust.json.
 struct Machine {
     role: &'static str,
     key: PublicKey,
@@ -29,11 +29,11 @@ struct Machine {
 }
 
 enum Enrolment {
-    /// It signs as this principal.
+    /// The key is enrolled for this principal.
     Is(Label),
-    /// It is to become a key of this principal.
+    /// The key still has to be enrolled for this principal.
     Missing(Label),
-    /// It was revoked, or is somebody's in another role.
+    /// The key is revoked, or enrolled in another role.
     Refused,
 }
 
@@ -94,7 +94,7 @@ pub(super) fn join(
             true => "Nothing in the project was changed. Next: countersign status\n",
             false => {
                 "Nothing in the project was changed. Keys count once trust.json has them on the trusted\n\
-                 side: run this on a branch and have it merged, or send it to whoever keeps trust.json:\n"
+                 side: run this on a branch and have it merged, or send it to a maintainer of trust.json:\n"
             }
         });
     }
@@ -126,8 +126,8 @@ fn label(role: &str) -> Result<Label, WorkflowError> {
     role.parse().map_err(|error| WorkflowError::of(Code::Error, &error))
 }
 
-/// What trust.json says of a machine's key. Each person's machines are principals of their own: the
-/// owner of a planner does not count as an approver of its plans.
+/// Looks up a machine key in trust.json. Each person's machines are separate principals, because
+/// the owner of a planner does not count as an approver of its plans.
 fn enrolment(
     root: &TrustRoot,
     key: &PublicKey,
@@ -147,8 +147,7 @@ fn enrolment(
     Ok(Enrolment::Missing(named))
 }
 
-/// The commands that enrol what trust.json lacks. They hold the keys themselves, so that they work on
-/// any machine.
+/// Builds the commands that enrol missing keys. They embed the public keys to work on any machine.
 fn commands(newcomer: &Newcomer, machines: &[Machine]) -> Vec<String> {
     let mut commands = Vec::new();
     let Newcomer { person, key, enrolled, role, .. } = newcomer;
@@ -171,8 +170,8 @@ fn quoted(key: &PublicKey) -> String {
     format!("'{}'", key.to_openssh())
 }
 
-/// Whether the ledger is a folder of one machine, and not of this one. None is made here: in an empty
-/// one, approvals that were spent would count again.
+/// Whether the ledger is local to another machine. Joining never creates one, because an empty
+/// ledger would make spent approvals valid again.
 fn ledger_elsewhere(config: &Config, session: &mut Session<'_, '_>) -> Result<bool, WorkflowError> {
     match &config.ledger {
         config::Ledger::Local(local) => Ok(!open::path(config, local, &session.work())?.exists()),

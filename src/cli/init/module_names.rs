@@ -1,8 +1,8 @@
-//! Which environment a root module belongs to, and what it is called there, by the folders that people lay out.
+//! Derives the environment and target name of root modules from common folder layouts.
 
 use std::collections::BTreeMap;
 
-/// Parts of names that environments have.
+/// Words that identify a folder as an environment.
 const ENVIRONMENTS: [&str; 30] = [
     "acc",
     "acceptance",
@@ -36,7 +36,7 @@ const ENVIRONMENTS: [&str; 30] = [
     "uat",
 ];
 
-/// Folders that only hold others.
+/// Folders that only group other folders.
 const HOLDERS: [&str; 14] = [
     "account",
     "accounts",
@@ -54,7 +54,7 @@ const HOLDERS: [&str; 14] = [
     "tofu",
 ];
 
-/// Environment and name of each module, by its path; a name is empty where the environment says it all.
+/// Returns the environment and name for each path. The name is empty if the environment suffices.
 pub(super) fn of(paths: &[&str]) -> Vec<(String, String)> {
     let split: Vec<Split<'_>> = paths.iter().map(|path| Split::of(path)).collect();
     let mut found: Vec<(String, String)> = Vec::new();
@@ -68,7 +68,7 @@ pub(super) fn of(paths: &[&str]) -> Vec<(String, String)> {
         let end = |of: &Split<'_>, count: usize| {
             of.rest.get(of.rest.len().saturating_sub(count)..).unwrap_or_default().join("-")
         };
-        // As short as tells it apart.
+        // Use the shortest unique suffix.
         let counts = 1..=one.rest.len().max(1);
         let name = counts
             .map(|count| (end(one, count), count))
@@ -79,7 +79,7 @@ pub(super) fn of(paths: &[&str]) -> Vec<(String, String)> {
             None => (name, String::new()),
         });
     }
-    // Two ways to write one name are left, such as `a-b/c` and `a/b-c`.
+    // Different paths can still yield the same name, such as `a-b/c` and `a/b-c`.
     let mut seen: BTreeMap<(String, String), usize> = BTreeMap::new();
     for one in &mut found {
         let count = seen.entry(one.clone()).or_default();
@@ -93,10 +93,10 @@ pub(super) fn of(paths: &[&str]) -> Vec<(String, String)> {
     found
 }
 
-/// The folders of a path.
+/// A module path, split into its environment and the remaining segments.
 struct Split<'p> {
     environment: Option<&'p str>,
-    /// Those that say what the module is.
+    /// The segments that identify the module.
     rest: Vec<&'p str>,
 }
 

@@ -1,4 +1,4 @@
-//! Who joins a project: a person that trust.json knows by a key of theirs, or one that it is to get.
+//! Identifies the person joining a project, who may or may not be in trust.json yet.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +20,7 @@ pub(super) struct Newcomer {
     pub(super) key: Option<PublicKey>,
     /// Whether trust.json has this person with this key.
     pub(super) enrolled: bool,
-    /// A role that they have, or are to get.
+    /// Their current role, or the role to enrol them in.
     pub(super) role: Label,
     /// Whether trust.json has a person of this name.
     known: bool,
@@ -119,7 +119,7 @@ pub(super) fn free_name(root: &TrustRoot, wanted: &str) -> Result<Label, Workflo
     };
     let mut names = (1..100).filter_map(|number| numbered(number).parse::<Label>().ok());
     names.find(|name| root.principal(name).is_none()).ok_or_else(|| {
-        WorkflowError::new(Code::Error, format!("trust.json has no room for a principal {wanted}"))
+        WorkflowError::new(Code::Error, format!("trust.json has no unused name like {wanted}"))
             .hint("give another name with --person")
     })
 }

@@ -1,5 +1,4 @@
-//! Root modules of OpenTofu or Terraform as targets: the program is asked where the state is, and the target is
-//! pinned to that.
+//! Discovers the state of OpenTofu or Terraform root modules and pins each target to it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -21,7 +20,7 @@ use crate::target::TargetError as _;
 use crate::targets::opentofu::preview::{ModuleTarget, survey};
 use crate::workflow::WorkflowError;
 
-/// Variables by which providers and backends know who somebody is, beyond those that begin with their names.
+/// Credential variables of providers and backends that do not follow the `NAME_*` convention.
 const VARIABLES: [(&str, &[&str]); 8] = [
     ("azuread", &["ARM_*", "AZURE_*"]),
     ("azurerm", &["ARM_*", "AZURE_*"]),
@@ -32,7 +31,7 @@ const VARIABLES: [(&str, &[&str]); 8] = [
     ("pg", &["PG*"]),
     ("s3", &["AWS_*"]),
 ];
-/// Variables by which any program finds its way out, where they are set.
+/// Proxy and TLS variables, which are passed through if set.
 const WAY_OUT: [&str; 8] = [
     "HTTPS_PROXY",
     "HTTP_PROXY",
@@ -52,12 +51,12 @@ struct Module {
     lineage: String,
 }
 
-/// Modules that were asked.
+/// The inspected root modules.
 pub(super) struct Found {
     modules: Vec<Module>,
 }
 
-/// Asks the program about each folder. No object is changed.
+/// Inspects each folder with OpenTofu or Terraform. Changes no resources.
 pub(super) fn find(
     project: &Path,
     args: &InitArgs,
@@ -73,7 +72,7 @@ pub(super) fn find(
     Ok(Found { modules })
 }
 
-/// A folder as a path of the project.
+/// Converts a folder to a path relative to the project.
 fn inside(project: &Path, folder: &Path) -> Result<TargetPath, WorkflowError> {
     let real = |path: &Path| {
         path.canonicalize().map_err(|error| {
@@ -86,7 +85,7 @@ fn inside(project: &Path, folder: &Path) -> Result<TargetPath, WorkflowError> {
     let path = inner.map(|path| if path.is_empty() { ".".to_owned() } else { path });
     let path = path.and_then(|path| TargetPath::try_from(path).ok());
     path.ok_or_else(|| {
-        WorkflowError::new(Code::Error, format!("{} is no folder of the project", folder.display()))
+        WorkflowError::new(Code::Error, format!("{} is not inside the project", folder.display()))
             .hint("run this in the folder that holds all modules")
     })
 }
@@ -127,7 +126,7 @@ fn module(
         ledger: None,
     };
     let asked = ask(project, &target, session).or_else(|error| {
-        // What the user gave to the program's own `init` stands in its folder.
+        // Retry with the backend settings that `tofu init` saved in `.terraform`.
         let given = noted.as_ref().and_then(|noted| noted.pointer("/backend/config")?.as_object());
         let plain = |(name, value): (&String, &Value)| {
             let is_plain = [
@@ -171,7 +170,7 @@ fn program(lock: &str, folder: &Path, session: &Session<'_, '_>) -> Program {
     }
 }
 
-/// The variables that the program needs, by the providers in the lock file and the backend.
+/// The variables to pass through, based on the locked providers and the backend.
 fn environment(lock: &str, backend: Option<&str>, session: &Session<'_, '_>) -> Vec<String> {
     let mut found: BTreeSet<String> = ["HOME".to_owned()].into();
     let addresses =
@@ -189,7 +188,7 @@ fn environment(lock: &str, backend: Option<&str>, session: &Session<'_, '_>) -> 
     found.into_iter().collect()
 }
 
-/// Where the user's own settings of the program say that providers are installed from.
+/// The provider mirror from the user's OpenTofu or Terraform CLI configuration.
 fn mirror(session: &Session<'_, '_>) -> Option<String> {
     let home = session.environment("HOME").map(PathBuf::from);
     let named = session.environment("TF_CLI_CONFIG_FILE").map(PathBuf::from);
@@ -204,7 +203,7 @@ fn mirror(session: &Session<'_, '_>) -> Option<String> {
     block.split('"').nth(1).map(str::to_owned)
 }
 
-/// Kind of the backend, and lineage of the state.
+/// Queries the backend kind and the state lineage.
 fn ask(
     project: &Path,
     target: &OpentofuTarget,
@@ -272,7 +271,7 @@ impl Module {
              kind = \"opentofu\"\n\
              program = {}\n\
              path = {}\n\
-             {workspace}{backend}{providers}{}environment = [{}]   # all that the program gets to see of yours\n",
+             {workspace}{backend}{providers}{}environment = [{}]   # the only variables passed to the program\n",
             quoted(program.name()),
             quoted(path.as_str()),
             lineage.unwrap_or_default(),
@@ -292,7 +291,7 @@ impl Module {
 }
 
 impl Found {
-    /// Each module with the environment that it has, and its name there.
+    /// Assigns an environment and a target name to each module.
     fn placed(&self, environment: &Label, name: &Label) -> Vec<(Label, Label, &Module)> {
         if let [only] = self.modules.as_slice() {
             return vec![(environment.clone(), name.clone(), only)];
@@ -350,7 +349,7 @@ impl Pinned for Found {
     }
 
     fn before(&self) -> &'static str {
-        "commit these files, and plan what the module says"
+        "commit these files, and plan the module"
     }
 
     fn environments(&self, environment: &Label) -> Vec<Label> {

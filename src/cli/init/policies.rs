@@ -22,9 +22,9 @@ const NAMES: [&str; 2] = ["policies", "countersign-policies"];
 pub(super) struct Policies {
     /// Its name.
     pub(super) folder: &'static str,
-    /// How many files of rules are in it already.
+    /// The number of rule files it already contains.
     rules: usize,
-    /// Whether another tool has the usual one.
+    /// Whether `policies` belongs to another tool.
     passed_over: bool,
 }
 
@@ -55,7 +55,7 @@ impl Policies {
         .hint(format!("move what is in {second}/, which is for policies of this program")))
     }
 
-    /// Writes the file of prices; also an example and its tests, unless there are policies.
+    /// Writes the prices file and, if there are no policies yet, an example with tests.
     pub(super) fn write(&self, root: &Folder) -> Result<(), WorkflowError> {
         let fault = |error| file_fault(&error);
         let folder = root.folder_made(self.folder).map_err(fault)?;
@@ -72,20 +72,20 @@ impl Policies {
         Ok(())
     }
 
-    /// What was done, for people.
+    /// Summarizes the result for display.
     pub(super) fn describe(&self) -> String {
         let what = match self.rules {
             0 => "prices to fill in, and an example with its test".to_owned(),
-            1 => "was here: its file of rules is".to_owned(),
-            many => format!("was here: its {many} files of rules are"),
+            1 => "already has 1 rule file".to_owned(),
+            many => format!("already has {many} rule files"),
         };
         let other = if self.passed_over { "; policies/ is another tool's" } else { "" };
-        format!("{what}, asked after the built-in rules{other}")
+        format!("{what}, evaluated after the built-in rules{other}")
     }
 }
 
-/// How many files of rules a folder holds, if they are all policies that this program can ask; `None`
-/// for anything else, such as policies of Kyverno or conftest.
+/// Counts the rule files in a folder. Returns `None` if it has anything other than Countersign
+/// policies, such as Kyverno or conftest policies.
 fn rules(name: &str, folder: Folder, session: &mut Session<'_, '_>) -> Option<usize> {
     if folder.entries().ok()?.is_empty() {
         return Some(0);
@@ -93,7 +93,7 @@ fn rules(name: &str, folder: Folder, session: &mut Session<'_, '_>) -> Option<us
     let bundle = Bundle::load(false, &[BundleFolder::of_plans(name, folder)]).ok()?;
     let rules = bundle.files().iter().filter(|file| file.role == Role::Rules).count();
     let program = session.world().program.clone();
-    // The rules are looked at before a test is run.
+    // Running the tests validates the rules first.
     match run_tests(&program, &bundle, WorkerLimits::default()) {
         Ok(_) | Err(PolicyError::NoTests) if rules > 0 => Some(rules),
         Ok(_) | Err(_) => None,

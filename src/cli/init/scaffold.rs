@@ -1,5 +1,4 @@
-//! What `init` makes: machine keys in the state folder, and the project's files. Nothing that is
-//! there is overwritten.
+//! Creates machine keys in the state folder and the project's files. Never overwrites anything.
 
 use crate::custody::key_file::SecretKey;
 use crate::custody::masking::{MaskingError, MaskingKey};
@@ -15,7 +14,7 @@ use crate::workflow::WorkflowError;
 use crate::workflow::plan_folder::file_fault;
 use crate::workflow::state_fault;
 
-/// The public key of a machine, and whether it was made now: there was none yet.
+/// Creates a machine key if it is missing. Returns the public key and whether it was created.
 pub(super) fn machine(
     state: &State,
     project: &Label,
@@ -37,7 +36,7 @@ pub(super) fn machine(
     Ok((key.map_err(|error| WorkflowError::of(Code::Error, &error))?.public().clone(), true))
 }
 
-/// Makes the masking key, unless there is one; says whether it did.
+/// Creates the masking key if it is missing. Returns whether it was created.
 pub(super) fn masking(state: &State) -> Result<bool, WorkflowError> {
     match MaskingKey::read(state.folder()) {
         Ok(_) => return Ok(false),
@@ -49,7 +48,7 @@ pub(super) fn masking(state: &State) -> Result<bool, WorkflowError> {
     Ok(true)
 }
 
-/// A random word that tells this project from others of its name.
+/// A random id that distinguishes projects with the same name.
 pub(super) fn id() -> Result<String, WorkflowError> {
     let bits = random::bytes::<6>().map_err(|error| WorkflowError::of(Code::Error, &error))?;
     Ok(bits.iter().map(|byte| format!("{byte:02x}")).collect())
@@ -60,7 +59,7 @@ pub(super) fn toml(project: &Label, id: &str, target: &str, policies: &str) -> S
     format!(
         "# Read from the trusted side only. `countersign schema config` describes every key.\n\
          name = \"{project}\"\n\
-         id = \"{id}\"   # random: tells this project from others of its name\n\
+         id = \"{id}\"   # random: distinguishes projects with the same name\n\
          \n\
          {target}\
          \n\

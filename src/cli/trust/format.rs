@@ -1,5 +1,5 @@
-//! `trust fmt`: trust.json in its usual form. After a merge or an edit by hand it gets a version of its
-//! own, because one version may have one content only.
+//! `trust fmt`: formats trust.json. After a merge or a manual edit it gets a new version, because
+//! each version must identify exactly one content.
 
 use std::path::Path;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::workflow::ledger::open::git_surroundings;
 /// How long git may take.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// The root as it is to be written.
+/// Returns the trust root to write, with a new version if needed.
 pub(super) fn formatted(
     root: &TrustRoot,
     folder: &Path,
@@ -27,13 +27,13 @@ pub(super) fn formatted(
     root.merged(&earlier).map_err(|error| super::root_fault(&error))
 }
 
-/// trust.json in the commits that the work tree comes from: both sides of a merge, or what is checked
-/// out. What does not load there is left out. Empty outside of a work tree.
+/// Reads trust.json from both sides of a merge, or else from HEAD. Skips invalid versions, and
+/// returns nothing outside a work tree.
 fn committed(folder: &Path, session: &mut Session<'_, '_>) -> Result<Vec<TrustRoot>, GitError> {
     let surroundings = git_surroundings(PATIENCE, &mut session.work());
     let within = match Within::of(folder, &surroundings) {
         Ok(Some(within)) => within,
-        // Without git, there is nothing that was merged.
+        // Without Git, there cannot have been a merge.
         Ok(None) | Err(GitError::Program { .. }) => return Ok(Vec::new()),
         Err(error) => return Err(error),
     };

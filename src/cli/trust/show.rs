@@ -1,4 +1,4 @@
-//! What `trust show`, `check` and `whoami` say; nothing is changed.
+//! The read-only commands `trust show`, `trust check` and `trust whoami`.
 
 use serde_json::json;
 
@@ -66,7 +66,7 @@ pub(super) fn check(
             format!("trust.json version {} expired at {}", root.version(), root.expires_at()),
         )
         .hint(
-            "`countersign trust renew` on the trusted side writes a version that holds for longer",
+            "`countersign trust renew` on the trusted side extends its validity",
         ));
     }
     let days = root.expires_at().seconds_since(now) / 86_400;
