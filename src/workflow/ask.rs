@@ -250,7 +250,7 @@ impl Asking<'_> {
                 .hint(format!("`countersign evidence` shows what would be sent; to allow it, add to the model's `send` in countersign.toml: {kinds}"))
         };
         if !session.answers() {
-            return Err(refused("sending evidence needs confirmation, but input is not interactive"));
+            return Err(refused("sending evidence needs confirmation, but prompting is not possible"));
         }
         session.hear(Event::Sending { text: evidence.text(), address });
         let question = format!("Type yes to send this ({kinds}) to {address}:");

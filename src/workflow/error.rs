@@ -51,7 +51,7 @@ impl WorkflowError {
 
     /// The error for a prompt in a non-interactive session. `flag` supplies the answer.
     pub fn unanswered(question: &str, flag: &str) -> Self {
-        Self::new(Code::Error, "an answer is required, but input is not interactive")
+        Self::new(Code::Error, "an answer is required, but prompting is not possible")
             .because(format!("asked for: {}", question.trim_end_matches(':')))
             .hint(format!("give it with {flag}"))
     }
