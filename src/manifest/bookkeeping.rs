@@ -1,10 +1,10 @@
-//! What the API server and programs around it note down in an object about it. Nobody asks for it, and
-//! `kubectl get` and `kubectl create --dry-run` write it out with the rest.
+//! Fields that the API server and deployment tools add to an object for their own use. They are
+//! not desired state, but `kubectl get` and `kubectl create --dry-run` print them too.
 
 use crate::document::ids::Pointer;
 use serde_json::Value;
 
-/// Members of `metadata` that the server writes for itself.
+/// Fields of `metadata` that the server manages.
 pub const METADATA: [&str; 8] = [
     "managedFields",
     "resourceVersion",
@@ -16,29 +16,29 @@ pub const METADATA: [&str; 8] = [
     "deletionGracePeriodSeconds",
 ];
 
-/// Annotations that repeat the object, or count its versions.
+/// Annotations that hold a copy of the object or a revision counter.
 const ANNOTATIONS: [&str; 3] = [
     "kubectl.kubernetes.io/last-applied-configuration",
     "deployment.kubernetes.io/revision",
-    // What `generation` is for a pod template; the server counts it up.
+    // The `generation` of the pod template, incremented by the server.
     "deprecated.daemonset.template.generation",
 ];
 
 /// kapp's copies of the object: `kapp.k14s.io/original`, `…/original-diff-md5` and the like.
 const COPIES: &str = "kapp.k14s.io/original";
 
-/// Whether an annotation is such a note.
+/// Whether an annotation is bookkeeping.
 pub fn is_annotation(name: &str) -> bool {
     ANNOTATIONS.contains(&name) || name.starts_with(COPIES)
 }
 
-/// Takes out of an object such notes without a value: `creationTimestamp: null`, `status: {}`. Gives the
-/// names of the members.
+/// Removes empty bookkeeping fields, such as `creationTimestamp: null` and `status: {}`, and
+/// returns their names.
 pub fn take_empty(object: &mut Value) -> Vec<String> {
     take(object, says_nothing)
 }
 
-/// Whether there is no value in a value, as in `{loadBalancer: {}}`.
+/// Whether a value is empty at every level, like `{loadBalancer: {}}`.
 fn says_nothing(value: &Value) -> bool {
     match value {
         Value::Null => true,
@@ -49,7 +49,7 @@ fn says_nothing(value: &Value) -> bool {
     }
 }
 
-/// Takes all such notes out of an object, and gives their names.
+/// Removes all bookkeeping fields and returns their names.
 pub fn take_all(object: &mut Value) -> Vec<String> {
     let mut taken = take(object, |_| true);
     let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) else {
@@ -92,7 +92,7 @@ fn take(object: &mut Value, which: impl Fn(&Value) -> bool) -> Vec<String> {
     taken
 }
 
-/// Whether a place of an object is bookkeeping, which no plan shows.
+/// Whether a pointer refers to a bookkeeping field. Plans omit these.
 pub(crate) fn is_bookkeeping(place: &Pointer) -> bool {
     let segments: Vec<String> = place.segments().collect();
     match segments.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {

@@ -1,5 +1,5 @@
-//! The kinds of Kubernetes' own API groups: which have a namespace, and how they are spelled. What
-//! is not in these tables is not known here, whatever its group says.
+//! The scope and spelling of built-in Kubernetes kinds. A kind that is missing from the tables is
+//! treated as unknown, even if its group is built in.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -28,14 +28,14 @@ pub fn is_cluster_scoped(group: &str, kind: &str) -> Option<bool> {
     has(&KINDS.namespaced).then_some(false)
 }
 
-/// Whether a word is a kind of Kubernetes in lower case, as names of files have it.
+/// Whether a word is a built-in kind, ignoring case. File names spell kinds in lower case.
 pub fn is_lower_case_kind(word: &str) -> bool {
     let mut kinds = KINDS.cluster_scoped.values().chain(KINDS.namespaced.values()).flatten();
     kinds.any(|kind| kind.eq_ignore_ascii_case(word))
 }
 
-/// The known kind that this one differs from in the case of its letters alone: readers that map a
-/// kind to its resource without regard to case would take the one for the other.
+/// The built-in kind that differs from `kind` only in case. Tools that map kinds to resources
+/// case-insensitively would confuse the two.
 pub fn respelled(group: &str, kind: &str) -> Option<&'static str> {
     let tables = [KINDS.cluster_scoped.get(group), KINDS.namespaced.get(group)];
     let mut known = tables.into_iter().flatten().flatten();
@@ -43,7 +43,7 @@ pub fn respelled(group: &str, kind: &str) -> Option<&'static str> {
     known.map(String::as_str)
 }
 
-/// Whether an API group is one of Kubernetes' own.
+/// Whether an API group is built into Kubernetes.
 pub fn is_builtin(group: &str) -> bool {
     matches!(group, "" | "apps" | "batch" | "autoscaling" | "policy" | "extensions")
         || (group.ends_with(".k8s.io") && !group.contains(".x-k8s.io"))

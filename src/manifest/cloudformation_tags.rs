@@ -1,5 +1,5 @@
-//! What a text is read as. Templates of CloudFormation have a dialect of their own, whose short forms
-//! (`!Ref Queue`) become the long ones (`{"Ref": "Queue"}`).
+//! YAML dialects. In CloudFormation templates, short-form tags (`!Ref Queue`) are expanded to the
+//! long form (`{"Ref": "Queue"}`).
 //!
 //! Source: AWS CloudFormation Template Reference, intrinsic functions.
 
@@ -10,27 +10,25 @@ use serde_json::{Map, Value, json};
 use super::span::{Node, NodeKind};
 use crate::document::ids::Pointer;
 
-/// What a text is read as.
+/// The rules by which YAML is parsed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Dialect {
-    /// A file that Kubernetes reads, too: each value is what that makes of it, whatever other readers
-    /// would say.
+    /// Resolves values exactly as Kubernetes does, even where other parsers disagree.
     #[default]
     Kubernetes,
-    /// What people write for this program: what readers take for different things is refused, and what
-    /// to write instead is said.
+    /// For Countersign's own input. Rejects syntax that parsers disagree on and suggests a fix.
     Strict,
-    /// A Proposal or manifests to be planned: strict, and a Proposal may hold templates, at
+    /// For a Proposal or manifests to plan. Strict, but allows templates at
     /// `/operations/*/stack/template`.
     Proposal,
-    /// A template.
+    /// A CloudFormation template.
     Template,
-    /// A template that is deployed: what its service took is taken, as the text that it is.
+    /// A deployed template. CloudFormation has accepted it, so ambiguous scalars are strings.
     Deployed,
 }
 
 impl Dialect {
-    /// Whether a text of this dialect is a template, or may hold one.
+    /// Whether input in this dialect can be or contain a template.
     pub(super) fn has_templates(self) -> bool {
         !matches!(self, Self::Kubernetes | Self::Strict)
     }
@@ -49,7 +47,7 @@ impl Dialect {
     }
 }
 
-/// Short forms with their long ones.
+/// The short and long form of each intrinsic function.
 const FUNCTIONS: [(&str, &str); 21] = [
     ("And", "Fn::And"),
     ("Base64", "Fn::Base64"),
@@ -74,12 +72,12 @@ const FUNCTIONS: [(&str, &str); 21] = [
     ("ValueOf", "Fn::ValueOf"),
 ];
 
-/// The function that a tag (without its `!`) stands for.
+/// The long form of the intrinsic function for a tag, given without its `!`.
 pub(super) fn function(tag: &str) -> Option<&'static str> {
     FUNCTIONS.iter().find(|(short, _)| *short == tag).map(|(_, long)| *long)
 }
 
-/// A function with its argument: the value in its long form, and where it is written.
+/// Builds the long form of a function call and its syntax node.
 pub(super) fn called(name: &'static str, argument: Value, inner: Node) -> (Value, Node) {
     let argument = match (name, argument) {
         ("Fn::GetAtt", Value::String(text)) => match text.split_once('.') {

@@ -1,4 +1,4 @@
-//! What is wrong with a text, where, and what to do about it.
+//! Diagnostics for input files: a message, a location and a hint.
 
 use std::fmt;
 
@@ -6,58 +6,58 @@ use serde::{Deserialize, Serialize};
 
 use crate::document::ids::Pointer;
 
-/// One thing that is wrong with a text. Line and column count from 1; 0 where none is meant.
+/// An error in an input file. Line and column are 1-based, or 0 if they do not apply.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Problem {
-    /// Name of the file; empty where only one text is meant, or none.
+    /// The file name. Empty if there is no file or it is clear from the context.
     pub file: String,
     /// Line.
     pub line: u32,
     /// Column, in characters.
     pub column: u32,
-    /// The place in the value, within its document.
+    /// The location of the value within its document.
     pub pointer: Pointer,
     /// What is wrong.
     pub message: String,
-    /// What to do; may be empty.
+    /// How to fix it. May be empty.
     pub hint: String,
 }
 
 impl Problem {
-    /// A problem without a place.
+    /// Creates a problem without a location.
     pub fn new(message: impl Into<String>) -> Self {
         let (file, hint, pointer) = (String::new(), String::new(), Pointer::default());
         Self { file, line: 0, column: 0, pointer, message: message.into(), hint }
     }
 
-    /// A problem with a line of a file, or with the whole of it for line 0.
+    /// Creates a problem for a line of a file, or for the whole file if `line` is 0.
     pub fn of_line(file: impl Into<String>, line: u32, message: impl Into<String>) -> Self {
         Self { file: file.into(), line, ..Self::new(message) }
     }
 
-    /// The same, at this place of the text.
+    /// Sets the line and column.
     #[must_use]
     pub fn at(mut self, line: u32, column: u32) -> Self {
         (self.line, self.column) = (line, column);
         self
     }
 
-    /// The same, at this place of the value.
+    /// Sets the JSON pointer.
     #[must_use]
     pub fn within(mut self, pointer: Pointer) -> Self {
         self.pointer = pointer;
         self
     }
 
-    /// The same, with advice.
+    /// Sets the hint.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = hint.into();
         self
     }
 
-    /// The text with the advice in parentheses.
+    /// Formats the problem, followed by its hint in parentheses.
     pub fn with_hint(&self) -> String {
         if self.hint.is_empty() { self.to_string() } else { format!("{self} ({})", self.hint) }
     }

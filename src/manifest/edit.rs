@@ -1,7 +1,7 @@
-//! Changes objects in a text and keeps every byte that need not change: other documents, comments,
-//! line ends, quoting. What an edit gives is read again and must mean exactly what was wanted; where it
-//! does not, the value that went wrong is written again, then what is around it, and the whole document
-//! only if nothing less helps. Pure.
+//! Edits objects in a manifest while preserving other documents, comments, line endings and
+//! quoting. The result is parsed again and must equal the desired value. If it does not, the
+//! editor rewrites the offending value, then its parent, and the whole document as a last resort.
+//! Does no I/O.
 
 mod align;
 mod anchors;
@@ -29,7 +29,7 @@ use super::{Limits, emit, object};
 use crate::document::ids::{Pointer, ResourceId};
 use crate::document::operation::ResourceRef;
 
-/// What is edited.
+/// The file being edited.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Source<'t> {
     text: &'t str,
@@ -37,51 +37,51 @@ pub(super) struct Source<'t> {
     json: bool,
 }
 
-/// One object as it should stand in the text.
+/// The desired state of one object in a file.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Edit<'v> {
-    /// It has this value; it is added at the end if the text does not have it.
+    /// Sets the object to this value, or appends it if it is missing.
     Put(&'v Value),
-    /// It is not there.
+    /// Removes the object.
     Remove,
 }
 
-/// What became of a text.
+/// The result of editing a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Edited {
-    /// The text; `None` when its last document went.
+    /// The new text, or `None` if the last document was removed.
     pub text: Option<String>,
-    /// Comments that the new text does not have.
+    /// The number of comments that the edit dropped.
     pub comments_lost: u32,
 }
 
-/// Why a text cannot be changed.
+/// Why a file cannot be edited.
 #[derive(Debug, Error)]
 pub enum EditError {
     /// The text is not a manifest.
     #[error("the text cannot be read: {}", .0.first().map(ToString::to_string).unwrap_or_default())]
     Read(Vec<Problem>),
-    /// The object to remove is not there.
-    #[error("{} does not stand in this text", object::words(.0))]
+    /// The object to remove does not exist.
+    #[error("{} is not in this file", object::words(.0))]
     Absent(ResourceId),
-    /// A line that only some programs take for one.
+    /// A lone carriage return, which only some programs treat as a line break.
     #[error(
         "line {line} ends with a carriage return and no line feed; save the file with LF or CRLF line ends"
     )]
     CarriageReturn {
-        /// The line, from 1.
+        /// The 1-based line number.
         line: usize,
     },
-    /// The result would not mean what was wanted. Never expected; checked all the same.
-    #[error("the edited text would not read as what was wanted")]
+    /// The result does not parse back to the desired value. This should never happen.
+    #[error("the edited file would not parse back to the requested value")]
     Unfaithful,
 }
 
-/// Makes these edits in a text (`""` for a file that does not exist). `json` says that the text is
-/// JSON and stays so.
+/// Applies edits to `text`, which is `""` for a new file. If `json` is set, both the input and the
+/// output are JSON.
 ///
 /// # Errors
-/// [`EditError`]; nothing is half-changed.
+/// [`EditError`]. Edits are never partially applied.
 pub fn edit(
     text: &str,
     edits: &BTreeMap<ResourceId, Edit<'_>>,
@@ -91,10 +91,10 @@ pub fn edit(
     edit_documents(text, &documents, edits, json)
 }
 
-/// As [`edit`], for a text whose `documents` have been read already.
+/// Like [`edit`], for a file that is already parsed into `documents`.
 ///
 /// # Errors
-/// As [`edit`].
+/// Same as [`edit`].
 pub fn edit_documents(
     text: &str,
     documents: &[Document],
@@ -117,10 +117,10 @@ pub fn edit_documents(
     written(Source { text, documents, json }, &kept, &added)
 }
 
-/// Makes the documents of a text mean these values, whatever they are: one for each.
+/// Sets each document to the corresponding value, which need not be a Kubernetes object.
 ///
 /// # Errors
-/// As [`edit`].
+/// Same as [`edit`].
 pub fn edit_values(text: &str, values: &[Value], json: bool) -> Result<Edited, EditError> {
     let documents = read::documents(text, &Limits::default()).map_err(EditError::Read)?;
     if documents.len() != values.len() {
@@ -139,11 +139,11 @@ fn written(
         return Ok(Edited { text: None, comments_lost: 0 });
     }
     let expected = || kept.iter().map(|(_, value)| value.as_ref()).chain(added.iter().copied());
-    // Nearly every edit in place is right, so each is looked at by itself only if the whole is not.
+    // In-place edits are almost always correct, so verify each one only if the result is wrong.
     for trust in [Trust::InPlace, Trust::Checked] {
         let result = assembled(source, kept, added, trust);
         let Ok(again) = read::documents(&result, &Limits::default()) else { continue };
-        // A member that is there twice means what the last one says, and looks like something else.
+        // Reject new duplicate keys: the last one wins, which misleads a human reader.
         let replaced =
             |documents: &[Document]| documents.iter().map(|d| d.replaced.len()).sum::<usize>();
         let same = again.iter().map(|document| &document.value).eq(expected());
@@ -156,7 +156,7 @@ fn written(
     Err(unfaithful(source.text))
 }
 
-/// Why an edit failed that nobody expects to. YAML takes a carriage return alone for a line end.
+/// Explains a failed round trip. One cause is a lone carriage return, a line break in YAML.
 fn unfaithful(text: &str) -> EditError {
     let lone =
         |(at, _): &(usize, &str)| text.get(at + 1..).is_some_and(|rest| !rest.starts_with('\n'));
@@ -166,12 +166,12 @@ fn unfaithful(text: &str) -> EditError {
     })
 }
 
-/// Which edits in place are used.
+/// When in-place edits are verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Trust {
-    /// All that could be made.
+    /// Only after the whole file is assembled.
     InPlace,
-    /// Those that were read again, each in its own document.
+    /// Also after each document is edited.
     Checked,
 }
 
@@ -188,7 +188,7 @@ fn assembled(
     }
     for (at, (document, wanted)) in kept.iter().enumerate() {
         let written = text.get(document.span.clone()).unwrap_or_default();
-        // What comes behind a text without a last line feed may change what its last line means.
+        // Appending to a file without a final newline can change the value on its last line.
         let ends = added.is_empty() || at + 1 < kept.len() || written.ends_with('\n');
         if **wanted == document.value && (ends || trust == Trust::InPlace) {
             result.push_str(written);
@@ -203,8 +203,8 @@ fn assembled(
     result
 }
 
-/// What stands above the first document and stays if that goes: a byte order mark, and comments that a
-/// line without text or a `---` parts from it.
+/// The header to keep if the first document is removed: a byte order mark, and comments that are
+/// separated from the document by a blank line or `---`.
 fn head<'t>(source: Source<'t>, kept: &Document) -> &'t str {
     let gone = source.documents.first().filter(|first| first.span.start < kept.span.start);
     let Some(above) = gone.and_then(|gone| source.text.get(..gone.node.span.start)) else {
@@ -223,7 +223,7 @@ fn head<'t>(source: Source<'t>, kept: &Document) -> &'t str {
     if head.contains('#') { head } else { above.get(..mark).unwrap_or_default() }
 }
 
-/// What a document is after the edits; `None` if nothing of it remains.
+/// The value of a document after the edits, or `None` if the document is removed.
 fn after<'v>(
     value: &'v Value,
     edits: &BTreeMap<ResourceId, Edit<'v>>,
@@ -252,8 +252,8 @@ fn after<'v>(
     }
 }
 
-/// The text of a document with another value. If something follows that must begin a line, this does
-/// not say that it `ends` one already.
+/// Renders a document with a new value. `ends` is false if the document lacks a final newline and
+/// needs one because more text follows.
 fn changed(
     source: Source<'_>,
     document: &Document,
@@ -262,7 +262,7 @@ fn changed(
     ends: bool,
 ) -> String {
     let mut whole = BTreeSet::new();
-    // Each round writes more of the document again, so it comes to an end.
+    // Each attempt rewrites more of the document, so the loop terminates.
     while let Some(mut spliced) = document::splice(source, document, wanted, &whole) {
         if !ends && !spliced.text.ends_with('\n') {
             spliced.text.push_str(scan::line_end(source.text, document.span.start));
@@ -275,7 +275,7 @@ fn changed(
                 let mut wrong = Vec::new();
                 differences(&Pointer::default(), wanted, &again.value, &mut wrong);
                 if wrong.is_empty() {
-                    // Else a member is there twice, which only the whole document can mend.
+                    // A new duplicate key can only be fixed by rewriting the whole document.
                     if again.replaced.len() <= document.replaced.len() {
                         return spliced.text;
                     }
@@ -295,7 +295,7 @@ fn changed(
     anew(source, document, wanted)
 }
 
-/// Adds a value to those that are written again; if it is one of them, the one around it.
+/// Marks a value for rewriting or, if it is already marked, its nearest unmarked ancestor.
 fn widen(whole: &mut BTreeSet<Pointer>, mut at: Pointer) {
     while whole.contains(&at) {
         let around = at.as_str().rsplit_once('/').and_then(|(around, _)| around.parse().ok());
@@ -305,7 +305,7 @@ fn widen(whole: &mut BTreeSet<Pointer>, mut at: Pointer) {
     whole.insert(at);
 }
 
-/// The smallest values that are not as wanted.
+/// Collects pointers to the innermost values that differ.
 fn differences(at: &Pointer, wanted: &Value, found: &Value, wrong: &mut Vec<Pointer>) {
     match (wanted, found) {
         _ if wanted == found => {}
@@ -327,22 +327,22 @@ fn differences(at: &Pointer, wanted: &Value, found: &Value, wrong: &mut Vec<Poin
     }
 }
 
-/// Where a problem is in its text.
+/// The approximate byte offset of a problem.
 fn byte(text: &str, problem: &Problem) -> usize {
     let index = |count: u32| usize::try_from(count.saturating_sub(1)).unwrap_or(usize::MAX);
     let lines = text.split_inclusive('\n').take(index(problem.line));
     lines.map(str::len).sum::<usize>() + index(problem.column)
 }
 
-/// A document that is written again. What stands above its content stays.
+/// Rewrites a document from scratch, keeping the lines above its content.
 fn anew(source: Source<'_>, document: &Document, wanted: &Value) -> String {
     let (start, content) = (document.span.start, document.node.span.start);
     let line = scan::line_start(source.text, content);
     let above = source.text.get(start..line).unwrap_or_default();
-    // What follows the marker on its own line is content.
+    // Content can start on the same line as the `---` marker.
     let marked = source.text.get(line..content).is_some_and(|line| line.starts_with("---"));
     let fresh = fresh(source, Some(document), wanted);
-    // By its end the next document begins, if that has no `---`.
+    // Keep a closing `...`: the next document may have no `---`.
     let old = source.text.get(document.span.clone()).unwrap_or_default();
     let closed = old.lines().any(|line| line.trim_end() == "..." || line.starts_with("... "));
     let (begin, close) = (if marked { "---\n" } else { "" }, if closed { "...\n" } else { "" });
@@ -350,7 +350,7 @@ fn anew(source: Source<'_>, document: &Document, wanted: &Value) -> String {
     format!("{above}{}", line_ends(end, &format!("{begin}{fresh}{close}")))
 }
 
-/// A new document behind the others.
+/// Renders a document to append after `above`, with a separator if needed.
 fn appended(source: Source<'_>, above: &str, value: &Value) -> String {
     let body = fresh(source, None, value);
     let separator = match above {
@@ -371,7 +371,7 @@ fn fresh(source: Source<'_>, document: Option<&Document>, value: &Value) -> Stri
     text
 }
 
-/// `new` with these line ends.
+/// Converts the line endings of `new` to `end`.
 fn line_ends(end: &str, new: &str) -> String {
     if end == "\n" { new.to_owned() } else { new.replace('\n', end) }
 }

@@ -5,14 +5,14 @@ use serde_json::{Map, Value};
 use super::scalar::{Plain, plain};
 use crate::document::canonical::float_text;
 
-/// How many columns things are indented.
+/// Indentation widths, in columns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Indent {
-    /// From a name to the names beneath it.
+    /// From a key to its nested keys.
     pub map: usize,
-    /// From a name to the dashes beneath it; 0 puts them in its own column.
+    /// From a key to the dashes of its list. 0 aligns them with the key.
     pub list: usize,
-    /// From a dash to what it introduces.
+    /// From a dash to the item's content.
     pub item: usize,
 }
 
@@ -22,12 +22,12 @@ impl Default for Indent {
     }
 }
 
-/// The text of one document in block style, ending with a line feed.
+/// Renders a document in block style, with a final newline.
 pub fn document(value: &Value) -> String {
     document_as(value, Indent::default())
 }
 
-/// As [`document`], indented like other text.
+/// Like [`document`], with the given indentation.
 pub fn document_as(value: &Value, indent: Indent) -> String {
     let mut out = String::new();
     match value {
@@ -46,7 +46,7 @@ pub fn document_as(value: &Value, indent: Indent) -> String {
     out
 }
 
-/// One member of a block map whose names stand in `column`: from its name to its last line feed.
+/// Renders a member of a block map at `column`, from its key to its final newline.
 pub fn member(name: &str, value: &Value, column: usize, indent: Indent) -> String {
     let mut out = String::new();
     block_name(name, column, &mut out);
@@ -54,17 +54,17 @@ pub fn member(name: &str, value: &Value, column: usize, indent: Indent) -> Strin
     out
 }
 
-/// One item of a block list whose dashes stand in `column`: from its dash to its last line feed.
+/// Renders an item of a block list at `column`, from its dash to its final newline.
 pub fn item(value: &Value, column: usize, indent: Indent) -> String {
     let mut out = String::from("-");
     after_dash(value, column, indent, &mut out);
     out
 }
 
-/// Longest name that can stand before a colon, in characters (YAML 1.2.2, 7.4.2).
+/// The maximum length of an implicit key, in characters (YAML 1.2.2, 7.4.2).
 const LONGEST: usize = 1024;
 
-/// Writes a name and its colon. One that is too long stands behind a question mark.
+/// Writes a key and its colon. A long key uses the explicit `? key` form.
 fn block_name(name: &str, column: usize, out: &mut String) {
     let name = scalar_text(name, false);
     if name.chars().count() <= LONGEST {
@@ -78,7 +78,7 @@ fn block_name(name: &str, column: usize, out: &mut String) {
     out.push(':');
 }
 
-/// The same between braces.
+/// Adds the colon to a flow map key. A long key uses the explicit `? key` form.
 pub fn flow_name(name: &str) -> String {
     match name.chars().count() <= LONGEST {
         true => format!("{name}:"),
@@ -86,7 +86,7 @@ pub fn flow_name(name: &str) -> String {
     }
 }
 
-/// Writes the lines of a map or list whose names or dashes stand in `column`.
+/// Writes a block map or list with its keys or dashes at `column`.
 pub fn lines(value: &Value, column: usize, indent: Indent, out: &mut String) {
     match value {
         Value::Object(map) => {
@@ -107,7 +107,7 @@ pub fn lines(value: &Value, column: usize, indent: Indent, out: &mut String) {
     }
 }
 
-/// Writes what follows the colon of a name in `column`, to its last line feed.
+/// Writes the value for a key at `column`, including the final newline.
 pub fn after_colon(value: &Value, column: usize, indent: Indent, out: &mut String) {
     match value {
         Value::Object(map) if !map.is_empty() => {
@@ -130,12 +130,12 @@ pub fn after_colon(value: &Value, column: usize, indent: Indent, out: &mut Strin
     }
 }
 
-/// Writes what follows a dash in `column`, to its last line feed.
+/// Writes the value for a dash at `column`, including the final newline.
 pub fn after_dash(value: &Value, column: usize, indent: Indent, out: &mut String) {
     let inner = column + indent.item;
     pad(indent.item - 1, out);
     match value {
-        // The first part stands on the line of the dash.
+        // The first entry shares a line with the dash.
         Value::Object(map) if !map.is_empty() => {
             for (at, (name, value)) in in_order(map).enumerate() {
                 pad(if at == 0 { 0 } else { inner }, out);
@@ -159,7 +159,7 @@ pub fn after_dash(value: &Value, column: usize, indent: Indent, out: &mut String
     }
 }
 
-/// A value on one line, in braces and brackets where it has parts.
+/// Renders a value on one line in flow style.
 pub fn flow(value: &Value) -> String {
     match value {
         Value::Null => "null".to_owned(),
@@ -178,7 +178,7 @@ pub fn flow(value: &Value) -> String {
     }
 }
 
-/// A text in double quotes, with JSON's escapes and those that keep it on one printable line.
+/// Double-quotes a string, escaping it so that it fits on one printable line.
 pub fn double_quoted(text: &str) -> String {
     let mut out = String::from("\"");
     for c in text.chars() {
@@ -197,19 +197,19 @@ pub fn double_quoted(text: &str) -> String {
     out
 }
 
-/// A text as a scalar on one line: plain where that is safe, else in double quotes.
+/// Renders a string on one line: plain if that is safe, otherwise double-quoted.
 pub fn scalar_text(text: &str, in_flow: bool) -> String {
     if safe_plain(text, in_flow) { text.to_owned() } else { double_quoted(text) }
 }
 
-/// Whether both versions read this plain scalar as this very text, in block or flow context.
+/// Whether YAML 1.1 and 1.2 both parse `text`, unquoted, as exactly that string.
 pub fn safe_plain(text: &str, in_flow: bool) -> bool {
     let first = |c: char| {
         c.is_ascii_alphanumeric()
             || matches!(c, '/' | '.' | '_' | '<' | '(' | '$')
             || (!c.is_ascii() && printable(c) && !('\u{2018}'..='\u{201f}').contains(&c))
     };
-    // An option of a command: `--port=80`, `-c`.
+    // A command-line option, such as `--port=80` or `-c`.
     let option = text.strip_prefix("--").or_else(|| text.strip_prefix('-'));
     let option = option.is_some_and(|name| name.starts_with(|c: char| c.is_ascii_alphabetic()));
     plain(text) == Plain::Value(text.into())
@@ -224,8 +224,8 @@ pub fn safe_plain(text: &str, in_flow: bool) -> bool {
         && !text.starts_with("...")
 }
 
-/// Whether a plain scalar may stay one with this text, which no reader takes for anything else.
-/// `old` is how it is written so far: readers of the file take its punctuation.
+/// Whether an existing plain scalar can be set to `text` without adding quotes. Punctuation in its
+/// current source, `old`, is allowed because the file's parsers already accept it.
 pub fn stays_plain(text: &str, old: &str, in_flow: bool) -> bool {
     let mut letters = text.chars();
     let first = letters.next().is_some_and(|c| !",[]{}#&*!|>'\"%@` ".contains(c));
@@ -248,19 +248,19 @@ fn is_word(text: &str) -> bool {
     WORDS.iter().any(|word| text.eq_ignore_ascii_case(word))
 }
 
-/// Texts that some reader, in some case of its letters, takes for something else.
+/// Words that some parsers read as non-strings, in at least one capitalization.
 const WORDS: [&str; 12] =
     ["null", "true", "false", "yes", "no", "on", "off", "y", "n", "inf", "infinity", "nan"];
 
-/// Whether a text begins as a number, a time or a date does: readers differ in what follows, so none
-/// is left to guess.
+/// Whether a string starts like a number, time or date. Parsers disagree on these, so they are
+/// quoted.
 fn may_be_number(text: &str) -> bool {
     let rest = text.trim_start_matches(['-', '+', '.', '_']);
     rest.starts_with(|c: char| c.is_ascii_digit()) || text.starts_with("._")
 }
 
-/// Whether a text is digits, perhaps a fraction, and one unit: `100m`, `1.5Gi`, `50%`, `30s`. No
-/// reader takes these for a number, and manifests are full of them.
+/// Whether a string is a number with a unit, such as `100m`, `1.5Gi`, `50%` or `30s`. These are
+/// common in manifests, and no parser reads them as numbers.
 fn is_quantity(text: &str) -> bool {
     const UNITS: [&str; 12] = ["m", "k", "M", "G", "T", "Ki", "Mi", "Gi", "Ti", "%", "s", "h"];
     let digits = |part: &str| !part.is_empty() && part.bytes().all(|c| c.is_ascii_digit());
@@ -270,8 +270,7 @@ fn is_quantity(text: &str) -> bool {
     digits(whole) && digits(fraction) && UNITS.contains(&unit)
 }
 
-/// Whether nobody takes a character outside of quotes for another one: spaces have many forms, and some
-/// characters have no width.
+/// Whether a character is safe unquoted. Excludes unusual spaces and zero-width characters.
 fn shown_plain(c: char) -> bool {
     let unseen = matches!(c, '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2060}');
     printable(c) && (c == ' ' || !c.is_whitespace()) && !unseen
@@ -286,7 +285,7 @@ fn number_text(number: &serde_json::Number) -> String {
         return number.to_string();
     }
     let text = float_text(number.as_f64().unwrap_or_default());
-    // YAML 1.1 takes an exponent only behind a point.
+    // YAML 1.1 requires a decimal point before an exponent.
     match text.split_once('e') {
         Some((mantissa, exponent)) if !mantissa.contains('.') => format!("{mantissa}.0e{exponent}"),
         Some(_) | None if text.contains('.') => text,
@@ -294,8 +293,8 @@ fn number_text(number: &serde_json::Number) -> String {
     }
 }
 
-/// The members by their names: a map is in that order only as `serde_json` is built here, and another
-/// crate may ask for it to be built otherwise.
+/// The members sorted by key. `serde_json` maps are only sorted as long as no dependency enables
+/// `preserve_order`.
 fn in_order(map: &Map<String, Value>) -> impl Iterator<Item = (&String, &Value)> {
     let mut members: Vec<_> = map.iter().collect();
     members.sort_unstable_by_key(|(name, _)| *name);
@@ -306,8 +305,8 @@ fn pad(column: usize, out: &mut String) {
     out.extend(std::iter::repeat_n(' ', column));
 }
 
-/// A text of several lines as a literal block where that can hold it; else on one line. The block is
-/// indented by `indent` from the `column` of its name or dash.
+/// Writes a multi-line string as a literal block if possible, and any other string on one line.
+/// The block is indented by `indent` from the `column` of its key or dash.
 fn block_text(text: &str, column: usize, indent: usize, out: &mut String) {
     let body = text.trim_end_matches('\n');
     if !text.contains('\n') || !fits_literal(text) {
@@ -335,15 +334,15 @@ fn block_text(text: &str, column: usize, indent: usize, out: &mut String) {
     out.extend(std::iter::repeat_n('\n', ends.saturating_sub(1)));
 }
 
-/// Whether a block scalar can hold a text: it has no escapes, and readers see line breaks in more than
-/// line feeds.
+/// Whether a block scalar can represent a string. It has no escapes, and parsers treat some
+/// characters other than `\n` as line breaks.
 pub fn fits_literal(text: &str) -> bool {
     let keep = |c: char| c == '\n' || c == '\t' || printable(c);
     !text.trim_end_matches('\n').is_empty() && text.chars().all(keep)
 }
 
-/// Whether the indentation of a block scalar must be told, because its first line with content does
-/// not show it.
+/// Whether a block scalar needs an indentation indicator because its content starts with
+/// whitespace.
 pub fn needs_indicator(text: &str) -> bool {
     let mut lines = text.split('\n');
     lines.find(|line| !line.is_empty()).is_some_and(|line| line.starts_with([' ', '\t']))

@@ -1,5 +1,5 @@
-//! Kustomization files: which files of a folder they name, and how their lists follow files that come
-//! and go. Source: Kustomize, `api/types/kustomization.go`.
+//! Reads the file lists of a Kustomization and updates them when files are added or removed.
+//! Source: Kustomize, `api/types/kustomization.go`.
 
 use std::collections::BTreeSet;
 
@@ -9,24 +9,24 @@ use super::diagnostic::Problem;
 use super::edit::{self, EditError, Edited};
 use super::{Limits, object, read, text};
 
-/// Members that list objects, by paths.
+/// Fields that list paths of resources.
 const OBJECTS: [&str; 4] = ["resources", "bases", "components", "crds"];
-/// Members that list paths of files that change objects, or make some.
+/// Fields that list paths of files that modify or generate objects.
 const PATCHES: [&str; 5] =
     ["patchesStrategicMerge", "transformers", "generators", "validators", "configurations"];
-/// Members that list maps with a `path` of such a file.
+/// Fields that list such files as maps with a `path`.
 const PATCHES_BY_PATH: [&str; 3] = ["patches", "patchesJson6902", "replacements"];
 
-/// The paths, as they are written, of files that say how objects are changed and are none themselves.
+/// The unresolved paths of patches and other files that modify objects instead of declaring them.
 pub fn patches(kustomization: &Value) -> impl Iterator<Item = &str> {
     let plain = PATCHES.iter().flat_map(|name| list(kustomization, name)).filter_map(Value::as_str);
     let by_path = PATCHES_BY_PATH.iter().flat_map(|name| list(kustomization, name));
     let by_path = by_path.filter_map(|item| item.get("path")?.as_str());
-    // A patch may also stand in the list itself.
+    // Skip inline patches.
     plain.chain(by_path).filter(|path| !path.contains('\n'))
 }
 
-/// The paths, as they are written, of objects and folders that are built.
+/// The unresolved paths of the manifests and folders to build.
 pub fn resources(kustomization: &Value) -> impl Iterator<Item = &str> {
     OBJECTS.iter().flat_map(|name| list(kustomization, name)).filter_map(Value::as_str)
 }
@@ -35,10 +35,10 @@ fn list<'v>(value: &'v Value, name: &str) -> impl Iterator<Item = &'v Value> {
     value.get(name).and_then(Value::as_array).into_iter().flatten()
 }
 
-/// What a Kustomization says: Kustomize reads one document. `None` if there is none.
+/// Parses a Kustomization. Kustomize reads only the first document; `None` if there is none.
 ///
 /// # Errors
-/// The first [`Problem`] of a text that cannot be read.
+/// The first [`Problem`] if the file cannot be parsed.
 pub fn first_document(bytes: &[u8]) -> Result<Option<Value>, Problem> {
     let documents = read::documents(text::utf8(bytes)?, &Limits::default());
     let unread = |problems: Vec<Problem>| {
@@ -47,19 +47,19 @@ pub fn first_document(bytes: &[u8]) -> Result<Option<Value>, Problem> {
     Ok(documents.map_err(unread)?.into_iter().next().map(|document| document.value))
 }
 
-/// Whether a path lies in a folder, or is it; everything lies in the root, whose path is empty.
+/// Whether `path` is `folder` or is inside it. The empty folder is the root.
 pub fn is_within(path: &str, folder: &str) -> bool {
     folder.is_empty()
         || path.strip_prefix(folder).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
-/// The folder of a path, and the name in it.
+/// Splits a path into its folder and file name.
 pub fn split(path: &str) -> (&str, &str) {
     path.rsplit_once('/').unwrap_or(("", path))
 }
 
-/// What an entry of a Kustomization in `folder` names, as a path beneath the same root; `None` for an
-/// address, and for what lies outside of the root.
+/// Resolves an entry of the Kustomization in `folder` to a root-relative path. Returns `None` for
+/// URLs and for paths outside the root.
 pub fn resolve(folder: &str, entry: &str) -> Option<String> {
     if entry.starts_with('/') || entry.contains("://") {
         return None;
@@ -75,11 +75,11 @@ pub fn resolve(folder: &str, entry: &str) -> Option<String> {
     Some(parts.join("/"))
 }
 
-/// The text of the Kustomization at `path` once these files have come and gone, by their paths beneath
-/// the same root; `None` where it stays as it is.
+/// Updates the Kustomization at `path` for added and removed files, all given as root-relative
+/// paths. Returns `None` if nothing changes.
 ///
-/// A new file is listed by the Kustomization of its own folder, and by one above that lists files of
-/// this folder already.
+/// A new file is added to the Kustomization in its own folder, and to one in a parent folder that
+/// already lists its siblings.
 ///
 /// # Errors
 /// [`EditError`], if the text cannot be read or changed.
@@ -91,7 +91,7 @@ pub fn follow(
 ) -> Result<Option<String>, EditError> {
     let documents = read::documents(text, &Limits::default()).map_err(EditError::Read)?;
     let (folder, _) = split(path);
-    // Kustomize reads one document; more of them are nobody's list.
+    // Kustomize ignores all documents but the first.
     let mut values: Vec<Value> = documents.into_iter().map(|document| document.value).collect();
     let Some(first) = values.first_mut() else { return Ok(None) };
     let next = followed(folder, first, added, removed);
@@ -120,7 +120,7 @@ fn followed(
         let Some(Value::Array(entries)) = members.get_mut(*name) else { continue };
         let before = entries.len();
         entries.retain(|entry| !gone(entry));
-        // Without any member, Kustomize calls the file empty and stops.
+        // Keep `resources`: Kustomize rejects a file without any fields as empty.
         if entries.is_empty() && before > 0 && *name != "resources" {
             members.remove(*name);
         }
@@ -139,8 +139,8 @@ fn followed(
     next
 }
 
-/// The Kustomization in `folder` after an edit, without what follows from files that come and go: their
-/// entries are as they were before. Equal to `before` where nothing else was edited but the order.
+/// Returns `after` with the entries for added and removed files reverted. The result equals
+/// `before` if the edit did nothing else, apart from reordering entries.
 pub fn without_followed(
     folder: &str,
     (before, after): (&Value, &Value),
@@ -172,8 +172,8 @@ pub fn without_followed(
     kept
 }
 
-/// Whether an entry of a Kustomization in `folder` names one of these files, or the folder of a Kustomization
-/// among them.
+/// Whether an entry of the Kustomization in `folder` refers to one of `files`, or to a folder whose
+/// Kustomization is among them.
 fn is_of(folder: &str, entry: &Value, files: &BTreeSet<&str>) -> bool {
     let path = entry.as_str().or_else(|| entry.get("path")?.as_str());
     let path = path.and_then(|path| resolve(folder, path));
@@ -186,16 +186,16 @@ fn is_of(folder: &str, entry: &Value, files: &BTreeSet<&str>) -> bool {
     })
 }
 
-/// What does not fit in a Kustomization once files have come and gone.
+/// The entries of a Kustomization that are out of date after files were added or removed.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Unfitting {
-    /// Entries whose files are gone.
+    /// Entries for removed files.
     pub listed: Vec<String>,
-    /// New manifests that it does not list, though it lists those beside them.
+    /// New manifests that are not listed although their siblings are.
     pub unlisted: Vec<String>,
 }
 
-/// See [`Unfitting`].
+/// Compares the file lists of a Kustomization with the added and removed files.
 pub fn unfitting(
     folder: &str,
     kustomization: &Value,
@@ -219,7 +219,8 @@ pub fn unfitting(
     }
 }
 
-/// Whether a Kustomization in `folder` lists the files that stand beside this one, and not yet itself.
+/// Whether the Kustomization in `folder` should list `path` but does not yet: the file is in that
+/// folder, or its siblings are listed.
 pub fn lists_beside(folder: &str, kustomization: &Value, path: &str) -> bool {
     let (own, _) = split(path);
     if !is_within(own, folder) {
@@ -238,7 +239,7 @@ pub fn lists_beside(folder: &str, kustomization: &Value, path: &str) -> bool {
     beside
 }
 
-/// A path beneath `folder` as that folder sees it.
+/// Makes a path relative to `folder`.
 fn relative<'p>(folder: &str, path: &'p str) -> &'p str {
     match folder {
         "" => path,
@@ -279,7 +280,7 @@ mod tests {
         );
         let gone = after("base/kustomization.yaml", text, &[], &["base/old.yaml"]).unwrap();
         assert_eq!(gone, text.replace("- old.yaml\n", ""));
-        // Files of other folders, and files that it has.
+        // Files in other folders, and files that are already listed.
         for added in [&["other/new.yaml"][..], &["web.yaml"], &[]] {
             assert_eq!(after("kustomization.yaml", text, added, &["other/old.yaml"]), None);
         }

@@ -1,13 +1,13 @@
-//! How deep and how large a value is, measured before it is copied.
+//! Measures the depth and size of a value before it is copied.
 
 use serde_json::Value;
 
 use crate::document::canonical::MAX_DEPTH;
 
-/// Deepest nesting of an object, so that the plan around it stays within its own limit.
+/// The maximum nesting of an object, chosen so that the enclosing plan stays within its own limit.
 pub const BODY_DEPTH: usize = MAX_DEPTH - 8;
 
-/// How many lists and maps lie in each other.
+/// The nesting depth of lists and maps.
 pub fn depth(value: &Value) -> usize {
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => 0,
@@ -16,8 +16,7 @@ pub fn depth(value: &Value) -> usize {
     }
 }
 
-/// Bytes that a value takes in memory, roughly; `None` beyond `most`, found without looking at the
-/// rest of it.
+/// Estimates the memory used by a value, in bytes. Returns `None` as soon as it exceeds `most`.
 pub fn weight(value: &Value, most: usize) -> Option<usize> {
     fn take(value: &Value, left: usize) -> Option<usize> {
         let left = left.checked_sub(size_of::<Value>())?;

@@ -1,5 +1,4 @@
-//! Manifest text and the objects in it: a strict reader, an emitter, and an editor that keeps what
-//! it does not change. Pure.
+//! Kubernetes manifests: a strict parser, an emitter and a format-preserving editor. Does no I/O.
 
 pub mod bookkeeping;
 pub mod cloudformation_tags;
@@ -24,12 +23,12 @@ pub mod secret_values;
 pub mod limits;
 pub mod text;
 
-/// What a text may be at most.
+/// Size limits for parsing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Bytes of one text, and of all that aliases expand to.
+    /// The maximum size of the input, and of all alias expansions together.
     pub max_bytes: usize,
-    /// Nesting of lists and maps.
+    /// The maximum nesting of lists and maps.
     pub max_depth: usize,
 }
 

@@ -1,18 +1,18 @@
-//! What the API server takes as the name of an object, a namespace, a kind or a group.
+//! Validates object names, namespaces, kinds and groups as the API server does.
 //!
-//! Source: k8s.io/apimachinery, `pkg/util/validation` and `pkg/api/validate/content`; the validation of
-//! each API group; OpenShift, whose own server has users and images of any name.
+//! Sources: k8s.io/apimachinery, `pkg/util/validation` and `pkg/api/validate/content`; the
+//! validation of each API group; OpenShift, which allows arbitrary names for users and images.
 
 use crate::document::ids::Label;
 
-/// Kinds whose names need only fit into the path of a URL.
+/// Kinds whose names only have to be valid URL path segments.
 const ANY_NAME: [(&str, &str); 3] = [
     ("apiregistration.k8s.io", "APIService"),
     ("certificates.k8s.io", "ClusterTrustBundle"),
     ("networking.k8s.io", "IPAddress"),
 ];
 
-/// Groups of such kinds.
+/// Groups in which that applies to every kind.
 const ANY_NAMES: [&str; 5] = [
     "authorization.openshift.io",
     "image.openshift.io",
@@ -21,7 +21,7 @@ const ANY_NAMES: [&str; 5] = [
     "user.openshift.io",
 ];
 
-/// What a name must be, in words.
+/// Describes a valid RFC 1123 label, for error messages.
 pub(super) const LABEL: &str = "1 to 63 of a-z, 0-9 and -, with a letter or digit at either end";
 const SUBDOMAIN: &str =
     "up to 253 of a-z, 0-9, - and ., with a letter or digit at either end of each part";
@@ -30,7 +30,7 @@ const SEGMENT: &str = "no `/`, `%` or control character, and not `.` or `..`";
 /// Checks the name of an object of this group and kind.
 ///
 /// # Errors
-/// What it must be, in words.
+/// A description of the violated rule.
 pub(super) fn object_name(group: &str, kind: &str, name: &str) -> Result<(), &'static str> {
     let (good, rule) = if ANY_NAMES.contains(&group) || ANY_NAME.contains(&(group, kind)) {
         (is_path_segment(name), SEGMENT)
@@ -59,7 +59,7 @@ pub(super) fn is_subdomain(text: &str) -> bool {
     text.len() <= 253 && text.split('.').all(part)
 }
 
-/// A kind: a label that begins with a letter, in any case of its letters.
+/// A valid kind is a mixed-case label that starts with a letter.
 pub(super) fn is_kind(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_alphabetic()) && is_label(&text.to_ascii_lowercase())
 }

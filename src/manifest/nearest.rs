@@ -1,6 +1,6 @@
-//! The known name that somebody may have meant by an unknown one.
+//! "Did you mean" suggestions for misspelled names.
 
-/// The known name nearest to an unknown one, if any is near.
+/// The known name most similar to `name`, if any is close enough.
 pub fn nearest<'k>(name: &str, known: impl Iterator<Item = &'k str>) -> Option<&'k str> {
     let short: String = name.chars().take(60).collect();
     let scored = known.map(|known| (strsim::jaro_winkler(&short, known), known));

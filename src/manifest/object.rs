@@ -1,5 +1,4 @@
-//! What is known of a Kubernetes object before any cluster is asked: its identity, where its file
-//! stands, and what may not be written in it.
+//! Offline checks of a Kubernetes object: its identity, default file path and forbidden fields.
 
 use serde_json::Value;
 use thiserror::Error;
@@ -13,9 +12,9 @@ use crate::document::operation::{ResourceRef, is_secret_kind};
 use crate::document::root_module::{self, MODULE_GROUP};
 use crate::document::stack::STACK_GROUP;
 
-/// An object for people: `Secret shop/db`, `Namespace shop`. The group tells apart what is not of the
-/// core API or a built-in one: kinds of other makers may bear the name of a built-in one. A type of a
-/// stack has its maker in it.
+/// Formats an ID for display, such as `Secret shop/db` or `Namespace shop`. Third-party kinds get
+/// their group appended because they can share a name with a built-in kind. CloudFormation types
+/// already include their vendor.
 pub fn words(id: &ResourceId) -> String {
     if let Some(path) = edited_file::path_of(id) {
         return format!("{} {path}", id.kind);
@@ -32,9 +31,9 @@ pub fn words(id: &ResourceId) -> String {
     }
 }
 
-/// What a receipt names, for people: an object, or the path of a file as it is.
+/// Formats a receipt item for display. An item is an object ID or a file path, which is kept as is.
 pub fn item_words(item: &str) -> String {
-    // A kind begins with a capital letter, and a group has a dot or is one of a few.
+    // A kind starts with a capital letter, and a group either has a dot or is well known.
     let is_object = |id: &ResourceId| {
         let known = id.group.contains('.') || is_builtin(&id.group) || id.group == STACK_GROUP;
         known
@@ -47,20 +46,20 @@ pub fn item_words(item: &str) -> String {
     }
 }
 
-/// Why a value is not an object that can be changed.
+/// Why a value is not a valid Kubernetes object.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ObjectError {
-    /// A member that every object has is missing or not a text.
+    /// A required field is missing, empty or not a string.
     #[error("{0} is missing, empty, or not a text")]
     Missing(&'static str),
-    /// A name that the API would not take.
+    /// A name that the API server would reject.
     #[error("{member} {text:?} is not a name that Kubernetes takes: {rule}")]
     Name {
-        /// The member.
+        /// The field.
         member: &'static str,
-        /// What stands there.
+        /// The invalid value.
         text: String,
-        /// What it must be.
+        /// The violated rule.
         rule: &'static str,
     },
     /// A namespaced kind without a namespace.
@@ -82,20 +81,20 @@ pub enum ObjectError {
     /// A whole list where one object is expected.
     #[error("{0} is a list, not an object")]
     List(String),
-    /// An object that other readers take for a list of objects.
+    /// An object that other tools would treat as a list of objects.
     #[error("{0} has a top-level `items`, and readers take whatever has one for a list of objects")]
     Items(String),
-    /// A kind that differs from a known one in the case of its letters alone.
+    /// A kind that differs from a built-in kind only in case.
     #[error("kind {kind} is spelled {known}")]
     Spelling {
-        /// What stands there.
+        /// The kind as written.
         kind: String,
         /// The kind as the API spells it.
         known: &'static str,
     },
 }
 
-/// Fields that only the server writes, with `generateName`, which leaves the identity open.
+/// Fields that only the server sets, plus `generateName`, which lets the server choose the name.
 pub const SERVER_OWNED: [&str; 9] = [
     "/status",
     "/metadata/uid",
@@ -108,31 +107,30 @@ pub const SERVER_OWNED: [&str; 9] = [
     "/metadata/generateName",
 ];
 
-/// Items of a list, whatever its name; `None` for everything else. kubectl and every other reader on
-/// the unstructured decoder of apimachinery takes each document with a top-level `items` for a list,
-/// so nothing that has one is an object: see [`identity`].
+/// The items of a `List` or `*List` kind. kubectl and other users of apimachinery's unstructured
+/// decoder treat any document with a top-level `items` as a list, so [`identity`] rejects such
+/// documents.
 pub fn list_items(value: &Value) -> Option<&Vec<Value>> {
     let kind = value.get("kind")?.as_str()?;
     let items = value.get("items")?.as_array()?;
     kind.ends_with("List").then_some(items)
 }
 
-/// Whether a value has a top-level `items` of any type, in any case of its letters: readers differ
-/// in whether the case matters.
+/// Whether a value has a top-level `items` of any type. Ignores case, because some parsers do.
 pub fn has_items(value: &Value) -> bool {
     value.as_object().is_some_and(|members| members.keys().any(|name| is_items(name)))
 }
 
-/// Whether some reader takes a member of this name for `items`. Source: Go, `encoding/json`, which
-/// folds the case of names, that of U+017F too.
+/// Whether a parser could read this key as `items`. Go's `encoding/json` folds the case of keys,
+/// including U+017F.
 pub fn is_items(name: &str) -> bool {
     name.to_uppercase() == "ITEMS"
 }
 
-/// Items of a `List`, or the value back.
+/// Converts a `List` into its items.
 ///
 /// # Errors
-/// The value, if it is no list.
+/// Returns the value if it is not a list.
 pub fn into_list_items(mut value: Value) -> Result<Vec<Value>, Value> {
     if list_items(&value).is_none() {
         return Err(value);
@@ -143,10 +141,10 @@ pub fn into_list_items(mut value: Value) -> Result<Vec<Value>, Value> {
     }
 }
 
-/// Who an object says it is, every part checked.
+/// Extracts and validates the identity of an object.
 ///
 /// # Errors
-/// [`ObjectError`], which names the member.
+/// [`ObjectError`], which names the invalid field.
 pub fn identity(value: &Value) -> Result<ResourceRef, ObjectError> {
     let text = |pointer: &str, member: &'static str| match value.pointer(pointer) {
         Some(Value::String(text)) if !text.is_empty() => Ok(text.clone()),
@@ -206,8 +204,8 @@ pub fn check(resource: ResourceRef) -> Result<ResourceRef, ObjectError> {
     }
 }
 
-/// Whether two names stand for the same object, where `default` is the namespace of objects that name
-/// none: it counts for every kind that is not known to be cluster-scoped.
+/// Whether two references name the same object. A missing namespace means `default`, unless the
+/// kind is known to be cluster-scoped.
 pub fn is_same(one: &ResourceRef, other: &ResourceRef, default: Option<&Label>) -> bool {
     let (group, kind) = (one.group(), one.kind.as_str());
     let default = default.filter(|_| is_cluster_scoped(group, kind) != Some(true));
@@ -219,7 +217,8 @@ pub fn is_same(one: &ResourceRef, other: &ResourceRef, default: Option<&Label>) 
         && space(one) == space(other)
 }
 
-/// The name with the default namespace, for an object that names none and is not known to need none.
+/// Fills in the default namespace. Returns `None` if there is no default, the object has a
+/// namespace, or its kind is known to be cluster-scoped.
 pub fn in_default(named: &ResourceRef, default: Option<&Label>) -> Option<ResourceRef> {
     let is_open =
         named.namespace.is_empty() && is_cluster_scoped(named.group(), &named.kind) != Some(true);
@@ -235,8 +234,8 @@ pub fn server_owned(value: &Value) -> impl Iterator<Item = Pointer> + '_ {
         .filter_map(|pointer| pointer.parse().ok())
 }
 
-/// Whether an object is a Secret with values in clear text. Base64 is clear text; ciphertext and the
-/// placeholders of a plan are not.
+/// Whether an object is a Secret with clear-text values. Base64 counts as clear text; ciphertext
+/// and plan placeholders do not.
 pub fn holds_secret_values(value: &Value) -> bool {
     let text = |member| value.get(member).and_then(Value::as_str).unwrap_or_default();
     let group = text("apiVersion").split_once('/').map_or("", |(group, _)| group);
@@ -249,13 +248,13 @@ pub fn holds_secret_values(value: &Value) -> bool {
     secret && (filled("data") || filled("stringData"))
 }
 
-/// Whether an object is Kustomize's own, which no cluster knows.
+/// Whether an object is Kustomize configuration, which is never sent to a cluster.
 pub fn is_kustomization(value: &Value) -> bool {
     let group = value.get("apiVersion").and_then(Value::as_str).unwrap_or_default();
     group.split('/').next() == Some("kustomize.config.k8s.io")
 }
 
-/// Whether a document of a tree says nothing to a cluster: Kustomize's own, and no list to anybody.
+/// Whether a document cannot reach a cluster: it is Kustomize configuration and has no `items`.
 pub fn is_inert(value: &Value) -> bool {
     is_kustomization(value) && !has_items(value)
 }
@@ -266,19 +265,18 @@ pub fn is_manifest_name(name: &str) -> bool {
     ends.iter().any(|end| name.ends_with(end))
 }
 
-/// Names of a Kustomization, as Kustomize looks for them.
+/// The file names that Kustomize looks for.
 pub const KUSTOMIZATION_NAMES: [&str; 3] =
     ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 
-/// Whether a file of this name (not a path) tells Kustomize how to build a tree. Such a file need
-/// not say what it is. Source: Kustomize, `RecognizedKustomizationFileNames`.
+/// Whether a file name (not a path) is that of a Kustomization. Such a file may omit its `kind`.
+/// Source: Kustomize, `RecognizedKustomizationFileNames`.
 pub fn is_kustomization_name(name: &str) -> bool {
     KUSTOMIZATION_NAMES.contains(&name)
 }
 
-/// The file for a new object: `<namespace>/<kind>-<name>.yaml`, lower case; `_cluster/` where it
-/// has no namespace. Characters that not every file system takes become `_`, and a name that is too
-/// long for one is cut.
+/// The path for a new object: `<namespace>/<kind>-<name>.yaml` in lower case, under `_cluster/` if
+/// it has no namespace. Non-portable characters become `_`, and long names are truncated.
 pub fn default_path(resource: &ResourceRef) -> String {
     const MOST: usize = 240;
     let folder = if resource.namespace.is_empty() { "_cluster" } else { &resource.namespace };

@@ -1,11 +1,11 @@
-//! The same pure work on many texts, on as many threads as the machine has.
+//! Maps a pure function over a slice in parallel.
 
 use rayon::iter::{IntoParallelRefIterator as _, ParallelIterator as _};
 
-/// Below this many texts, threads cost more than they save.
+/// Below this many items, threads cost more than they save.
 const FEW: usize = 16;
 
-/// What `work` makes of each item, in the order of the items.
+/// Applies `work` to each item and returns the results in input order.
 pub fn each<'i, T: Sync, R: Send>(
     items: &'i [T],
     work: impl Fn(&'i T) -> R + Send + Sync,

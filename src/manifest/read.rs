@@ -1,8 +1,8 @@
-//! Reads YAML and JSON: one meaning, known position, bounded size, or a list of problems. A file is
-//! read as Kubernetes reads it; what people write for this program is read strictly, see [`Dialect`].
+//! Parses YAML and JSON into values with source positions, within size limits. Manifest files are
+//! parsed as Kubernetes parses them, and Countersign's own input strictly; see [`Dialect`].
 //!
-//! One parser feeds both the value and the positions, so that what is checked, what is judged and
-//! what is edited cannot be three different readings.
+//! One parser produces both values and positions, so validation, policy evaluation and editing
+//! cannot interpret a file differently.
 
 mod document;
 mod map;
@@ -28,47 +28,47 @@ use crate::document::merge_conflict;
 
 pub use self::scalar::beyond;
 
-/// Problems of one text that are reported at once.
+/// Parsing stops after this many problems.
 const MOST_PROBLEMS: usize = 100;
 
-/// Tags of YAML itself, which `!!` stands for.
+/// The prefix of standard YAML tags, abbreviated as `!!`.
 const OWN_TAGS: &str = "tag:yaml.org,2002:";
 
-/// One document of a text.
+/// One parsed YAML document.
 #[derive(Clone, Debug)]
 pub struct Document {
-    /// What it means.
+    /// The parsed value.
     pub value: Value,
-    /// Where it stands, with its `---`, comments, and everything up to the next document.
+    /// Its byte range, including its `---`, comments and everything up to the next document.
     pub span: Range<usize>,
-    /// Line of its first content, from 1.
+    /// The 1-based line on which its content starts.
     pub line: u32,
-    /// How it is written.
+    /// The syntax tree.
     pub node: Node,
-    /// Whether anchors or aliases stand in it.
+    /// Whether it contains anchors or aliases.
     pub aliased: bool,
     /// Bytes that its anchors and aliases expand to.
     pub expanded: usize,
     /// Number of comments in `span`.
     pub comments: u32,
-    /// The first number that `value` has and no plan can hold: an integer beyond 2^53-1. It matters
-    /// only to what changes.
+    /// The first integer outside +-(2^53-1), which a plan cannot represent. This only matters if
+    /// the document changes.
     pub beyond: Option<Problem>,
-    /// Bytes of members that mean nothing: the same name stands further down, or in a merge there.
+    /// The byte ranges of members that a later duplicate key or merge overrides.
     pub replaced: Vec<Range<usize>>,
 }
 
-/// What a text holds, as far as it can be read, and everything that is wrong with it.
+/// The documents that could be parsed, and all problems found.
 #[derive(Clone, Debug, Default)]
 pub struct Reading {
-    /// The documents that could be read to their end.
+    /// The documents that were parsed completely.
     pub documents: Vec<Document>,
-    /// What is wrong; where this is not empty, no document is to be used.
+    /// If there are any problems, the documents must not be used.
     pub problems: Vec<Problem>,
 }
 
 impl Reading {
-    /// The documents, if nothing is wrong.
+    /// Returns the documents if there were no problems.
     ///
     /// # Errors
     /// Every [`Problem`].
@@ -77,26 +77,26 @@ impl Reading {
     }
 }
 
-/// Reads every document of a file as Kubernetes does; documents without content are passed over.
+/// Parses every document of a file as Kubernetes does, skipping empty ones.
 ///
 /// # Errors
-/// Every [`Problem`] found; after a syntax error nothing further is looked at.
+/// Every [`Problem`] found. Parsing stops at the first syntax error.
 pub fn documents(text: &str, limits: &Limits) -> Result<Vec<Document>, Vec<Problem>> {
     reading_as(text, limits, Dialect::Kubernetes).complete()
 }
 
-/// Reads what people write for this program, as far as it can be read.
+/// Parses as much as possible in [`Dialect::Strict`].
 pub fn reading(text: &str, limits: &Limits) -> Reading {
     reading_as(text, limits, Dialect::Strict)
 }
 
-/// The first member that a map has twice. Kubernetes takes the last of them, and Kustomize neither.
+/// Finds the first duplicate key. Kubernetes uses the last value, but Kustomize rejects the file.
 pub fn member_that_stands_twice(text: &str, limits: &Limits) -> Option<Problem> {
     let found = reading_as(text, limits, Dialect::Proposal).problems.into_iter();
     found.into_iter().find(|problem| problem.message == name::TWICE)
 }
 
-/// Reads every document of a text in its dialect, as far as it can be read.
+/// Parses as much as possible in the given dialect.
 pub fn reading_as(text: &str, limits: &Limits, dialect: Dialect) -> Reading {
     let refused = |problem| Reading { documents: Vec::new(), problems: vec![problem] };
     if text.len() > limits.max_bytes {
@@ -135,7 +135,7 @@ pub fn reading_as(text: &str, limits: &Limits, dialect: Dialect) -> Reading {
 
 fn parser_options(limits: &Limits) -> Options {
     let depth = limits.max_depth + 1;
-    // As many comments as there are may stand in a row.
+    // Allow any number of consecutive comments.
     let comments = limits.max_bytes;
     options! {
         flow_nesting_limit: depth,
@@ -150,15 +150,15 @@ struct Open {
     start: usize,
     flow: bool,
     anchor: usize,
-    /// The function whose argument it is.
+    /// The intrinsic function that this collection is the argument of.
     function: Option<&'static str>,
 }
 
-/// A value that an alias may repeat.
+/// The value of an anchor.
 #[derive(Clone)]
 struct Anchored {
     value: Value,
-    /// What it weighs, its own aliases written out.
+    /// Its estimated size with aliases expanded.
     size: usize,
     depth: usize,
 }
@@ -168,15 +168,15 @@ enum OpenKind {
     Map(OpenMap),
 }
 
-/// What a tag makes of the value behind it.
+/// How a tag affects its value.
 enum Tagged {
-    /// There is none, or one that changes nothing.
+    /// No tag, or one without effect.
     Plain,
-    /// One of YAML itself.
+    /// A standard YAML tag.
     Own(String),
-    /// One that Kubernetes does not know: a scalar is the text that it is.
+    /// A tag that Kubernetes does not know. A scalar is read as a string.
     Unknown,
-    /// The value is the argument of this function of a template.
+    /// The value is the argument of this CloudFormation intrinsic function.
     Function(&'static str),
 }
 
@@ -186,7 +186,7 @@ struct Reader<'t> {
     dialect: Dialect,
     stack: Vec<Open>,
     anchors: HashMap<usize, Anchored>,
-    /// Bytes that anchors and aliases expanded to, and those of documents that have ended.
+    /// Bytes that anchors and aliases expanded to: in total, and before the current document.
     expanded: usize,
     settled: usize,
     found: Vec<Document>,
@@ -222,7 +222,7 @@ impl<'t> Reader<'t> {
         }
     }
 
-    /// Takes one event; `None` ends the reading early.
+    /// Handles one parser event. Returns `None` to stop parsing.
     fn take(&mut self, event: Event<'_>, span: Span) -> Option<()> {
         let bytes = span.byte_range().unwrap_or(0..0);
         match event {
@@ -238,7 +238,7 @@ impl<'t> Reader<'t> {
             Event::Scalar(text, style, anchor, tag) => {
                 self.begin(&span);
                 let node = Node::new(bytes, NodeKind::Scalar(style));
-                // Programs in Go write merges as `!!merge <<`.
+                // Go programs write merge keys as `!!merge <<`.
                 let merge =
                     |tag: &Tag| tag.suffix_in_namespace(OWN_TAGS).as_deref() == Some("merge");
                 if anchor == 0 && tag.as_deref().is_none_or(merge) && self.expects_key() {
@@ -250,7 +250,7 @@ impl<'t> Reader<'t> {
                 }
                 let tagged = self.tagged(tag.as_deref(), &span);
                 let (value, node) = match tagged {
-                    // The argument of a function is a text, whatever it looks like.
+                    // A scalar argument of a function is always a string.
                     Tagged::Function(name) => called(name, text.into_owned().into(), node),
                     Tagged::Plain => (self.scalar(text, style, &span), node),
                     Tagged::Own(tag) => (self.tagged_scalar(&tag, text, &span), node),
@@ -313,7 +313,7 @@ impl<'t> Reader<'t> {
         }
     }
 
-    /// The value that an alias repeats.
+    /// Expands an alias within the size and depth limits.
     fn repeated(&mut self, id: usize, span: &Span) -> Option<Value> {
         self.aliased = true;
         let hint = "write the value out";
@@ -332,7 +332,7 @@ impl<'t> Reader<'t> {
             self.problem(format!("aliases nest deeper than {most} levels"), hint, span);
             return None;
         }
-        // Copied only after its size was found to fit.
+        // Clone only after the size check.
         self.anchors.get(&id).map(|known| known.value.clone())
     }
 
@@ -381,7 +381,7 @@ impl<'t> Reader<'t> {
                 return Tagged::Function(known);
             }
             let shown: String = tag.suffix().chars().take(60).collect();
-            let message = format!("`!{shown}` is no function of CloudFormation");
+            let message = format!("`!{shown}` is not a CloudFormation function");
             self.problem(message, "write its long form, or a value", span);
             return Tagged::Plain;
         }
@@ -426,11 +426,11 @@ impl<'t> Reader<'t> {
         }
     }
 
-    /// Puts a finished value where it belongs: as a name, a member, an item or the document.
+    /// Adds a finished value as a key, a map value, a list item or the document root.
     fn place(&mut self, value: Value, mut node: Node, anchor: usize, span: &Span) -> Option<()> {
         node.anchor = anchor;
         if anchor > 0 {
-            // What an anchor keeps is a copy, too: anchors in anchors copy the same text again.
+            // Anchors count too: each stores a copy, and nested anchors copy the same data again.
             let left = self.limits.max_bytes.saturating_sub(self.expanded);
             let Some(size) = weight(&value, left) else {
                 let hint = "leave out the anchors around it";
@@ -469,8 +469,8 @@ impl<'t> Reader<'t> {
             MergeError::Above(_) if self.dialect == Dialect::Kubernetes => {}
             MergeError::Above(name) => {
                 let name: String = name.chars().take(60).collect();
-                let message = format!("`<<` has a member `{name}`, which stands above it, too");
-                let hint = "put `<<` first: readers differ in which one counts";
+                let message = format!("`<<` merges the key `{name}`, which is already set above");
+                let hint = "put `<<` first: parsers disagree on which value wins";
                 self.problem(message, hint, span);
             }
         }

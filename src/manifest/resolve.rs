@@ -1,5 +1,5 @@
-//! What a scalar means to Kubernetes. `kubectl` and the API server read YAML with one library, which
-//! has rules of its own, neither those of YAML 1.1 nor those of 1.2, and turns the result into JSON.
+//! Resolves scalars as Kubernetes does. `kubectl` and the API server convert YAML to JSON with a
+//! library whose rules match neither YAML 1.1 nor YAML 1.2.
 //!
 //! Source: sigs.k8s.io/yaml 1.6, `yaml.go`, and go.yaml.in/yaml/v2, `resolve.go`; Go, `strconv`.
 
@@ -12,20 +12,20 @@ use serde_json::{Number, Value};
 use super::{emit, scalar};
 use crate::document::canonical::float_text;
 
-/// What a plain scalar is read as.
+/// The type and value of a plain scalar.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Resolved {
-    /// Nothing.
+    /// Null.
     Null,
     /// A boolean.
     Bool(bool),
-    /// An integer of 64 bits.
+    /// A signed 64-bit integer.
     Integer(i64),
-    /// An integer that needs all 64 bits and no sign.
+    /// An unsigned integer above `i64::MAX`.
     Large(u64),
     /// A number with a fraction or an exponent, or an integer of more than 64 bits.
     Float(f64),
-    /// The text as it is written.
+    /// A string, exactly as written.
     Text,
 }
 
@@ -62,7 +62,7 @@ fn word(text: &str) -> Resolved {
     }
 }
 
-/// `.5`: an underscore counts only between two digits.
+/// Resolves a scalar like `.5`. Underscores are allowed only between two digits.
 fn fraction(text: &str) -> Resolved {
     let digit = |at: Option<&u8>| at.is_some_and(u8::is_ascii_digit);
     let bytes = text.as_bytes();
@@ -76,7 +76,7 @@ fn fraction(text: &str) -> Resolved {
 }
 
 fn number(text: &str) -> Resolved {
-    // Most that begins with a digit is a version, a time or a quantity.
+    // Fast path: most scalars that start with a digit are versions, times or quantities.
     let known = |c: u8| {
         c.is_ascii_hexdigit() || matches!(c, b'+' | b'-' | b'.' | b'_' | b'x' | b'X' | b'o' | b'O')
     };
@@ -84,7 +84,7 @@ fn number(text: &str) -> Resolved {
         return Resolved::Text;
     }
     let bare = without_underscores(text);
-    // Behind `0b`, and there alone, a sign may stand.
+    // `0b` is the only prefix that a sign may follow.
     if let Some(digits) = bare.strip_prefix("0b")
         && digits.starts_with(['+', '-'])
         && let Ok(value) = i64::from_str_radix(digits, 2)
@@ -121,7 +121,7 @@ fn without_underscores(text: &str) -> Cow<'_, str> {
     if text.contains('_') { text.replace('_', "").into() } else { text.into() }
 }
 
-/// A decimal number of any size; what is too large for one is a text.
+/// Resolves a decimal number. One that overflows `f64` is a string.
 fn float(text: &str) -> Resolved {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
     let (mantissa, exponent) = match unsigned.split_once(['e', 'E']) {
@@ -146,8 +146,7 @@ fn float(text: &str) -> Resolved {
 }
 
 impl Resolved {
-    /// The value as JSON has it, where `1.0` and `1` are one number; `None` for infinity and what is
-    /// no number.
+    /// Converts to JSON, where `1.0` and `1` are the same. Returns `None` for infinity and NaN.
     pub fn value(self, text: impl Into<String>) -> Option<Value> {
         Some(match self {
             Self::Null => Value::Null,
@@ -163,7 +162,7 @@ impl Resolved {
         })
     }
 
-    /// The name that a member has whose name is written so; `None` where JSON has none for it.
+    /// Converts to a JSON object key, or returns `None` if Kubernetes cannot.
     pub fn name(self, text: &str) -> Option<Cow<'_, str>> {
         Some(match self {
             Self::Null | Self::Large(_) => return None,
@@ -175,8 +174,8 @@ impl Resolved {
     }
 }
 
-/// A float as a name: the fewest digits that tell it from others of 32 bits, with an exponent from a
-/// million up.
+/// Formats a float key with the fewest digits that identify the `f32`. Uses an exponent below 1e-4
+/// and from 1e6.
 fn float_name(value: f32) -> String {
     if value.is_nan() {
         return ".nan".to_owned();
@@ -194,8 +193,8 @@ fn float_name(value: f32) -> String {
     }
 }
 
-/// What a scalar means that has a tag of YAML itself, `!!int` without its `!!`; quotes do not matter.
-/// `None` where the two do not fit. Any other tag makes a text of it.
+/// Resolves a scalar, quoted or not, with a standard tag (`int` for `!!int`). Returns `None` if the
+/// scalar does not match the tag. Unknown tags produce a string.
 pub(super) fn tagged(tag: &str, text: &str) -> Option<Value> {
     let resolved = resolve(text);
     let fits = match tag {
@@ -218,7 +217,7 @@ pub(super) fn tagged(tag: &str, text: &str) -> Option<Value> {
     resolved.value(text)
 }
 
-/// The text that Base64 holds; what is no text in it becomes U+FFFD, as JSON is written there.
+/// Decodes Base64. Each invalid UTF-8 byte becomes U+FFFD, as in Go's JSON encoder.
 fn binary(text: &str) -> Option<String> {
     let text: String = text.chars().filter(|c| !matches!(c, '\r' | '\n')).collect();
     let bytes = STANDARD.decode(text).ok()?;
@@ -230,12 +229,11 @@ fn binary(text: &str) -> Option<String> {
     Some(decoded)
 }
 
-/// What to write instead of a plain scalar that readers take for different things, so that it means
-/// what it means to Kubernetes.
+/// Suggests how to rewrite an ambiguous plain scalar without changing its value in Kubernetes.
 pub(super) fn unmistakable(text: &str) -> String {
     let quoted = emit::double_quoted(text);
     match resolve(text).value(text) {
         Some(Value::String(_)) | None => format!("write {quoted}"),
-        Some(value) => format!("write {}, or {quoted} if a text is meant", emit::flow(&value)),
+        Some(value) => format!("write {}, or {quoted} for a string", emit::flow(&value)),
     }
 }

@@ -1,20 +1,20 @@
-//! Which plain scalars YAML 1.1 and 1.2 read differently. A file is read as Kubernetes reads it, see
-//! `resolve`; what is written for the first time has to mean the same to every reader.
+//! Detects plain scalars that YAML 1.1 and 1.2 read differently. Existing files follow the rules of
+//! Kubernetes (see `resolve`), but new input must mean the same to every parser.
 //!
 //! Sources: YAML 1.2.2, 10.3.2 (core schema); the YAML 1.1 type repository (bool, int, float,
-//! timestamp, merge, value); the readers in Go behind kubectl, which take out every `_` and then read
-//! an integer as Go does (`strconv.ParseInt` with base 0: `0x`, `0b`, `0o` in either case).
+//! timestamp, merge, value); the Go parsers used by kubectl, which strip every `_` and then call
+//! `strconv.ParseInt` with base 0 (`0x`, `0b`, `0o` in either case).
 
 use serde_json::Value;
 
 use super::resolve::resolve;
 
-/// What a plain scalar turned out to be.
+/// The result of parsing a plain scalar strictly.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Plain {
     /// The same value under YAML 1.1 and 1.2.
     Value(Value),
-    /// Read differently: how, in words.
+    /// Parsers disagree. Holds a description of how.
     Ambiguous(&'static str),
     /// A number that no JSON document can hold.
     Unrepresentable,
@@ -28,12 +28,12 @@ pub fn plain(text: &str) -> Plain {
     }
 }
 
-/// Whether a text is a boolean by the letter of YAML 1.1 that no reader of templates takes for one.
+/// Whether a scalar is a one-letter YAML 1.1 boolean. Template parsers read these as strings.
 pub(super) fn is_letter(text: &str) -> bool {
     matches!(text, "y" | "Y" | "n" | "N")
 }
 
-/// How readers differ in a plain scalar, in words; `None` where they do not.
+/// Describes how parsers disagree on a plain scalar, or returns `None` if they agree.
 pub fn ambiguity(text: &str) -> Option<&'static str> {
     match text {
         "y" | "Y" | "yes" | "Yes" | "YES" | "n" | "N" | "no" | "No" | "NO" | "on" | "On" | "ON"
@@ -43,7 +43,7 @@ pub fn ambiguity(text: &str) -> Option<&'static str> {
         _ => {}
     }
     let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
-    // Behind a sign, some readers pass over a separator.
+    // Some parsers skip underscores after a sign.
     let first = if unsigned.len() < text.len() { unsigned.trim_start_matches('_') } else { text };
     let numeric = first.starts_with(|c: char| c.is_ascii_digit() || c == '.');
     if numeric { number(text, unsigned) } else { None }
@@ -100,8 +100,8 @@ fn number(text: &str, unsigned: &str) -> Option<&'static str> {
     endless.then_some("a text to some readers, an infinite number to others")
 }
 
-/// The base and the digits of `0x1F`, `0B11`, `0o17`; no digits count where a separator stands for
-/// them, which some readers fail at.
+/// Splits `0x1F`, `0B11` or `0o17` into radix and digits. A prefix followed only by underscores
+/// also matches, because some parsers fail on it.
 fn prefixed(bare: &str, separated: bool) -> Option<(u32, &str)> {
     let rest = bare.strip_prefix('0')?;
     let radix = match rest.chars().next()?.to_ascii_lowercase() {
@@ -115,7 +115,7 @@ fn prefixed(bare: &str, separated: bool) -> Option<(u32, &str)> {
     good.then_some((radix, digits))
 }
 
-/// `2001-12-14` and what may follow it; also times, as far as they begin like one.
+/// Whether a scalar is a date like `2001-12-14`, optionally followed by the start of a time.
 pub(super) fn timestamp(text: &str) -> bool {
     let mut parts = text.splitn(3, '-');
     let part = |part: Option<&str>, from: usize, to: usize| {

@@ -1,6 +1,5 @@
-//! Files that differ from the texts of a plan, and are what was planned: their secret values, which no
-//! plan holds, are compared with its placeholders, and what is written gets the values back; their line
-//! ends may be those of the checkout.
+//! Compares files on disk with their text in a plan, allowing for masked secret values and for the
+//! line endings of the checkout. Restores the secret values before a file is written.
 
 use std::borrow::Cow;
 
@@ -9,7 +8,7 @@ use super::{Limits, read, text};
 use crate::document::effect::FileChange;
 use crate::files::line_ends::{holds_text, length_with_crlf};
 
-/// Bytes that the values of a file may take beyond their placeholders.
+/// How many bytes a file's secret values may add to the size of its masked text.
 const MOST_VALUES: u64 = 4 << 20;
 
 /// Whether the plan has placeholders for values of this file. They are numbered from 1.
@@ -17,7 +16,7 @@ pub fn has_placeholders(change: &FileChange) -> bool {
     change.before.as_deref().is_some_and(|text| text.contains("(secret 1)"))
 }
 
-/// Bytes that either text of the change has at most on disk.
+/// The maximum size of the file on disk, before or after the change.
 pub fn most_bytes(change: &FileChange) -> u64 {
     let length = |text: &Option<String>| text.as_ref().map_or(0, |text| length_with_crlf(text));
     let longer = length(&change.before).max(length(&change.after));
@@ -25,8 +24,8 @@ pub fn most_bytes(change: &FileChange) -> u64 {
     u64::try_from(longer).unwrap_or(u64::MAX).saturating_add(values)
 }
 
-/// What is there, as the plan would have it. A file that cannot be read is taken as it is: then it is
-/// not what was planned.
+/// Normalizes a live file to its form in the plan. A file that cannot be parsed is left unmasked,
+/// so it will not match a masked text.
 pub fn as_planned<'b>(change: &FileChange, live: &'b [u8]) -> Cow<'b, [u8]> {
     let masked = has_placeholders(change).then(|| masked(live).ok().flatten()).flatten();
     let written = |after: &String, masked: &String| {
@@ -47,7 +46,8 @@ pub fn as_planned<'b>(change: &FileChange, live: &'b [u8]) -> Cow<'b, [u8]> {
     }
 }
 
-/// Whether a file is as a plan saw it; where some files are `written`, the text after it is as good.
+/// Whether a file matches the plan's `before` text. If some files were already `written`, the
+/// `after` text matches too.
 pub fn is_expected(change: &FileChange, live: Option<&[u8]>, written: bool) -> bool {
     let live = live.map(|live| as_planned(change, live));
     let is = |text: &Option<String>| text.as_deref().map(str::as_bytes) == live.as_deref();
@@ -64,7 +64,7 @@ pub fn masked(bytes: &[u8]) -> Result<Option<String>, SecretError> {
     secret_values::mask(text, &documents.map_err(|_| SecretError::Unreadable)?)
 }
 
-/// The planned text, with the values of the live file.
+/// Fills the placeholders in the planned text with the secret values from the live file.
 ///
 /// # Errors
 /// [`SecretError`].

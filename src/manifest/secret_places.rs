@@ -1,5 +1,4 @@
-//! Where documents hold values of Secrets: Secrets themselves, what makes them in a Kustomization, and texts
-//! that nobody can read whole.
+//! Locates secret values in Secrets, in Kustomize generators and patches, and in unparsable files.
 
 use serde_json::Value;
 
@@ -10,27 +9,27 @@ use crate::document::operation::is_secret_kind;
 
 /// Annotation in which `kubectl apply` keeps the whole object, values included.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
-/// Member of a Kustomization whose `literals` are values of Secrets.
+/// The Kustomization field whose `literals` are secret values.
 const GENERATOR: &str = "secretGenerator";
-/// Members of a Kustomization with patches, which may stand there themselves.
+/// Kustomization fields that can contain inline patches.
 const PATCHES: [&str; 3] = ["patches", "patchesJson6902", "patchesStrategicMerge"];
-/// Members of a Secret with its values.
+/// The fields of a Secret that contain its values.
 const HOLDERS: [&str; 2] = ["data", "stringData"];
 
-/// Whose value, and its key there: the same wherever it stands in a file.
+/// Identifies a value by its Secret and key, regardless of its position in the file.
 pub(super) type Place = (String, Pointer);
 
 /// One value of a Secret.
 pub(super) struct Held<'v> {
     pub(super) place: Place,
-    /// The scalar that it stands in.
+    /// The scalar that contains the value.
     pub(super) at: Pointer,
-    /// What that says before the value: the `KEY=` of a literal.
+    /// The text before the value in that scalar: the `KEY=` of a literal.
     pub(super) lead: &'v str,
     pub(super) value: Value,
 }
 
-/// Calls `see` for each value that a Secret of a document holds.
+/// Calls `see` for each secret value in a document.
 pub(super) fn visit(value: &Value, see: &mut impl FnMut(Held<'_>)) {
     if let Some(items) = object::list_items(value) {
         return items.iter().for_each(|item| visit(item, see));
@@ -66,7 +65,7 @@ pub(super) fn visit(value: &Value, see: &mut impl FnMut(Held<'_>)) {
     }
 }
 
-/// Whether a Kustomization has values of the Secrets that it makes.
+/// Whether a Kustomization has a `secretGenerator` with literal values.
 pub fn has_generated(value: &Value) -> bool {
     generators(value).iter().any(|one| literals(one).iter().any(is_literal))
 }
@@ -75,7 +74,7 @@ fn literals(generator: &Value) -> &[Value] {
     generator.get("literals").and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-/// What makes Secrets in a Kustomization, which need not say its kind.
+/// The `secretGenerator` entries of a Kustomization, which may omit its `kind`.
 fn generators(value: &Value) -> &[Value] {
     let kind = value.get("kind").and_then(Value::as_str).unwrap_or_default();
     let found = value.get(GENERATOR).and_then(Value::as_array);
@@ -100,7 +99,7 @@ pub(super) fn has_secret(value: &Value) -> bool {
     )
 }
 
-/// The first patch in a Kustomization itself that gives a Secret values.
+/// The first inline patch of a Kustomization that sets secret values.
 pub(super) fn patch_with_values(kustomization: &Value) -> Option<Pointer> {
     PATCHES.into_iter().find_map(|member| {
         let patches = kustomization.get(member)?.as_array()?;
@@ -133,8 +132,8 @@ fn gives_values(patch: &Value) -> bool {
     })
 }
 
-/// Why a text that is no YAML may hold values of Secrets; `None` if it holds none. A text that only speaks of
-/// Secrets has neither their kind nor their values.
+/// Returns an error if a file that is not valid YAML may contain secret values. Merely mentioning
+/// Secrets is not enough: it takes a generator, or both the kind and values.
 pub(super) fn in_unreadable(text: &str) -> Option<SecretError> {
     let generates = |line: &str| line.trim_start().trim_start_matches("- ").starts_with(GENERATOR);
     if text.lines().any(generates) {
@@ -151,7 +150,7 @@ pub(super) fn in_unreadable(text: &str) -> Option<SecretError> {
     })
 }
 
-/// Whether a line says that an object is a Secret, in YAML or JSON.
+/// Whether a line of YAML or JSON declares the kind `Secret`.
 fn names_secret(line: &str) -> bool {
     let line: String = line.chars().filter(|c| !matches!(c, '"' | '\'')).collect();
     let kind = line.split_once("kind:").map(|(_, kind)| kind.split('#').next().unwrap_or(kind));
@@ -160,7 +159,7 @@ fn names_secret(line: &str) -> bool {
     })
 }
 
-/// Whether the template of a Secret has a value that is no expression.
+/// Whether a Secret template has a literal value instead of an expression.
 fn has_plain_value(template: &str) -> bool {
     let is_plain = |value: &str| {
         let value = value.split(" #").next().unwrap_or(value).trim();

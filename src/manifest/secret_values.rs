@@ -1,8 +1,8 @@
-//! Literal secret values in the text of a manifest. A plan has numbered placeholders in their place, so
-//! it can keep or delete such a value and never holds one; an apply puts the values back from the file
-//! that it changes.
+//! Masks and restores literal secret values in manifests. A plan contains numbered placeholders
+//! instead, so it can keep or delete a value without storing it. An apply restores the values from
+//! the file that it edits.
 //!
-//! Ciphertext is ordinary text: what `sops` encrypted, and every SealedSecret.
+//! Ciphertext, such as `sops` values and SealedSecrets, is not masked.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -17,37 +17,37 @@ use super::span::{Node, NodeKind};
 use super::{Limits, emit, object};
 use crate::document::ids::Pointer;
 
-/// Why the secret values of a text cannot be handled.
+/// Why the secret values in a file cannot be masked or restored.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum SecretError {
-    /// An alias, whose value stands elsewhere in the file.
+    /// An alias, whose value is elsewhere in the file.
     #[error(
         "line {line}: the value of a Secret is a YAML alias; write it out, or move the Secret to a file of its own"
     )]
     Alias {
-        /// Line, from 1.
+        /// The 1-based line number.
         line: usize,
     },
-    /// A member of which only a later one of the same name counts.
+    /// A key that a later duplicate overrides.
     #[error(
-        "line {line}: this member of a Secret is written again further down, and only that one counts; delete it"
+        "line {line}: this Secret key is overridden by a duplicate further down; delete it"
     )]
     Replaced {
-        /// Line, from 1.
+        /// The 1-based line number.
         line: usize,
     },
-    /// A value that cannot be told from the text around it.
-    #[error("line {line}: write this value of a Secret as a plain or quoted text on its own line")]
+    /// A value that cannot be separated from the text around it.
+    #[error("line {line}: write this Secret value as a plain or quoted string on its own line")]
     Written {
-        /// Line, from 1.
+        /// The 1-based line number.
         line: usize,
     },
-    /// A patch with values, inside of a Kustomization.
+    /// An inline patch in a Kustomization that sets secret values.
     #[error(
-        "line {line}: this patch holds values of a Secret; move it to a file of its own, and name that"
+        "line {line}: this patch holds values of a Secret; move it to a file of its own and reference that file"
     )]
     Patch {
-        /// Line, from 1.
+        /// The 1-based line number.
         line: usize,
     },
     /// A template with a value in clear text.
@@ -55,34 +55,34 @@ pub enum SecretError {
         "a template has a value of a Secret in clear text, which cannot be kept out of the plan; make it a value of the chart"
     )]
     Template,
-    /// Two Secrets of one name.
+    /// Two Secrets with the same name.
     #[error("Secret {name} is in the file twice")]
     Twice {
         /// Namespace and name.
         name: String,
     },
-    /// A value that the file did not have at that place.
+    /// A secret value was added or changed.
     #[error(
-        "Secret {name}: {at} is not what the file has there; a plan can keep or delete secret values, and neither add nor change them"
+        "Secret {name}: {at} differs from the existing file; a plan can keep or delete secret values, but can neither add nor change them"
     )]
     Added {
         /// Namespace and name.
         name: String,
-        /// Where.
+        /// The location of the value.
         at: Pointer,
     },
     /// The text cannot be read.
     #[error("the text cannot be read")]
     Unreadable,
-    /// The text with its values would not mean what was planned.
+    /// Restoring the values would not reproduce the planned content.
     #[error("the secret values cannot be put back into the text")]
     Unfaithful,
 }
 
-/// One value as it is written.
+/// A secret value and its location in the source.
 struct Spot {
     span: Range<usize>,
-    /// In which quotes a placeholder stands there.
+    /// The quote to put around its placeholder.
     quote: &'static str,
     value: Value,
 }
@@ -103,12 +103,12 @@ pub fn is_literal(value: &Value) -> bool {
     }
 }
 
-/// Takes the values out of an object whose text cannot be masked, and which no plan changes.
+/// Redacts the secret values of an object whose file cannot be masked, and so cannot be edited.
 pub fn hide(value: &mut Value) {
     replace(value, is_literal, "(secret 0)");
 }
 
-/// Writes this in place of every value that is `wanted`.
+/// Replaces every secret value that matches `wanted`.
 fn replace(value: &mut Value, wanted: fn(&Value) -> bool, with: &str) {
     let mut found = Vec::new();
     visit(value, &mut |held: Held<'_>| {
@@ -131,8 +131,8 @@ pub fn mask(text: &str, documents: &[Document]) -> Result<Option<String>, Secret
     numbered(text, documents, &is_literal)
 }
 
-/// A planned text as [`mask`] would have it once its values are back: without those that are deleted,
-/// the others have other numbers.
+/// Renumbers the placeholders in a planned text as [`mask`] would number them after the apply.
+/// Deleting a value shifts the numbers of later ones.
 ///
 /// # Errors
 /// [`SecretError`].
@@ -140,8 +140,8 @@ pub fn renumbered(text: &str, documents: &[Document]) -> Result<Option<String>, 
     numbered(text, documents, &is_placeholder)
 }
 
-/// Both texts of an edited file with placeholders for its secret values: a value that stays has the same
-/// placeholder in both. An edit can keep or delete such values, and neither add nor change them.
+/// Masks both versions of an edited file, giving an unchanged value the same placeholder in each.
+/// An edit can keep or delete secret values, but cannot add or change them.
 ///
 /// # Errors
 /// [`SecretError`].
@@ -168,14 +168,14 @@ pub fn mask_edit(
         }
     }
     let masked = spliced(text, with.into_iter());
-    // Whoever writes the plan takes the values from the file as it was.
+    // An apply restores the values from the original file, so check that this works.
     if !new.is_empty() && restore(&masked, before.unwrap_or_default())? != text {
         return Err(SecretError::Unfaithful);
     }
     Ok((masked_before, Some(masked)))
 }
 
-/// The secret values of a text, in their order.
+/// The literal secret values of a file, in source order.
 fn literals(text: Option<&str>) -> Result<Vec<(Place, Spot)>, SecretError> {
     let Some(text) = text else { return Ok(Vec::new()) };
     let Ok(documents) = read::documents(text, &Limits::default()) else {
@@ -208,12 +208,12 @@ fn numbered(
     Ok(Some(spliced(text, with)))
 }
 
-/// What stands in a text instead of a value, and where.
+/// The range to replace and the placeholder for it.
 fn placeholder(spot: &Spot, number: usize) -> (Range<usize>, String) {
     (spot.span.clone(), format!("{0}(secret {number}){0}", spot.quote))
 }
 
-/// Whether every secret value of `after` is the placeholder that `before` has at the same place.
+/// Checks that every secret value in `after` is the placeholder that `before` has for that key.
 ///
 /// # Errors
 /// [`SecretError::Added`] for the first that is not.
@@ -237,7 +237,7 @@ pub fn kept(before: &[Document], after: &[Document]) -> Result<(), SecretError> 
     Ok(())
 }
 
-/// The text that was planned, with the secret values that `live` has at the same places.
+/// Replaces the placeholders in `planned` with the corresponding values from `live`.
 ///
 /// # Errors
 /// [`SecretError`]; no value is lost or moved.
@@ -263,7 +263,7 @@ pub fn restore(planned: &str, live: &str) -> Result<String, SecretError> {
     let wanted: Vec<Value> = with.iter().map(|(_, original)| original.value.clone()).collect();
     let raw = |original: &Spot| live.get(original.span.clone()).unwrap_or_default().to_owned();
     let quoted = |original: &Spot| emit::flow(&original.value);
-    // As it was written, unless its indentation or quoting does not fit there any more.
+    // Prefer the original source text, unless its indentation or quoting no longer fits.
     for write in [&raw as &dyn Fn(&Spot) -> String, &quoted] {
         let text = spliced(planned, with.iter().map(|(span, spot)| (span.clone(), write(spot))));
         let Ok(again) = read(&text) else { continue };
@@ -271,7 +271,7 @@ pub fn restore(planned: &str, live: &str) -> Result<String, SecretError> {
         let mut found: Vec<Spot> = found.into_values().filter(|s| is_literal(&s.value)).collect();
         found.sort_by_key(|spot| spot.span.start);
         let same = found.iter().map(|spot| &spot.value).eq(&wanted);
-        // Everything else reads as it was planned.
+        // Everything else must still parse as planned.
         let masked = mask(&text, &again)?.unwrap_or_default();
         let rest = read(&masked)?;
         let plain = |documents: &[Document]| -> Vec<Value> {
@@ -284,7 +284,7 @@ pub fn restore(planned: &str, live: &str) -> Result<String, SecretError> {
     Err(SecretError::Unfaithful)
 }
 
-/// A document with one placeholder for all its secret values: they are numbered by file.
+/// Strips the numbers from a document's placeholders, since they depend on the whole file.
 fn without_values(value: &Value) -> Value {
     let mut plain = value.clone();
     if object::list_items(value).is_some() {
@@ -297,7 +297,7 @@ fn without_values(value: &Value) -> Value {
     plain
 }
 
-/// Every place where a text holds the value of a Secret.
+/// Locates every secret value in a file.
 fn spots(text: &str, documents: &[Document]) -> Result<BTreeMap<Place, Spot>, SecretError> {
     let mut found = BTreeMap::new();
     for document in documents {
@@ -341,9 +341,9 @@ fn collect(
     failed.map_or(Ok(()), Err)
 }
 
-/// Where the value is written.
+/// Locates one secret value in the source.
 fn spot(text: &str, node: &Node, held: &Held<'_>) -> Result<Spot, SecretError> {
-    // Otherwise it is written elsewhere: a parent is an alias or merged.
+    // A missing node means that an ancestor is an alias or comes from a merge.
     let alias = |at: &Node| SecretError::Alias { line: line_of(text, at.span.start) };
     let (inner, name_end) = descend(node, &held.at).ok_or_else(|| alias(node))?;
     let raw = text.get(inner.span.clone()).unwrap_or_default().trim_end();
@@ -365,7 +365,7 @@ fn spot(text: &str, node: &Node, held: &Held<'_>) -> Result<Spot, SecretError> {
         };
     }
     let span = match inner.kind {
-        // With its `|` or `>`, which stands before the text.
+        // Include the `|` or `>` header.
         NodeKind::Scalar(ScalarStyle::Literal | ScalarStyle::Folded) => {
             let between = text.get(name_end..inner.span.start).unwrap_or_default();
             let header = between.find(['|', '>']).unwrap_or(between.len());
@@ -378,7 +378,7 @@ fn spot(text: &str, node: &Node, held: &Held<'_>) -> Result<Spot, SecretError> {
     Ok(Spot { span, quote, value })
 }
 
-/// The value at a pointer as it is written, and the end of its name.
+/// The node at a pointer and the end offset of its key.
 fn descend<'n>(node: &'n Node, at: &Pointer) -> Option<(&'n Node, usize)> {
     let start = Some((node, node.span.start));
     at.segments().fold(start, |inner, segment| inner?.0.child(&segment))
@@ -388,7 +388,7 @@ fn line_of(text: &str, at: usize) -> usize {
     text.get(..at).unwrap_or_default().matches('\n').count() + 1
 }
 
-/// The text with other pieces at these places, which are in order.
+/// Applies replacements, which must be sorted by position.
 fn spliced(text: &str, with: impl Iterator<Item = (Range<usize>, String)>) -> String {
     let (mut out, mut at) = (String::with_capacity(text.len()), 0);
     for (span, piece) in with {

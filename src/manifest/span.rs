@@ -1,5 +1,4 @@
-//! How a value is written: which bytes of the text it takes, so that a message can point at it and
-//! an edit can change it alone.
+//! A syntax tree with the byte range of each value, for diagnostics and in-place edits.
 
 use std::ops::Range;
 
@@ -7,19 +6,19 @@ use granit_parser::ScalarStyle;
 
 use crate::document::ids::Pointer;
 
-/// A value as it is written.
+/// The syntax node of a value.
 #[derive(Clone, Debug)]
 pub struct Node {
-    /// Bytes of the text that it takes, without its anchor and tag. A block scalar begins at its
-    /// first line, not at the `|`.
+    /// Its byte range, without anchor and tag. A block scalar starts at its first content line,
+    /// not at the `|`.
     pub span: Range<usize>,
-    /// The number of its anchor (`&name`), by which aliases refer to it; 0 without one.
+    /// The ID of its anchor (`&name`), or 0 if it has none.
     pub anchor: usize,
-    /// What is written there.
+    /// Its type and children.
     pub kind: NodeKind,
 }
 
-/// See [`Node`].
+/// The type and children of a [`Node`].
 #[derive(Clone, Debug)]
 pub enum NodeKind {
     /// A scalar, and how it is quoted.
@@ -37,10 +36,9 @@ pub enum NodeKind {
     Map {
         /// Written in braces.
         flow: bool,
-        /// Its members: name, bytes of the name, value.
+        /// Each member's key, the key's byte range and its value.
         members: Vec<(String, Range<usize>, Node)>,
-        /// Its merge keys: bytes of the `<<`, and what is merged. Members that only these give it
-        /// are not in `members`.
+        /// The byte range and value of each `<<` key. Merged members are not in `members`.
         merges: Vec<(Range<usize>, Node)>,
     },
 }
@@ -51,19 +49,19 @@ impl Node {
         Self { span, anchor: 0, kind }
     }
 
-    /// Where the value at a pointer begins, in bytes; where its nearest parent does if it is not
-    /// there or is written elsewhere (an alias).
+    /// The offset of the value at a pointer. Falls back to the nearest ancestor if the value is
+    /// missing or is reached through an alias.
     pub fn value_at(&self, pointer: &Pointer) -> usize {
         self.find(pointer).1.span.start
     }
 
-    /// Where the name of the member at a pointer begins; for anything else as [`Node::value_at`].
+    /// The offset of the key at a pointer. Same as [`Node::value_at`] if there is no key.
     pub fn name_at(&self, pointer: &Pointer) -> usize {
         let (name, node) = self.find(pointer);
         name.unwrap_or(node.span.start)
     }
 
-    /// The value of a member and the end of its name, if this is a map that has it.
+    /// Looks up a map member. Returns its value and the end offset of its key.
     pub fn named_member(&self, name: &str) -> Option<(&Self, usize)> {
         match &self.kind {
             NodeKind::Map { members, .. } => {
@@ -74,7 +72,7 @@ impl Node {
         }
     }
 
-    /// The same, or an item of a list, by its number.
+    /// Like [`Node::named_member`], but also looks up list items by index.
     pub fn child(&self, segment: &str) -> Option<(&Self, usize)> {
         match &self.kind {
             NodeKind::List { items, .. } => {

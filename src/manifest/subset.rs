@@ -1,12 +1,12 @@
-//! Whether an object holds all that was asked for. It may hold more; what it holds otherwise is only
-//! another spelling that the API has for the same.
+//! Checks that an object contains every requested value. It may have extra fields, and values may
+//! differ only in ways that the API server normalizes.
 
 use serde_json::{Map, Value};
 
 use super::object::is_builtin;
 use crate::document::ids::Pointer;
 
-/// The paths of what was asked for and is not there, or is there with another value.
+/// The paths of requested values that are missing or different in `found`.
 pub fn missing(asked: &Value, found: &Value) -> Vec<Pointer> {
     let mut paths = Vec::new();
     let asked = stored(asked);
@@ -16,8 +16,7 @@ pub fn missing(asked: &Value, found: &Value) -> Vec<Pointer> {
     paths
 }
 
-/// What a body looks like once it is stored: `stringData` of a Secret is only another way to write
-/// `data`.
+/// Converts a request body to its stored form by merging a Secret's `stringData` into `data`.
 pub fn stored(asked: &Value) -> Value {
     let mut asked = asked.clone();
     if (text_of(&asked, "/apiVersion"), text_of(&asked, "/kind")) != (Some("v1"), Some("Secret")) {
@@ -37,8 +36,8 @@ fn text_of<'v>(object: &'v Value, pointer: &str) -> Option<&'v str> {
     object.pointer(pointer).and_then(Value::as_str)
 }
 
-/// `omits`: whether the API may leave out what says nothing. Of a kind that a definition describes it
-/// keeps all that was written, but for what all objects have.
+/// `omits` is true if the API server may drop zero values. For custom resources, it does so only
+/// in `metadata`.
 fn lacks((asked, omits): (&Value, bool), found: &Value, at: &Pointer, paths: &mut Vec<Pointer>) {
     match (asked, found) {
         (Value::Object(asked), Value::Object(found)) => {
@@ -62,7 +61,7 @@ fn lacks((asked, omits): (&Value, bool), found: &Value, at: &Pointer, paths: &mu
     }
 }
 
-/// What the API leaves out when it writes an object down, because its absence says the same.
+/// Whether this is a zero value, which the API server omits when serializing.
 fn is_nothing(value: &Value) -> bool {
     match value {
         Value::Null => true,
@@ -74,9 +73,8 @@ fn is_nothing(value: &Value) -> bool {
     }
 }
 
-/// Members whose absence says something else than the value that looks like nothing: the API keeps
-/// that one, so whoever took it out changed the meaning. Source: k8s.io/api, optional members by
-/// pointer.
+/// Fields for which the zero value differs from being absent. The API server preserves it, so a
+/// missing field is a real change. Source: k8s.io/api, optional pointer fields.
 const KEPT: [&str; 12] = [
     "allowPrivilegeEscalation",
     "automountServiceAccountToken",
@@ -92,7 +90,7 @@ const KEPT: [&str; 12] = [
     "ttlSecondsAfterFinished",
 ];
 
-/// Members beneath which the API writes quantities in its own spelling: `1000m` becomes `1`.
+/// Fields under which the API server normalizes quantities: `1000m` becomes `1`.
 const QUANTITIES: [&str; 13] = [
     "limits",
     "requests",
@@ -109,10 +107,10 @@ const QUANTITIES: [&str; 13] = [
     "averageValue",
 ];
 
-/// Members of an object beneath which there are texts only, whatever they are called.
+/// Top-level fields that never contain quantities, whatever their keys are called.
 const TEXTS: [&str; 4] = ["metadata", "data", "stringData", "binaryData"];
 
-/// Whether two values are the same amount, at a place where the API has amounts.
+/// Whether `at` is a quantity field and both values are the same quantity.
 fn same_quantity(asked: &Value, found: &Value, at: &Pointer) -> bool {
     let texts = at.segments().next().is_some_and(|first| TEXTS.contains(&first.as_str()));
     let amounts = !texts && at.segments().any(|part| QUANTITIES.contains(&part.as_str()));
@@ -120,8 +118,8 @@ fn same_quantity(asked: &Value, found: &Value, at: &Pointer) -> bool {
     amounts && asked.is_some() && asked == found
 }
 
-/// A quantity as a number of thousandths of millionths, exactly; `None` if it is none, or a finer or
-/// larger one. Form: k8s.io/apimachinery, `resource.Quantity`.
+/// Parses a quantity into an exact number of billionths. Returns `None` if it is invalid, too
+/// precise or too large. Format: k8s.io/apimachinery, `resource.Quantity`.
 pub fn amount(value: &Value) -> Option<i128> {
     const ONE: i128 = 1_000_000_000;
     let text = match value {

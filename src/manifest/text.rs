@@ -1,31 +1,30 @@
-//! Bytes become text, or a problem with its place. Everything that reads a person's file decodes it
-//! here: UTF-8, and UTF-16 with a byte order mark, which PowerShell writes.
+//! Decodes all user-supplied files: UTF-8, or UTF-16 with a byte order mark, which PowerShell
+//! writes.
 
 use std::borrow::Cow;
 
 use super::diagnostic::Problem;
 
-/// What some editors, those on Windows above all, write in front of a text.
+/// The mark that some editors, mainly on Windows, write at the start of a file.
 pub const BYTE_ORDER_MARK: char = '\u{feff}';
 
-/// How a file holds its text.
+/// The character encoding of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Encoding {
     /// UTF-8.
     Utf8,
-    /// UTF-16, the lower byte first.
+    /// Little-endian UTF-16.
     Utf16Le,
-    /// UTF-16, the higher byte first.
+    /// Big-endian UTF-16.
     Utf16Be,
 }
 
-/// A file as a text.
+/// A decoded file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Text<'b> {
-    /// All of it, with the byte order mark if the file begins with one: [`Encoding::encode`] gives
-    /// back the bytes of the file.
+    /// The text including any byte order mark, so [`Encoding::encode`] reproduces the file.
     pub whole: Cow<'b, str>,
-    /// How the file holds it.
+    /// The file's encoding.
     pub encoding: Encoding,
 }
 
@@ -37,7 +36,7 @@ impl Text<'_> {
 }
 
 impl Encoding {
-    /// The bytes of a text in this encoding.
+    /// Encodes a string.
     pub fn encode(self, text: &str) -> Vec<u8> {
         match self {
             Self::Utf8 => text.as_bytes().to_vec(),
@@ -46,7 +45,7 @@ impl Encoding {
         }
     }
 
-    /// The encoding that the first bytes of a file tell.
+    /// Detects the encoding from the byte order mark.
     fn of(bytes: &[u8]) -> Self {
         match bytes {
             [0xff, 0xfe, ..] => Self::Utf16Le,
@@ -56,10 +55,10 @@ impl Encoding {
     }
 }
 
-/// The text of a file.
+/// Decodes a file.
 ///
 /// # Errors
-/// The [`Problem`], with its place.
+/// A [`Problem`] with the position of the invalid byte.
 pub fn decode(bytes: &[u8]) -> Result<Text<'_>, Problem> {
     let encoding = Encoding::of(bytes);
     let whole = match encoding {
@@ -70,10 +69,10 @@ pub fn decode(bytes: &[u8]) -> Result<Text<'_>, Problem> {
     Ok(Text { whole, encoding })
 }
 
-/// The text of a file that must be UTF-8: its very bytes, with its byte order mark if it has one.
+/// Decodes a file that must be UTF-8, keeping any byte order mark.
 ///
 /// # Errors
-/// The [`Problem`], with its place.
+/// A [`Problem`] with the position of the invalid byte.
 pub fn utf8(bytes: &[u8]) -> Result<&str, Problem> {
     let hint = "save it as UTF-8";
     if Encoding::of(bytes) != Encoding::Utf8 {
@@ -109,14 +108,14 @@ fn without_nul(text: &str) -> Result<(), Problem> {
     let Some(at) = text.find('\0') else { return Ok(()) };
     let (line, column) = position(text, at);
     let problem = Problem::new("a NUL byte").at(line, column);
-    // Every other byte of a Latin text in UTF-16 is one.
+    // In UTF-16, every other byte of Latin text is NUL.
     Err(match at {
         0 | 1 => problem.hint("save it as UTF-8; it looks like UTF-16 without a byte order mark"),
         _ => problem.hint("take it out"),
     })
 }
 
-/// Line and column, from 1, of a byte of a text; columns count characters.
+/// The 1-based line and column of a byte offset. Columns count characters.
 pub fn position(text: &str, at: usize) -> (u32, u32) {
     let before = text.get(..at).unwrap_or(text);
     let line = before.bytes().filter(|c| *c == b'\n').count() + 1;
@@ -125,7 +124,7 @@ pub fn position(text: &str, at: usize) -> (u32, u32) {
     (number(line), number(column))
 }
 
-/// A count as it stands in a [`Problem`].
+/// Converts a line or column number for a [`Problem`].
 pub(super) fn number(value: usize) -> u32 {
     u32::try_from(value).unwrap_or(u32::MAX)
 }

@@ -1,18 +1,18 @@
-//! Finds which items of a list stay, so that one that comes or goes leaves the others as they are
-//! written.
+//! Matches old list items with new ones, so that adding or removing an item preserves the
+//! formatting of the others.
 
 use std::collections::HashMap;
 use std::ops::Range;
 
 use serde_json::{Map, Value};
 
-/// Pairs of items that are compared one by one, at most: beyond that, items pair up by their place.
+/// The maximum number of item pairs to compare. Above this, items are matched by position.
 const MOST_PAIRS: usize = 1 << 12;
 
-/// What two equal items are worth; similar ones are worth less.
+/// The score of two equal items. Similar items score less.
 const EQUAL: u32 = 1_000;
 
-/// For each new item the old one that it continues. Both stay in order, and none is taken twice.
+/// For each new item, the index of the matching old item. Matches are one-to-one and in order.
 pub(super) fn align(old: &[Value], new: &[Value]) -> Vec<Option<usize>> {
     let head = old.iter().zip(new).take_while(|(o, n)| o == n).count();
     let rest = old.len().min(new.len()) - head;
@@ -37,8 +37,7 @@ pub(super) fn align(old: &[Value], new: &[Value]) -> Vec<Option<usize>> {
     found
 }
 
-/// The items that only one on each side can be, by their name or by all that they are, as far as they
-/// keep their order.
+/// Matches items whose key is unique in both lists, as long as their order is preserved.
 fn anchors(
     old: &[Value],
     old_range: Range<usize>,
@@ -68,9 +67,9 @@ fn anchors(
     in_order(&pairs)
 }
 
-/// The longest part of these pairs in which the first ones rise, too.
+/// The longest subsequence of `pairs` whose first elements increase.
 fn in_order(pairs: &[(usize, usize)]) -> Vec<(usize, usize)> {
-    // For each length, the pair that ends such a part lowest; and for each pair the one before it.
+    // `ends` has the smallest last pair for each length, `before` the predecessor of each pair.
     let mut ends: Vec<usize> = Vec::new();
     let mut before: Vec<Option<usize>> = Vec::with_capacity(pairs.len());
     let first = |at: usize| pairs.get(at).map_or(usize::MAX, |(i, _)| *i);
@@ -92,8 +91,8 @@ fn in_order(pairs: &[(usize, usize)]) -> Vec<(usize, usize)> {
     found
 }
 
-/// What an item is known by: an object of Kubernetes by its kind and name, other maps by their name,
-/// and everything else by all that it is.
+/// The key that identifies an item: kind, namespace and name for a Kubernetes object, `name` for
+/// other maps, and otherwise the whole value.
 fn label(item: &Value) -> String {
     let text = |pointer| item.pointer(pointer).and_then(Value::as_str);
     match (text("/kind"), text("/metadata/name"), text("/name")) {
@@ -106,7 +105,7 @@ fn label(item: &Value) -> String {
     }
 }
 
-/// Pairs the items of a short stretch so that they have the most in common.
+/// Matches the items of two short ranges so that their total similarity is highest.
 fn between(
     old: &[Value],
     old_range: Range<usize>,
@@ -128,7 +127,7 @@ fn between(
     let at = |table: &[Vec<u32>], i: usize, j: usize| {
         table.get(i).and_then(|row| row.get(j)).copied().unwrap_or_default()
     };
-    // What the items from `i` and `j` on are worth at best.
+    // The best total score for the items starting at `i` and `j`.
     let mut best = vec![vec![0; columns + 1]; rows + 1];
     for i in (0..rows).rev() {
         for j in (0..columns).rev() {
@@ -154,12 +153,12 @@ fn between(
     }
 }
 
-/// How much two items have in common; 0 if one cannot become the other by a change within it.
+/// Scores how similar two items are. Returns 0 if one cannot be edited into the other in place.
 fn likeness(old: &Value, new: &Value) -> u32 {
     match (old, new) {
         _ if old == new => EQUAL,
         (Value::Object(old), Value::Object(new)) => {
-            // Whatever has another name is another thing, unless everything else speaks against it.
+            // A different name suggests a different item, unless the other fields match.
             let renamed = old.get("name") != new.get("name");
             (shared(old, new) / if renamed { 4 } else { 1 }).max(1)
         }
@@ -174,7 +173,7 @@ fn likeness(old: &Value, new: &Value) -> u32 {
     }
 }
 
-/// The part of all members that is equal on both sides.
+/// Scores two maps by the fraction of keys and values that they share.
 fn shared(old: &Map<String, Value>, new: &Map<String, Value>) -> u32 {
     let same = old.iter().filter(|(name, value)| new.get(*name) == Some(value)).count();
     let known = old.keys().filter(|name| new.contains_key(*name)).count();
@@ -202,7 +201,7 @@ mod tests {
         let flags = json!(["--port=1", "--level=2", "--name=x"]);
         let fewer = json!(["--port=2", "--name=y"]);
         assert_eq!(aligned(flags, fewer), [Some(0), Some(2)]);
-        // One of two that change their order stays.
+        // When two items swap, one of them is kept.
         assert_eq!(aligned(json!([1, 2]), json!([2, 1])).iter().flatten().count(), 1);
     }
 

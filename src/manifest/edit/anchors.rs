@@ -1,5 +1,5 @@
-//! What the anchors of a document stand for while it is edited. An anchor comes before its aliases, and
-//! edits are made in the order of the text: so at each alias it is known what that will mean.
+//! Tracks anchor values during an edit. An anchor precedes its aliases and edits are made in source
+//! order, so the final value of an alias is known by the time the editor reaches it.
 
 use std::collections::HashMap;
 
@@ -7,11 +7,11 @@ use serde_json::{Map, Value};
 
 use crate::manifest::span::{Node, NodeKind};
 
-/// See the module.
+/// The original and current value of each anchor in a document.
 #[derive(Default)]
 pub(super) struct Anchors<'v> {
     before: HashMap<usize, &'v Value>,
-    /// What became of those that changed; `None` of those that are gone.
+    /// The new values of changed anchors, with `None` for removed ones.
     changes: Vec<(usize, Option<Value>)>,
 }
 
@@ -23,7 +23,7 @@ impl<'v> Anchors<'v> {
         Self { before, changes: Vec::new() }
     }
 
-    /// What an alias of this anchor means now; `None` if the anchor is gone.
+    /// The current value of an anchor, or `None` if it was removed.
     pub(super) fn value(&self, anchor: usize) -> Option<&Value> {
         match self.changes.iter().rev().find(|(changed, _)| *changed == anchor) {
             Some((_, now)) => now.as_ref(),
@@ -31,14 +31,14 @@ impl<'v> Anchors<'v> {
         }
     }
 
-    /// Notes the new value of a node that keeps its anchor.
+    /// Records the new value of a node that keeps its anchor.
     pub(super) fn set(&mut self, anchor: usize, value: &Value) {
         if anchor > 0 {
             self.changes.push((anchor, Some(value.clone())));
         }
     }
 
-    /// Notes that a node is no longer written as it was: the anchors in it are gone.
+    /// Marks all anchors in a deleted or rewritten node as removed.
     pub(super) fn lose(&mut self, node: &Node) {
         if !self.before.is_empty() {
             each(node, &mut |node| {
@@ -49,7 +49,7 @@ impl<'v> Anchors<'v> {
         }
     }
 
-    /// Whether an alias in this node means something else now.
+    /// Whether the node contains an alias whose value has changed.
     pub(super) fn affect(&self, node: &Node) -> bool {
         let mut found = false;
         if !self.changes.is_empty() {
@@ -61,7 +61,7 @@ impl<'v> Anchors<'v> {
         found
     }
 
-    /// What merge keys give to a map; `None` if that is not known here.
+    /// The members that merge keys add to a map, or `None` if they cannot be resolved.
     pub(super) fn merged(&self, sources: &[&Node]) -> Option<Map<String, Value>> {
         let mut merged = Map::new();
         for source in sources {
@@ -70,7 +70,7 @@ impl<'v> Anchors<'v> {
                 NodeKind::List { items, .. } => self.merged(&items.iter().collect::<Vec<_>>())?,
                 NodeKind::Scalar(_) | NodeKind::Map { .. } => return None,
             };
-            // The first that has a member gives it.
+            // The first source that has a key wins.
             for (name, value) in members {
                 merged.entry(name).or_insert(value);
             }
@@ -78,12 +78,12 @@ impl<'v> Anchors<'v> {
         Some(merged)
     }
 
-    /// How many changes there are, to take back what comes after them.
+    /// Returns a checkpoint for [`Self::roll_back`].
     pub(super) fn mark(&self) -> usize {
         self.changes.len()
     }
 
-    /// Forgets the changes since then.
+    /// Discards the changes made since a checkpoint.
     pub(super) fn reset(&mut self, mark: usize) {
         self.changes.truncate(mark);
     }
@@ -108,7 +108,7 @@ fn collect<'v>(node: &Node, value: &'v Value, found: &mut HashMap<usize, &'v Val
     }
 }
 
-/// Calls `visit` with a node and all that is in it, in the order of the text.
+/// Calls `visit` on a node and all its descendants.
 fn each(node: &Node, visit: &mut impl FnMut(&Node)) {
     visit(node);
     match &node.kind {
@@ -121,7 +121,7 @@ fn each(node: &Node, visit: &mut impl FnMut(&Node)) {
     }
 }
 
-/// How many aliases of an anchor a node holds behind byte `at`.
+/// Counts the aliases of `anchor` in `node` that start after offset `at`.
 pub(super) fn later_uses(node: &Node, anchor: usize, at: usize) -> usize {
     let mut count = 0;
     each(node, &mut |node| {

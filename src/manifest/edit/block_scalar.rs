@@ -1,4 +1,4 @@
-//! Changes a text behind a `|` or `>` on the lines that differ.
+//! Edits a block scalar (`|` or `>`), changing only the lines that differ.
 
 use std::ops::Range;
 
@@ -8,21 +8,21 @@ use super::prose::{self, Margin, Prose};
 use super::scan;
 use crate::manifest::emit;
 
-/// A block scalar as it stands in a text.
+/// The location of a block scalar in the source.
 pub(super) struct Block {
-    /// Its `|` or `>`, with what follows that at once.
+    /// The `|` or `>` with its indentation and chomping indicators.
     pub(super) header: Range<usize>,
-    /// Its lines, from the one below the header to the first that is not its own.
+    /// The content lines below the header.
     pub(super) body: Range<usize>,
 }
 
 impl Block {
-    /// The block scalar whose content, as the parser says, takes these bytes.
+    /// Locates a block scalar from the content range that the parser reported.
     pub(super) fn find(text: &str, content: &Range<usize>) -> Option<Self> {
         let start = match scan::is_first(text, content.start) {
             // The header is on the nearest line above that is not empty.
             true => text.get(..scan::line_start(text, content.start))?.trim_end().len(),
-            // An empty one, which begins at its header.
+            // The range of an empty block scalar starts at its header.
             false => content.start,
         };
         let line = scan::line_start(text, start);
@@ -37,8 +37,7 @@ impl Block {
         Some(Self { header, body: from..to })
     }
 
-    /// Where its last line ends that is not empty; of one that keeps the line feeds at its end, the last
-    /// line of all.
+    /// The end of the last non-empty line, or of the very last line if trailing newlines are kept.
     pub(super) fn end(&self, text: &str) -> usize {
         let token = text.get(self.header.clone()).unwrap_or_default();
         let body = text.get(self.body.clone()).unwrap_or_default();
@@ -50,7 +49,7 @@ impl Block {
                 self.body.start + content.len()
             };
         }
-        // Lines of spaces are text where they are longer than the indentation.
+        // A line of spaces is content if it is longer than the indentation.
         let spaces = |line: &str| line.bytes().take_while(|c| *c == b' ').count();
         let first = body.lines().find(|line| !line.trim_end().is_empty());
         let indent = match token.contains(|c: char| c.is_ascii_digit()) {
@@ -68,7 +67,8 @@ impl Block {
         end
     }
 
-    /// Its bytes and what takes their place, if it can hold `new`. Its name or dash stands in `column`.
+    /// Returns the range to replace and its replacement, or `None` if the block cannot represent
+    /// `new`. `column` is the column of its key or dash.
     pub(super) fn changed(
         &self,
         text: &str,
@@ -134,7 +134,7 @@ impl Block {
     }
 }
 
-/// The lines of a literal text: those that stay keep their bytes.
+/// Edits the lines of a literal block scalar, keeping unchanged lines byte for byte.
 fn literal(lines: &[&str], margin: Margin<'_>, old: &str, new: &str) -> Option<String> {
     let content = |line: &&str| {
         let line = line.strip_suffix('\n').map_or(*line, |line| line.trim_end_matches('\r'));
@@ -151,7 +151,7 @@ fn literal(lines: &[&str], margin: Margin<'_>, old: &str, new: &str) -> Option<S
     for operation in capture_diff_slices(Algorithm::Myers, &old_lines, &new_lines) {
         if let DiffOp::Equal { .. } = operation {
             out.extend(lines.get(operation.old_range())?.iter().copied());
-            // Its last line may have been the end of the file.
+            // The last line of a file may lack a newline.
             if !out.ends_with('\n') {
                 out.push_str(margin.end);
             }
@@ -171,7 +171,7 @@ fn literal(lines: &[&str], margin: Margin<'_>, old: &str, new: &str) -> Option<S
     Some(out)
 }
 
-/// Where the header of a block scalar stands on a line that ends with one.
+/// Finds the block scalar header at the end of a line.
 fn header(line: &str) -> Option<Range<usize>> {
     let indicators = line.char_indices().filter(|(_, c)| matches!(c, '|' | '>'));
     indicators.map(|(at, _)| at).find_map(|at| {

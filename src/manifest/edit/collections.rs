@@ -1,5 +1,4 @@
-//! Changes maps and lists: members by their names, items by what they have in common with the old
-//! ones. Each that stays is changed where it stands.
+//! Edits maps and lists in place. Map members are matched by key, list items by similarity.
 
 use std::ops::Range;
 
@@ -13,21 +12,21 @@ use crate::document::ids::Pointer;
 use crate::manifest::emit;
 use crate::manifest::span::{Node, NodeKind};
 
-/// A member or an item as it stands in a text.
+/// The location of an existing map member or list item.
 pub(super) struct Entry {
-    /// The first byte of its name, its dash, or, between brackets, the item itself.
+    /// The offset of its key or dash or, in a flow list, of the item itself.
     pub(super) start: usize,
-    /// Where its last character ends.
+    /// The offset after its last character.
     pub(super) end: usize,
-    /// Whether it goes.
+    /// Whether the edit removes it.
     pub(super) gone: bool,
 }
 
-/// A member or an item that comes.
+/// A map member or list item to insert.
 pub(super) struct Added {
-    /// The number of the entry that it comes before.
+    /// The index of the entry to insert it before.
     pub(super) before: usize,
-    /// Its text; of a block, from its first character to its last line feed.
+    /// Its source text. In block style, this has a final newline but no leading indentation.
     pub(super) text: String,
     /// Whether it ends in a block scalar.
     pub(super) block: bool,
@@ -59,7 +58,7 @@ impl Editor<'_> {
         let mut merge = None;
         for (name, span, child) in &parts {
             let Some(name) = name else {
-                // A merged member cannot go alone, so the others are then written out.
+                // To remove one merged member, drop the merge key and write out the others.
                 let inherits = self.inherited(child, old, &explicit);
                 let stays = inherits
                     .as_ref()
@@ -117,7 +116,7 @@ impl Editor<'_> {
         self.entries(at, node, flow, &entries, added)
     }
 
-    /// The byte behind the colon of a member; `None` if the name stands in another way than usual.
+    /// The offset after a member's colon, or `None` if the colon does not follow the key.
     fn after_name(&self, name: &Range<usize>, flow: bool) -> Option<usize> {
         if !flow {
             return scan::after_colon(self.text, name.end);
@@ -126,7 +125,7 @@ impl Editor<'_> {
         self.text.get(colon..)?.starts_with(':').then_some(colon + 1)
     }
 
-    /// What a merge key gives to its map; `None` if it must be written out.
+    /// The members that a merge key adds, or `None` if they must be written out explicitly.
     fn inherited(
         &self,
         source: &Node,
@@ -204,7 +203,7 @@ impl Editor<'_> {
         self.entries(at, node, flow, &entries, added)
     }
 
-    /// The dash that is the next thing behind a byte.
+    /// The offset of the next token after `behind`, if it is a dash.
     fn dash(&self, behind: usize) -> Option<usize> {
         let (_, dash) = scan::value_start(self.text, behind);
         self.text.get(dash..)?.starts_with('-').then_some(dash)

@@ -1,5 +1,5 @@
-//! Edits within one document: the fewest pieces of text that turn one value into another. What cannot
-//! be changed piece by piece is written again, and nothing around it.
+//! Computes the smallest text replacements that give one document a new value. A value that cannot
+//! be edited in place is rewritten without touching the text around it.
 
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
@@ -17,43 +17,43 @@ use crate::manifest::emit::Indent;
 use crate::manifest::read::Document;
 use crate::manifest::span::{Node, NodeKind};
 
-/// A piece of text that changes.
+/// A replacement of one byte range.
 struct Splice {
     range: Range<usize>,
     with: String,
-    /// The value that it was made for.
+    /// The value that this replacement edits.
     at: Pointer,
 }
 
 /// The text of a document after its edits.
 pub(super) struct Spliced {
     pub(super) text: String,
-    /// Where in it each edit begins, and the value that it was made for.
+    /// The offset of each edit in `text`, and the value that it edits.
     pub(super) edits: Vec<(usize, Pointer)>,
 }
 
-/// What introduces a value.
+/// The syntax that introduces a value, such as a key or a dash.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Slot {
     pub(super) kind: SlotKind,
-    /// The first byte of the name, or the dash.
+    /// The offset of the key or dash.
     pub(super) start: usize,
-    /// The byte behind the colon or the dash.
+    /// The offset after the colon or dash.
     pub(super) after: usize,
-    /// The column of the name or dash.
+    /// The column of the key or dash.
     pub(super) column: usize,
 }
 
-/// See [`Slot`].
+/// The kind of token that introduces a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SlotKind {
-    /// Nothing does: the value is the document.
+    /// None: the value is the document root.
     Document,
-    /// A name in a block map.
+    /// A key in a block map.
     Name,
     /// A dash.
     Dash,
-    /// A name, a comma or a bracket, between brackets or braces.
+    /// A key, comma or opening bracket in a flow collection.
     Flow,
 }
 
@@ -61,18 +61,18 @@ pub(super) struct Editor<'t> {
     pub(super) text: &'t str,
     pub(super) document: &'t Document,
     pub(super) anchors: Anchors<'t>,
-    /// How JSON is written here; `None` if the document is not JSON.
+    /// The JSON formatting style, or `None` if the document is not JSON.
     pub(super) json: Option<json::Style<'t>>,
-    /// What ends its lines.
+    /// The document's line ending.
     pub(super) line_end: &'static str,
     all: &'t [Document],
     indent: OnceCell<Indent>,
     splices: Vec<Splice>,
-    /// Values that are written again, as changing them piece by piece went wrong.
+    /// Values to rewrite from scratch because editing them in place failed.
     whole: &'t BTreeSet<Pointer>,
 }
 
-/// Changes a document so that it means `new`; `None` if that takes writing all of it again.
+/// Edits a document to have the value `new`. Returns `None` if it must be rewritten entirely.
 pub(super) fn splice(
     source: Source<'_>,
     document: &Document,
@@ -114,7 +114,7 @@ pub(super) fn splice(
 }
 
 impl Editor<'_> {
-    /// Turns `old` into `new` where it stands; `None` if only what is around it can be changed.
+    /// Changes `old` to `new`. Returns `None` if the parent must be rewritten instead.
     pub(super) fn value(
         &mut self,
         at: &Pointer,
@@ -138,12 +138,12 @@ impl Editor<'_> {
         Some(())
     }
 
-    /// Whether nothing in a value is to change.
+    /// Whether a value needs no edits.
     pub(super) fn stays(&self, node: &Node, old: &Value, new: &Value) -> bool {
         old == new && self.whole.is_empty() && !self.anchors.affect(node)
     }
 
-    /// Changes what differs within a value; `None` if it must be written again.
+    /// Edits only the parts of a value that differ. Returns `None` if it must be rewritten.
     fn parts(
         &mut self,
         at: &Pointer,
@@ -187,7 +187,7 @@ impl Editor<'_> {
         }
     }
 
-    /// Puts text in the place of these bytes.
+    /// Records a replacement of `range`.
     pub(super) fn splice(&mut self, at: &Pointer, range: Range<usize>, with: impl Into<String>) {
         let with = with.into();
         if !(range.is_empty() && with.is_empty()) {
@@ -201,7 +201,7 @@ impl Editor<'_> {
         *self.indent.get_or_init(find)
     }
 
-    /// `text` with the line ends of the document.
+    /// Converts `text` to the document's line endings.
     pub(super) fn ended(&self, text: &str) -> String {
         super::line_ends(self.line_end, text)
     }

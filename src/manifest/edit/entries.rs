@@ -1,5 +1,4 @@
-//! Takes members and items out of a collection and puts others in, with the lines, commas and comments
-//! that belong to them.
+//! Inserts and removes map members and list items, along with their lines, commas and comments.
 
 use std::ops::Range;
 
@@ -13,7 +12,7 @@ use crate::document::ids::Pointer;
 use crate::manifest::emit;
 use crate::manifest::span::{Node, NodeKind};
 
-/// The stretches of entries that go together.
+/// The index ranges of consecutive removed entries.
 fn gone(entries: &[Entry]) -> Vec<Range<usize>> {
     let mut runs: Vec<Range<usize>> = Vec::new();
     for (at, _) in entries.iter().enumerate().filter(|(_, entry)| entry.gone) {
@@ -25,7 +24,7 @@ fn gone(entries: &[Entry]) -> Vec<Range<usize>> {
     runs
 }
 
-/// Where a new entry comes, if not between two that go: behind both.
+/// Moves an insertion point that is inside a run of removed entries to the end of that run.
 fn place(entries: &[Entry], mut before: usize) -> usize {
     let is_gone = |at: Option<usize>| at.and_then(|at| entries.get(at)).is_some_and(|e| e.gone);
     while is_gone(before.checked_sub(1)) && is_gone(Some(before)) {
@@ -35,7 +34,7 @@ fn place(entries: &[Entry], mut before: usize) -> usize {
 }
 
 impl Editor<'_> {
-    /// Changes which lines a block collection has. At least one entry stays.
+    /// Inserts and removes entries of a block collection. At least one entry must remain.
     pub(super) fn lines(
         &mut self,
         at: &Pointer,
@@ -45,7 +44,7 @@ impl Editor<'_> {
         let text = self.text;
         let first = entries.first()?.start;
         let column = scan::column(text, first);
-        // Else its first entry shares a line with the dash of the list around it.
+        // False if the first entry shares a line with the dash of the enclosing list.
         let own_line = scan::is_first(text, first);
         let top = |at: usize, floor: usize| {
             scan::comments_above(text, scan::line_start(text, at), column, floor)
@@ -57,7 +56,7 @@ impl Editor<'_> {
             let (from, to) = (entries.get(run.start)?, entries.get(run.end - 1)?);
             let end = bottom(to);
             if run.start == 0 && !own_line {
-                // The next one, with its comments, moves up to the dash.
+                // The next entry and its comments move up to the dash.
                 let rest = text.get(end..entries.get(run.end)?.start)?;
                 let next = end + rest.len() - rest.trim_start().len();
                 self.splice(at, from.start..next, "");
@@ -86,7 +85,7 @@ impl Editor<'_> {
         Some(())
     }
 
-    /// Changes what stands between the brackets or braces of a node. At least one entry stays.
+    /// Inserts and removes entries of a flow collection. At least one entry must remain.
     pub(super) fn flow_entries(
         &mut self,
         at: &Pointer,
@@ -101,7 +100,7 @@ impl Editor<'_> {
             let next = scan::skip(text, entry.end);
             text.get(next..)?.starts_with(',').then_some(next)
         };
-        // Where what belongs to an entry begins: behind the comma before it and the comment there.
+        // An entry's text starts after the preceding comma and that comma's trailing comment.
         let lead = |index: usize| -> Option<usize> {
             let before = match index.checked_sub(1) {
                 Some(before) => comma(entries.get(before)?)? + 1,
@@ -171,7 +170,7 @@ impl Editor<'_> {
         Some(())
     }
 
-    /// The text of a new member between braces; `beside` is where the first one stands.
+    /// Renders a new member of a flow map. `beside` is the offset of the first member.
     pub(super) fn flow_member(&self, name: &str, value: &Value, beside: usize) -> String {
         let quoted = self.text.get(beside..).is_some_and(|text| text.starts_with('"'));
         let name =
@@ -181,7 +180,7 @@ impl Editor<'_> {
         format!("{name}{blank}{}", self.in_flow(value, beside))
     }
 
-    /// The text of a new item between brackets, in the quotes of those that are there.
+    /// Renders a new item of a flow list, quoted like the first item.
     pub(super) fn flow_item(&self, value: &Value, items: &[Node], beside: usize) -> String {
         match (value, items.first().map(|item| &item.kind)) {
             (Value::String(text), Some(NodeKind::Scalar(style))) if self.json.is_none() => {
@@ -191,7 +190,7 @@ impl Editor<'_> {
         }
     }
 
-    /// The text of a new item of a block list, in the quotes of the one beside it.
+    /// Renders a new item of a block list, quoted like its neighbour.
     pub(super) fn item(&self, value: &Value, column: usize, beside: Option<&Node>) -> String {
         let indent = self.indent();
         let style = match beside.map(|beside| &beside.kind) {
@@ -207,7 +206,7 @@ impl Editor<'_> {
     }
 }
 
-/// A text in this style, if that can hold it.
+/// Renders a string in `style`, if that style can represent it.
 fn like(text: &str, style: ScalarStyle, in_flow: bool) -> Option<String> {
     match style {
         ScalarStyle::Plain => emit::stays_plain(text, "", in_flow).then(|| text.to_owned()),
@@ -217,7 +216,7 @@ fn like(text: &str, style: ScalarStyle, in_flow: bool) -> Option<String> {
     }
 }
 
-/// The end of the comment that is the next thing on a line; the same byte if there is none.
+/// The end of the comment that follows `at` on the same line, or `at` if there is none.
 fn comment_end(text: &str, at: usize) -> usize {
     let line = text.get(at..).and_then(|rest| rest.lines().next()).unwrap_or_default();
     if line.trim_start().starts_with('#') { at + line.len() } else { at }

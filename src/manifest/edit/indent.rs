@@ -1,4 +1,4 @@
-//! How a text is indented, so that what is new in it looks like the rest.
+//! Detects a file's indentation, so that new content matches it.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ struct Votes {
     item: BTreeMap<usize, usize>,
 }
 
-/// The indentation that most of a document has; where it shows none, that of the whole text.
+/// The most common indentation in a document, falling back to that of the whole file.
 pub(super) fn of(text: &str, document: Option<&Node>, all: &[Document]) -> Indent {
     let (mut own, mut others) = (Votes::default(), Votes::default());
     if let Some(node) = document {
@@ -86,7 +86,7 @@ impl Votes {
     }
 }
 
-/// One vote for how much deeper than `column` the byte at `at` stands, if that is `least` or more.
+/// Counts a vote for the indentation of `at` relative to `column`, if it is in `least..10`.
 fn vote(
     votes: &mut BTreeMap<usize, usize>,
     text: &str,

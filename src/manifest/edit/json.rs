@@ -1,21 +1,21 @@
-//! Writes JSON as the rest of a text is written: on one line or several, with its indentation.
+//! Formats JSON to match the rest of a file: compact or multi-line, with the same indentation.
 
 use serde_json::Value;
 
 use super::scan;
 use crate::manifest::span::{Node, NodeKind};
 
-/// How JSON is written in a text.
+/// The formatting style of a JSON document.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Style<'t> {
-    /// What each level is indented with; `None` if all stands on one line.
+    /// One level of indentation, or `None` for single-line JSON.
     unit: Option<&'t str>,
-    /// What stands behind colons and commas on one line.
+    /// The whitespace after colons and inline commas.
     pub(super) blank: &'static str,
 }
 
 impl<'t> Style<'t> {
-    /// That of a document; `None` if it is not JSON, which a `known` one is.
+    /// Detects the style, or returns `None` for YAML. `known` means the file is known to be JSON.
     pub(super) fn of(text: &'t str, root: &Node, known: bool) -> Option<Self> {
         let quoted = |at: usize| text.get(at..).is_some_and(|rest| rest.starts_with('"'));
         let first = match &root.kind {
@@ -39,7 +39,7 @@ impl<'t> Style<'t> {
         Some(Self { unit: unit.filter(|_| own_line), blank: if tight { "" } else { " " } })
     }
 
-    /// A value; `lead` is what its own line is indented with, if that begins with it.
+    /// Renders a value. `lead` is the indentation of its entry, if that entry starts a line.
     pub(super) fn text(&self, value: &Value, lead: Option<&str>) -> String {
         let mut out = String::new();
         self.write(value, lead, &mut out);

@@ -1,6 +1,6 @@
-//! Changes a text that is folded over several lines of a manifest (`>`, or plain and quoted scalars
-//! that go on below) on the lines that differ. What is made is read again here, so no rule of folding
-//! can be missed: where it would not give the text, there is no result.
+//! Edits folded scalars (`>` blocks and multi-line plain or quoted scalars), changing only the
+//! lines that differ. The result is unfolded again and discarded unless it equals the desired
+//! string.
 
 use std::ops::Range;
 
@@ -9,37 +9,36 @@ use similar::{Algorithm, DiffOp, capture_diff_slices};
 use super::quoted;
 use crate::manifest::emit;
 
-/// How a folded text is written.
+/// The style of a folded scalar.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Prose {
-    /// Behind a `>`: its lines as they stand there.
+    /// The body of a `>` block scalar.
     Folded,
     /// A plain scalar.
     Plain,
-    /// What stands between single quotes.
+    /// The content of a single-quoted scalar.
     Single,
-    /// What stands between double quotes.
+    /// The content of a double-quoted scalar.
     Double,
 }
 
-/// A line with content: its bytes in the source, without indentation, and in the text.
+/// A content line: its range in the source, without indentation, and in the unfolded string.
 #[derive(Clone, Debug)]
 struct Line {
     source: Range<usize>,
     text: Range<usize>,
 }
 
-/// Where new lines go.
+/// The line ending and indentation for new lines.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Margin<'t> {
-    /// What ends a line.
+    /// The line ending.
     pub(super) end: &'t str,
     /// Spaces before each line but the first.
     pub(super) indent: usize,
 }
 
-/// The source of a text that was `old` and becomes `new`; `None` if this way to write it cannot hold
-/// that.
+/// Edits `source` from the value `old` to `new`. Returns `None` if the style cannot represent it.
 pub(super) fn edit(
     prose: Prose,
     source: &str,
@@ -61,7 +60,7 @@ pub(super) fn edit(
     })
 }
 
-/// The lines up to each cut, those that stay as they are written.
+/// Builds the new source, breaking lines at `cuts` and copying unchanged segments verbatim.
 fn assembled(
     prose: Prose,
     source: &str,
@@ -74,7 +73,7 @@ fn assembled(
     let width = width.map(|line| line.chars().count()).max()?;
     let (first, last) = (lines.first()?, lines.last()?);
     let mut out = source.get(..first.source.start)?.to_owned();
-    // Line feeds before the first line stay, so they must be wanted.
+    // Leading newlines are kept, so the new value must have them too.
     let (mut line, mut at) = (0, first.text.start);
     if old.get(..at) != new.get(..at) {
         return None;
@@ -99,7 +98,7 @@ fn assembled(
     Some(out)
 }
 
-/// The line breaks that stay: each with the line before it, and what it is in the new text.
+/// The line breaks to keep, each as the index of the preceding line and its range in `new`.
 fn cuts(old: &str, new: &str, lines: &[Line]) -> Vec<(usize, Range<usize>)> {
     let (old_words, new_words) = (words(old), words(new));
     let (old_texts, new_texts) = (texts(old, &old_words), texts(new, &new_words));
@@ -110,7 +109,7 @@ fn cuts(old: &str, new: &str, lines: &[Line]) -> Vec<(usize, Range<usize>)> {
             slots.zip(new_words.iter().skip(new_index)).for_each(|(slot, word)| *slot = Some(word));
         }
     }
-    // A place of the old text in the new one, as the word beside it went.
+    // Maps an offset in `old` to one in `new` by following the adjacent word.
     let moved = |at: usize| {
         let next = old_words.partition_point(|word| word.end < at);
         let beside = [Some(next), next.checked_sub(1)].into_iter().flatten();
@@ -147,7 +146,7 @@ fn cuts(old: &str, new: &str, lines: &[Line]) -> Vec<(usize, Range<usize>)> {
     found
 }
 
-/// Everything between blanks.
+/// The ranges of the whitespace-separated words.
 fn words(text: &str) -> Vec<Range<usize>> {
     let (mut found, mut at) = (Vec::new(), 0);
     for word in text.split([' ', '\n', '\t']) {
@@ -163,8 +162,7 @@ fn texts<'t>(text: &'t str, words: &[Range<usize>]) -> Vec<&'t str> {
     words.iter().filter_map(|word| text.get(word.clone())).collect()
 }
 
-/// A text that takes the place of `before`, on lines that are no longer than `width` where it has
-/// blanks to break them at.
+/// Renders `text` as a replacement for `before`, wrapped at `width` where spaces allow.
 fn wrapped(
     prose: Prose,
     written: &str,
@@ -180,7 +178,7 @@ fn wrapped(
         Prose::Double => {
             let lines = self::broken(text, width);
             let lines: Vec<_> = lines.iter().map(|line| quoted::escaped(line)).collect();
-            // A line would lose the blank that it begins with.
+            // Folding would strip an unescaped leading space.
             let lead = if text.starts_with(' ') && written.starts_with('\\') { "\\" } else { "" };
             format!("{lead}{}", lines.join(&next))
         }
@@ -193,12 +191,12 @@ fn wrapped(
     }
 }
 
-/// Whether a line of a `>` scalar keeps the breaks around it.
+/// Whether a line of a `>` scalar is more indented, which preserves the breaks around it.
 fn is_deeper(line: &str) -> bool {
     line.starts_with([' ', '\t'])
 }
 
-/// The lines of a text, with as many breaks between them as folding takes.
+/// Renders each line of `text`, adding the extra line breaks that folding consumes.
 fn paragraphs(
     text: &str,
     block: bool,
@@ -224,11 +222,11 @@ fn paragraphs(
     out
 }
 
-/// A line in pieces that are no longer than `width`, broken at single blanks.
+/// Wraps a line at `width`, breaking only at single spaces.
 fn broken(line: &str, width: usize) -> Vec<String> {
     let mut pieces: Vec<String> = Vec::new();
     let mut length = 0;
-    // Words with the blanks behind them, where those are more than one.
+    // Consecutive spaces produce empty words, which stay on the current line.
     for word in line.split(' ') {
         let size = word.chars().count();
         let after_blank =
@@ -248,7 +246,7 @@ fn broken(line: &str, width: usize) -> Vec<String> {
     pieces
 }
 
-/// What a source means, without the line end of its last line, and its lines.
+/// Returns the unfolded string, without its final line ending, and the content lines.
 fn read(prose: Prose, source: &str, indent: usize) -> Option<(String, Vec<Line>)> {
     let mut text = String::new();
     let mut lines: Vec<Line> = Vec::new();
@@ -289,8 +287,7 @@ fn read(prose: Prose, source: &str, indent: usize) -> Option<(String, Vec<Line>)
     Some((text, lines))
 }
 
-/// The bytes before the content of a line, that content, and whether an escape joins the next line to
-/// it.
+/// Returns a line's indentation in bytes, its content, and whether its line break is escaped.
 fn part(
     prose: Prose,
     line: &str,
@@ -315,12 +312,12 @@ fn part(
     match content.len() == bare.len() {
         // The break itself is escaped.
         true => (lead, content.get(..content.len() - 1).unwrap_or_default(), true),
-        // A blank is.
+        // A trailing space or tab is escaped.
         false => (lead, bare.get(..=content.len()).unwrap_or_default(), false),
     }
 }
 
-/// Whether a plain scalar can go on over lines with this text.
+/// Whether `text` can still be written as a multi-line plain scalar.
 pub(super) fn stays_plain(text: &str, old: &str, in_flow: bool) -> bool {
     emit::stays_plain(&text.replace('\n', " "), old, in_flow)
 }

@@ -1,13 +1,13 @@
-//! Changes a text in double quotes and keeps the escapes that it is written with elsewhere.
+//! Edits a double-quoted string, preserving the escapes in its unchanged prefix and suffix.
 
 use crate::manifest::emit;
 
-/// The source of what was `old` and becomes `new`, without its quotes.
+/// Edits `source`, given without its quotes, from the value `old` to `new`.
 pub(super) fn changed(source: &str, old: &str, new: &str) -> String {
     changed_as(source, old, new, escaped)
 }
 
-/// As [`changed`], with the escapes that `write` makes.
+/// Like [`edit`], but escapes new text with `write`.
 pub(super) fn changed_as(
     source: &str,
     old: &str,
@@ -18,7 +18,7 @@ pub(super) fn changed_as(
     let rest = old.len().min(new.len()) - head;
     let tail = old.bytes().rev().zip(new.bytes().rev()).take(rest).take_while(|(o, n)| o == n);
     let tail = tail.count();
-    // Whole characters of the source that stay at its start and at its end.
+    // Find the source prefix and suffix to keep, without splitting a character or an escape.
     let (mut at, mut text) = (0, 0);
     let (mut keep_head, mut keep_tail) = ((0, 0), None);
     while at < source.len() {
@@ -45,13 +45,13 @@ pub(super) fn changed_as(
     }
 }
 
-/// A text as it stands between double quotes.
+/// Escapes a string for use between double quotes.
 pub(super) fn escaped(text: &str) -> String {
     let quoted = emit::double_quoted(text);
     quoted.get(1..quoted.len() - 1).unwrap_or_default().to_owned()
 }
 
-/// What stands between double quotes, on one line.
+/// Unescapes one line of a double-quoted scalar.
 pub(super) fn unescaped(source: &str) -> Option<String> {
     let mut text = String::with_capacity(source.len());
     let mut at = 0;
@@ -69,7 +69,7 @@ pub(super) fn unescaped(source: &str) -> Option<String> {
     Some(text)
 }
 
-/// The first character that a source stands for, and its bytes there.
+/// Decodes the first character or escape. Returns its length in `source` and its value.
 fn unit(source: &str) -> Option<(usize, char)> {
     let mut letters = source.chars();
     let first = letters.next()?;
@@ -103,7 +103,7 @@ fn unit(source: &str) -> Option<(usize, char)> {
             if let Some(letter) = char::from_u32(high) {
                 return Some((6, letter));
             }
-            // JSON writes what is beyond U+FFFF as two halves.
+            // JSON encodes characters above U+FFFF as a surrogate pair.
             let low = source.get(6..8).filter(|next| *next == "\\u").and_then(|_| hex(8, 4))?;
             let code = 0x10000 + ((high & 0x3ff) << 10) + (low & 0x3ff);
             return Some((12, char::from_u32(code)?));

@@ -1,5 +1,4 @@
-//! Writes one value again, in the place of the old one, and leaves what is around it: its name, its
-//! anchor, and the comment on its line.
+//! Rewrites one value from scratch, keeping its key, its anchor and the comment on its line.
 
 use std::ops::Range;
 
@@ -14,7 +13,7 @@ use crate::manifest::emit;
 use crate::manifest::span::{Node, NodeKind};
 
 impl Editor<'_> {
-    /// Writes `new` where `node` is written; `None` if that is the whole document.
+    /// Replaces `node` with `new`. Returns `None` if the node is the document root.
     pub(super) fn rewrite(
         &mut self,
         at: &Pointer,
@@ -29,7 +28,7 @@ impl Editor<'_> {
         let empty = matches!(node.kind, NodeKind::Scalar(_)) && node.span.is_empty();
         let (properties, start) =
             if empty { (end, end) } else { scan::value_start(self.text, slot.after) };
-        // An anchor stays, and with it what its aliases mean. A tag would say what the new value is.
+        // Keep an anchor, since aliases need it. Drop a tag, which would retype the new value.
         let behind = if node.anchor > 0 { properties } else { slot.after };
         let tagged = behind < properties && !empty;
         let from = if tagged { behind } else { start };
@@ -53,7 +52,7 @@ impl Editor<'_> {
         let (first, lines) = fresh.split_once('\n')?;
         let own_line = self.text.get(behind..start)?.contains('\n');
         let next = scan::next_line(self.text, end);
-        // What goes: a piece of the line of the name or dash, and whole lines below.
+        // The ranges to replace: part of the line with the key or dash, and whole lines below.
         let (head, body) = if is_block_scalar(node) {
             let block = Block::find(self.text, &node.span)?;
             (from..block.header.end, block.body.start..next.max(block.body.start))
@@ -74,7 +73,7 @@ impl Editor<'_> {
         Some(())
     }
 
-    /// The name of an anchor that is gone, if this alias is the first of several that need it.
+    /// The name of a removed anchor that must move to this alias because later aliases need it.
     fn moved_anchor(&self, node: &Node) -> Option<String> {
         let NodeKind::Alias(anchor) = node.kind else { return None };
         let gone = self.anchors.value(anchor).is_none();
@@ -83,12 +82,12 @@ impl Editor<'_> {
         (gone && uses() > 0).then(|| name.to_owned())
     }
 
-    /// Whether a value between brackets needs a blank before it.
+    /// Whether a flow-style value needs a leading space.
     fn blank_before(&self, slot: Slot) -> bool {
         slot.after > slot.start && self.json.is_none_or(|style| !style.blank.is_empty())
     }
 
-    /// What follows the colon, the dash or the anchor before a value, to its last line feed.
+    /// Renders a value to follow its colon, dash or anchor, including the final newline.
     fn behind(&self, value: &Value, slot: Slot, anchored: bool) -> String {
         let indent = self.indent();
         let mut out = String::new();
@@ -102,7 +101,7 @@ impl Editor<'_> {
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => false,
         };
         if anchored && parts {
-            // On the line of the dash, the anchor would be that of the first name.
+            // On the same line, the anchor would attach to the first key instead.
             out.push('\n');
             emit::lines(value, slot.column + indent.item, indent, &mut out);
         } else {
@@ -111,7 +110,7 @@ impl Editor<'_> {
         out
     }
 
-    /// A value between brackets or braces, in an entry that begins at `start`.
+    /// Renders a value in flow style for the entry that begins at `start`.
     pub(super) fn in_flow(&self, value: &Value, start: usize) -> String {
         let Some(style) = self.json else { return emit::flow(value) };
         let lead = scan::is_indented(self.text, start)
@@ -120,8 +119,8 @@ impl Editor<'_> {
         self.ended(&style.text(value, lead))
     }
 
-    /// Puts whole lines in the place of others. A text that ends without a line feed stays so, unless
-    /// that feed belongs to a block scalar at its end, which `block` says.
+    /// Replaces whole lines. A file without a final newline stays that way, unless `block` is set:
+    /// the lines then end in a block scalar whose value includes the newline.
     pub(super) fn put_lines(
         &mut self,
         at: &Pointer,
@@ -143,11 +142,11 @@ impl Editor<'_> {
         self.splice(at, range, lines);
     }
 
-    /// Where the last character of a member ends.
+    /// The offset after the last character of a member.
     pub(super) fn member_end(&self, name: &Range<usize>, child: &Node) -> usize {
         match scan::after_colon(self.text, name.end) {
             Some(after) => self.end(child, after),
-            // `? name` alone: its missing value has the place of whatever comes next.
+            // For `? key` without a value, the parser reports the position of the next token.
             None if child.span.is_empty() => {
                 let next = scan::skip(self.text, name.end);
                 let has_colon = self.text.get(next..).is_some_and(|rest| rest.starts_with(':'));
@@ -157,7 +156,7 @@ impl Editor<'_> {
         }
     }
 
-    /// Where the last character of a value ends; `after` is the byte behind its colon or dash.
+    /// The offset after the last character of a value. `after` is the end of its colon or dash.
     pub(super) fn end(&self, node: &Node, after: usize) -> usize {
         match &node.kind {
             NodeKind::Scalar(ScalarStyle::Literal | ScalarStyle::Folded) => {
@@ -189,8 +188,8 @@ fn is_block(node: &Node) -> bool {
     matches!(node.kind, NodeKind::List { flow: false, .. } | NodeKind::Map { flow: false, .. })
 }
 
-/// Whether a value goes on between brackets or braces although it could have lines of its own: what was
-/// empty says nothing of how it is to be written.
+/// Whether a collection should stay in flow style. An empty `[]` or `{}` has no block form, so it
+/// does not indicate a preference.
 fn keeps_brackets(node: &Node, new: &Value) -> bool {
     match (&node.kind, new) {
         (NodeKind::List { flow: true, items }, Value::Array(_)) => !items.is_empty(),
@@ -199,7 +198,7 @@ fn keeps_brackets(node: &Node, new: &Value) -> bool {
     }
 }
 
-/// Whether a value ends in a block scalar where it is written on lines of its own.
+/// Whether a value ends in a block scalar when written in block style.
 pub(super) fn ends_in_block(value: &Value) -> bool {
     match value {
         Value::String(text) => text.contains('\n') && emit::fits_literal(text),

@@ -1,5 +1,4 @@
-//! Writes a new value the way that the old one was written: its quotes, its escapes, how its number is
-//! spelled.
+//! Writes a new scalar in the style of the old one: same quotes, escapes and number format.
 
 use granit_parser::ScalarStyle;
 use serde_json::{Number, Value};
@@ -8,17 +7,16 @@ use super::prose::{self, Margin, Prose};
 use super::{quoted, scan};
 use crate::manifest::emit;
 
-/// Where a scalar stands.
+/// The syntactic context of a scalar.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Place {
-    /// Between brackets or braces.
+    /// Inside a flow collection.
     pub(super) in_flow: bool,
-    /// Where only JSON may stand.
+    /// Inside a JSON document.
     pub(super) json: bool,
 }
 
-/// What takes the place of a scalar's `source`; `None` if the new value is better written otherwise, or
-/// must be.
+/// The replacement for a scalar's `source`, or `None` if the new value calls for another style.
 pub(super) fn changed(
     source: &str,
     style: ScalarStyle,
@@ -28,7 +26,7 @@ pub(super) fn changed(
 ) -> Option<String> {
     let Value::String(text) = new else { return literal(source, old, new) };
     let was = old.as_str();
-    // A text that comes to have several lines gets a block of its own.
+    // A string that becomes multi-line is rewritten as a block scalar.
     let unfolds = text.contains('\n') && was.is_none_or(|was| !was.contains('\n'));
     if unfolds && !place.in_flow && emit::fits_literal(text) {
         return None;
@@ -57,9 +55,9 @@ pub(super) fn changed(
     })
 }
 
-/// A text in single quotes, if it needs no escapes.
+/// Single-quotes a string, unless it needs escapes.
 pub(super) fn single_quoted(text: &str) -> Option<String> {
-    // Double quotes escape these two although single ones hold them as they are.
+    // These two need escaping only in double quotes.
     let others = text.matches(['"', '\\']).count();
     (quoted::escaped(text).len() == text.len() + others)
         .then(|| format!("'{}'", text.replace('\'', "''")))
@@ -74,7 +72,7 @@ fn json(text: &str) -> String {
     unquoted(&quoted, '"').unwrap_or_default().to_owned()
 }
 
-/// A scalar that goes on over several lines.
+/// Edits a scalar that spans several lines.
 fn folded(source: &str, style: ScalarStyle, old: &str, new: &str, place: Place) -> Option<String> {
     let (prose, quote) = match style {
         ScalarStyle::Plain => (Prose::Plain, ""),
@@ -93,7 +91,7 @@ fn folded(source: &str, style: ScalarStyle, old: &str, new: &str, place: Place) 
     Some(format!("{quote}{inner}{quote}"))
 }
 
-/// A number, boolean or null as the old one was spelled.
+/// Formats a number, boolean or null in the style of the old value.
 fn literal(source: &str, old: &Value, new: &Value) -> Option<String> {
     match (old, new) {
         (Value::Bool(_), Value::Bool(new)) => {
@@ -116,7 +114,7 @@ fn literal(source: &str, old: &Value, new: &Value) -> Option<String> {
     }
 }
 
-/// A whole number keeps the fraction (`1.0`) or the octal form (`0644`) of the one before it.
+/// Formats a number. An integer keeps the old value's decimal point (`1.0`) or octal form (`0644`).
 fn number(source: &str, new: &Number) -> String {
     let text = emit::flow(&Value::Number(new.clone()));
     let Some(whole) = new.as_u64() else { return text };

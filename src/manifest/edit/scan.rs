@@ -1,10 +1,10 @@
-//! Finds lines, columns and comments of YAML text. Every byte that is given here lies between values
-//! or at the edge of one, where a `#` begins a comment.
+//! Finds lines, columns and comments in YAML source. Offsets must be between values or on a value
+//! boundary, where `#` starts a comment.
 
 /// The byte order mark.
 pub(super) const MARK: char = '\u{feff}';
 
-/// Where the line of byte `at` begins, behind a byte order mark.
+/// The start of the line that contains `at`, after any byte order mark.
 pub(super) fn line_start(text: &str, at: usize) -> usize {
     let start =
         text.get(..at).and_then(|before| before.rfind(['\n', '\r'])).map_or(0, |end| end + 1);
@@ -12,7 +12,7 @@ pub(super) fn line_start(text: &str, at: usize) -> usize {
     if marked { start + MARK.len_utf8() } else { start }
 }
 
-/// Where the line behind the one of byte `at` begins; the end of the text if there is none.
+/// The start of the next line after `at`, or the end of the text.
 pub(super) fn next_line(text: &str, at: usize) -> usize {
     let rest = text.get(at..).unwrap_or_default();
     let Some(end) = rest.find(['\n', '\r']) else { return text.len() };
@@ -20,24 +20,24 @@ pub(super) fn next_line(text: &str, at: usize) -> usize {
     at + end + if is_pair { 2 } else { 1 }
 }
 
-/// How many characters stand before byte `at` on its line.
+/// The 0-based column of `at`, in characters.
 pub(super) fn column(text: &str, at: usize) -> usize {
     text.get(line_start(text, at)..at).map_or(0, |before| before.chars().count())
 }
 
-/// Whether nothing but spaces stands before byte `at` on its line.
+/// Whether only spaces precede `at` on its line.
 pub(super) fn is_first(text: &str, at: usize) -> bool {
     let before = text.get(line_start(text, at)..at).unwrap_or_default();
     before.bytes().all(|c| c == b' ')
 }
 
-/// Whether nothing but blanks stands on its line before byte `at`.
+/// Whether only spaces and tabs precede `at` on its line.
 pub(super) fn is_indented(text: &str, at: usize) -> bool {
     let before = text.get(line_start(text, at)..at).unwrap_or_default();
     before.bytes().all(|c| matches!(c, b' ' | b'\t'))
 }
 
-/// The line end that text at byte `at` is written with.
+/// The line ending in use at `at`.
 pub(super) fn line_end(text: &str, at: usize) -> &'static str {
     let next = text.get(at..).and_then(|rest| rest.find('\n')).map(|end| at + end);
     let end = next.or_else(|| text.get(..at).and_then(|before| before.rfind('\n')));
@@ -45,7 +45,7 @@ pub(super) fn line_end(text: &str, at: usize) -> &'static str {
     if before.is_some_and(|before| before.ends_with('\r')) { "\r\n" } else { "\n" }
 }
 
-/// The first byte from `at` on that belongs neither to blanks nor to comments.
+/// Skips whitespace and comments from `at` and returns the next offset.
 pub(super) fn skip(text: &str, mut at: usize) -> usize {
     loop {
         let rest = text.get(at..).unwrap_or_default();
@@ -58,22 +58,22 @@ pub(super) fn skip(text: &str, mut at: usize) -> usize {
     }
 }
 
-/// The byte behind the colon of a name that ends at `at`; `None` if none stands on its line.
+/// The offset after the colon of a key that ends at `at`, if the colon is on the same line.
 pub(super) fn after_colon(text: &str, at: usize) -> Option<usize> {
     let rest = text.get(at..)?;
     let bare = rest.trim_start_matches([' ', '\t']);
     bare.starts_with(':').then(|| at + rest.len() - bare.len() + 1)
 }
 
-/// The dash that stands before byte `at` on its line, with nothing but blanks between.
+/// The offset of the dash that precedes `at` on its line, with only whitespace in between.
 pub(super) fn dash_before(text: &str, at: usize) -> Option<usize> {
     let line = line_start(text, at);
     let bare = text.get(line..at)?.trim_end_matches([' ', '\t']);
     bare.ends_with('-').then(|| line + bare.len() - 1)
 }
 
-/// Where a value begins of which `after` is the byte behind its colon or dash: behind its anchor and
-/// tag. The first byte is where those end.
+/// Skips a value's anchor and tag, starting `after` its colon or dash. Returns the end of the
+/// anchor and tag, and the start of the value.
 pub(super) fn value_start(text: &str, after: usize) -> (usize, usize) {
     let (mut end, mut at) = (after, skip(text, after));
     while text.get(at..).is_some_and(|rest| rest.starts_with(['&', '!'])) {
@@ -84,14 +84,14 @@ pub(super) fn value_start(text: &str, after: usize) -> (usize, usize) {
     (end, at)
 }
 
-/// The column of the comment that a line holds and nothing else; `None` for any other line.
+/// The column of the comment on a comment-only line.
 fn comment_column(line: &str) -> Option<usize> {
     let bare = line.trim_start_matches([' ', '\t']);
     bare.starts_with('#').then(|| line.len() - bare.len())
 }
 
-/// Where the comment lines begin that stand directly above the line at `line`, in the same `column` as
-/// its first word: they belong to it. Nothing above byte `floor` does.
+/// The start of the comments that belong to the line at offset `line`: those directly above it in
+/// the same `column`. The search stops at offset `floor`.
 pub(super) fn comments_above(text: &str, mut line: usize, column: usize, floor: usize) -> usize {
     while line > floor {
         let above = line_start(text, line - 1);
@@ -104,8 +104,8 @@ pub(super) fn comments_above(text: &str, mut line: usize, column: usize, floor: 
     line
 }
 
-/// Where the comment lines end that follow the line before `line`, indented deeper than `column`: they
-/// belong to what stands there.
+/// The end of the comments from offset `line` that are indented past `column`. They belong to the
+/// preceding entry.
 pub(super) fn comments_below(text: &str, line: usize, column: usize) -> usize {
     let (mut at, mut end) = (line, line);
     while at < text.len() {

@@ -1,9 +1,9 @@
-//! Where one document of a text ends and the next begins.
+//! Finds the boundaries between documents.
 
 use super::{Document, Reader};
 
 impl Reader<'_> {
-    /// Where a document begins that has no `---`: behind the `...` of the one before it.
+    /// The start of a document without `---`: the line after the previous document's `...`.
     pub(super) fn behind_end_marker(&self, at: usize) -> usize {
         let above = self.text.get(self.start..at).unwrap_or_default();
         let marker = above.rfind("\n...").filter(|_| self.root.is_some());
@@ -12,7 +12,7 @@ impl Reader<'_> {
         line.map_or(self.start, |line| self.start + line + 2)
     }
 
-    /// Ends the document before byte `at`. What has no content joins the one before it.
+    /// Ends the current document at offset `at`. An empty one becomes part of a neighbour's span.
     pub(super) fn close_document(&mut self, at: usize) {
         if let Some((value, node)) = self.root.take()
             && !value.is_null()

@@ -1,4 +1,4 @@
-//! A map that is being read: what it means, which members later ones replace, and what `<<` gives it.
+//! Builds a map during parsing, handling duplicate keys and `<<` merges.
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
@@ -7,47 +7,47 @@ use serde_json::{Map, Value};
 
 use crate::manifest::span::{Node, NodeKind};
 
-/// A member as it is written: name, bytes of the name, value.
+/// A member in the source: its key, the key's byte range and its value.
 type Member = (String, Range<usize>, Node);
 
-/// See the module.
+/// A map that is still being parsed.
 #[derive(Default)]
 pub(super) struct OpenMap {
     values: Map<String, Value>,
     members: Vec<Member>,
     merges: Vec<(Range<usize>, Node)>,
-    /// Names that only a merge has given so far.
+    /// Keys whose current value comes from a merge.
     inherited: BTreeSet<String>,
-    /// Names with the number of the member from which on they count.
+    /// Overridden keys, each with the index of the first member that is not overridden.
     replaced: Vec<(String, usize)>,
     key: Option<Key>,
-    /// The text that this is after all, and no map.
+    /// Set if the apparent map is really a plain scalar, like the item in `[fd00::]`.
     pub(super) lone: Option<String>,
 }
 
-/// What stands before the value that comes next.
+/// A key that is waiting for its value.
 pub(super) enum Key {
-    /// A name.
+    /// An ordinary key.
     Name(String, Range<usize>),
     /// `<<`.
     Merge(Range<usize>),
 }
 
-/// Why a merge gives nothing, or not the same to every reader.
+/// Why a merge is invalid or ambiguous.
 pub(super) enum MergeError {
-    /// What is merged is neither a map nor a list of maps.
+    /// The merged value is neither a map nor a list of maps.
     NoMap,
-    /// This member stands above the merge: some readers let that one count, others the merged one.
+    /// This key is also set above the merge. Parsers disagree on which value wins.
     Above(String),
 }
 
 impl OpenMap {
-    /// Whether a name comes next.
+    /// Whether a key comes next.
     pub(super) fn expects_key(&self) -> bool {
         self.key.is_none()
     }
 
-    /// The name of the member whose value comes next.
+    /// The key that is waiting for its value.
     pub(super) fn name(&self) -> Option<&str> {
         match &self.key {
             Some(Key::Name(name, _)) => Some(name),
@@ -56,22 +56,22 @@ impl OpenMap {
         }
     }
 
-    /// Whether a member of this name is written in the map so far.
+    /// Whether the key has been set explicitly, not by a merge.
     pub(super) fn has(&self, name: &str) -> bool {
         self.values.contains_key(name) && !self.inherited.contains(name)
     }
 
-    /// Whether a merge is written in the map so far.
+    /// Whether the map already has a merge key.
     pub(super) fn merges(&self) -> bool {
         !self.merges.is_empty()
     }
 
-    /// Takes what stands before a value.
+    /// Sets the key for the next value.
     pub(super) fn key(&mut self, key: Key) {
         self.key = Some(key);
     }
 
-    /// The name whose value comes next, with its bytes.
+    /// The pending key and its byte range.
     pub(super) fn name_mut(&mut self) -> Option<(&mut String, &mut Range<usize>)> {
         match &mut self.key {
             Some(Key::Name(name, span)) => Some((name, span)),
@@ -79,10 +79,10 @@ impl OpenMap {
         }
     }
 
-    /// Takes a value. A member counts from where it stands: it replaces those above it, merged or not.
+    /// Adds the value for the pending key. It overrides any earlier value, merged or explicit.
     ///
     /// # Errors
-    /// [`MergeError`]; the map is what other members make of it.
+    /// [`MergeError`]. The map remains usable.
     pub(super) fn value(&mut self, value: Value, node: Node) -> Result<(), MergeError> {
         match self.key.take() {
             Some(Key::Name(name, span)) => {
@@ -116,12 +116,12 @@ impl OpenMap {
         above.map_or(Ok(()), |name| Err(MergeError::Above(name)))
     }
 
-    /// The value, and how it is written: of members with one name the one that counts. Bytes of the
-    /// others go to `dead`.
+    /// Returns the value and its syntax node. Overridden members are left out, and their byte
+    /// ranges are added to `dead`.
     pub(super) fn finish(self, flow: bool, dead: &mut Vec<Range<usize>>) -> (Value, NodeKind) {
         let Self { values, mut members, merges, inherited: _, replaced, key: _, lone: _ } = self;
         if !replaced.is_empty() {
-            // The last entry of a name has the highest number.
+            // The last entry for a key has the highest index.
             let from: HashMap<String, usize> = replaced.into_iter().collect();
             let mut number = 0..;
             members.retain(|(name, span, node)| {
@@ -137,8 +137,7 @@ impl OpenMap {
     }
 }
 
-/// The members that `<<` gives: of a map, or of each map in a list, where the first that has one gives
-/// it.
+/// The members that `<<` merges from a map or a list of maps. Earlier maps take precedence.
 fn merged(value: Value, node: &Node) -> Option<Map<String, Value>> {
     match (value, &node.kind) {
         (Value::Object(members), _) => Some(members),

@@ -1,4 +1,4 @@
-//! Names of members: texts in JSON, and anything in YAML.
+//! Converts map keys, which can be any value in YAML, to the strings that JSON requires.
 
 use std::ops::Range;
 
@@ -11,11 +11,11 @@ use crate::manifest::emit::double_quoted;
 use crate::manifest::resolve::resolve;
 use crate::manifest::scalar::{ambiguity, is_letter};
 
-/// What is said of a name that a map has twice.
-pub(super) const TWICE: &str = "a member that stands twice";
+/// The message for a duplicate key.
+pub(super) const TWICE: &str = "duplicate key";
 
 impl Reader<'_> {
-    /// Takes the name of the member that comes next.
+    /// Handles a scalar in key position.
     pub(super) fn name(&mut self, text: &str, style: ScalarStyle, at: Range<usize>, span: &Span) {
         if style != ScalarStyle::Plain || self.dialect == Dialect::Deployed {
             return self.key(Key::Name(text.to_owned(), at), span);
@@ -51,7 +51,7 @@ impl Reader<'_> {
         self.problem(message, &hint, span);
     }
 
-    /// Takes a value as a name: one with an anchor or a tag, or an alias.
+    /// Handles a key that is an alias or has an anchor or tag.
     pub(super) fn value_as_name(&mut self, value: Value, at: Range<usize>, span: &Span) {
         let (name, good) = match value {
             Value::String(name) => (name, true),
@@ -64,8 +64,8 @@ impl Reader<'_> {
         }
     }
 
-    /// To Kubernetes, a colon right before a bracket or comma belongs to the text that it ends:
-    /// `[fd00::]` is a list of one address. Other readers take it for a list of one map.
+    /// Kubernetes treats a colon directly before a bracket or comma as part of the scalar, so
+    /// `[fd00::]` is a list with one address. Other parsers read it as a list with one map.
     pub(super) fn colon_in_flow(&mut self, span: &Span) {
         let Some(Open { kind: OpenKind::Map(map), flow: true, start, .. }) = self.stack.last_mut()
         else {
@@ -79,7 +79,7 @@ impl Reader<'_> {
         }
         if self.dialect == Dialect::Kubernetes {
             at.end += 1;
-            // A number as a name is written otherwise than in the text.
+            // Use the source text, because a numeric key has been normalized.
             match self.text.get(at.clone()).filter(|text| !text.contains('\n')) {
                 Some(text) => text.clone_into(name),
                 None => name.push(':'),
@@ -88,7 +88,7 @@ impl Reader<'_> {
         } else if !self.in_template() {
             let message =
                 "a colon right before a bracket or comma, which some readers take for text";
-            self.problem(message, "write a space behind it, or quote the text", span);
+            self.problem(message, "add a space after the colon, or quote the string", span);
         }
     }
 

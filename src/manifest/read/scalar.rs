@@ -1,5 +1,5 @@
-//! Values of scalars: in a file what Kubernetes makes of them; elsewhere only what every reader makes
-//! of them.
+//! Resolves scalars. Manifest files follow the rules of Kubernetes; strict dialects accept only
+//! scalars that all parsers agree on.
 
 use std::borrow::Cow;
 
@@ -27,7 +27,7 @@ impl Reader<'_> {
         self.held(resolved.value(""), &text, span)
     }
 
-    /// The value of a scalar with a tag of YAML itself.
+    /// The value of a scalar with a standard YAML tag.
     pub(super) fn tagged_scalar(&mut self, tag: &str, text: Cow<'_, str>, span: &Span) -> Value {
         match resolve::tagged(tag, &text) {
             Some(value) => self.held(Some(value), &text, span),
@@ -39,7 +39,8 @@ impl Reader<'_> {
         }
     }
 
-    /// A value as a plan may hold it. A number beyond that is kept in what is only read.
+    /// Reports numbers that a plan cannot represent. In the Kubernetes dialect, an unsafe integer
+    /// is only recorded on the document.
     fn held(&mut self, value: Option<Value>, text: &str, span: &Span) -> Value {
         match value {
             Some(Value::Number(number)) if beyond(&number) => {
@@ -68,7 +69,7 @@ impl Reader<'_> {
     fn strict_scalar(&mut self, text: String, span: &Span) -> Value {
         match plain(&text) {
             Plain::Value(Value::Number(number)) if !beyond(&number) => {
-                // `1.30` is no number there: the service is given what is written.
+                // In a template, `1.30` stays a string so that it is sent as written.
                 let same = || canonical::to_jcs(&number).is_ok_and(|is| is == text.as_bytes());
                 match self.in_template() && !same() {
                     true => Value::String(text),
@@ -90,15 +91,15 @@ impl Reader<'_> {
         }
     }
 
-    /// Whether a text is meant where YAML 1.1 has something else: `=` is one to every reader that there is,
-    /// and a template takes dates as texts, such as its own version, and a lone `N`, such as the type of a number.
+    /// Whether an ambiguous scalar is accepted as a string. All parsers read `=` that way, and so
+    /// does CloudFormation for dates (the template version) and a lone `N` (an attribute type).
     fn is_plain_text(&self, text: &str) -> bool {
         text == "="
             || self.dialect == Dialect::Deployed
             || ((timestamp(text) || is_letter(text)) && self.in_template())
     }
 
-    /// A scalar for a message: not one that may be the value of a Secret, and not all of a long one.
+    /// Quotes a scalar for a message. Omits possible Secret values and truncates long ones.
     pub(super) fn shown(&self, text: &str) -> String {
         let pointer = self.pointer();
         let within = |name: &str| pointer.segments().any(|segment| segment == name);
@@ -109,7 +110,7 @@ impl Reader<'_> {
     }
 }
 
-/// Whether other readers would round this number.
+/// Whether a number is an integer outside +-(2^53-1), which other parsers would round.
 pub fn beyond(number: &Number) -> bool {
     if let Some(value) = number.as_i64() {
         return value.unsigned_abs() > MAX_INTEGER;

@@ -1,6 +1,5 @@
-//! Checks objects of Kubernetes' own kinds against their types, as the API server does: names of
-//! members, what they hold, and which of them must be there. Kinds and versions that are not known are
-//! not checked.
+//! Validates built-in kinds against their schemas as the API server does: field names, types and
+//! required fields. Unknown kinds and versions are skipped.
 
 mod types;
 
@@ -14,26 +13,26 @@ use self::types::{Form, Object};
 use super::nearest::nearest;
 use crate::document::ids::Pointer;
 
-/// Mismatches of one object that are reported at once.
+/// The maximum number of mismatches reported per object.
 const MOST: usize = 100;
-/// How deep a misplaced member is looked for.
+/// How many levels to search for the correct location of a misplaced field.
 const DEPTH_OF_SEARCH: usize = 6;
 
-/// One place where an object is not what its kind says.
+/// A schema violation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mismatch {
-    /// The place.
+    /// The offending field.
     pub pointer: Pointer,
     /// What is wrong.
     pub message: String,
-    /// What to do.
+    /// How to fix it.
     pub hint: String,
 }
 
-/// Every place where an object is not what its kind says.
+/// Finds the schema violations in an object.
 pub fn mismatches(object: &Value) -> Vec<Mismatch> {
     let text = |name| object.get(name).and_then(Value::as_str).unwrap_or_default();
-    // `sops` puts its own member into an object, and texts for values of any type.
+    // `sops` adds its own field and replaces values of any type with strings.
     let encrypted = object.get("sops").is_some_and(Value::is_object);
     match Object::of_kind(text("apiVersion"), text("kind")) {
         Some(kind) if !encrypted => {
@@ -45,8 +44,7 @@ pub fn mismatches(object: &Value) -> Vec<Mismatch> {
     }
 }
 
-/// The mismatches of an object that it did not have before: what was wrong already, and is not touched,
-/// is not the fault of a change.
+/// The mismatches that a change introduces. Existing ones are not held against it.
 pub fn introduced(before: &Value, after: &Value) -> Vec<Mismatch> {
     let mut found = mismatches(after);
     if found.is_empty() || before.is_null() {
@@ -67,7 +65,7 @@ pub fn introduced(before: &Value, after: &Value) -> Vec<Mismatch> {
 }
 
 impl Mismatch {
-    /// What it is, whichever item of its list it is in: items move.
+    /// Identifies a mismatch without list indexes, since items can move.
     fn wherever(&self) -> (String, String) {
         let names = |segment: &String| segment.parse::<usize>().is_err();
         let names: Vec<_> = self.pointer.segments().filter(names).collect();
@@ -77,10 +75,10 @@ impl Mismatch {
 
 #[derive(Default)]
 struct Check {
-    /// The kind, as `kubectl explain` takes it.
+    /// The kind in lower case, for `kubectl explain` hints.
     kind: String,
     path: Vec<String>,
-    /// The types around a value, each with the length of its path.
+    /// The enclosing types, each with the length of its path.
     around: Vec<(Object, usize)>,
     found: Vec<Mismatch>,
 }
@@ -98,7 +96,7 @@ impl Check {
     }
 
     fn value(&mut self, form: Form, value: &Value) {
-        // The API server takes null for a member that is not there.
+        // The API server treats null as an absent field.
         if value.is_null() || is_placeholder(value) {
             return;
         }
@@ -117,20 +115,20 @@ impl Check {
                 let plain: String = text.chars().filter(|c| !matches!(c, '\r' | '\n')).collect();
                 if STANDARD.decode(plain).is_err() {
                     self.report(
-                        "must be base64, and is another text",
-                        "`base64 -w0 FILE` makes it",
+                        "is not valid base64",
+                        "encode it with `base64 -w0 FILE`",
                     );
                 }
             }
             (Form::Quantity, Value::String(text)) => {
                 if !is_quantity(text) {
-                    let hint = "write a number with a unit of Kubernetes: `500m`, `512Mi`, `2G`";
-                    self.report(format!("{} is no quantity", shown(value)), hint);
+                    let hint = "write a number with a Kubernetes unit: `500m`, `512Mi`, `2G`";
+                    self.report(format!("{} is not a valid quantity", shown(value)), hint);
                 }
             }
             (Form::IntegerOrText, Value::Number(number)) if whole(number).is_some() => {}
             (Form::IntegerOrText, Value::String(text)) => {
-                // A number as a text is taken for a name or a percentage, and is neither.
+                // A quoted number would be parsed as a name or a percentage, but is neither.
                 if !text.is_empty() && text.bytes().all(|c| c.is_ascii_digit()) {
                     self.wrong("a number, a name or a percentage", value);
                 }
@@ -176,7 +174,7 @@ impl Check {
             if missing(member.name) {
                 self.path.push(member.name.to_owned());
                 let hint = self.explain();
-                self.report("required, and missing", hint);
+                self.report("missing required field", hint);
                 self.path.pop();
             }
         }
@@ -193,7 +191,7 @@ impl Check {
             Some(near) => format!("did you mean `{near}`?"),
             None => format!("write one of {}", known().take(12).collect::<Vec<_>>().join(", ")),
         };
-        self.report(format!("{} is not a value that this field takes", shown(&text.into())), hint);
+        self.report(format!("{} is not an allowed value", shown(&text.into())), hint);
     }
 
     fn wrong(&mut self, expected: &str, value: &Value) {
@@ -205,16 +203,16 @@ impl Check {
             (_, Value::String(_)) if unquoted.is_some() => {
                 format!("write {} without quotes", unquoted.unwrap_or_default())
             }
-            // It may be written as `yes`.
-            ("a text", Value::Bool(_)) => "quote it".to_owned(),
-            ("a text", Value::Number(_)) => format!("quote it: \"{value}\""),
+            // Do not echo the value: the source may spell it `yes`.
+            ("a string", Value::Bool(_)) => "quote it".to_owned(),
+            ("a string", Value::Number(_)) => format!("quote it: \"{value}\""),
             ("a list", _) => "begin each item with `- `".to_owned(),
             _ => self.explain(),
         };
-        self.report(format!("must be {expected}, and is {}", shown(value)), hint);
+        self.report(format!("must be {expected}, but is {}", shown(value)), hint);
     }
 
-    /// Where a member that is not known may belong.
+    /// Suggests the correct spelling or location of an unknown field.
     fn instead_of(&self, object: Object, name: &str) -> String {
         let near = nearest(name, object.members().map(|member| member.name));
         let slip = near.filter(|near| strsim::damerau_levenshtein(name, near) <= 2);
@@ -244,7 +242,7 @@ impl Check {
     }
 }
 
-/// The path from a type to the nearest one beneath it that has a member.
+/// The path to the nearest nested type that has a field called `name`.
 fn beneath(object: Object, name: &str, depth: usize) -> Option<Vec<String>> {
     (1..=depth).find_map(|depth| exactly_beneath(object, name, depth))
 }
@@ -265,8 +263,8 @@ fn exactly_beneath(object: Object, name: &str, depth: usize) -> Option<Vec<Strin
     })
 }
 
-/// What another program fills in before the API server sees it: Flux, envsubst, Helm, Argo CD's plugin
-/// for vaults, and what `sops` encrypted.
+/// Whether another tool replaces the value before it reaches the API server: Flux, envsubst, Helm,
+/// the Argo CD Vault plugin or `sops`.
 fn is_placeholder(value: &Value) -> bool {
     let marks = ["${", "$(", "{{", "<path:", "ENC["];
     value.as_str().is_some_and(|text| marks.iter().any(|mark| text.contains(mark)))
@@ -280,18 +278,18 @@ fn whole(number: &serde_json::Number) -> Option<i64> {
 fn expected(form: Form) -> &'static str {
     match form {
         Form::Any => "anything",
-        Form::Text | Form::OneOf(_) | Form::Base64 => "a text",
+        Form::Text | Form::OneOf(_) | Form::Base64 => "a string",
         Form::Bool => "true or false",
         Form::Integer(..) => "a whole number",
         Form::Number => "a number",
         Form::Quantity => "a quantity",
-        Form::IntegerOrText => "a whole number or a text",
+        Form::IntegerOrText => "a whole number or a string",
         Form::List(_) => "a list",
         Form::Map(_) | Form::Object(_) => "a map",
     }
 }
 
-/// A value for a message: what it is, and all of it if it is short.
+/// Describes a value for a message, truncating long strings.
 fn shown(value: &Value) -> String {
     let short = |text: String| match text.chars().count() {
         0..=40 => text,
@@ -300,7 +298,7 @@ fn shown(value: &Value) -> String {
     match value {
         Value::Null => "nothing".to_owned(),
         Value::Bool(_) | Value::Number(_) => value.to_string(),
-        Value::String(_) => format!("the text {}", short(value.to_string())),
+        Value::String(_) => format!("the string {}", short(value.to_string())),
         Value::Array(_) => "a list".to_owned(),
         Value::Object(_) => "a map".to_owned(),
     }
