@@ -1,4 +1,4 @@
-//! What is thought of one change, and why. The reasons are derived and never stored.
+//! The risk assessment of one change. Its reasons are derived on demand, never stored.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,33 +11,33 @@ use crate::document::effect::{Certainty, Class, Flag, Preview, Step};
 use crate::document::ids::{Pointer, ResourceId, at};
 use crate::document::operation::{Propagation, ResourceRef};
 
-/// One change as the rules see it: observed members only.
+/// The input to the classification rules: only the observed fields of one change.
 #[derive(Clone, Debug)]
 pub struct Case<'a> {
-    /// Identity.
+    /// The object's ID.
     pub id: ResourceId,
     /// The object, with its version.
     pub resource: &'a ResourceRef,
     /// `[create] [update] [delete] [delete,create] []`.
     pub actions: &'a [Step],
-    /// How `after` came about.
+    /// How `after` was determined.
     pub preview: &'a Preview,
-    /// The object as it is; null if absent.
+    /// The current object, or null if it does not exist.
     pub before: &'a Value,
-    /// The object as it will be; null if it goes.
+    /// The resulting object, or null if it is deleted.
     pub after: &'a Value,
-    /// What differs between the two.
+    /// The diff between `before` and `after`.
     pub difference: Arc<Difference<'a>>,
-    /// What only the target will decide.
+    /// Fields whose values the target decides at apply time.
     pub unknown: &'a [Pointer],
-    /// uid of the object that is there; empty where none is, or it is not known.
+    /// The UID of the current object. Empty if it does not exist or the UID is unknown.
     pub uid: &'a str,
-    /// Of a delete: what happens to dependents.
+    /// For a deletion, how it propagates to dependents.
     pub propagation: Option<Propagation>,
 }
 
 impl Case<'_> {
-    /// Whether the value at a pointer differs, absent being a value.
+    /// Whether the value at a pointer is added, removed or changed.
     pub(crate) fn differs(&self, pointer: &str) -> bool {
         at(self.before, pointer) != at(self.after, pointer)
     }
@@ -49,32 +49,32 @@ impl Case<'_> {
 pub struct Reason {
     /// Stable id of the rule, such as `workload.rolls`.
     pub rule: String,
-    /// The class it gives.
+    /// The class that the rule assigns.
     pub class: Class,
-    /// How sure.
+    /// How certain the class is.
     pub certainty: Certainty,
     /// The pointer that changed; empty for the object as a whole.
     pub path: Pointer,
-    /// One short clause for a person, such as `restarts its pods`; empty where the class says all.
+    /// A short explanation, such as `restarts its pods`. Empty if the class needs none.
     pub says: String,
 }
 
-/// What the rules make of one change.
+/// The result of classifying one change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Assessment {
-    /// The worst it may do.
+    /// The worst possible effect.
     pub class: Class,
-    /// How sure that is.
+    /// How certain the class is.
     pub certainty: Certainty,
     /// Security-relevant facts.
     pub flags: BTreeSet<Flag>,
-    /// Why, worst first.
+    /// The reasons, most severe first.
     pub reasons: Vec<Reason>,
 }
 
 impl Assessment {
-    /// Of what nothing is known: the worst, and not sure.
+    /// The fallback when nothing is known: the worst class, with unknown certainty.
     pub(crate) fn unknown() -> Self {
         Self {
             class: Class::DataLoss,
@@ -84,7 +84,7 @@ impl Assessment {
         }
     }
 
-    /// Takes note that something about the change could not be read.
+    /// Records that something about the change could not be read.
     pub(crate) fn is_uncertain(&mut self) {
         if self.class > Class::None {
             self.certainty = Certainty::Unknown;

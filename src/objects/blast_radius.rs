@@ -1,5 +1,5 @@
-//! How far a plan reaches: a bounded walk from every change of class disruptive or worse to what
-//! depends on it. Works on the document alone; reaching a limit is said, never hidden.
+//! Computes the blast radius with a bounded walk from each disruptive or worse change to its
+//! dependents. Uses only the plan document, and always reports when it hits a limit.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,47 +18,47 @@ use crate::objects::assessment::{Assessment, Case};
 use crate::objects::facts::edge_types;
 use crate::objects::object_fields::{Workload, is_stateful, size};
 
-/// Edges from a change to the farthest dependent that is still looked at.
+/// The maximum number of edges to follow from a change.
 pub const MAX_DEPTH: usize = 8;
 
-/// Dependents that are listed at most.
+/// The maximum number of dependents to list.
 pub const MAX_DEPENDENTS: usize = 1_000;
 
-/// Whether a change makes its object go, be it to come back.
+/// Whether a change deletes its object, including as part of a replacement.
 pub(crate) fn goes(case: &Case<'_>) -> bool {
     case.actions.contains(&Step::Delete)
 }
 
-/// Whether the dependent of an edge goes when this change deletes the other end: what a namespace
-/// holds, what a definition defines, what is owned and not orphaned.
+/// Whether a deletion cascades to the dependent of an edge, such as the contents of a namespace,
+/// the instances of a CRD, or owned objects that are not orphaned.
 pub fn goes_along(change: &Change, edge: &Edge) -> bool {
     let orphaned = change.propagation == Some(Propagation::Orphan)
         && edge_types::row(&edge.by) == edge_types::OWNER;
     !orphaned && edge_types::carries(&edge.by, true)
 }
 
-/// What a walk met.
+/// The result of a walk.
 #[derive(Default)]
 pub(crate) struct Walk {
     /// Every object that was reached, the changed ones included.
     pub(crate) reached: BTreeSet<ResourceId>,
     /// The edges that were followed.
     pub(crate) edges: BTreeSet<Edge>,
-    /// Services that were met because they select what was reached.
+    /// Services that were reached because they select a reached workload.
     pub(crate) selecting: BTreeSet<ResourceId>,
     /// Whether a limit was hit.
     pub(crate) truncated: bool,
 }
 
-/// What a walk goes by.
+/// The graph queries that a walk needs.
 pub(crate) struct Links<'l> {
-    /// Edges to an object that goes, or does not.
+    /// Returns the edges into an object. The flag is true if the object is deleted.
     pub(crate) into: &'l dyn Fn(&ResourceId, bool) -> Vec<Edge>,
-    /// Services that select a workload together with others, where they have not been given before.
+    /// Returns the grouped Services that select a workload. Each group is returned only once.
     pub(crate) selecting: &'l dyn Fn(&ResourceId) -> Vec<ResourceId>,
 }
 
-/// Walks from `starts` (true: the object goes) to what depends on them.
+/// Walks from `starts` to their dependents. A value of `true` marks a deleted object.
 pub(crate) fn walk(
     starts: &BTreeMap<ResourceId, bool>,
     changed: &BTreeSet<&ResourceId>,
@@ -88,7 +88,7 @@ pub(crate) fn walk(
     steps.walk
 }
 
-/// A walk that is under way.
+/// The state of a walk in progress.
 struct Steps<'c> {
     changed: &'c BTreeSet<&'c ResourceId>,
     walk: Walk,
@@ -104,14 +104,14 @@ impl<'c> Steps<'c> {
         Self { changed, walk, gone, next, dependents: 0, last: false }
     }
 
-    /// Takes note of a dependent, which goes with what it depends on or does not; whether the way to it
-    /// is kept.
+    /// Visits a dependent. `carried` is true if a deletion cascades to it. Returns whether to keep
+    /// the edge that led here.
     fn meets(&mut self, from: &ResourceId, carried: bool) -> bool {
         let known = self.gone.get(from).copied();
-        // Seen again, and now it goes as well: what depends on that is still to come.
+        // Revisit an object that turns out to be deleted, since that affects more dependents.
         let worth = known.is_none_or(|known| carried && !known);
         if worth && self.last {
-            // Kept, so that whoever reads the plan hits the limit at the same place.
+            // Keep the edge, so that a walk over the stored plan hits the same limit.
             self.walk.truncated = true;
             return true;
         }
@@ -131,7 +131,7 @@ impl<'c> Steps<'c> {
     }
 }
 
-/// Edges of a document by the end that is depended on.
+/// Indexes edges by the object that is depended on.
 fn by_target(facts: &Facts) -> BTreeMap<&ResourceId, Vec<Edge>> {
     let mut index: BTreeMap<&ResourceId, Vec<Edge>> = BTreeMap::new();
     for edge in &facts.edges {
@@ -140,7 +140,7 @@ fn by_target(facts: &Facts) -> BTreeMap<&ResourceId, Vec<Edge>> {
     index
 }
 
-/// Selections of a document by the workload that is selected.
+/// Indexes selections by the selected workload.
 fn by_workload(facts: &Facts) -> BTreeMap<&ResourceId, BTreeSet<usize>> {
     let mut index: BTreeMap<&ResourceId, BTreeSet<usize>> = BTreeMap::new();
     for (place, selection) in facts.selections.iter().enumerate() {
@@ -175,7 +175,7 @@ fn walk_from(
     walk(starts, changed, &Links { into: &into, selecting: &selecting })
 }
 
-/// The edges over which a plan reaches its dependents, from its effect alone.
+/// The edges that lead from a plan's changes to their dependents, computed from its effect alone.
 pub fn followed(effect: &Effect) -> BTreeSet<Edge> {
     let worse = effect.changes.iter().filter(|change| change.class >= Class::Disruptive);
     let goes = |change: &Change| change.actions.contains(&Step::Delete);
@@ -184,12 +184,12 @@ pub fn followed(effect: &Effect) -> BTreeSet<Edge> {
     walk_from(&changed, &starts, &effect.facts).edges
 }
 
-/// The side of a change that has its object: the one before, unless it is new.
+/// The object before and after a change.
 fn present<'a>(case: &Case<'a>) -> [&'a Value; 2] {
     [case.before, case.after]
 }
 
-/// How far the plan reaches, from the document alone. `judgements` stand in the order of `cases`.
+/// Computes the impact from the plan document alone. `judgements` must be in the order of `cases`.
 pub fn impact(
     cases: &[Case<'_>],
     judgements: &[Assessment],
@@ -225,7 +225,7 @@ pub fn impact(
     let mut namespaces = BTreeSet::new();
     for id in changed.iter().copied().chain(&walk.reached) {
         let own = (id.group.is_empty() && id.kind == "Namespace").then_some(&id.name);
-        // Stacks within a stack are a part of it.
+        // A nested stack counts as part of its root stack.
         let home = match id.group == STACK_GROUP {
             true => id.namespace.split('.').next().unwrap_or_default(),
             false => &id.namespace,
@@ -234,12 +234,12 @@ pub fn impact(
         namespaces.extend(own.filter(|namespace| !namespace.is_empty()));
     }
     impact.namespaces = namespaces.into_iter().map(str::to_owned).collect();
-    // A stack is in nothing, and nothing of a cluster; nor is a module or a file.
+    // Stacks, modules and files have no namespace, but are not cluster-scoped objects.
     let elsewhere = [STACK_GROUP, MODULE_GROUP, edited_file::GROUP];
     let cluster = changed
         .iter()
         .filter(|id| id.namespace.is_empty() && !elsewhere.contains(&id.group.as_str()))
-        // In a folder, a namespace may be left to whoever builds or applies it.
+        // A manifest in a folder may get its namespace at build or apply time.
         .filter(|id| object::is_cluster_scoped(&id.group, &id.kind) != Some(false));
     impact.cluster_scoped = cluster.map(|id| (*id).clone()).collect();
     impact.stateful = stateful(cases, &changed, &walk.reached, facts).into_iter().collect();
@@ -255,7 +255,7 @@ const CLASSES: [Class; 6] = [
     Class::DataLoss,
 ];
 
-/// The changes whose dependents are listed, with whether the object goes.
+/// The changes to walk from, each with whether it deletes its object.
 fn starts(cases: &[Case<'_>], judgements: &[Assessment]) -> BTreeMap<ResourceId, bool> {
     let judged = cases.iter().zip(judgements);
     let worse = judged.filter(|(_, judgement)| judgement.class >= Class::Disruptive);
@@ -278,21 +278,21 @@ fn stateful(
     own.map(|case| &case.id).chain(reached).cloned().collect()
 }
 
-/// What a person and a test want to know of a radius. Derived, never stored.
+/// Summary counts of a blast radius, for display and tests. Never stored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Figures {
     /// Objects reached and not changed.
     pub dependents: u64,
     /// Workloads changed or reached.
     pub workloads: u64,
-    /// Their declared replicas; under an autoscaler its maximum.
+    /// Their declared replicas, or the autoscaler's maximum if there is one.
     pub replicas: u64,
     /// Objects changed or reached that hold or mount persistent data.
     pub stateful: u64,
 }
 
-/// Figures of what the given changes reach, whatever their class. `facts` must reach as far:
-/// those of a plan do for changes of class disruptive or worse, those of a survey for all.
+/// Counts what the given changes reach, regardless of class. `facts` must cover them: a plan's
+/// facts cover disruptive or worse changes, and those from `extract_all` cover every change.
 pub fn figures(cases: &[Case<'_>], of: &BTreeSet<ResourceId>, facts: &Facts) -> Figures {
     let chosen: Vec<&Case<'_>> = cases.iter().filter(|case| of.contains(&case.id)).collect();
     let starts = chosen.iter().map(|case| (case.id.clone(), goes(case))).collect();

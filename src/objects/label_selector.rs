@@ -1,4 +1,4 @@
-//! Says which labels a selector takes, with the meaning that Kubernetes gives to empty and absent.
+//! Matches label selectors, with Kubernetes semantics for empty and absent values.
 
 use serde_json::{Map, Value};
 
@@ -10,14 +10,14 @@ fn value_of<'a>(labels: Labels<'a>, key: &str) -> Option<&'a str> {
     labels.and_then(|labels| labels.get(key)).and_then(Value::as_str)
 }
 
-/// A plain map of labels (Service, ReplicationController): empty takes nothing.
+/// Matches a plain map selector (Service, ReplicationController). An empty map matches nothing.
 pub(crate) fn map_matches(selector: &Value, labels: Labels<'_>) -> bool {
     let mut wanted = members(selector, "").peekable();
     wanted.peek().is_some() && wanted.all(|(key, value)| value_of(labels, key) == value.as_str())
 }
 
-/// A label selector that is there: empty takes everything. An operator that is not known takes
-/// everything too, so that nothing is overlooked.
+/// Matches a label selector. An empty selector matches everything, and so does an unknown
+/// operator, so that no dependent is missed.
 pub(crate) fn matches(selector: &Value, labels: Labels<'_>) -> bool {
     let equal = members(selector, "/matchLabels")
         .all(|(key, value)| value_of(labels, key) == value.as_str());
@@ -36,7 +36,7 @@ fn expression(wanted: &Value, labels: Labels<'_>) -> bool {
     }
 }
 
-/// One label that everything it takes must have, for looking things up; `None` if there is none.
+/// One label that every match must have, if there is one. Used for index lookups.
 pub(crate) fn required(selector: &Value) -> Option<(&str, &str)> {
     if let Some((key, value)) = members(selector, "/matchLabels").next() {
         return value.as_str().map(|value| (key, value));
@@ -49,7 +49,7 @@ pub(crate) fn required(selector: &Value) -> Option<(&str, &str)> {
     })
 }
 
-/// As [`required`], of a plain map.
+/// Like [`required_label`], for a plain map selector.
 pub(crate) fn map_required(selector: &Value) -> Option<(&str, &str)> {
     members(selector, "").find_map(|(key, value)| Some((key, value.as_str()?)))
 }

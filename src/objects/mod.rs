@@ -1,5 +1,4 @@
-//! Objects, wherever they are: what a change to one does, what depends on it, and in which order changes
-//! are made.
+//! Analysis of changes for any target: classification, dependencies, blast radius and apply order.
 
 pub mod assessment;
 pub mod blast_radius;

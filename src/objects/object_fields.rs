@@ -1,5 +1,5 @@
-//! Reads from Kubernetes objects what the rules need. A member that is absent or of another type
-//! is an answer, never an error.
+//! Getters for the fields of Kubernetes objects. A missing or mistyped field yields a default,
+//! never an error.
 
 use serde_json::{Map, Value};
 
@@ -17,7 +17,7 @@ pub(crate) fn labels(object: &Value) -> Option<&Map<String, Value>> {
     at(object, "/metadata/labels").and_then(Value::as_object)
 }
 
-/// The one member of `metadata.annotations`, whose key may hold slashes.
+/// The value of an annotation, or an empty string. The key may contain slashes.
 pub(crate) fn annotation<'a>(object: &'a Value, key: &str) -> &'a str {
     at(object, "/metadata/annotations")
         .and_then(|all| all.get(key))
@@ -25,7 +25,7 @@ pub(crate) fn annotation<'a>(object: &'a Value, key: &str) -> &'a str {
         .unwrap_or_default()
 }
 
-/// The one member of `metadata.labels`, whose key may hold slashes.
+/// The value of a label, or an empty string. The key may contain slashes.
 pub(crate) fn label<'a>(object: &'a Value, key: &str) -> &'a str {
     labels(object).and_then(|all| all.get(key)).and_then(Value::as_str).unwrap_or_default()
 }
@@ -40,7 +40,7 @@ pub(crate) fn group_of(api_version: &str) -> &str {
     api_version.split_once('/').map_or("", |(group, _)| group)
 }
 
-/// An identity from its parts.
+/// Builds an ID from its parts.
 pub(crate) fn id(group: &str, kind: &str, namespace: &str, name: &str) -> ResourceId {
     let parts = IdParts {
         group: group.to_owned(),
@@ -83,7 +83,7 @@ impl Workload {
         Self::of(&id.group, &id.kind).is_some()
     }
 
-    /// Where its pod template stands; a pod is its own.
+    /// The pointer to its pod template. A Pod is its own template.
     pub(crate) fn template(self) -> &'static str {
         match self {
             Self::Pod => "",
@@ -97,7 +97,7 @@ impl Workload {
         }
     }
 
-    /// Its declared size: what it is written to run, never what happens to run.
+    /// The number of pods that the spec declares, not the number that are running.
     pub(crate) fn size(self, object: &Value) -> u64 {
         let declared = |pointer: &str| {
             let n = number(object, pointer).unwrap_or(1);
@@ -115,7 +115,7 @@ impl Workload {
     }
 }
 
-/// The declared size of a workload; 0 of what does not exist.
+/// The declared number of pods of a workload, or 0 if it does not exist.
 pub(crate) fn size(id: &ResourceId, object: &Value) -> u64 {
     match Workload::of(&id.group, &id.kind) {
         Some(workload) if !object.is_null() => workload.size(object),
@@ -133,7 +133,7 @@ pub(crate) fn template<'a>(group: &str, kind: &str, object: &'a Value) -> Option
     template.filter(|template| !list(template, "/spec/containers").is_empty())
 }
 
-/// Every container of a pod template, those of the start and of debugging included.
+/// Every container of a pod template, including init and ephemeral containers.
 pub(crate) fn containers(template: &Value) -> impl Iterator<Item = &Value> {
     ["/spec/containers", "/spec/initContainers", "/spec/ephemeralContainers"]
         .into_iter()
@@ -158,7 +158,7 @@ pub(crate) fn is_stateful(id: &ResourceId, object: &Value) -> bool {
     }
 }
 
-/// A count or a percentage of `n`, rounded up or down; absent: `default`.
+/// Resolves a count or a percentage of `n`, rounding `up` or down. Uses `default` if absent.
 pub(crate) fn share(value: Option<&Value>, default: &str, n: i64, up: bool) -> i64 {
     let percent = |text: &str| -> Option<i64> {
         let part: i64 = text.strip_suffix('%')?.parse().ok()?;
@@ -174,7 +174,7 @@ pub(crate) fn share(value: Option<&Value>, default: &str, n: i64, up: bool) -> i
     }
 }
 
-/// The ordinals of a StatefulSet: from `start` on, `n` of them.
+/// The range of pod ordinals of a StatefulSet.
 pub(crate) fn ordinals(set: &Value) -> std::ops::Range<i64> {
     if set.is_null() {
         return 0..0;
@@ -189,8 +189,7 @@ pub(crate) fn claim_templates(set: &Value) -> impl Iterator<Item = &str> {
     list(set, "/spec/volumeClaimTemplates").iter().map(|claim| text(claim, "/metadata/name"))
 }
 
-/// Whether an annotation asks for a restart when configuration changes (controllers that do so
-/// are found by their prefixes).
+/// Whether an annotation of a known reloader requests a restart when configuration changes.
 pub(crate) fn reloads(object: &Value) -> bool {
     const PREFIXES: [&str; 5] = [
         "reloader.stakater.com/",

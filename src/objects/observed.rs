@@ -1,4 +1,4 @@
-//! What was seen of objects: of each that changes, and of those related to them.
+//! The observed state of changed objects and related objects.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -10,38 +10,38 @@ use crate::document::effect::{Forced, Preview, UnreadFile};
 use crate::document::ids::{Label, Pointer, ResourceId};
 use crate::document::operation::ResourceRef;
 
-/// What a target said about one object.
+/// A target's preview of the change to one object.
 #[derive(Clone, Debug)]
 pub struct ObservedChange {
-    /// The operation that names it.
+    /// The operation that requests the change.
     pub operation: Label,
     /// The object.
     pub resource: ResourceRef,
-    /// As it is; null if absent. Shared, as whole objects are large.
+    /// The current object, or null if it does not exist. Shared because objects can be large.
     pub before: Arc<Value>,
-    /// As it will be; null if it goes.
+    /// The resulting object, or null if it is deleted.
     pub after: Arc<Value>,
-    /// How `after` came about. A deferred change says by which change of the plan it can be made; a
-    /// replacement is deferred `because` of `replace`, `by` its own id.
+    /// How `after` was determined. A deferred preview names the change that it waits for. For a
+    /// replacement, `because` is `replace` and `by` is its own ID.
     pub preview: Preview,
-    /// What only the target will decide. Nothing stands there in `after`: it would be another value
-    /// each time.
+    /// Fields that the target decides at apply time. `after` omits them, since they would differ
+    /// in every preview.
     pub unknown: Vec<Pointer>,
-    /// Paths that the target says cannot be changed in place, of a change that is blocked by that or
-    /// replaces its object. Empty for a folder: there it is derived.
+    /// Paths that the target reports as immutable, for a blocked change or a replacement. Empty for
+    /// a folder, where they are derived instead.
     pub replace_paths: Vec<Pointer>,
-    /// Fields taken over from other managers.
+    /// Fields whose field manager conflicts are overridden.
     pub force: Vec<Forced>,
-    /// What the target warned of.
+    /// Warnings from the target.
     pub warnings: Vec<String>,
-    /// Asked for, and without effect because somebody else holds it.
+    /// Requested changes that have no effect because another field manager owns the field.
     pub without_effect: Vec<Pointer>,
-    /// What ties the change to this very object.
+    /// Preconditions, such as the UID, that bind the change to this instance of the object.
     pub guard: BTreeMap<String, String>,
 }
 
 impl ObservedChange {
-    /// A change of which nothing more is known. What stays as it is takes its memory once.
+    /// Creates a change with no further details. Equal `before` and `after` share one allocation.
     pub(crate) fn plain(
         operation: &Label,
         resource: ResourceRef,
@@ -68,33 +68,33 @@ impl ObservedChange {
 /// Objects related to the changes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Surroundings {
-    /// The live objects that were seen. Of those that change, the changes say what counts.
+    /// The live objects that were read. For a changed object, the change takes precedence.
     pub objects: BTreeMap<ResourceId, Value>,
-    /// Reads that were needed and refused.
+    /// Descriptions of required reads that were denied.
     pub unresolved: BTreeSet<String>,
-    /// The same, as the lists that they were: what is missing from one of them may exist.
+    /// The lists that could not be read. Objects in them may exist although they were not seen.
     pub unread: BTreeSet<ResourceList>,
-    /// Files of a folder that could not be read and name an object that changes, sorted.
+    /// Unreadable files in a folder that mention a changed object, sorted.
     pub unread_files: Vec<UnreadFile>,
 }
 
-/// A list that has to be read before class and blast radius can be settled.
+/// A list of resources needed for classification or the blast radius.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ResourceList {
     /// API group; empty for the core API.
     pub group: String,
-    /// Kind; `*` stands for every kind of a namespace, or, for the whole cluster, of the group.
+    /// The kind. `*` means all kinds in the namespace or, if cluster-wide, in the group.
     pub kind: String,
-    /// The namespace; empty: the whole cluster.
+    /// The namespace, or empty for the whole cluster.
     pub namespace: String,
 }
 
-/// Objects that were read and are parsed only as far as somebody asks for them. None is given twice.
+/// Objects that are parsed on demand. Each is returned at most once.
 pub trait UnparsedObjects: fmt::Debug + Send {
-    /// Whether all of them are parsed sooner than searched.
+    /// Whether parsing all objects is faster than searching them.
     fn is_small(&self) -> bool;
-    /// The objects of these lists.
+    /// Parses the objects in these lists.
     fn lists(&mut self, lists: &BTreeSet<ResourceList>) -> BTreeMap<ResourceId, Value>;
-    /// All that are left.
+    /// Parses all remaining objects.
     fn everything(&mut self) -> BTreeMap<ResourceId, Value>;
 }

@@ -1,5 +1,5 @@
-//! Who is reached from the changes of a stack: whoever refers to what goes, and whoever refers to
-//! them; of what changes where it stands, only the next ones, whose values may change.
+//! Finds the dependents of changes to a stack. A deletion affects all transitive dependents. An
+//! in-place update affects only direct ones, whose values may change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,7 @@ use super::blast_radius::{MAX_DEPENDENTS, Walk};
 use crate::document::effect::Edge;
 use crate::document::ids::ResourceId;
 
-/// Walks from `starts` (true: the resource goes) against the edges.
+/// Walks the edges backwards from `starts`. A value of `true` marks a deleted resource.
 pub(crate) fn walk<'e>(
     starts: &BTreeMap<ResourceId, bool>,
     changed: &BTreeSet<&ResourceId>,
@@ -19,7 +19,7 @@ pub(crate) fn walk<'e>(
     }
     let mut walk = Walk::default();
     let mut dependents = 0usize;
-    // What goes first, so that nobody is passed over who was met as a neighbour before.
+    // Process deletions first, so that nothing is skipped for being seen as a direct dependent.
     let mut front: Vec<(&ResourceId, bool)> = starts.iter().map(|(id, goes)| (id, *goes)).collect();
     front.sort_by_key(|(_, goes)| *goes);
     let mut closed: BTreeSet<&ResourceId> = BTreeSet::new();

@@ -1,5 +1,5 @@
-//! What follows from one operation and what the target said about its object, before the changes are
-//! judged together. A change that contradicts its operation is refused.
+//! Validates each observed change against its operation and derives its fields, before the changes
+//! are classified together. A change that contradicts its operation is rejected.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -18,13 +18,13 @@ use crate::document::operation::{Operation, Propagation, ResourceRef};
 use crate::document::proposal::Proposal;
 use crate::manifest::{object, parallel};
 
-/// Why nothing can be derived: the document contradicts itself, or its request cannot be met.
+/// Why a plan cannot be derived: the document is inconsistent, or the request cannot be met.
 #[derive(Debug, Error)]
 pub enum DeriveError {
-    /// Changes and operations do not belong to each other one by one.
-    #[error("operation {0} and the changes do not belong to each other one by one")]
+    /// Changes and operations do not match one-to-one.
+    #[error("operation {0} does not match exactly one change")]
     Pairing(Label),
-    /// A change whose `after` is not what its operation makes of its `before`.
+    /// A change's `after` is not the result of applying its operation to `before`.
     #[error("operation {operation}: {message}")]
     Result {
         /// The operation.
@@ -32,66 +32,66 @@ pub enum DeriveError {
         /// What is wrong.
         message: String,
     },
-    /// Something that an operation asks for would be found out only when it is applied.
+    /// Part of an operation would be resolved only at apply time.
     #[error("operation {operation}: {message}")]
     Unpinned {
         /// The operation.
         operation: Label,
-        /// What.
+        /// What is unpinned.
         message: String,
         /// What to write instead.
         instead: &'static str,
     },
-    /// Waves cannot be made.
+    /// The changes cannot be ordered.
     #[error(transparent)]
     Order(#[from] OrderError),
-    /// The files do not hold what the changes say.
+    /// The file contents do not match the changes.
     #[error(transparent)]
     Files(Box<dyn Error + Send + Sync>),
-    /// What belongs to another kind of target.
-    #[error("this version plans no such target")]
+    /// The document has content for another kind of target.
+    #[error("this version does not support this kind of target")]
     Target,
-    /// The changes of a stack are not what its change set and its templates say.
-    #[error("the changes of the stack: {0}")]
+    /// The changes of a stack do not match its change set and templates.
+    #[error("invalid stack changes: {0}")]
     Stack(String),
-    /// A namespace that the target's identity does not have, or has without need.
-    #[error("the namespaces of the target are not those of the changes: {0:?}")]
+    /// The target's identity lacks a required namespace or has an unused one.
+    #[error("the namespaces of the target do not match those of the changes: {0:?}")]
     Namespaces(String),
     /// Related objects cannot be read.
     #[error("the objects related to the changes cannot be read")]
     Surroundings(#[source] Box<dyn Error + Send + Sync>),
 }
 
-/// One change with the members that follow from its operation alone.
+/// One change with the fields derived from its operation.
 #[derive(Debug)]
 pub struct ValidatedChange<'s> {
     pub(crate) seen: &'s ObservedChange,
-    /// Between both sides of it.
+    /// The diff between `before` and `after`.
     pub(crate) difference: Arc<Difference<'s>>,
     pub(crate) id: ResourceId,
     pub(crate) actions: Vec<Step>,
     pub(crate) preview: Preview,
     pub(crate) replace_paths: Vec<Pointer>,
     pub(crate) without_effect: Vec<Pointer>,
-    /// Where the object holds secrets.
+    /// The paths of secret values.
     pub(crate) sensitive: Vec<Pointer>,
-    /// Of a deletion, where the target lets it be chosen.
+    /// The propagation policy of a deletion, if the target supports one.
     pub(crate) propagation: Option<Propagation>,
-    /// Operations that come before it: those it names, and the one that makes what it needs.
+    /// Operations that must run first: explicit dependencies and the one creating a prerequisite.
     pub(crate) needs: Vec<Label>,
-    /// Paths of the edited files that it follows from.
+    /// Paths of the edited files that cause this change.
     pub(crate) files: Vec<String>,
 }
 
 impl<'s> ValidatedChange<'s> {
-    /// An order in which all come together, for a program that orders them by itself.
+    /// Puts all changes in one wave, for a tool that orders them itself.
     pub(crate) fn at_once(changes: &[Self]) -> Vec<Vec<ResourceId>> {
         let acts = changes.iter().filter(|one| !one.actions.is_empty());
         let wave: Vec<ResourceId> = acts.map(|one| one.id.clone()).collect();
         if wave.is_empty() { Vec::new() } else { vec![wave] }
     }
 
-    /// A change that is what its operation asks for, and of which nothing else follows.
+    /// Creates a change that matches its operation and has no further derived fields.
     pub(crate) fn plain(
         operation: &Operation,
         seen: &'s ObservedChange,
@@ -113,7 +113,7 @@ impl<'s> ValidatedChange<'s> {
         }
     }
 
-    /// As the rules see it.
+    /// The input for classification.
     pub(crate) fn case(&self) -> Case<'_> {
         Case {
             id: self.id.clone(),
@@ -129,7 +129,7 @@ impl<'s> ValidatedChange<'s> {
         }
     }
 
-    /// As the order sees it.
+    /// The input for ordering.
     pub(crate) fn item(&self) -> Item<'_> {
         Item {
             operation: &self.seen.operation,
@@ -141,8 +141,8 @@ impl<'s> ValidatedChange<'s> {
     }
 }
 
-/// Pairs each change with the operation that names its object; `validate` says what follows from a pair.
-/// `default` is the namespace of objects that name none.
+/// Pairs each change with its operation and calls `validate` on the pair. `default` is the
+/// namespace for objects without one.
 pub(crate) fn pairs<'s>(
     proposal: &Proposal,
     changes: &'s [ObservedChange],
@@ -180,7 +180,7 @@ pub(crate) fn pairs<'s>(
     }
 }
 
-/// Whether the change is of the object that its operation names, in the form that it has.
+/// Checks that the change, its object body and its operation all refer to the same object.
 fn same_object(
     operation: &Operation,
     seen: &ObservedChange,
@@ -194,7 +194,7 @@ fn same_object(
     }
     match operation.action.resource().as_ref().is_some_and(is_it) {
         true => Ok(()),
-        false => Err(wrong(operation, "the change is of another object than the operation")),
+        false => Err(wrong(operation, "the change and the operation refer to different objects")),
     }
 }
 
@@ -202,7 +202,7 @@ pub(crate) fn wrong(operation: &Operation, message: &str) -> DeriveError {
     DeriveError::Result { operation: operation.id.clone(), message: message.to_owned() }
 }
 
-/// What is done, from what is there and what will be.
+/// Derives the steps of a change from the object before and after it.
 pub(crate) fn steps(before: &Value, after: &Value, replaces: bool) -> Vec<Step> {
     match (before, after) {
         (before, after) if before == after && !replaces => vec![],

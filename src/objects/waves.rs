@@ -1,5 +1,5 @@
-//! The order of execution: what an operation depends on comes before it, and otherwise objects
-//! come in the natural order of their kinds. Pure; the order of the input does not matter.
+//! Orders changes into waves: dependencies first, and otherwise by kind. The result does not depend
+//! on the order of the input.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,23 +7,23 @@ use thiserror::Error;
 
 use crate::document::ids::{Label, ResourceId};
 
-/// Why there is no order.
+/// Why the changes cannot be ordered.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum OrderError {
-    /// Operations that wait for each other.
-    #[error("operations depend on each other in a circle: {}", .0.iter().map(Label::as_str).collect::<Vec<_>>().join(", "))]
+    /// Operations that depend on each other.
+    #[error("operations depend on each other in a cycle: {}", .0.iter().map(Label::as_str).collect::<Vec<_>>().join(", "))]
     Cycle(Vec<Label>),
-    /// A dependence on nothing.
-    #[error("operation {operation} depends on {missing}, which is no operation of this plan")]
+    /// A dependency on an operation that does not exist.
+    #[error("operation {operation} depends on {missing}, which is not in this plan")]
     Missing {
         /// The operation.
         operation: Label,
-        /// What it names.
+        /// The missing dependency.
         missing: Label,
     },
 }
 
-/// One change, as far as its order matters.
+/// The fields of a change that determine its order.
 #[derive(Clone, Debug)]
 pub struct Item<'a> {
     /// The operation that asks for it.
@@ -32,14 +32,14 @@ pub struct Item<'a> {
     pub id: &'a ResourceId,
     /// Operations that come before it.
     pub depends_on: &'a [Label],
-    /// Whether the object goes.
+    /// Whether the object is deleted.
     pub deletes: bool,
-    /// Whether anything is sent for it at all.
+    /// False for a no-op, which sends no request.
     pub acts: bool,
 }
 
-/// Kinds in the order in which a cluster needs them; others stand before `LATE`. What admits or
-/// routes comes last, so that it meets what it applies to.
+/// Kinds in the order that a cluster needs them. Unlisted kinds come between these and `LATE`.
+/// Admission and routing come last, so that the objects they apply to already exist.
 const EARLY: [&str; 22] = [
     "Namespace",
     "CustomResourceDefinition",
@@ -74,7 +74,7 @@ const LATE: [&str; 7] = [
     "ValidatingWebhookConfiguration",
 ];
 
-/// Rank of a change: creations and updates in the order of kinds, then deletions in the reverse.
+/// Ranks a change: creations and updates in kind order, then deletions in reverse kind order.
 fn rank(item: &Item<'_>) -> usize {
     let kind = item.id.kind.as_str();
     let late = || LATE.iter().position(|known| *known == kind).map(|at| EARLY.len() + 1 + at);
@@ -83,7 +83,7 @@ fn rank(item: &Item<'_>) -> usize {
     if item.deletes { most + (most - place) } else { place }
 }
 
-/// Ids in waves: one after the other, and within a wave in any order.
+/// Groups IDs into waves. Waves run in sequence; the changes within one can run in any order.
 ///
 /// # Errors
 /// [`OrderError`].

@@ -1,8 +1,8 @@
-//! What happens to an object as a whole, told from the calls that a change makes.
+//! Derives the kind of a change from its steps.
 
 use crate::document::effect::Step;
 
-/// See the module.
+/// What a change does to the object as a whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verb {
     Create,
@@ -13,7 +13,7 @@ pub(crate) enum Verb {
 }
 
 impl Verb {
-    /// Any list that is not one of the plain ones counts as the worst of them.
+    /// Any unrecognized sequence of steps counts as a replacement, the worst case.
     pub(crate) fn of(actions: &[Step]) -> Self {
         match actions {
             [] => Self::Nothing,
@@ -24,7 +24,7 @@ impl Verb {
         }
     }
 
-    /// Whether the object that is there goes.
+    /// Whether the existing object is deleted.
     pub(crate) fn goes(self) -> bool {
         matches!(self, Self::Delete | Self::Replace)
     }

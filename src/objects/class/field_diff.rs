@@ -1,5 +1,5 @@
-//! Finds what differs between two objects, member by member: a list is one value. Says how well a
-//! pattern of the tables fits a pointer.
+//! Diffs two objects field by field, treating a list as one value, and matches the changed paths
+//! against the patterns in the rule tables.
 
 use std::borrow::Cow;
 
@@ -9,17 +9,17 @@ use super::immutable;
 use crate::document::ids::Pointer;
 use crate::document::operation::ResourceRef;
 
-/// What differs between both sides of a change, found once for all who ask.
+/// The diff of one change, computed once and shared.
 #[derive(Clone, Debug, Default)]
 pub struct Difference<'a> {
-    /// Every member that differs, in the order of their names; none unless both sides are there.
+    /// The changed fields, sorted by path. Empty unless the object exists on both sides.
     pub(crate) changed: Vec<Changed<'a>>,
-    /// See [`Difference::fixed`].
+    /// See [`ObjectDiff::immutable_paths`].
     fixed: Vec<Pointer>,
 }
 
 impl<'a> Difference<'a> {
-    /// What differs between an object as it is and as it will be; each is null where it is absent.
+    /// Diffs two versions of an object. Null means that the object does not exist.
     pub fn between(resource: &ResourceRef, before: &'a Value, after: &'a Value) -> Self {
         if before.is_null() || after.is_null() {
             return Self::default();
@@ -29,26 +29,26 @@ impl<'a> Difference<'a> {
         Self { changed, fixed }
     }
 
-    /// Immutable paths of the kind that differ, sorted: what makes an update a replacement.
+    /// The changed immutable paths, sorted. Any of them turns an update into a replacement.
     pub fn fixed(&self) -> &[Pointer] {
         &self.fixed
     }
 }
 
-/// One member that differs.
+/// One changed field.
 #[derive(Clone, Debug)]
 pub(crate) struct Changed<'a> {
-    /// Where it stands.
+    /// The path of the field.
     pub(crate) pointer: Pointer,
     /// The same, as unescaped segments.
     pub(crate) segments: Vec<String>,
-    /// What stood there.
+    /// The old value.
     pub(crate) before: Option<&'a Value>,
-    /// What will stand there.
+    /// The new value.
     pub(crate) after: Option<&'a Value>,
 }
 
-/// Every member that differs, in the order of their names.
+/// The changed fields, sorted by path.
 fn changed<'a>(before: &'a Value, after: &'a Value) -> Vec<Changed<'a>> {
     let mut found = Vec::new();
     descend(&mut Vec::new(), Some(before), Some(after), &mut found);
@@ -66,7 +66,7 @@ fn descend<'a>(
     }
     let full = |side: Option<&'a Value>| side.and_then(Value::as_object).filter(|m| !m.is_empty());
     let (old, new) = (full(before), full(after));
-    // A member that is new or gone is told leaf by leaf, so that the rows for leaves hold for it.
+    // Report an added or removed map leaf by leaf, so that the rules for its leaves apply.
     let open = |side: Option<&Value>| side.is_none_or(|value| value.is_object());
     if (old.is_some() || new.is_some()) && open(before) && open(after) {
         let keys = old.into_iter().chain(new).flat_map(|map| map.keys());
@@ -82,8 +82,8 @@ fn descend<'a>(
     found.push(Changed { pointer, segments: path.clone(), before, after });
 }
 
-/// How closely a pattern fits, or `None` if it does not. In a pattern `*` stands for one segment,
-/// a segment that ends in `*` for all that begin so, and a last `**` for any rest, also none.
+/// Scores how specifically a pattern matches, or returns `None` if it does not. `*` matches one
+/// segment, `prefix*` one with that prefix, and a final `**` zero or more segments.
 pub(crate) fn fit(pattern: &str, segments: &[String]) -> Option<u32> {
     let mut score = 0;
     let mut rest = segments.iter();

@@ -1,5 +1,5 @@
-//! Fields that the server does not let change once an object is there: whoever wants them otherwise
-//! deletes and creates the object.
+//! Fields that the API server does not allow to be updated. Changing one requires deleting and
+//! recreating the object.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -12,7 +12,7 @@ use crate::document::ids::Pointer;
 use crate::document::operation::ResourceRef;
 use crate::objects::object_fields::{list, text, yes};
 
-/// Immutable fields of one kind; `immutable.toml` says what they mean.
+/// The immutable fields of one kind. `immutable.toml` documents the format.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Fixed {
@@ -32,7 +32,7 @@ struct Table {
 static FIXED: LazyLock<Table> =
     LazyLock::new(|| toml::from_str(include_str!("immutable.toml")).unwrap_or_default());
 
-/// Immutable paths of a kind among those that differ between two objects, sorted.
+/// The immutable paths among the changed fields, sorted.
 pub(super) fn among(
     resource: &ResourceRef,
     before: &Value,
@@ -63,7 +63,7 @@ pub(super) fn among(
     found.into_iter().collect()
 }
 
-/// Conditions on a rule.
+/// Whether a conditionally immutable path is immutable for this object.
 fn holds(own: (&str, &str), path: &str, before: &Value, after: &Value) -> bool {
     match own {
         ("batch", "Job") => match path {
@@ -72,7 +72,7 @@ fn holds(own: (&str, &str), path: &str, before: &Value, after: &Value) -> bool {
             "/spec/completions" => text(before, "/spec/completionMode") != "Indexed",
             _ => true,
         },
-        // An address that is left out stays as it is; ExternalName gives it up freely.
+        // An omitted address keeps its value, and a switch to or from ExternalName may change it.
         ("", "Service") => {
             let at = path.trim_end_matches("/**");
             let absent = after.pointer(at).is_none();
@@ -85,7 +85,7 @@ fn holds(own: (&str, &str), path: &str, before: &Value, after: &Value) -> bool {
     }
 }
 
-/// Of a pod only images, added tolerations, deadline, and sizes change.
+/// A pod allows updates only to its images, resources and deadline, and added tolerations.
 fn pod(before: &Value, after: &Value) -> Vec<Pointer> {
     let mut found = Vec::new();
     let pointer = |name: &str| Pointer::default().join("spec").join(name);

@@ -1,5 +1,5 @@
-//! The class, certainty and flags of every change: all rules run and the worst counts. What no rule
-//! knows is judged as unknown, never as harmless.
+//! Assigns a class, certainty and flags to every change. All rules run and the worst result wins.
+//! A change that no rule covers is treated as unknown, never as harmless.
 
 pub(crate) mod field_diff;
 mod immutable;
@@ -26,7 +26,7 @@ pub use field_diff::Difference;
 
 static NOTHING: Value = Value::Null;
 
-/// Judges every change, in the order of `cases`.
+/// Classifies every change, in the order of `cases`.
 pub fn classify(cases: &[Case<'_>], facts: &Facts) -> Vec<Assessment> {
     let index = Index::of(cases, facts);
     parallel::each(cases, |case| judge(case, &index))
@@ -40,7 +40,7 @@ fn judge<'a>(case: &'a Case<'a>, index: &'a Index<'a>) -> Assessment {
     }
     let least = match look.verb {
         Verb::Nothing => (Class::None, Certainty::Certain),
-        // Only what makes no difference differs.
+        // Only insignificant fields changed.
         Verb::Update => (Class::None, Certainty::Certain),
         Verb::Create => (Class::Additive, Certainty::Unknown),
         Verb::Delete | Verb::Replace => (Class::DataLoss, Certainty::Unknown),
@@ -57,7 +57,7 @@ fn judge<'a>(case: &'a Case<'a>, index: &'a Index<'a>) -> Assessment {
     Assessment { class, certainty, flags, reasons }
 }
 
-/// Everything that tables and code say about a change.
+/// Applies both the table rules and the coded rules to a change.
 fn find<'a>(look: &Look<'a>, index: &'a Index<'a>, out: &mut Findings) {
     rows(look, out);
     rules::run(look, out);
@@ -71,7 +71,7 @@ fn find<'a>(look: &Look<'a>, index: &'a Index<'a>, out: &mut Findings) {
     }
 }
 
-/// What the tables say.
+/// Applies the table rules.
 fn rows(look: &Look<'_>, out: &mut Findings) {
     let rows = table::rows(look.group(), look.kind());
     let name = look.kind().to_ascii_lowercase();
@@ -89,7 +89,7 @@ fn rows(look: &Look<'_>, out: &mut Findings) {
             let own = rows.filter(|rows| !rows.update.is_empty());
             for changed in look.changed() {
                 let row = table::best(own, changed);
-                // Of an unknown kind, even labels and annotations may be read by a controller.
+                // For an unknown kind, a controller may act even on labels and annotations.
                 let row = row.filter(|row| own.is_some() || row.class == Class::None);
                 let Some(row) = row else {
                     let keeps =
@@ -110,7 +110,7 @@ fn rows(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// The object will go, though nobody asks for that: what a deletion would be.
+/// Adds the findings for a deletion that the change causes implicitly.
 fn deletion<'a>(look: &Look<'a>, index: &'a Index<'a>, certainty: Certainty, out: &mut Findings) {
     let before = if look.before().is_null() { look.after() } else { look.before() };
     let (after, difference) = (&NOTHING, Arc::default());
@@ -122,7 +122,7 @@ fn deletion<'a>(look: &Look<'a>, index: &'a Index<'a>, certainty: Certainty, out
     out.absorb(inner, certainty);
 }
 
-/// A path that the server does not let change: what a replacement would be.
+/// Adds the findings for the replacement that changing the immutable `path` would require.
 fn replacement<'a>(look: &Look<'a>, index: &'a Index<'a>, path: &Pointer, out: &mut Findings) {
     let case = Case { actions: &[Step::Delete, Step::Create], ..look.case.clone() };
     let look = Look::at(&case, index);
@@ -136,8 +136,7 @@ fn replacement<'a>(look: &Look<'a>, index: &'a Index<'a>, path: &Pointer, out: &
     out.absorb(inner, Certainty::Certain);
 }
 
-/// Where values of a kind are secret: the members of `data` and `stringData` of a Secret that are
-/// there on either side, sorted.
+/// The sorted paths of a Secret's `data` and `stringData` values, before or after the change.
 pub fn sensitive(resource: &ResourceRef, before: &Value, after: &Value) -> Vec<Pointer> {
     if !resource.is_secret() {
         return Vec::new();

@@ -1,5 +1,5 @@
-//! What a rule may look at, and where it puts what it finds: one change, the facts of the plan, and
-//! the other changes; nothing else.
+//! The input and output of a classification rule. A rule sees only one change, the plan's facts and
+//! the other changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ use crate::document::ids::{Pointer, ResourceId};
 use crate::objects::assessment::{Case, Reason};
 use crate::objects::facts::edge_types;
 
-/// Facts of a plan, found by what they are about.
+/// The facts of a plan, indexed by object.
 pub(crate) struct Index<'a> {
     into: BTreeMap<&'a ResourceId, Vec<&'a Edge>>,
     out: BTreeMap<&'a ResourceId, Vec<&'a Edge>>,
@@ -28,7 +28,7 @@ pub(crate) struct Index<'a> {
     cases: BTreeMap<&'a ResourceId, &'a Case<'a>>,
     /// By Service.
     selections: BTreeMap<&'a ResourceId, &'a Selection>,
-    /// By workload, with the first of the Services: they are alike.
+    /// By workload. The Services of a selection are equivalent, so only the first is stored.
     selected: BTreeMap<&'a ResourceId, Vec<(&'a ResourceId, &'a Selected)>>,
 }
 
@@ -96,7 +96,7 @@ impl<'a> Index<'a> {
     }
 }
 
-/// One change and what may be known about it.
+/// One change and the facts available to its rules.
 pub(crate) struct Look<'a> {
     pub(crate) case: &'a Case<'a>,
     pub(crate) verb: Verb,
@@ -108,7 +108,7 @@ impl<'a> Look<'a> {
         Self { case, verb: Verb::of(case.actions), index }
     }
 
-    /// What differs; nothing unless both sides are there.
+    /// The changed fields. Empty unless the object exists on both sides.
     pub(crate) fn changed(&self) -> &'a [Changed<'a>] {
         &self.case.difference.changed
     }
@@ -121,7 +121,7 @@ impl<'a> Look<'a> {
         self.case.after
     }
 
-    /// The side that is there: as it will be, unless it goes.
+    /// The object after the change, or before it for a deletion.
     pub(crate) fn object(&self) -> &'a Value {
         if self.case.after.is_null() { self.case.before } else { self.case.after }
     }
@@ -134,29 +134,29 @@ impl<'a> Look<'a> {
         &self.case.id.kind
     }
 
-    /// Whether anything at a pattern differs.
+    /// Whether any changed field matches `pattern`.
     pub(crate) fn touches(&self, pattern: &str) -> bool {
         self.changed().iter().any(|changed| fit(pattern, &changed.segments).is_some())
     }
 
-    /// As [`Case::differs`].
+    /// Same as [`ChangeView::differs`].
     pub(crate) fn differs(&self, pointer: &str) -> bool {
         self.case.differs(pointer)
     }
 
-    /// Edges of a row that end at this object.
+    /// The edges of one type that end at this object.
     pub(crate) fn into(&self, row: &'static str) -> impl Iterator<Item = &'a Edge> + use<'a> {
         let edges = self.index.into.get(&self.case.id).into_iter().flatten().copied();
         edges.filter(move |edge| edge_types::row(&edge.by) == row)
     }
 
-    /// Edges of a row that start at this object.
+    /// The edges of one type that start at this object.
     pub(crate) fn out(&self, row: &'static str) -> impl Iterator<Item = &'a Edge> + use<'a> {
         let edges = self.index.out.get(&self.case.id).into_iter().flatten().copied();
         edges.filter(move |edge| edge_types::row(&edge.by) == row)
     }
 
-    /// What this Service, or another one, selects over a row.
+    /// The workloads that `service` selects through edges of one type.
     pub(crate) fn selects(
         &self,
         service: &ResourceId,
@@ -170,7 +170,7 @@ impl<'a> Look<'a> {
         edges.chain(selected).filter(move |one| edge_types::row(one.by) == row)
     }
 
-    /// Services that select this workload over a row; of those that are alike the first.
+    /// The Services that select this workload. A group of equivalent ones yields only its first.
     pub(crate) fn selected(
         &self,
         row: &'static str,
@@ -181,12 +181,12 @@ impl<'a> Look<'a> {
         edges.map(Selects::from).chain(selected).filter(move |one| edge_types::row(one.by) == row)
     }
 
-    /// Another change of the plan, or this one.
+    /// The plan's change to an object, if any.
     pub(crate) fn other(&self, id: &ResourceId) -> Option<&'a Case<'a>> {
         self.index.cases.get(id).copied()
     }
 
-    /// Whether what this object refers to over a row is there afterwards.
+    /// Whether an object that this one refers to exists after the plan is applied.
     pub(crate) fn stands(&self, row: &'static str, to: &ResourceId) -> Known {
         if let Some(case) = self.other(to) {
             return if case.after.is_null() { Known::No } else { Known::Yes };
@@ -228,7 +228,7 @@ impl<'a> Look<'a> {
         self.index.declared.get(&self.case.id).copied()
     }
 
-    /// Whether a cluster was asked, so that what it fills in by itself can be seen.
+    /// Whether the preview came from a cluster and so includes server-generated fields.
     pub(crate) fn filled_in(&self) -> bool {
         match self.case.preview.state {
             PreviewState::Server => true,
@@ -243,13 +243,13 @@ impl<'a> Look<'a> {
 /// What the rules found in one change.
 #[derive(Default)]
 pub(crate) struct Findings {
-    /// One reason for each rule and outcome; of several pointers the first.
+    /// One reason per rule and outcome, with the pointer that sorts first.
     reasons: BTreeMap<(String, Class, Certainty, &'static str), Pointer>,
     flags: BTreeSet<Flag>,
 }
 
 impl Findings {
-    /// A class, for the object as a whole.
+    /// Adds a finding for the object as a whole.
     pub(crate) fn add(
         &mut self,
         class: Class,
@@ -260,7 +260,7 @@ impl Findings {
         self.at(&Pointer::default(), class, certainty, rule, says);
     }
 
-    /// A class, for one pointer.
+    /// Adds a finding for one field.
     pub(crate) fn at(
         &mut self,
         path: &Pointer,
@@ -276,18 +276,18 @@ impl Findings {
         }
     }
 
-    /// A flag, and the rule that sets it.
+    /// Sets a flag and records the rule that set it.
     pub(crate) fn flag(&mut self, flag: Flag, rule: &str, says: &'static str) {
         self.flags.insert(flag);
         self.add(Class::None, Certainty::Certain, rule, says);
     }
 
-    /// Flags of a row that has given its reason already.
+    /// Sets the flags of a table row whose reason is recorded separately.
     pub(crate) fn flags(&mut self, flags: &[Flag]) {
         self.flags.extend(flags);
     }
 
-    /// Everything that another set of findings holds; all of it `premise` if that is not certain.
+    /// Merges in other findings. Unless `premise` is certain, it replaces their certainty.
     pub(crate) fn absorb(&mut self, other: Self, premise: Certainty) {
         self.flags.extend(other.flags);
         for ((rule, class, certainty, says), path) in other.reasons {
@@ -296,12 +296,12 @@ impl Findings {
         }
     }
 
-    /// The worst class and, of it, the first present of certain, unknown, possible.
+    /// The worst class with its highest certainty: certain, then unknown, then possible.
     pub(crate) fn worst(&self) -> Option<(Class, Certainty)> {
         self.reasons.keys().map(|(_, class, certainty, _)| (*class, *certainty)).max()
     }
 
-    /// Flags, and reasons with the worst first.
+    /// Returns the flags and the reasons, most severe first.
     pub(crate) fn into_parts(self) -> (BTreeSet<Flag>, Vec<Reason>) {
         let mut reasons: Vec<Reason> = self
             .reasons

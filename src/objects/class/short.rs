@@ -1,4 +1,4 @@
-//! Short names, so that a rule stays on a line.
+//! Aliases for classes and certainties that keep the rules short.
 
 use crate::document::effect::{Certainty, Class};
 

@@ -1,5 +1,4 @@
-//! Which facts a change calls for: one place says what each kind's rules read, so that a plan holds
-//! no more than that.
+//! Collects the facts that the rules need for each change, so that a plan stores only those.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +18,7 @@ use crate::objects::object_fields::{
     Workload, containers, controller, is_stateful, labels, list, number, size, template, text,
 };
 
-/// Members of a ConfigMap or Secret that hold values.
+/// The fields of a ConfigMap or Secret that contain values.
 const HOLDERS: [&str; 3] = ["data", "binaryData", "stringData"];
 
 /// Edges that rules read for one change.
@@ -31,10 +30,10 @@ pub(super) fn rule_edges(
 ) {
     let verb = verb_of(case);
     if verb == Verb::Nothing && graph.target == Coverage::Whole {
-        // Nobody judges it.
+        // No rules run on a no-op.
         return;
     }
-    // An owner that is not there, or a last finalizer, ends the object as a deletion does.
+    // A missing owner or a removed finalizer can delete the object too.
     let goes = verb.goes()
         || case.differs("/metadata/ownerReferences")
         || case.differs("/metadata/finalizers");
@@ -113,8 +112,7 @@ pub(super) fn rule_edges(
     }
 }
 
-/// What happens to the object, where an update that the server does not take counts as the
-/// replacement that it would have to be.
+/// The kind of a change, counting an update of an immutable field as a replacement.
 pub(super) fn verb_of(case: &Case<'_>) -> Verb {
     match Verb::of(case.actions) {
         Verb::Update if !case.difference.fixed().is_empty() => Verb::Replace,
@@ -122,7 +120,7 @@ pub(super) fn verb_of(case: &Case<'_>) -> Verb {
     }
 }
 
-/// Whether a ConfigMap or Secret holds less than before.
+/// Whether a key is removed from a ConfigMap or Secret.
 fn loses_a_key(case: &Case<'_>) -> bool {
     HOLDERS.iter().any(|member| {
         let keys = |object: &Value| -> BTreeSet<String> {
@@ -133,7 +131,7 @@ fn loses_a_key(case: &Case<'_>) -> bool {
     })
 }
 
-/// What of a workload decides which Services send to it, where that differs.
+/// Whether a change to a workload can affect which Services route to it.
 fn serves(case: &Case<'_>) -> bool {
     let id = &case.id;
     let of = |object| {
@@ -176,7 +174,7 @@ fn workload(
     }
 }
 
-/// References of one row from a changed object to what may or may not be there afterwards.
+/// Collects a changed object's references of one type, including those to missing objects.
 fn referred(
     graph: &Graph<'_>,
     case: &Case<'_>,
@@ -205,7 +203,7 @@ fn referred(
     }
 }
 
-/// Named ports of Services that a changed Ingress refers to and that are there.
+/// Collects edges to the existing named Service ports that a changed Ingress refers to.
 fn ports(graph: &Graph<'_>, case: &Case<'_>, edges: &mut BTreeSet<Edge>) {
     for mut edge in graph.dependencies(&case.id, &[edge_types::BACKEND_PORT]) {
         let port = edge_types::part(&edge.by).to_owned();
@@ -221,7 +219,7 @@ fn ports(graph: &Graph<'_>, case: &Case<'_>, edges: &mut BTreeSet<Edge>) {
     }
 }
 
-/// Facts that are properties of one object, for all changes.
+/// Collects the single-object facts for all changes.
 pub(super) fn properties(graph: &Graph<'_>, cases: &[Case<'_>]) -> Facts {
     let mut facts = Facts::default();
     let judged = |case: &&Case<'_>| {
@@ -275,12 +273,12 @@ fn size_of(graph: &Graph<'_>, node: &Node<'_>) -> DeclaredFact {
         };
         scalers.iter().flat_map(read).collect::<Vec<_>>()
     };
-    // Defaults: one replica at least; a ScaledObject goes to 100 at most.
+    // The minimum defaults to 1, and a ScaledObject's maximum to 100.
     let min = bounds("/spec/minReplicas", "/spec/minReplicaCount", Some(1));
     let max = bounds("/spec/maxReplicas", "/spec/maxReplicaCount", Some(100)).into_iter().max();
     DeclaredFact {
         workload: node.id.clone(),
-        // Under an autoscaler the live number moves by itself.
+        // With an autoscaler, the live replica count is not stable.
         n: max.or_else(|| objects().map(|object| size(node.id, object)).max()).unwrap_or(0),
         min: min.into_iter().min(),
         max,
@@ -288,7 +286,7 @@ fn size_of(graph: &Graph<'_>, node: &Node<'_>) -> DeclaredFact {
     }
 }
 
-/// Whether an object follows a controller.
+/// Whether an object has a controller.
 pub(super) fn is_controlled(object: &Value) -> bool {
     controller(object).is_some()
 }

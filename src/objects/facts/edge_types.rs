@@ -1,8 +1,7 @@
-//! The rows of the table of dependences: each has one name, which stands in a plan as `by`.
+//! The types of dependency edges. A plan stores the type in an edge's `by` field.
 //!
-//! A row that reaches one part of the other object adds a colon and that part: `config:beta`,
-//! `port:http`. `-absent` after a row says that the object it names was looked for and is not
-//! there.
+//! An edge to one part of an object appends a colon and that part: `config:beta`, `port:http`. The
+//! suffix `-absent` means that the referenced object was looked up and does not exist.
 
 pub(crate) const NAMESPACE: &str = "namespace";
 pub(crate) const OWNER: &str = "owner";
@@ -13,7 +12,7 @@ pub(crate) const SECRET: &str = "secret";
 pub(crate) const RELOAD: &str = "reload";
 pub(crate) const CLAIM: &str = "claim";
 pub(crate) const RETENTION: &str = "claim-retention";
-/// A claim whose ordinal a StatefulSet gives up together with the claim.
+/// A claim that is deleted when its StatefulSet drops the ordinal.
 pub(crate) const SHED: &str = "claim-shed";
 pub(crate) const VOLUME: &str = "volume";
 pub(crate) const RECLAIM: &str = "reclaim";
@@ -52,7 +51,7 @@ pub(crate) const ADOPTS: &str = "adopts";
 pub(crate) const CONTROLS: &str = "controls";
 pub(crate) const BINDS: &str = "binds";
 
-/// Every row.
+/// Every edge type.
 pub(crate) const ALL: [&str; 46] = [
     NAMESPACE,
     OWNER,
@@ -102,28 +101,28 @@ pub(crate) const ALL: [&str; 46] = [
     BINDS,
 ];
 
-/// When a dependent is reached over a row.
+/// When the blast radius follows an edge to its dependent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum On {
-    /// Whatever happens to the other end.
+    /// On any change to the dependency.
     Change,
-    /// Only when the other end goes.
+    /// Only when the dependency is deleted.
     Gone,
-    /// Never: the row serves a rule.
+    /// Never. Only classification rules use the edge.
     Never,
 }
 
-/// The row of an edge, without the part.
+/// The type of an edge, without its `:part` suffix.
 pub(crate) fn row(by: &str) -> &str {
     by.split_once(':').map_or(by, |(row, _)| row)
 }
 
-/// The part that an edge names; empty for the whole.
+/// The part that an edge refers to, or an empty string for the whole object.
 pub(crate) fn part(by: &str) -> &str {
     by.split_once(':').map_or("", |(_, part)| part)
 }
 
-/// When a row is followed.
+/// When an edge of this type is followed.
 fn on(by: &str) -> On {
     match row(by) {
         NAMESPACE | OWNER | API | RETENTION | RECLAIM | STORAGE_CLASS | DRIVER | SNAPSHOT
@@ -134,7 +133,7 @@ fn on(by: &str) -> On {
     }
 }
 
-/// Whether a row is followed from an object that goes, or does not.
+/// Whether an edge is followed. `goes` is true if the dependency is deleted.
 pub(crate) fn followed(by: &str, goes: bool) -> bool {
     match on(by) {
         On::Change => true,
@@ -143,7 +142,7 @@ pub(crate) fn followed(by: &str, goes: bool) -> bool {
     }
 }
 
-/// Whether the dependent goes, given whether the other end does.
+/// Whether the dependent is deleted. `gone` is true if the dependency is deleted.
 pub(crate) fn carries(by: &str, gone: bool) -> bool {
     match row(by) {
         NAMESPACE | OWNER | INSTANCE | RETENTION | RECLAIM => gone,

@@ -1,8 +1,7 @@
-//! What must be listed before class and radius can be settled: what the facts of these very changes
-//! are read from, found by extracting them from what is known so far and noting what was missed.
+//! Fetches the related objects needed for classification and the blast radius. Each iteration
+//! extracts facts from the objects known so far, then fetches the lists that were missing.
 //!
-//! Rules are settled before anything is followed, so that a change that turns out harmless has no
-//! dependents listed.
+//! Classification finishes first, so the dependents of harmless changes are never listed.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -14,8 +13,8 @@ use crate::document::effect::Facts;
 use crate::objects::assessment::Case;
 use crate::objects::observed::{ResourceList, Surroundings, UnparsedObjects};
 
-/// Steps of reading at most: one for each step of the walk, and a few for what rules read of what
-/// they read. Nothing needs more; a cluster that answers otherwise each time must not keep us.
+/// Enough for each level of the walk plus the rules' indirect lookups. The limit ends the loop if a
+/// cluster answers differently every time.
 const STEPS: usize = 24;
 
 fn missing(asked: Lists, read: &BTreeSet<ResourceList>) -> BTreeSet<ResourceList> {
@@ -27,12 +26,12 @@ fn missing(asked: Lists, read: &BTreeSet<ResourceList>) -> BTreeSet<ResourceList
     new.iter().filter(|list| !within(list)).cloned().collect()
 }
 
-/// Reads everything that the facts of these changes need, list by list, until nothing is missing, and
-/// gives it with the facts. `look` reads lists: as few as possible, none twice, and none that is within
-/// another; what it cannot read it says in [`Surroundings::unread`].
+/// Fetches related objects until none are missing and returns them with the facts. `look` fetches
+/// lists, and is never asked for one that another already covers. It reports lists that it cannot
+/// read in [`RelatedObjects::unread`].
 ///
 /// # Errors
-/// Those of `look`.
+/// Any error from `look`.
 pub fn surround<E>(
     cases: &[Case<'_>],
     look: impl FnMut(&BTreeSet<ResourceList>) -> Result<Surroundings, E>,
@@ -46,8 +45,8 @@ pub fn surround<E>(
     Ok((around, facts))
 }
 
-/// The facts of changes in a folder, of which as little is parsed as they need. `around` is what was
-/// parsed already.
+/// Extracts the facts for changes in a folder, parsing as few files as possible. `around` has the
+/// objects that are already parsed.
 pub fn surround_in_folder(
     cases: &[Case<'_>],
     around: Surroundings,
@@ -75,7 +74,7 @@ pub fn surround_in_folder(
     (around, facts)
 }
 
-/// Reads until nothing is missing. Without facts, more was missing at each of many looks.
+/// Fetches until nothing is missing. Returns no facts if it hits the iteration limit.
 fn fill<E>(
     cases: &[Case<'_>],
     mut around: Surroundings,
@@ -93,7 +92,7 @@ fn fill<E>(
         let graph = Graph::asking(cases, &around, target);
         let rules = Rules::of(&graph, cases);
         let mut found = more(graph.take_asked())?;
-        // Lists in which nothing new stands change neither the graph nor what is read of it.
+        // If nothing new was fetched, the graph and its facts are still current.
         if found == Surroundings::default() {
             let facts = followed(&graph, cases, rules, Follow::Disruptive);
             found = more(graph.take_asked())?;

@@ -1,5 +1,5 @@
-//! Both graphs of a plan: the live one, and the one that stands once every change is made. Named
-//! references are linked once; what a selector or a namespace takes is looked up when asked for.
+//! The dependency graph before and after a plan. References by name are linked up front; matches by
+//! selector or namespace are looked up on demand.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +16,7 @@ use crate::objects::assessment::Case;
 use crate::objects::object_fields::{Workload, controller, id, labels, list, template, text};
 use crate::objects::observed::{ResourceList, Surroundings};
 
-/// Of the two graphs.
+/// The state before or after the plan is applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Side {
     Before,
@@ -33,9 +33,9 @@ pub(super) struct Node<'a> {
     pub(super) before: Option<&'a Value>,
     pub(super) after: Option<&'a Value>,
     pub(super) changed: bool,
-    /// Runs pods, and no controller stands above it.
+    /// Set if the object runs pods and has no controller.
     pub(super) workload: Option<Workload>,
-    /// Follows an owner, so is never reached on its own.
+    /// Unchanged and managed by a controller, so never listed as a dependent itself.
     pub(super) owned: bool,
 }
 
@@ -61,18 +61,18 @@ impl<'a> Node<'a> {
 /// An object before and after, and whether the plan changes it.
 type Sides<'a> = (Option<&'a Value>, Option<&'a Value>, bool);
 
-/// A link between nodes, with the sides that show it.
+/// A stored edge between two node indexes.
 #[derive(Clone, Copy)]
 pub(super) struct Tie<'a> {
     pub(super) to: u32,
     pub(super) from: u32,
     pub(super) row: &'static str,
     pub(super) part: &'a str,
-    /// By side: whether it stands, and whether the dependent can do without.
+    /// For each side: whether the edge exists, and whether the dependency is optional.
     pub(super) sides: [(bool, bool); 2],
 }
 
-/// See the module.
+/// The changed and related objects with their dependencies on both sides.
 pub(super) struct Graph<'a> {
     pub(super) nodes: Vec<Node<'a>>,
     pub(super) by_key: BTreeMap<Key<'a>, u32>,
@@ -80,21 +80,21 @@ pub(super) struct Graph<'a> {
     pod_labels: [ByLabel<'a>; 2],
     by_uid: BTreeMap<&'a str, u32>,
     policies: selected_by::Policies<'a>,
-    /// What Services select, which is not among the ties.
+    /// The workloads that Services select. These are not in `edges`.
     pub(super) groups: Groups<'a>,
-    /// Sorted by the end that is depended on.
+    /// Sorted by the node that is depended on.
     ties: Vec<Tie<'a>>,
-    /// Places in `ties`, sorted by dependent.
+    /// Indexes into `edges`, sorted by dependent.
     outward: Vec<u32>,
     pub(super) target: Coverage,
     /// Lists that could not be read.
     pub(super) unread: &'a BTreeSet<ResourceList>,
-    /// Lists that were looked for, where somebody wants to know.
+    /// The lists that lookups have needed, if tracking is enabled.
     pub(super) asked: Option<RefCell<Lists>>,
 }
 
 impl<'a> Graph<'a> {
-    /// The graph of a target that may not have been read yet: it notes which lists are looked for.
+    /// Builds a graph that tracks which lists its lookups need, for a partially read target.
     pub(super) fn asking(
         cases: &'a [Case<'a>],
         surroundings: &'a Surroundings,
@@ -104,7 +104,7 @@ impl<'a> Graph<'a> {
         Self { asked: Some(RefCell::default()), ..graph }
     }
 
-    /// The lists that were looked for since the last time.
+    /// Returns the lists requested since the last call.
     pub(super) fn take_asked(&self) -> Lists {
         self.asked.as_ref().map(RefCell::take).unwrap_or_default()
     }
@@ -203,7 +203,7 @@ impl<'a> Graph<'a> {
                 == (kept.to, kept.from, kept.row, kept.part);
             if same {
                 for (kept, next) in kept.sides.iter_mut().zip(next.sides) {
-                    // One reference that cannot do without is enough.
+                    // A dependency is optional only if every reference to it is.
                     kept.1 = match (kept.0, next.0) {
                         (true, true) => kept.1 && next.1,
                         (true, false) => kept.1,
@@ -221,7 +221,7 @@ impl<'a> Graph<'a> {
         self.outward = outward;
     }
 
-    /// Links that the object shows by name.
+    /// Adds edges for an object's references by name and its owner references.
     fn named(&self, node: &Node<'a>, object: &'a Value, sides: [bool; 2], ties: &mut Vec<Tie<'a>>) {
         for link in references::of(node.id, object) {
             let (Some(from), Some(to)) = (self.find(link.from), self.find(link.to)) else {
@@ -241,13 +241,13 @@ impl<'a> Graph<'a> {
         }
     }
 
-    /// Whether an object can own another: the garbage collector looks in no other namespace.
+    /// Whether `owner` can own `object`. The garbage collector ignores owners in other namespaces.
     fn may_own(&self, owner: u32, object: &ResourceId) -> bool {
         let space = self.nodes.get(at(owner)).map(|node| node.id.namespace.as_str());
         space.is_some_and(|space| space.is_empty() || space == object.namespace)
     }
 
-    /// Workloads of a namespace that may have a label, or all of them.
+    /// The workloads in a namespace, optionally only those whose pods have `label`.
     pub(super) fn taken<'s>(
         &'s self,
         namespace: &str,
@@ -298,13 +298,13 @@ impl<'a> Graph<'a> {
         self.nodes.get(at(*place))
     }
 
-    /// Network policies whose hold over a workload may change with the labels of its pods.
+    /// The NetworkPolicies that may start or stop selecting a workload when its pod labels change.
     pub(super) fn policies_by_labels(&self, node: &Node<'a>) -> Vec<&Node<'a>> {
         let places = self.policies.of(node);
         places.into_iter().filter_map(|place| self.nodes.get(at(place))).collect()
     }
 
-    /// Everything that depends on a node that goes, or does not.
+    /// The edges from all dependents of an object. `goes` is true if the object is deleted.
     pub(super) fn dependents(&self, to: &ResourceId, goes: bool) -> Vec<Edge> {
         let Some(node) = self.node(to) else { return Vec::new() };
         self.ask(|lists| {
@@ -319,7 +319,7 @@ impl<'a> Graph<'a> {
         edges
     }
 
-    /// Dependents over some rows of links that are kept.
+    /// The stored edges of the given types that end at an object.
     pub(super) fn tied(&self, to: &ResourceId, rows: &[&str]) -> Vec<Edge> {
         if let Some(node) = self.node(to) {
             self.ask_dependents(node, rows);
@@ -329,7 +329,7 @@ impl<'a> Graph<'a> {
         edges
     }
 
-    /// Dependents over links that are kept, without those that are looked up.
+    /// All stored edges that end at an object. Excludes implicit dependents.
     fn ties_to(&self, to: &ResourceId) -> Vec<Edge> {
         let Some(place) = self.find(key(to)) else { return Vec::new() };
         let start = self.ties.partition_point(|tie| tie.to < place);
@@ -337,7 +337,7 @@ impl<'a> Graph<'a> {
         ties.filter_map(|tie| self.edge(tie)).collect()
     }
 
-    /// What a node depends on, over some rows of links that are kept.
+    /// The stored edges of the given types that start at an object.
     pub(super) fn dependencies(&self, from: &ResourceId, rows: &[&str]) -> Vec<Edge> {
         let Some(place) = self.find(key(from)) else { return Vec::new() };
         if let Some(node) = self.nodes.get(at(place)) {
@@ -373,12 +373,12 @@ pub(super) fn by(row: &str, part: &str) -> String {
     if part.is_empty() { row.to_owned() } else { format!("{row}:{part}") }
 }
 
-/// Indexes fit 32 bits: a tree is bounded by its bytes.
+/// Indexes fit in 32 bits because the size of the input is limited.
 pub(super) fn at(place: u32) -> usize {
     usize::try_from(place).unwrap_or(usize::MAX)
 }
 
-// A map of longer-lived keys serves look-ups with shorter-lived ones; the functions say so.
+// These functions shorten the lifetime of a map's keys, to allow lookups with short-lived keys.
 pub(super) fn narrow<'s, 'a: 's>(map: &'s BTreeMap<Key<'a>, u32>) -> &'s BTreeMap<Key<'s>, u32> {
     map
 }
@@ -387,13 +387,13 @@ fn narrow_names<'s, 'a: 's>(
 ) -> &'s BTreeMap<&'s str, Vec<u32>> {
     map
 }
-/// Places of workloads by namespace, key and value of a label of their pods.
+/// Workload indexes by namespace, pod label key and label value.
 type ByLabel<'a> = BTreeMap<(&'a str, &'a str, &'a str), Vec<u32>>;
 fn narrow_labels<'s, 'a: 's>(map: &'s ByLabel<'a>) -> &'s ByLabel<'s> {
     map
 }
 
-/// A pattern that stands for every object of a kind.
+/// An ID that represents every object of a kind.
 pub(super) fn pattern(group: &str, kind: &str, namespace: &str) -> ResourceId {
     id(group, kind, namespace, "*")
 }

@@ -1,5 +1,6 @@
-//! Dependents that are looked up, not kept: what a namespace holds, what a policy or quota reaches,
-//! what a definition or a default serves. A whole kind is one pattern, never thousands of names.
+//! Dependents that are looked up on demand: the contents of a namespace, objects under a policy or
+//! quota, instances of a CRD and users of a default class. A whole kind is one wildcard ID instead
+//! of thousands of names.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +14,7 @@ use crate::manifest::object::is_builtin;
 use crate::objects::label_selector::{matches, required};
 use crate::objects::object_fields::{annotation, labels, list, members, template, text, yes};
 
-/// Collects dependents of one node over both sides, on the rows that are wanted.
+/// Collects the dependents of one node on both sides, for the wanted edge types.
 struct Found<'g> {
     to: &'g ResourceId,
     wants: &'g dyn Fn(&str) -> bool,
@@ -46,7 +47,7 @@ impl Found<'_> {
     }
 }
 
-/// Everything that depends on `to` by a rule that takes many, on the rows that are wanted.
+/// The edges from the implicit dependents of `to`, for the edge types that `wants` accepts.
 pub(super) fn dependents(
     graph: &Graph<'_>,
     to: &ResourceId,
@@ -165,14 +166,14 @@ fn unclassed(
     found: &mut Found<'_>,
 ) {
     for (_, other) in graph.of_kind(group, kind) {
-        // An empty name asks for no class at all.
+        // An empty name means no class, not the default class.
         if other.on(side).is_some_and(|object| object.pointer(at).is_none()) {
             found.add(other.id, row, side);
         }
     }
 }
 
-/// Whether a quota or limit range has a say over an object.
+/// Whether a quota or limit range applies to an object.
 fn bounded(quota: &ResourceId, object: &Value, other: &Node<'_>) -> bool {
     if other.workload.is_some() {
         return true;
@@ -191,7 +192,7 @@ fn bounded(quota: &ResourceId, object: &Value, other: &Node<'_>) -> bool {
     }
 }
 
-/// Workloads under a network policy, and those that it names as peers, if those are asked for.
+/// The workloads that a NetworkPolicy selects and, if `with_peers` is set, its peers.
 fn policed<'g>(
     graph: &'g Graph<'_>,
     policy: &ResourceId,
@@ -241,14 +242,14 @@ pub(super) fn peers(policy: &Value) -> impl Iterator<Item = &Value> {
     })
 }
 
-/// Labels of a namespace with the one that the server adds.
+/// The labels of a namespace, including the name label that the API server adds.
 pub(super) fn with_name(id: &ResourceId, object: &Value) -> Option<Map<String, Value>> {
     let mut all = labels(object).cloned().unwrap_or_default();
     all.insert("kubernetes.io/metadata.name".to_owned(), Value::String(id.name.clone()));
     Some(all)
 }
 
-/// One pattern for each kind that admission rules name.
+/// A wildcard ID for each kind that the admission rules match.
 fn admitted(graph: &Graph<'_>, object: &Value) -> BTreeSet<ResourceId> {
     let hooks = list(object, "/webhooks").iter().flat_map(|hook| list(hook, "/rules"));
     let constraint = list(object, "/spec/matchConstraints/resourceRules").iter();
@@ -265,7 +266,7 @@ fn admitted(graph: &Graph<'_>, object: &Value) -> BTreeSet<ResourceId> {
     kinds
 }
 
-/// Groups that a binding names, as the accounts in them.
+/// Wildcard IDs for the ServiceAccounts in a binding's `Group` subjects.
 fn groups(binding: &ResourceId, object: &Value) -> BTreeSet<ResourceId> {
     let subjects = list(object, "/subjects").iter();
     let named = subjects.filter(|subject| text(subject, "/kind") == "Group");
@@ -282,8 +283,7 @@ fn groups(binding: &ResourceId, object: &Value) -> BTreeSet<ResourceId> {
         .collect()
 }
 
-/// The kind behind a plural, from the definitions of the tree or the built-in kinds; the plural
-/// itself where neither knows it.
+/// Maps a plural resource name to its kind via CRDs and built-in kinds, or returns it unchanged.
 fn kind_of(graph: &Graph<'_>, group: &str, plural: &str) -> String {
     if !is_builtin(group) && group != "*" && plural != "*" {
         graph.ask(required_lists::definitions);
@@ -300,7 +300,7 @@ fn kind_of(graph: &Graph<'_>, group: &str, plural: &str) -> String {
     known.map_or(plural, |(_, kind)| kind).to_owned()
 }
 
-/// Plurals of the built-in kinds that admission rules name most.
+/// Plurals of the built-in kinds that are most common in admission rules.
 const PLURALS: [(&str, &str); 32] = [
     ("pods", "Pod"),
     ("services", "Service"),

@@ -1,5 +1,5 @@
-//! Everything that class and radius rest on besides the changes themselves: as little as the rules
-//! of this very plan read, the same for the same objects, and nothing that moves by itself.
+//! Facts about related objects, used for classification and the blast radius. They are
+//! deterministic, limited to what this plan's rules need, and exclude volatile values.
 
 mod collect;
 mod graph;
@@ -28,13 +28,13 @@ use selections::Needed;
 
 pub use fetch_loop::{surround, surround_in_folder};
 
-/// How much of the truth the surroundings can hold.
+/// How complete the set of related objects is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Coverage {
-    /// A folder of manifests: an object that is missing from it may exist elsewhere, and what only
-    /// a cluster knows (volumes behind claims, uids) stays unread.
+    /// A folder of manifests. A missing object may exist elsewhere, and cluster state such as
+    /// bound volumes and UIDs is unknown.
     Tree,
-    /// Everything that the rules ask for was listed: what is missing does not exist.
+    /// Everything that the rules need was listed, so a missing object does not exist.
     Whole,
 }
 
@@ -45,13 +45,12 @@ enum Follow {
     All,
 }
 
-/// The facts of a plan: what its changes need of other objects, before and after all of them.
+/// Extracts the facts that a plan's changes need about other objects, before and after the plan.
 pub fn extract(cases: &[Case<'_>], surroundings: &Surroundings, target: Coverage) -> Facts {
     gather(&graph::Graph::of(cases, surroundings, target), cases, Follow::Disruptive)
 }
 
-/// As [`extract`], with the dependents of every change, whatever its class: for figures that are
-/// shown and never stored.
+/// Like [`extract`], but includes the dependents of changes of every class. For display only.
 pub fn survey(cases: &[Case<'_>], surroundings: &Surroundings, target: Coverage) -> Facts {
     gather(&graph::Graph::of(cases, surroundings, target), cases, Follow::All)
 }
@@ -60,7 +59,7 @@ fn changed<'c>(cases: &'c [Case<'_>]) -> BTreeSet<&'c ResourceId> {
     cases.iter().map(|case| &case.id).collect()
 }
 
-/// What the rules of each change read of other objects.
+/// The facts that the classification rules need.
 #[derive(Clone)]
 struct Rules {
     facts: Facts,
@@ -78,7 +77,7 @@ impl Rules {
         Self { facts: collect::properties(graph, cases), edges, needed }
     }
 
-    /// All of it, with what Services select.
+    /// Converts to [`Facts`], adding the Service selections.
     fn into_facts(self, graph: &graph::Graph<'_>) -> Facts {
         let Self { mut facts, mut edges, needed } = self;
         facts.selections = graph.selections(&needed, &mut edges);
@@ -87,12 +86,12 @@ impl Rules {
     }
 }
 
-/// That, and the dependents of each change that is followed.
+/// Collects the facts for the rules and the dependents of each followed change.
 fn gather(graph: &graph::Graph<'_>, cases: &[Case<'_>], follow: Follow) -> Facts {
     followed(graph, cases, Rules::of(graph, cases), follow)
 }
 
-/// What the rules read, and the dependents of each change that is followed.
+/// Extends `rules` with the dependents of each followed change.
 fn followed(graph: &graph::Graph<'_>, cases: &[Case<'_>], rules: Rules, follow: Follow) -> Facts {
     let changed = changed(cases);
     let starts: BTreeMap<ResourceId, bool> = cases

@@ -1,5 +1,5 @@
-//! Facts about one other object each: the volume behind a claim, the rules of a role, the state of
-//! an owner, what a namespace or a definition holds.
+//! Facts about a single related object: a claim's volume, a role's rules, an owner's state, a
+//! namespace's contents or a CRD's instances.
 
 use std::collections::BTreeSet;
 
@@ -18,10 +18,10 @@ use crate::objects::assessment::Case;
 use crate::objects::class::change_kind::Verb;
 use crate::objects::object_fields::{claim_templates, group_of, id, list, ordinals, size, text};
 
-/// Ordinals of a StatefulSet whose claims are looked at one by one; beyond, they count as unread.
+/// The maximum number of StatefulSet ordinals to check. Further claims count as unread.
 pub(crate) const MAX_ORDINALS: usize = 1_000;
 
-/// What `case` calls for.
+/// Adds the facts that one change needs.
 pub(super) fn of_case(graph: &Graph<'_>, case: &Case<'_>, facts: &mut Facts) {
     let verb = collect::verb_of(case);
     let goes = verb.goes();
@@ -29,7 +29,7 @@ pub(super) fn of_case(graph: &Graph<'_>, case: &Case<'_>, facts: &mut Facts) {
     if !case.after.is_null() && case.differs("/metadata/ownerReferences") {
         owners(graph, case, facts);
     }
-    // The object may go by way of its owners or its last finalizer, too.
+    // A change to its owners or finalizers can delete the object too.
     let ends =
         goes || case.differs("/metadata/ownerReferences") || case.differs("/metadata/finalizers");
     match (own.group.as_str(), own.kind.as_str()) {
@@ -40,7 +40,7 @@ pub(super) fn of_case(graph: &Graph<'_>, case: &Case<'_>, facts: &mut Facts) {
             facts.volumes.push(snapshot(graph, own));
         }
         ("apps", "StatefulSet") => {
-            // An update that has to be a replacement is judged as both.
+            // An update that requires a replacement is evaluated as both.
             let verbs = [Verb::of(case.actions), verb];
             let names: BTreeSet<ResourceId> =
                 verbs.into_iter().flat_map(|verb| endangered_claims(case, verb)).collect();
@@ -71,7 +71,7 @@ pub(super) fn of_case(graph: &Graph<'_>, case: &Case<'_>, facts: &mut Facts) {
     }
 }
 
-/// What is not in a tree may be elsewhere; what is in no list is not, unless the list is `lacking`.
+/// An object is known to be absent only if coverage is complete and no list is `lacking`.
 fn known(graph: &Graph<'_>, found: bool, lacking: bool) -> Known {
     match (found, graph.target) {
         (true, _) => Known::Yes,
@@ -80,7 +80,7 @@ fn known(graph: &Graph<'_>, found: bool, lacking: bool) -> Known {
     }
 }
 
-/// Claims that go with a change of their StatefulSet, by the rule that names them.
+/// The claims that a change to a StatefulSet deletes, derived from their naming convention.
 pub(crate) fn endangered_claims(case: &Case<'_>, verb: Verb) -> Vec<ResourceId> {
     let deletes = |object: &Value, when: &str| {
         text(object, &format!("/spec/persistentVolumeClaimRetentionPolicy/{when}")) == "Delete"
@@ -92,7 +92,7 @@ pub(crate) fn endangered_claims(case: &Case<'_>, verb: Verb) -> Vec<ResourceId> 
             before.take(MAX_ORDINALS).collect()
         }
         Verb::Update if either("whenScaled") => {
-            // Removed from below or from above: two ranges, of which only the ends are walked.
+            // Ordinals can be dropped at either end. Iterate over only those two ranges.
             let below = before.start..after.start.min(before.end);
             let above = after.end.max(before.start)..before.end;
             below.chain(above).take(MAX_ORDINALS).collect::<BTreeSet<_>>().into_iter().collect()
@@ -135,23 +135,22 @@ fn volume(graph: &Graph<'_>, claim: &ResourceId) -> VolumeFact {
     }
 }
 
-/// What an object says is to become of the bytes that it holds: the worse of what it says now and
-/// what it will.
+/// An object's reclaim or deletion policy: the more destructive of its current and planned values.
 fn policy<'g>(graph: &'g Graph<'_>, holder: &ResourceId, member: &str) -> &'g str {
     let Some(node) = graph.node(holder) else { return "" };
     let [before, after] = Side::BOTH.map(|side| node.on(side).map(|object| text(object, member)));
     if after == Some("Delete") { after } else { before.or(after) }.unwrap_or_default()
 }
 
-/// The content behind a snapshot, told as the volume behind a claim is.
+/// Describes a snapshot's content in the same form as a claim's volume.
 fn snapshot(graph: &Graph<'_>, own: &ResourceId) -> VolumeFact {
     let lacking = graph.lacks(required_lists::snapshot_contents);
     let policy = |content: &ResourceId| policy(graph, content, "/spec/deletionPolicy");
     let edges = graph.dependencies(own, &[edge_types::SNAPSHOT]).into_iter();
     let contents = edges.map(|edge| edge.to).filter(|to| to.kind == "VolumeSnapshotContent");
-    // Anybody's content may name the snapshot: of several, the one that keeps the least counts.
+    // Any content can reference the snapshot. If several do, use the most destructive policy.
     let content = contents.max_by_key(|content| policy(content) != "Retain");
-    // And of one that is not named by the snapshot itself, there may be others that nobody has read.
+    // Unless the snapshot references that content too, others may exist that were not read.
     let all = !lacking && graph.target == Coverage::Whole;
     let object = graph.node(own).and_then(|node| node.before);
     let is_named = |content: &&ResourceId| {
@@ -170,7 +169,7 @@ fn snapshot(graph: &Graph<'_>, own: &ResourceId) -> VolumeFact {
     }
 }
 
-/// The rules behind a binding; nothing if the role is itself part of the plan.
+/// The rules of the bound role, or `None` if the role itself is part of the plan.
 fn role(graph: &Graph<'_>, case: &Case<'_>) -> Option<RoleFact> {
     let role = bound_role(&case.id, case.after)?;
     let node = graph.node(&role);
@@ -179,7 +178,7 @@ fn role(graph: &Graph<'_>, case: &Case<'_>) -> Option<RoleFact> {
     }
     let lacking = graph.lacks(|lists| required_lists::named(lists, key(&role)));
     let object = node.and_then(|node| node.before);
-    // A cluster fills in the rules of an aggregated role; a tree does not know them.
+    // The cluster fills in the rules of an aggregated role, so a manifest does not have them.
     let opaque = object.is_some_and(|o| o.get("aggregationRule").is_some());
     let present = match (opaque, graph.target) {
         (true, Coverage::Tree) => Known::Unread,
@@ -227,7 +226,7 @@ fn owner_state(graph: &Graph<'_>, object: &ResourceId, owner: &Value) -> OwnerSt
         required_lists::named(lists, (group, kind, &object.namespace, name));
     };
     let lacking = graph.lacks(wanted);
-    // What lives in another namespace is no owner: the garbage collector does not look there.
+    // The garbage collector ignores owners in other namespaces.
     let near = |space: &str| space.is_empty() || space == object.namespace;
     let found = graph.by_uid(text(owner, "/uid")).filter(|node| near(&node.id.namespace));
     match found {
@@ -255,7 +254,7 @@ fn owner_state(graph: &Graph<'_>, object: &ResourceId, owner: &Value) -> OwnerSt
 fn contents(graph: &Graph<'_>, namespace: &str) -> ContentFact {
     let mut cases = BTreeSet::new();
     let lacking = graph.lacks(|lists| required_lists::contents(lists, namespace));
-    // The live namespace may hold more than its folder says.
+    // The live namespace may contain objects that are not in the folder.
     if lacking || graph.target == Coverage::Tree {
         cases.insert("unreadable");
     }

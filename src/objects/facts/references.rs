@@ -1,4 +1,4 @@
-//! What one object refers to by name: every exact row of the table that one object alone shows.
+//! Extracts the references by name from a single object.
 
 use serde_json::Value;
 
@@ -8,24 +8,24 @@ use crate::objects::object_fields::{
     Workload, containers, controller, group_of, label, list, members, reloads, template, text, yes,
 };
 
-/// A name without a copy of it: group, kind, namespace, name.
+/// A borrowed object ID: group, kind, namespace and name.
 pub(crate) type Key<'a> = (&'a str, &'a str, &'a str, &'a str);
 
-/// One dependence as an object shows it.
+/// A dependency that an object declares.
 pub(crate) struct Link<'a> {
     /// The dependent.
     pub(crate) from: Key<'a>,
     /// What it depends on.
     pub(crate) to: Key<'a>,
-    /// The row.
+    /// The edge type.
     pub(crate) row: &'static str,
     /// The part of the other object; empty for the whole.
     pub(crate) part: &'a str,
-    /// Whether the dependent says that it can do without.
+    /// Whether the reference is optional.
     pub(crate) optional: bool,
 }
 
-/// Takes links as they are found.
+/// Collects the links of one object.
 pub(crate) struct Links<'a> {
     own: Key<'a>,
     found: Vec<Link<'a>>,
@@ -65,16 +65,16 @@ impl<'a> Links<'a> {
     }
 }
 
-/// Every link that `object` shows, in its own direction or the other.
+/// Every link that `object` declares, whether it is the dependent or the dependency.
 pub(crate) fn of<'a>(id: &'a ResourceId, object: &'a Value) -> Vec<Link<'a>> {
     let mut links = Links { own: key(id), found: Vec::new() };
     let (group, kind) = (id.group.as_str(), id.kind.as_str());
     let workload = Workload::of(group, kind);
-    // What a controller owns follows its owner, and its name does not last.
+    // Skip workloads that have a controller: it represents them, and their names are unstable.
     if (workload.is_none() || controller(object).is_none())
         && let Some(template) = template(group, kind, object)
     {
-        // What restarts on a change of configuration is rolled by a controller; the others cannot be.
+        // Reloaders can only restart workloads whose controller rolls out template changes.
         let rolled = !matches!(
             workload,
             Some(
@@ -176,7 +176,7 @@ pub(crate) fn of<'a>(id: &'a ResourceId, object: &'a Value) -> Vec<Link<'a>> {
     links.found
 }
 
-/// Who keeps an EndpointSlice up to date; empty for one made by hand.
+/// The controller that manages an EndpointSlice. Empty if it is managed manually.
 pub(crate) fn managed_by(object: &Value) -> &str {
     let by = label(object, "endpointslice.kubernetes.io/managed-by");
     if by.ends_with("controller.k8s.io") { by } else { "" }
@@ -209,7 +209,7 @@ fn pod<'a>(links: &mut Links<'a>, template: &'a Value, reloads: bool) {
             }
         }
         let csi = volume.pointer("/csi/nodePublishSecretRef");
-        // The older drivers stand each under its own name.
+        // Each legacy in-tree driver has its own field.
         let legacy = members(volume, "").filter_map(|(_, source)| source.get("secretRef"));
         for source in csi.into_iter().chain(legacy) {
             reference(links, edge_types::SECRET, source, "/name", "");
@@ -241,7 +241,7 @@ fn pod<'a>(links: &mut Links<'a>, template: &'a Value, reloads: bool) {
         }
     }
     for secret in list(template, "/spec/imagePullSecrets") {
-        // A pull without it goes on, and may still find the image on the node.
+        // Optional: the pull proceeds without the Secret, and the node may have the image cached.
         links.push(own, ("", "Secret", ns, text(secret, "/name")), edge_types::SECRET, "", true);
     }
     if reloads {
@@ -387,7 +387,7 @@ fn route<'a>(links: &mut Links<'a>, object: &'a Value) {
     }
 }
 
-/// A reference with the defaults that its place gives it.
+/// Resolves a reference, using the given defaults for omitted fields.
 fn referred<'a>(
     reference: &'a Value,
     group: &'a str,

@@ -1,5 +1,5 @@
-//! Which lists of a cluster hold the other end of a row: what depends on an object, and what it
-//! depends on. Kinds that the cluster does not serve may be named; nothing is read of them then.
+//! Determines which resources to list to find an object's dependents and dependencies. Kinds that
+//! the cluster does not serve may be requested; they are skipped.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use crate::manifest::object::{is_builtin, is_cluster_scoped};
 use crate::objects::object_fields::{Workload, claim_templates, controller, group_of, list, text};
 use crate::objects::observed::ResourceList;
 
-/// Lists that are asked for.
+/// A set of requested lists.
 pub(super) type Lists = BTreeSet<ResourceList>;
 
 /// Group and kind.
@@ -31,7 +31,7 @@ const DEFINITION: Of = ("apiextensions.k8s.io", "CustomResourceDefinition");
 const SNAPSHOT: Of = ("snapshot.storage.k8s.io", "VolumeSnapshot");
 const SNAPSHOT_CONTENT: Of = ("snapshot.storage.k8s.io", "VolumeSnapshotContent");
 
-/// Kinds with pods. One that a controller owns is no node of the graph: it follows its owner.
+/// Kinds that run pods. An object with a controller is represented by that controller.
 const PODS: [Of; 8] = [
     ("apps", "Deployment"),
     STATEFUL_SET,
@@ -43,7 +43,7 @@ const PODS: [Of; 8] = [
     POD,
 ];
 
-/// Those whose pods a Service can send to.
+/// Workload kinds that a Service can route to.
 const SERVING: [Of; 7] = [
     ("apps", "Deployment"),
     STATEFUL_SET,
@@ -54,11 +54,11 @@ const SERVING: [Of; 7] = [
     POD,
 ];
 
-/// Those that a controller restarts when their configuration changes.
+/// Workload kinds that a reloader can restart when their configuration changes.
 const RELOADED: [Of; 4] =
     [("apps", "Deployment"), STATEFUL_SET, ("apps", "DaemonSet"), ("batch", "CronJob")];
 
-/// Autoscalers. The first two have a say over the number of pods.
+/// Autoscalers. The first two control the number of pods.
 const SCALERS: [Of; 3] = [
     ("autoscaling", "HorizontalPodAutoscaler"),
     ("keda.sh", "ScaledObject"),
@@ -83,9 +83,8 @@ const BINDINGS: [Of; 2] = [
     ("admissionregistration.k8s.io", "MutatingAdmissionPolicyBinding"),
 ];
 
-/// Namespaced kinds that people give an owner which does not control them. What the owner controls
-/// follows it and is never named. Secrets are not listed for this: whoever plans need not be able
-/// to read them all.
+/// Namespaced kinds that commonly have a non-controlling owner. Controlled objects are never listed
+/// as dependents. Secrets are left out so that planning does not need permission to list them.
 const OWNED: [Of; 15] = [
     ("", "ConfigMap"),
     PVC,
@@ -104,7 +103,7 @@ const OWNED: [Of; 15] = [
     ROLE_BINDING,
 ];
 
-/// Everywhere in the cluster.
+/// The namespace value for a cluster-wide list.
 const ANYWHERE: &str = "";
 
 fn one(lists: &mut Lists, (group, kind): (&str, &str), namespace: &str) {
@@ -121,9 +120,9 @@ fn all(lists: &mut Lists, kinds: &[Of], namespace: &str) {
     }
 }
 
-/// The list that holds one named object.
+/// The list that contains one named object.
 pub(super) fn named(lists: &mut Lists, (group, kind, namespace, _): references::Key<'_>) {
-    // The name of a kind that has no namespace may come with that of whoever names it.
+    // A reference to a cluster-scoped object may carry the namespace of the referring object.
     let namespace = if is_cluster_scoped(group, kind) == Some(true) { ANYWHERE } else { namespace };
     one(lists, (group, kind), namespace);
 }
@@ -138,7 +137,7 @@ pub(super) fn namespaces(lists: &mut Lists) {
     one(lists, ("", "Namespace"), ANYWHERE);
 }
 
-/// Everything with pods in a namespace.
+/// Every workload in a namespace.
 pub(super) fn pods(lists: &mut Lists, namespace: &str) {
     all(lists, &PODS, namespace);
 }
@@ -148,17 +147,17 @@ pub(super) fn bare_pods(lists: &mut Lists, namespace: &str) {
     one(lists, POD, namespace);
 }
 
-/// Definitions of kinds.
+/// Every CustomResourceDefinition.
 pub(super) fn definitions(lists: &mut Lists) {
     one(lists, DEFINITION, ANYWHERE);
 }
 
-/// Network policies that may take a pod of whatever namespace.
+/// NetworkPolicies in all namespaces, since any of them can select a pod as a peer.
 pub(super) fn policies(lists: &mut Lists) {
     one(lists, NETWORK_POLICY, ANYWHERE);
 }
 
-/// What takes a namespace by its labels.
+/// Kinds that select namespaces by label.
 pub(super) fn takers(lists: &mut Lists) {
     policies(lists);
     all(lists, &WEBHOOKS, ANYWHERE);
@@ -170,18 +169,18 @@ pub(super) fn volumes(lists: &mut Lists) {
     one(lists, PV, ANYWHERE);
 }
 
-/// What stands behind snapshots.
+/// Every VolumeSnapshotContent.
 pub(super) fn snapshot_contents(lists: &mut Lists) {
     one(lists, SNAPSHOT_CONTENT, ANYWHERE);
 }
 
-/// What decides how large a workload is.
+/// The autoscalers that control replica counts in a namespace.
 pub(super) fn scalers(lists: &mut Lists, namespace: &str) {
     let [hpa, keda, _] = SCALERS;
     all(lists, &[hpa, keda], namespace);
 }
 
-/// What may depend on `node` over a row. Nothing where the row never ends at such an object.
+/// Adds the lists that can contain dependents of `node` for one edge type, if any.
 pub(super) fn dependents(node: &Node<'_>, row: &str, lists: &mut Lists) {
     let id = node.id;
     let ns = id.namespace.as_str();
@@ -293,7 +292,7 @@ pub(super) fn dependents(node: &Node<'_>, row: &str, lists: &mut Lists) {
     }
 }
 
-/// What `node` may depend on over a row.
+/// Adds the lists that can contain dependencies of `node` for one edge type.
 pub(super) fn dependencies(node: &Node<'_>, row: &str, lists: &mut Lists) {
     let ns = node.id.namespace.as_str();
     let of = (node.id.group.as_str(), node.id.kind.as_str());
@@ -314,7 +313,7 @@ pub(super) fn dependencies(node: &Node<'_>, row: &str, lists: &mut Lists) {
     }
 }
 
-/// Whether a controller is new, and takes over pods that nobody owns.
+/// Whether the node is a new controller that can adopt bare pods.
 fn adopts(node: &Node<'_>) -> bool {
     let kind = (node.id.group.as_str(), node.id.kind.as_str());
     let takes =
@@ -322,7 +321,7 @@ fn adopts(node: &Node<'_>) -> bool {
     takes && node.changed && node.before.is_none()
 }
 
-/// Claims are where the volume says that they are; without a word of it, anywhere.
+/// Claims in the namespace of the volume's `claimRef`, or in all namespaces if it has none.
 fn claims_of_volume(node: &Node<'_>, lists: &mut Lists) {
     for volume in node.before.into_iter().chain(node.after) {
         one(lists, PVC, text(volume, "/spec/claimRef/namespace"));
@@ -342,7 +341,7 @@ fn accounts(node: &Node<'_>, lists: &mut Lists) {
     }
 }
 
-/// What an autoscaler scales.
+/// The target of an autoscaler.
 fn scaled(node: &Node<'_>, lists: &mut Lists) {
     for object in node.before.into_iter().chain(node.after) {
         for link in
@@ -354,14 +353,14 @@ fn scaled(node: &Node<'_>, lists: &mut Lists) {
 }
 
 impl<'a> Graph<'a> {
-    /// Says that the lists are needed. Only whoever finds out what to read listens.
+    /// Records that the lists are needed. Does nothing unless tracking is enabled.
     pub(super) fn ask(&self, lists: impl FnOnce(&mut Lists)) {
         if let Some(asked) = &self.asked {
             lists(&mut asked.borrow_mut());
         }
     }
 
-    /// As [`Graph::ask`]; whether one of them could not be read.
+    /// Like [`Graph::request`], and returns whether any of the lists could not be read.
     pub(super) fn lacks(&self, lists: impl Fn(&mut Lists)) -> bool {
         self.ask(&lists);
         if self.unread.is_empty() {
@@ -372,30 +371,30 @@ impl<'a> Graph<'a> {
         needed.iter().any(|needed| self.unread.iter().any(|unread| meet(needed, unread)))
     }
 
-    /// Says that whatever depends on an object over these rows is needed.
+    /// Requests the dependents of an object for these edge types.
     pub(super) fn ask_dependents(&self, node: &Node<'_>, rows: &[&str]) {
         self.ask(|lists| rows.iter().for_each(|row| self.wants(node, row, lists)));
     }
 
-    /// The lists of what may depend on an object over a row. What names its owner is known of a folder
-    /// from the start: few manifests do.
+    /// Adds the lists that can contain dependents for one edge type. In a folder, the few manifests
+    /// with owner references are parsed up front, so they need no list.
     pub(super) fn wants(&self, node: &Node<'_>, row: &str, lists: &mut Lists) {
         if row != edge_types::OWNER || self.target == Coverage::Whole {
             dependents(node, row, lists);
         }
     }
 
-    /// Says that whatever an object depends on over these rows is needed.
+    /// Requests the dependencies of an object for these edge types.
     pub(super) fn ask_dependencies(&self, node: &Node<'_>, rows: &[&str]) {
         self.ask(|lists| rows.iter().for_each(|row| dependencies(node, row, lists)));
     }
 }
 
-/// Whether everything that one list holds is in another.
+/// Whether `wide` includes every object in `narrow`.
 pub(super) fn covers(wide: &ResourceList, narrow: &ResourceList) -> bool {
     let space = wide.namespace == narrow.namespace || wide.namespace.is_empty();
     match (wide.kind.as_str(), wide.namespace.is_empty()) {
-        // Everything in a namespace, of whatever group; without one, everything of a group.
+        // `*` means all kinds in a namespace or, without a namespace, all kinds in a group.
         ("*", false) => wide.namespace == narrow.namespace,
         ("*", true) => wide.group == narrow.group,
         _ => (&wide.group, &wide.kind) == (&narrow.group, &narrow.kind) && space,

@@ -1,5 +1,5 @@
-//! What takes a changed object by its labels, where that may differ between the two graphs: network
-//! policies over workloads, policies and admission over namespaces.
+//! Finds policies that start or stop selecting a relabelled object: NetworkPolicies for workloads,
+//! and NetworkPolicies and admission configuration for namespaces.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,8 +13,7 @@ use crate::document::ids::ResourceId;
 use crate::objects::label_selector::{matches, required};
 use crate::objects::object_fields::{id, list};
 
-/// Policies and budgets whose hold over a workload may change with its labels, and admission whose
-/// hold over a namespace may: edges from the changed object.
+/// The edges from a workload or namespace to each policy that starts or stops selecting it.
 pub(super) fn holds(graph: &Graph<'_>, from: &ResourceId) -> Vec<Edge> {
     let Some(node) = graph.node(from) else { return Vec::new() };
     let mut edges: BTreeSet<Edge> = BTreeSet::new();
@@ -74,7 +73,7 @@ pub(super) fn holds(graph: &Graph<'_>, from: &ResourceId) -> Vec<Edge> {
     edges.into_iter().collect()
 }
 
-/// An edge to `holder` if what `hold` says differs between the sides.
+/// Returns edges to `holder` if the edge type that `hold` returns differs between the sides.
 fn held(
     holder: &Node<'_>,
     hold: impl Fn(&Value, Side) -> Option<&'static str>,
@@ -97,7 +96,7 @@ fn held(
         .collect()
 }
 
-/// How a policy takes a workload, the stronger way first.
+/// Whether a policy selects a workload directly or, failing that, as a peer.
 fn covers(
     policy: &ResourceId,
     object: &Value,
@@ -127,8 +126,8 @@ fn covers(
     peer.then_some(edge_types::POLICY_PEER)
 }
 
-/// Network policies by a label that their selectors ask of pods; those that take pods whatever
-/// their labels are not among them. An empty namespace stands for any.
+/// NetworkPolicies indexed by a pod label that their selectors require. Selectors that match all
+/// pods are left out. An empty namespace means any namespace.
 #[derive(Default)]
 pub(super) struct Policies<'a> {
     by_label: BTreeMap<(&'a str, &'a str, &'a str), Vec<u32>>,
@@ -161,7 +160,7 @@ impl<'a> Policies<'a> {
         }
     }
 
-    /// Places of the policies that may take a workload by labels that it has or will have.
+    /// The indexes of policies that may select a workload by its current or planned labels.
     pub(super) fn of(&self, node: &Node<'a>) -> BTreeSet<u32> {
         let mut found = BTreeSet::new();
         for space in ["", node.id.namespace.as_str()] {

@@ -1,5 +1,5 @@
-//! What Services select. Services whose selector and ports are alike select the same, so they are one
-//! group: where many select many, neither the graph nor a plan holds a link for each pair.
+//! Matches Services to workloads. Services with the same selector and named ports form one group,
+//! so neither the graph nor a plan needs an edge per pair when many Services select many workloads.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,21 +13,21 @@ use crate::document::ids::ResourceId;
 use crate::objects::label_selector::{map_matches, map_required};
 use crate::objects::object_fields::{list, size, template, text};
 
-/// From so many on either side, a plan lists the Services and the workloads instead of the pairs.
+/// With at least this many Services and this many workloads, a plan stores two lists, not pairs.
 const MANY: usize = 32;
 
-/// What decides what a Service selects, on both sides; nothing where it is not there.
+/// A Service's selector and named target ports on each side on which it exists.
 type Alike<'a> = [Option<(&'a Value, Vec<&'a str>)>; 2];
 
-/// Services that are alike, and what each of them selects.
+/// Equivalent Services and the workloads that they select.
 pub(super) struct Group<'a> {
     /// Sorted.
     services: Vec<u32>,
-    /// By workload and named port (empty for the workload itself): on which sides.
+    /// The sides that match, by workload and named port (empty for the workload itself).
     selects: BTreeMap<(u32, &'a str), [bool; 2]>,
 }
 
-/// All groups of a graph, and where each object is in them.
+/// All groups of a graph, indexed by Service and by workload.
 #[derive(Default)]
 pub(super) struct Groups<'a> {
     all: Vec<Group<'a>>,
@@ -35,14 +35,14 @@ pub(super) struct Groups<'a> {
     of_workload: BTreeMap<u32, Vec<usize>>,
 }
 
-/// Which of it the facts of a plan need.
+/// The selections that a plan's facts must include.
 #[derive(Clone, Default)]
 pub(super) struct Needed {
-    /// Services of which everything counts that they select.
+    /// Services for which all selected workloads are needed.
     services: BTreeSet<u32>,
-    /// Workloads that leave or join what some Service selects.
+    /// Workloads that a Service starts or stops selecting.
     moved: BTreeSet<u32>,
-    /// By group: workloads over which dependents were looked for, and the Services that were met.
+    /// For each group, the workloads and Services that the blast radius walk visited.
     walked: BTreeMap<usize, (BTreeSet<u32>, BTreeSet<u32>)>,
 }
 
@@ -58,7 +58,7 @@ impl<'a> Groups<'a> {
                 let ports: BTreeSet<&'a str> = ports.filter(|name| !name.is_empty()).collect();
                 Some((selector, ports.into_iter().collect()))
             });
-            // Maps are sorted by name, so that what is alike has one text.
+            // Maps are sorted by key, so equal selectors serialize identically.
             let text = serde_json::to_string(&(&node.id.namespace, &sides)).unwrap_or_default();
             let group = alike.entry(text);
             group.or_insert_with(|| (sides, node.id.namespace.as_str(), Vec::new())).2.push(place);
@@ -107,7 +107,7 @@ fn selected<'a>(
     found
 }
 
-/// Whether the pods of a workload name a port so.
+/// Whether the pods of a workload declare a port with this name.
 fn declares(id: &ResourceId, object: &Value, port: &str) -> bool {
     template(&id.group, &id.kind, object).is_some_and(|template| {
         ["/spec/containers", "/spec/initContainers"]
@@ -123,7 +123,7 @@ fn row(part: &str) -> &'static str {
 }
 
 impl<'a> Graph<'a> {
-    /// Says that everything counts which a Service selects.
+    /// Marks all workloads that a Service selects as needed.
     pub(super) fn need_selected(&self, service: &ResourceId, needed: &mut Needed) {
         if let Some(node) = self.node(service) {
             self.ask_dependencies(node, &[edge_types::SELECTS, edge_types::PORT]);
@@ -131,10 +131,10 @@ impl<'a> Graph<'a> {
         needed.services.extend(self.find(key(service)));
     }
 
-    /// Says that it counts whether a workload leaves or joins what some Service selects; `differs` says
-    /// whether what decides about it does.
+    /// Marks a workload as needed if a Service starts or stops selecting it. `differs` is true if
+    /// the workload itself changes in a way that affects selection.
     pub(super) fn need_moved(&self, workload: &ResourceId, differs: bool, needed: &mut Needed) {
-        // Else only a Service that the plan changes can make a difference, and that one is known.
+        // Otherwise only Services that the plan changes matter, and those are already known.
         if let Some(node) = self.node(workload).filter(|_| differs) {
             self.ask_dependents(node, &[edge_types::SELECTS, edge_types::PORT]);
         }
@@ -148,7 +148,7 @@ impl<'a> Graph<'a> {
             groups.filter_map(|group| self.groups.all.get(*group)).find(|group| moves(group));
         if let Some(group) = moved {
             needed.moved.insert(place);
-            // What else these Services have left decides how bad the loss is.
+            // The severity depends on which other workloads these Services still select.
             let service = group.services.first().and_then(|place| self.nodes.get(at(*place)));
             if let Some(service) = service {
                 self.ask_dependencies(service, &[edge_types::SELECTS, edge_types::PORT]);
@@ -156,7 +156,7 @@ impl<'a> Graph<'a> {
         }
     }
 
-    /// The Services that select a workload, which is looked at now: those of each group once.
+    /// Marks a workload as visited and returns the Services that select it, each group only once.
     pub(super) fn selecting(&self, workload: &ResourceId, needed: &mut Needed) -> Vec<ResourceId> {
         let Some(place) = self.find(key(workload)) else { return Vec::new() };
         let mut found = Vec::new();
@@ -171,7 +171,7 @@ impl<'a> Graph<'a> {
         found
     }
 
-    /// Says which of the Services that [`Graph::selecting`] gave were met.
+    /// Records that the walk reached a Service returned by [`Graph::selecting_services`].
     pub(super) fn met(&self, service: &ResourceId, needed: &mut Needed) {
         let Some(place) = self.find(key(service)) else { return };
         if let Some((_, services)) =
@@ -185,7 +185,7 @@ impl<'a> Graph<'a> {
         self.nodes.get(at(place)).map(|node| node.id.clone())
     }
 
-    /// What is needed, as edges where it is little, and else as selections.
+    /// Adds small groups to `edges` and returns large ones as selections, limited to `needed`.
     pub(super) fn selections(&self, needed: &Needed, edges: &mut BTreeSet<Edge>) -> Vec<Selection> {
         let mut selections = Vec::new();
         for (index, group) in self.groups.all.iter().enumerate() {
@@ -231,14 +231,14 @@ impl<'a> Graph<'a> {
     }
 }
 
-/// Services each of which is linked to each of these.
+/// A subset of a group, in which each Service is linked to every entry of `selects`.
 struct Part<'g> {
     services: Vec<u32>,
     selects: Vec<(u32, &'g str)>,
 }
 
 impl Group<'_> {
-    /// On which sides a workload is selected, or a port of it named.
+    /// The sides on which a workload, or one of its named ports, is selected.
     fn sides(&self, workload: u32, part: &str) -> Option<[bool; 2]> {
         self.selects.get(&(workload, part)).copied()
     }

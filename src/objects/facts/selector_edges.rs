@@ -1,4 +1,4 @@
-//! Links that no object names: by labels, and by the rule that names the claims of a StatefulSet.
+//! Edges from label selectors and from the naming convention for StatefulSet claims.
 
 use std::collections::BTreeSet;
 
@@ -13,8 +13,7 @@ use crate::objects::object_fields::{
 };
 
 impl<'a> Graph<'a> {
-    /// Links by labels: budgets with workloads, aggregated roles with their parts,
-    /// what a new controller adopts.
+    /// Adds label-based edges for disruption budgets, aggregated roles and pod controllers.
     pub(super) fn selected(&self, node: &Node<'a>, side: Side, ties: &mut Vec<Tie<'a>>) {
         let (Some(object), Some(own)) = (node.on(side), self.find(key(node.id))) else { return };
         let sides = [(side == Side::Before, false), (side == Side::After, false)];
@@ -55,7 +54,7 @@ impl<'a> Graph<'a> {
         }
     }
 
-    /// The controller of a pod, if its selector takes the pod.
+    /// The controller of a pod, if its selector matches the pod.
     fn controlling(&self, node: &Node<'a>, pod: &'a Value, side: Side) -> Option<u32> {
         let owner = controller(pod)?;
         let group = group_of(text(owner, "/apiVersion"));
@@ -65,7 +64,7 @@ impl<'a> Graph<'a> {
         matches(selector, labels(pod)).then_some(place)
     }
 
-    /// Bare pods that a new controller takes over.
+    /// Adds edges for the bare pods that a new controller adopts.
     fn adopted(
         &self,
         node: &Node<'a>,
@@ -92,7 +91,7 @@ impl<'a> Graph<'a> {
         }
     }
 
-    /// Claims that a StatefulSet names by rule.
+    /// Adds edges for the claims that belong to a StatefulSet by name.
     pub(super) fn retained(&self, node: &Node<'a>, ties: &mut Vec<Tie<'a>>) {
         if node.id.kind != "StatefulSet" || node.id.group != "apps" {
             return;

@@ -1,4 +1,4 @@
-//! Roles, bindings and accounts: who may do more than before, and who may do less.
+//! Rules for roles, bindings and ServiceAccounts: permissions that are gained or lost.
 
 use std::collections::BTreeSet;
 
@@ -54,7 +54,7 @@ fn role(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// A label that puts the rules of one role into others.
+/// Checks labels that aggregate this role's rules into other roles.
 fn aggregates(look: &Look<'_>, rules: &[Value], out: &mut Findings) {
     let put = |object| -> BTreeSet<&str> {
         let own = labels(object).into_iter().flatten();
@@ -73,7 +73,7 @@ fn aggregates(look: &Look<'_>, rules: &[Value], out: &mut Findings) {
     }
 }
 
-/// Kind, namespace, name of each subject; an account without a namespace is in that of the binding.
+/// Each subject's kind, namespace and name. A ServiceAccount defaults to the binding's namespace.
 fn subjects(look: &Look<'_>, object: &Value) -> BTreeSet<(String, String, String)> {
     list(object, "/subjects")
         .iter()
@@ -122,7 +122,7 @@ fn binding(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// Whether the role behind a binding suffices to take over; one that cannot be read does.
+/// Whether the bound role allows privilege escalation. An unreadable role is assumed to.
 fn role_escalates(look: &Look<'_>) -> bool {
     let Some(role) = bound_role(&look.case.id, look.after()) else { return true };
     let strong = matches!(role.name.as_str(), "cluster-admin" | "admin" | "edit");

@@ -1,5 +1,5 @@
-//! Webhooks, admission policies, aggregated APIs: what the API server accepts, and whether it can
-//! still answer.
+//! Rules for webhooks, admission policies and aggregated APIs, which affect what the API server
+//! accepts and whether it can respond.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +28,7 @@ pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// Whether the Service behind a `clientConfig` stands; a URL always counts as standing.
+/// Whether the Service in a `clientConfig` exists. A URL backend is assumed to exist.
 pub(super) fn backend(look: &Look<'_>, service: Option<&Value>) -> Known {
     let Some(service) = service else { return Known::Yes };
     let to = id("", "Service", text(service, "/namespace"), text(service, "/name"));
@@ -67,7 +67,7 @@ fn unguarded(out: &mut Findings) {
     out.flag(Flag::GuardRemoved, "webhook.loosened", "less is checked by it");
 }
 
-/// A webhook that fails closed holds up every write that it matches.
+/// A webhook that fails closed can block every write that it matches.
 fn closes(look: &Look<'_>, old: Option<&Value>, hook: &Value, out: &mut Findings) {
     if !fails(hook) || list(hook, "/rules").is_empty() {
         if look.verb == Verb::Create {
@@ -107,7 +107,7 @@ fn loosened(old: &Value, new: &Value) -> bool {
             .any(|member| old.get(member) != new.get(member))
 }
 
-/// What the rules of a webhook match, one by one.
+/// Expands a webhook's rules into (group, version, resource, operation, scope) tuples.
 fn tuples(hook: &Value) -> BTreeSet<[String; 5]> {
     let mut found = BTreeSet::new();
     let texts = |rule: &Value, at: &str| -> Vec<String> {
@@ -153,7 +153,7 @@ fn policy(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// Whether a binding refuses; one of a mutating policy always has its way.
+/// Whether a binding can deny requests. A binding of a mutating policy is always enforced.
 fn denies(look: &Look<'_>, object: &Value) -> bool {
     if object.is_null() {
         return false;

@@ -1,4 +1,4 @@
-//! Nodes, quotas, limits and budgets: what bounds pods, and which way the bound moves.
+//! Rules for tightening or relaxing node taints, quotas, limit ranges and disruption budgets.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,7 +37,7 @@ fn taints(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// A quantity in thousandths, rounded down; `None` if it is none.
+/// Parses a quantity into thousandths, rounded down.
 fn quantity(value: &Value) -> Option<i128> {
     let text = match value {
         Value::String(text) => text.clone(),
@@ -72,7 +72,7 @@ fn quantity(value: &Value) -> Option<i128> {
     Some(digits.checked_mul(thousandths)?.div_euclid(scale))
 }
 
-/// Which way a bound moves; `None` if that cannot be told.
+/// Compares the new limit with the old one. Returns `None` if they are not comparable.
 fn moves(before: &Value, after: &Value) -> Option<Ordering> {
     match (before, after) {
         (Value::String(a), Value::String(b)) if a.ends_with('%') && b.ends_with('%') => {
@@ -83,7 +83,7 @@ fn moves(before: &Value, after: &Value) -> Option<Ordering> {
     }
 }
 
-/// Whether bounds become tighter, and whether they become looser. An unknown move is both.
+/// Whether any limit is tightened and whether any is relaxed. Incomparable values count as both.
 #[derive(Default)]
 struct Bounds {
     tighter: bool,
@@ -91,7 +91,7 @@ struct Bounds {
 }
 
 impl Bounds {
-    /// `upper`: a smaller value is the tighter one.
+    /// `upper` is true for an upper limit, where a smaller value is tighter.
     fn compare(&mut self, before: Option<&Value>, after: Option<&Value>, upper: bool) {
         match (before, after) {
             (None, None) => {}

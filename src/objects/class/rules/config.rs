@@ -1,4 +1,4 @@
-//! ConfigMaps and Secrets: who still refers to what goes.
+//! Rules for ConfigMaps and Secrets: deleted objects or keys that are still referenced.
 
 use crate::document::effect::{Certainty, Class, Edge, Flag};
 use crate::objects::class::change_kind::Verb;
@@ -22,7 +22,7 @@ pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
     let needed = |edge: &&Edge| edge.after && !edge.optional;
     match look.verb {
         Verb::Delete => {
-            // The root certificates are put back at once.
+            // Kubernetes recreates the root CA ConfigMap immediately.
             let root = id.kind == "ConfigMap" && id.name == "kube-root-ca.crt";
             let whole = |edge: &&Edge| edge_types::part(&edge.by).is_empty();
             if !root && look.into(row).filter(whole).any(|edge| needed(&edge)) {
@@ -51,7 +51,7 @@ pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// What a deleted Secret takes along.
+/// Classifies the deletion of a Secret by its type and owner.
 fn secret(look: &Look<'_>) -> (Class, Certainty, &'static str) {
     let before = look.before();
     match text(before, "/type") {

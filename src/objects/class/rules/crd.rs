@@ -1,4 +1,4 @@
-//! Custom resource definitions: which objects, fields and versions a change takes away.
+//! Rules for CustomResourceDefinitions: the objects, fields and versions that a change removes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -66,7 +66,7 @@ fn versions(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// Fields of a schema, each by its path; beneath what keeps unknown fields, everything is known.
+/// The field paths of a schema. `open` has the paths that preserve unknown fields.
 struct Fields {
     known: BTreeSet<String>,
     open: BTreeSet<String>,
@@ -85,7 +85,7 @@ impl Fields {
         fields
     }
 
-    // As deep as the document, whose depth is bounded where it is read.
+    // Recursion is bounded by the depth limit that applies when the document is parsed.
     fn walk(&mut self, path: &str, schema: &Value) {
         if yes(schema, "/x-kubernetes-preserve-unknown-fields") {
             self.open.insert(path.to_owned());
@@ -110,12 +110,12 @@ impl Fields {
             path.strip_prefix(open.as_str())
                 .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
         };
-        // Of its own, an object always keeps these.
+        // These fields are never pruned.
         let implied = ["/apiVersion", "/kind", "/metadata"];
         self.known.contains(path) || self.open.iter().any(within) || implied.contains(&path)
     }
 
-    /// Fields that `self` knows and `other` drops.
+    /// The fields that `self` keeps and `other` prunes.
     fn lost_in(&self, other: &Self) -> BTreeSet<String> {
         let known = self.known.iter().filter(|path| !other.keeps(path)).cloned();
         let open = self.open.iter().filter(|path| !other.open.contains(*path));
@@ -171,7 +171,7 @@ fn tightened(old: &Value, new: &Value) -> bool {
     plain || fields
 }
 
-/// Fields that some served or stored version knows and another drops, with no conversion between.
+/// Fields that one served or stored version has and another prunes, without a conversion webhook.
 fn lacking(object: &Value) -> BTreeSet<String> {
     if text(object, "/spec/conversion/strategy") == "Webhook" {
         return BTreeSet::new();

@@ -1,4 +1,4 @@
-//! Kinds that the tables do not know, and custom resources that stand for something elsewhere.
+//! Rules for kinds that are not in the tables, and for custom resources that manage others.
 
 use serde_json::Value;
 
@@ -9,11 +9,11 @@ use crate::objects::class::rule_context::{Findings, Look};
 use crate::objects::class::short::{A, D, M, R, SURE, UNREAD};
 use crate::objects::object_fields::{annotation, list, text};
 
-/// Creation, deletion and replacement of a kind that no table knows.
+/// Classifies the creation, deletion or replacement of an unknown kind.
 pub(in crate::objects::class) fn whole(look: &Look<'_>, out: &mut Findings) {
     match look.verb {
         Verb::Create => out.add(A, UNREAD, "unknown.create", "a controller may act on it"),
-        // It declares nothing, but something may be built from it.
+        // The file declares no objects, but may be an input to a build.
         Verb::Delete if edited_file::is_plain(&look.case.id) => {
             out.add(R, UNREAD, "file.delete", "what is built from it changes");
         }
@@ -24,7 +24,7 @@ pub(in crate::objects::class) fn whole(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// Kinds whose members have no volumes of their own, or keep them.
+/// Kinds whose replicas either have no volumes or keep them when scaled down.
 const KEEPING: [(&str, &str); 4] = [
     ("argoproj.io", "Rollout"),
     ("countersign", "Manifest"),
@@ -32,12 +32,12 @@ const KEEPING: [(&str, &str); 4] = [
     ("machine.openshift.io", "MachineSet"),
 ];
 
-/// See [`KEEPING`].
+/// Whether a kind can be scaled down without losing volumes.
 pub(in crate::objects::class) fn keeps_volumes(group: &str, kind: &str) -> bool {
     KEEPING.contains(&(group, kind))
 }
 
-/// An update that no row knows. `keeps`: fewer members of this kind lose no volumes.
+/// Classifies a field update that no table row covers. `keeps` means scaling down loses no volumes.
 pub(in crate::objects::class) fn update(changed: &Changed<'_>, keeps: bool, out: &mut Findings) {
     let mut segments = changed.segments.iter().map(String::as_str);
     let path = &changed.pointer;
@@ -56,7 +56,7 @@ pub(in crate::objects::class) fn update(changed: &Changed<'_>, keeps: bool, out:
 const COUNTS: [&str; 4] = ["replicas", "size", "count", "instances"];
 const SETS: [&str; 4] = ["nodeSets", "instances", "nodePools", "nodes"];
 
-/// Whether a number of members falls, at a member of that name or anywhere in a list.
+/// Whether a replica count or list shrinks, in the field `key` or anywhere below it.
 fn shrinks(key: &str, before: Option<&Value>, after: Option<&Value>) -> bool {
     let Some(before) = before else { return false };
     match before {
@@ -69,7 +69,7 @@ fn shrinks(key: &str, before: Option<&Value>, after: Option<&Value>) -> bool {
             let fewer = SETS.contains(&key) && new.len() < old.len();
             fewer
                 || old.iter().enumerate().any(|(place, item)| {
-                    // A member is known by its name, or else by its place.
+                    // Match items by name, or by position if they have none.
                     let name = text(item, "/name");
                     let named = new.iter().find(|other| text(other, "/name") == name);
                     let other = if name.is_empty() { new.get(place) } else { named };
@@ -100,7 +100,7 @@ pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
             held.into_iter().any(|name| name.starts_with("resources-finalizer.argocd.argoproj.io"))
         }
         ("kustomize.toolkit.fluxcd.io", "Kustomization") => {
-            // Without the member, the controller does not prune; a tree need not show its default.
+            // The controller defaults to not pruning, but a manifest may not show the live value.
             before.pointer("/spec/prune") != Some(&Value::Bool(false))
         }
         ("helm.toolkit.fluxcd.io", "HelmRelease") => true,
@@ -116,8 +116,8 @@ pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// Whether the live object says that the thing outside stays; `None` for other kinds. What the plan
-/// itself writes does not count.
+/// Whether the live object's deletion policy keeps its external resource; `None` for other kinds.
+/// A policy that this plan sets does not count.
 fn outside_kept(group: &str, live: &Value) -> Option<bool> {
     let said = if group.ends_with(".services.k8s.aws") {
         annotation(live, "services.k8s.aws/deletion-policy")

@@ -1,4 +1,4 @@
-//! What `metadata` alone decides, whatever the kind: owners, finalizers, and objects of the system.
+//! Rules for the `metadata` of any kind: owners, finalizers and system objects.
 
 use std::collections::BTreeSet;
 
@@ -29,7 +29,7 @@ fn finalizers_lost<'a>(look: &Look<'a>) -> BTreeSet<&'a str> {
     old.difference(&new).copied().collect()
 }
 
-/// Owners that come to stand in an object.
+/// The owner references that the change adds.
 fn gained<'a>(look: &Look<'a>) -> Vec<&'a Value> {
     let uids = |object: &'a Value| -> BTreeSet<&'a str> {
         list(object, "/metadata/ownerReferences").iter().map(|o| text(o, "/uid")).collect()
@@ -43,7 +43,7 @@ fn owners(look: &Look<'_>, out: &mut Findings) {
     for owner in gained(look) {
         out.flag(Flag::Owner, "owner.gained", "goes when its owner goes");
         let certainty = match look.owner(text(owner, "/uid")) {
-            // What a deletion would be is added to this.
+            // If the owner is missing, `implicit_deletion` leads to further findings.
             OwnerState::Present | OwnerState::Absent | OwnerState::Foreign => SURE,
             OwnerState::Unread => UNREAD,
         };
@@ -66,8 +66,8 @@ fn owners(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// Whether the object will go, though nobody asks for that: its owner is not there, or it is being
-/// deleted and loses the last thing that held it. As sure as the owner was seen.
+/// Detects an implicit deletion: a new owner does not exist, or a terminating object loses a
+/// finalizer. The certainty is unknown if the owner could not be read.
 pub(in crate::objects::class) fn ends(look: &Look<'_>, out: &mut Findings) -> Option<Certainty> {
     if look.verb.goes() || look.after().is_null() {
         return None;

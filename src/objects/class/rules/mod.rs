@@ -1,5 +1,5 @@
-//! Rules that need code: one file for each topic. Every rule runs on every change; each looks at
-//! the kinds that it knows.
+//! Rules that the tables cannot express, one file per topic. Every rule runs on every change and
+//! ignores kinds that it does not handle.
 
 mod access;
 mod admission;
@@ -20,7 +20,7 @@ mod workload;
 
 use super::rule_context::{Findings, Look};
 
-/// Runs all of them.
+/// Runs every rule on a change.
 pub(super) fn run(look: &Look<'_>, out: &mut Findings) {
     metadata::judge(look, out);
     workload::judge(look, out);

@@ -1,4 +1,4 @@
-//! Namespaces: what goes with one, and which pods it lets in.
+//! Rules for Namespaces: what is deleted with them, and which pods they admit.
 
 use crate::document::effect::Flag;
 use crate::objects::class::change_kind::Verb;
@@ -40,7 +40,7 @@ fn contents(look: &Look<'_>, out: &mut Findings) {
             "secret" => out.add(D, MAY, rule, "deletes Secrets in it"),
             "workload" => out.add(O, SURE, rule, "stops the pods in it"),
             "other" => out.add(M, SURE, rule, ""),
-            // A word that these rules do not know.
+            // An unrecognized content category.
             _ => out.add(D, UNREAD, rule, "holds what these rules do not know"),
         }
     }
@@ -78,7 +78,7 @@ fn security(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// Policies and webhooks that take the namespace by its labels.
+/// Checks policies and webhooks that select the namespace by its labels.
 fn holds(look: &Look<'_>, out: &mut Findings) {
     for edge in look.out(edge_types::ADMITS_NAMESPACE) {
         out.flag(Flag::Admission, "namespace.admission", "is checked otherwise than before");

@@ -1,4 +1,4 @@
-//! Ingresses, routes, gateways, network policies: ways that traffic takes, and ways that open.
+//! Rules for Ingresses, routes, Gateways and NetworkPolicies: traffic that is cut off or allowed.
 
 use std::collections::BTreeSet;
 
@@ -32,8 +32,8 @@ pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// The parts of a list, small enough that one that moves is not one that changes. Of an Ingress
-/// each path of each host is one.
+/// The entries of a list as a set, so that reordering is not a change. Ingress rules are split into
+/// one entry per host and path.
 fn parts(object: &Value, pointer: &str) -> BTreeSet<String> {
     let mut parts = BTreeSet::new();
     for item in list(object, pointer) {
@@ -64,7 +64,7 @@ fn ways(look: &Look<'_>, pointers: &[&str], out: &mut Findings) {
     }
 }
 
-/// Backends that are not there once the plan is done.
+/// Checks for backends that will not exist after the plan is applied.
 fn backends(look: &Look<'_>, out: &mut Findings) {
     let moved = match look.verb {
         Verb::Update => look.touches("/spec/**"),
@@ -79,7 +79,7 @@ fn backends(look: &Look<'_>, out: &mut Findings) {
         .filter(|link| matches!(link.row, edge_types::BACKEND | edge_types::BACKEND_PORT))
         .map(|link| (id(link.to.0, link.to.1, link.to.2, link.to.3), link.part))
         .collect();
-    // A new way that leads nowhere takes nothing from anybody.
+    // A new route without a backend breaks no existing traffic.
     if look.verb == Verb::Create {
         return;
     }
@@ -142,7 +142,7 @@ fn policy(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// Whether the policy may let go of pods that it held.
+/// Whether the policy may stop selecting some of its pods.
 fn smaller_selector(look: &Look<'_>) -> bool {
     let at = "/spec/podSelector";
     let labels = |object| -> BTreeSet<(&str, String)> {
@@ -159,7 +159,7 @@ fn direction_dropped(look: &Look<'_>) -> bool {
     !held(look.before()).is_subset(&held(look.after()))
 }
 
-/// Slices that a controller keeps come back in seconds; those made by hand do not.
+/// A controller restores its own slices within seconds. Manually managed ones are not restored.
 fn slice(look: &Look<'_>, out: &mut Findings) {
     let object = if look.before().is_null() { look.after() } else { look.before() };
     let managed = controller(object).is_some()

@@ -1,4 +1,4 @@
-//! Pods themselves: what a change of one does to its containers and its controller.
+//! Rules for Pod updates and their effect on the containers and the controller.
 
 use serde_json::Value;
 

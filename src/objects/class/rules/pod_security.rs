@@ -1,4 +1,4 @@
-//! What a pod template may reach: the host, secrets, another identity, and which images it runs.
+//! Security rules for pod templates: host access, Secrets, identity and unpinned images.
 
 use std::collections::BTreeSet;
 
@@ -31,7 +31,7 @@ pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
     if before == after && look.verb == Verb::Update {
         return;
     }
-    // New code in an old privileged pod counts.
+    // Flag pods that were already privileged too, since they may now run new code.
     if let Some(says) = host(after) {
         out.flag(Flag::Host, "pod.host", says);
     }
@@ -61,7 +61,7 @@ pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// Secrets that the object names and did not name before.
+/// Flags new references to Secrets.
 fn secrets(look: &Look<'_>, out: &mut Findings) {
     let named = |object| -> BTreeSet<(String, String)> {
         references::of(&look.case.id, object)
@@ -85,7 +85,7 @@ fn host_ports(template: &Value) -> impl Iterator<Item = &Value> {
         .filter(|port| port.as_i64() != Some(0))
 }
 
-/// Capabilities that the Baseline profile of pod security leaves to a container.
+/// Capabilities that the Baseline Pod Security Standard allows.
 const BASELINE: [&str; 13] = [
     "AUDIT_WRITE",
     "CHOWN",
@@ -102,7 +102,7 @@ const BASELINE: [&str; 13] = [
     "SYS_CHROOT",
 ];
 
-/// Settings of the kernel that the Baseline profile calls safe.
+/// Sysctls that the Baseline Pod Security Standard allows.
 const SAFE_SYSCTLS: [&str; 10] = [
     "kernel.shm_rmid_forced",
     "net.ipv4.ip_local_port_range",
@@ -116,7 +116,7 @@ const SAFE_SYSCTLS: [&str; 10] = [
     "net.ipv4.tcp_keepalive_probes",
 ];
 
-/// How a pod gets at its host or the kernel, the first way found.
+/// Describes the first way found in which a pod can access its host or the kernel.
 fn host(template: &Value) -> Option<&'static str> {
     let spec = |at: &str| yes(template, &format!("/spec/{at}"));
     if spec("hostNetwork") || spec("hostPID") || spec("hostIPC") {

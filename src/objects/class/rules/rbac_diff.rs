@@ -4,15 +4,15 @@ use serde_json::Value;
 
 use crate::objects::object_fields::list;
 
-/// Tuples that one rule may stand for before it counts as too wide to compare.
+/// A rule that expands to more permissions than this is assumed to allow escalation.
 const MAX_TUPLES: usize = 20_000;
 
-/// What rules allow beyond others.
+/// Summarizes the permissions that one set of rules adds to another.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Widened {
-    /// Something is.
+    /// At least one permission is added.
     pub(super) any: bool,
-    /// And with it one can take over.
+    /// An added permission allows privilege escalation.
     pub(super) escalation: bool,
 }
 
@@ -82,7 +82,7 @@ fn allows_url(rule: &Value, url: &str, verb: &str) -> bool {
         && texts(rule, "/verbs").iter().any(|held| *held == "*" || *held == verb)
 }
 
-/// Whether one permission suffices to take over, by way of pods, secrets, roles or the API itself.
+/// Whether a permission allows privilege escalation through pods, Secrets, roles or the API itself.
 fn escalates(group: &str, resource: &str, verb: &str) -> bool {
     if [group, resource, verb].contains(&"*") || matches!(verb, "escalate" | "bind" | "impersonate")
     {

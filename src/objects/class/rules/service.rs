@@ -1,5 +1,5 @@
-//! Services and the workloads behind them, from either end: a selector that loses its pods, a
-//! label that leaves its Service, a named port that nobody declares any more.
+//! Rules for Services and their workloads, whichever of the two changes: selectors and labels that
+//! stop matching, and named ports that are no longer declared.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,7 +48,7 @@ fn selector(look: &Look<'_>, out: &mut Findings) {
     let selects = selects(look);
     let had = selects.iter().any(|one| one.before);
     let has = selects.iter().any(|one| one.after);
-    // Both ends moved: between the two writes there is a gap.
+    // If both the selector and the labels change, there is a gap between the two writes.
     let moved = |one: &Selects<'_>| pods_moved(look, one.workload);
     if had && !has {
         out.add(O, SURE, rule, "no pod is left behind it");
@@ -157,7 +157,7 @@ fn deleted(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// What selected this workload and no longer does, or begins to.
+/// Checks Services, policies and budgets that start or stop selecting this workload.
 fn lost_edges(look: &Look<'_>, out: &mut Findings) {
     let id = &look.case.id;
     let pods = |object| template(&id.group, &id.kind, object).and_then(labels);
@@ -170,7 +170,7 @@ fn lost_edges(look: &Look<'_>, out: &mut Findings) {
                 continue;
             }
             let named = edge_types::part(lost.by);
-            // A Service that gave the name up itself has lost nothing.
+            // A Service that no longer uses the port name is not affected.
             let wanted = row == edge_types::SELECTS
                 || service.is_none_or(|case| target_names(case.after).contains(named));
             let own = relabelled || resized || row == edge_types::PORT;

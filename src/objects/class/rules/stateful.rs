@@ -1,4 +1,4 @@
-//! StatefulSets: pods with a name each, and the claims that go with them.
+//! Rules for StatefulSets: rollouts, ordinals and volume claims.
 
 use crate::document::effect::{Flag, Known};
 use crate::objects::class::change_kind::Verb;
@@ -45,14 +45,14 @@ fn rolls(look: &Look<'_>, out: &mut Findings) {
     } else if touched == n
         && share(after.pointer(&format!("{rolling}/maxUnavailable")), "1", n, true) >= n
     {
-        // A pod goes before its successor is made.
+        // Each pod is deleted before its replacement is created.
         out.add(O, SURE, rule, "all its pods stop before new ones start");
     } else {
         out.add(R, SURE, rule, "restarts its pods");
     }
 }
 
-/// Other ordinals: other pods.
+/// Changing the first ordinal replaces pods.
 fn moved(look: &Look<'_>, out: &mut Findings) {
     if !look.differs("/spec/ordinals/start") {
         return;
@@ -69,7 +69,7 @@ fn moved(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// Claims that go with their ordinals, or with the whole set.
+/// Checks for claims that are deleted with their ordinal or with the whole StatefulSet.
 fn claims(look: &Look<'_>, out: &mut Findings) {
     let endangered = endangered_claims(look.case, look.verb);
     let rule = "statefulset.claims";
@@ -87,7 +87,7 @@ fn claims(look: &Look<'_>, out: &mut Findings) {
         };
         match (fact.bound, fact.reclaim.as_str()) {
             (Known::No, _) => {}
-            // Left to themselves, claims keep their owner reference or lose it.
+            // Orphaned claims may or may not keep their owner reference.
             (Known::Yes, _) if orphans(look) => out.add(D, UNREAD, rule, says),
             (Known::Yes, "Retain") => {
                 out.add(R, SURE, rule, "its volumes are kept, but no claim finds them again");
@@ -99,7 +99,7 @@ fn claims(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// Claims are found again by name; a template of another name starts on empty volumes.
+/// Claims are matched by name, so a renamed claim template starts with empty volumes.
 fn renamed(look: &Look<'_>, out: &mut Findings) {
     let kept: Vec<&str> = claim_templates(look.after()).collect();
     if claim_templates(look.before()).any(|name| !kept.contains(&name)) {

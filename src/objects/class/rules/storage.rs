@@ -1,4 +1,4 @@
-//! Claims, volumes, snapshots: which bytes go with them.
+//! Rules for claims, volumes and snapshots: whether deleting them destroys data.
 
 use crate::document::effect::{Flag, Known};
 use crate::objects::class::change_kind::Verb;
@@ -71,7 +71,7 @@ fn volume(look: &Look<'_>, out: &mut Findings) {
     if bound {
         out.add(D, MAY, rule, "its claim loses it");
     } else if !look.filled_in() {
-        // A cluster writes the claim into the volume; a tree need not have it.
+        // The cluster sets `claimRef`, so a manifest may lack it even if the volume is bound.
         out.add(D, UNREAD, rule, "its claim may lose it");
     } else if !kept {
         out.add(D, MAY, rule, "its bytes may go with it");

@@ -1,4 +1,4 @@
-//! Deployments, DaemonSets, ReplicaSets, Jobs: what restarts, stops or scales their pods.
+//! Rules for workloads: changes that restart, stop or scale their pods.
 
 use std::collections::BTreeSet;
 
@@ -25,7 +25,7 @@ pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// A ReplicaSet under a Deployment follows it, whatever is done to it.
+/// Handles a ReplicaSet whose controller reverts changes to it. Returns whether this is one.
 fn owned(look: &Look<'_>, workload: Workload, out: &mut Findings) -> bool {
     let replica = matches!(workload, Workload::ReplicaSet | Workload::ReplicationController);
     if !replica || controller(look.object()).is_none() {
@@ -45,7 +45,7 @@ fn owned(look: &Look<'_>, workload: Workload, out: &mut Findings) -> bool {
     true
 }
 
-/// Whether a deletion leaves the pods running. A tree records no propagation, so there it does not.
+/// Whether a deletion leaves the pods running. Always false for a folder, which has no propagation.
 pub(super) fn orphans(look: &Look<'_>) -> bool {
     look.verb == Verb::Delete
         && look.filled_in()
@@ -100,12 +100,12 @@ fn pod_gone(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// A new controller takes over the bare pods that it selects, and deletes those it has no use for.
+/// A new controller adopts the bare pods that it selects and deletes any surplus.
 fn adopts(look: &Look<'_>, out: &mut Findings) {
     let adopted = look.into("adopts").filter(|edge| edge.after || edge.before);
     let adopted = u64::try_from(adopted.count()).unwrap_or(u64::MAX);
     let surplus = match look.kind() {
-        // The pod of an ordinal is rolled to the new template.
+        // An adopted pod is restarted with the new template.
         "StatefulSet" => adopted > 0,
         _ => adopted > size(&look.case.id, look.after()),
     };
@@ -127,7 +127,7 @@ fn updated(look: &Look<'_>, workload: Workload, out: &mut Findings) {
         }
         Workload::DaemonSet if template => daemon_rolls(look, out),
         Workload::ReplicaSet | Workload::ReplicationController => replicas(look, out),
-        // StatefulSets and pods have files of their own; the tables say all of Jobs.
+        // StatefulSets and Pods have their own modules, and the tables cover Jobs.
         Workload::DaemonSet
         | Workload::StatefulSet
         | Workload::Job
@@ -138,7 +138,7 @@ fn updated(look: &Look<'_>, workload: Workload, out: &mut Findings) {
 
 const ROLLS: &str = "workload.rolls";
 
-/// O iff all pods may be gone at once: Recreate, or as many unavailable as there are.
+/// A rollout is an outage if all pods can be down at once, by `Recreate` or `maxUnavailable`.
 fn deployment_rolls(look: &Look<'_>, out: &mut Findings) {
     let after = look.after();
     let n = number(after, "/spec/replicas").unwrap_or(1).max(0);
@@ -150,7 +150,7 @@ fn deployment_rolls(look: &Look<'_>, out: &mut Findings) {
     let recreate = text(after, "/spec/strategy/type") == "Recreate";
     let surge = share(rolling("maxSurge"), "25%", n, true);
     let away = match share(rolling("maxUnavailable"), "25%", n, false) {
-        // Nothing could move otherwise.
+        // The rollout could not make progress otherwise.
         0 if surge == 0 => 1,
         away => away,
     };
@@ -189,8 +189,8 @@ fn narrower_placement(before: &Value, after: &Value) -> bool {
         || list(before, &tolerations).iter().any(|old| !kept.contains(old))
 }
 
-/// A change of the declared size. An autoscaler may be of another opinion, unless it is switched
-/// off by a size of 0.
+/// Checks a change to the replica count. An autoscaler may override it, except that a count of 0
+/// disables the autoscaler.
 pub(super) fn replicas(look: &Look<'_>, out: &mut Findings) {
     if !look.differs("/spec/replicas") {
         return;

@@ -1,6 +1,6 @@
-//! The data of the rules, in the files beside this one: for each kind what a creation, an update of a field,
-//! a deletion and a replacement mean. One row, one meaning; what needs code stands in `rules`, and its row
-//! is the least that holds.
+//! Loads the rule tables in this folder. For each kind, they classify creation, deletion,
+//! replacement and field updates. Where code in `rules` also applies, the table row gives the
+//! minimum class.
 
 use std::sync::LazyLock;
 
@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::field_diff::{Changed, fit};
 use crate::document::effect::{Certainty, Class, Flag};
 
-/// What a change of the object as a whole means.
+/// The rule for creating, deleting or replacing an object.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Whole {
@@ -23,25 +23,25 @@ pub(crate) struct Whole {
     pub(crate) says: String,
 }
 
-/// A condition on the two values of a field.
+/// A condition on the old and new value of a field.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum When {
     #[default]
     Always,
-    /// There was nothing.
+    /// The field is added.
     Added,
-    /// There will be nothing.
+    /// The field is removed.
     Removed,
-    /// The new value is this word (`true`, `false` or a text).
+    /// The new value is this string or boolean.
     Becomes(String),
-    /// The old value was this word.
+    /// The old value was this string or boolean.
     Leaves(String),
-    /// The integer falls; absent is the default.
+    /// The integer decreases. An absent value counts as the given default.
     Lowered(i64),
-    /// The integer falls; absent is no limit.
+    /// The integer decreases. An absent value means no limit.
     Limited,
-    /// The integer rises; absent is the default.
+    /// The integer increases. An absent value counts as the given default.
     Raised(i64),
 }
 
@@ -70,11 +70,11 @@ impl When {
     }
 }
 
-/// What an update of one field means.
+/// The rule for updating one field.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct Row {
-    /// `*` stands for one part, `**` at the end for any rest.
+    /// A path pattern. `*` matches one segment, and a final `**` any remainder.
     pub(crate) path: String,
     #[serde(default)]
     pub(crate) when: When,
@@ -84,7 +84,7 @@ pub(crate) struct Row {
     pub(crate) certainty: Certainty,
     #[serde(default)]
     pub(crate) flags: Vec<Flag>,
-    /// Whether code gives the class, so that the row itself adds none.
+    /// Whether code in `rules` assigns the class instead of this row.
     #[serde(default)]
     pub(crate) by_code: bool,
     /// The last part of the rule's name.
@@ -101,11 +101,11 @@ fn mutating() -> Class {
     Class::Mutating
 }
 
-/// Every row of one kind.
+/// All table rules for one kind.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Rows {
-    /// `*` at the start stands for any beginning.
+    /// A leading `*` matches any prefix.
     pub(crate) group: String,
     /// `*` for every kind of the group.
     pub(crate) kind: String,
@@ -116,13 +116,13 @@ pub(crate) struct Rows {
     pub(crate) update: Vec<Row>,
 }
 
-/// One of the files.
+/// The contents of one table file.
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Table {
     #[serde(default)]
     kind: Vec<Rows>,
-    /// Rows of every kind.
+    /// Rules that apply to every kind.
     #[serde(default)]
     update: Vec<Row>,
 }
@@ -138,11 +138,11 @@ const FILES: [&str; 8] = [
     include_str!("generic.toml"),
 ];
 
-// A kind that no table has is unknown, so a file that cannot be read permits nothing.
+// Fails safe: if a file cannot be parsed, its kinds are classified as unknown.
 static TABLES: LazyLock<Vec<Table>> =
     LazyLock::new(|| FILES.iter().map(|file| toml::from_str(file).unwrap_or_default()).collect());
 
-/// The rows of a kind, if it is known.
+/// The rules for a kind, if the tables have it.
 pub(crate) fn rows(group: &str, kind: &str) -> Option<&'static Rows> {
     let all = || all().filter(|rows| group_fits(&rows.group, group));
     all().find(|rows| rows.kind == kind).or_else(|| all().find(|rows| rows.kind == "*"))
@@ -155,18 +155,18 @@ fn group_fits(pattern: &str, group: &str) -> bool {
     }
 }
 
-/// Every kind of the tables.
+/// The rules of every kind in the tables.
 pub(crate) fn all() -> impl Iterator<Item = &'static Rows> {
     TABLES.iter().flat_map(|table| &table.kind)
 }
 
-/// The rows that hold for every kind.
+/// The rules that apply to every kind.
 fn generic() -> impl Iterator<Item = &'static Row> {
     TABLES.iter().flat_map(|table| &table.update)
 }
 
-/// The row that fits a changed field best: the more exact pattern, then the one with a condition, then the
-/// one of the kind itself.
+/// The best rule for a changed field. Prefers the more specific pattern, then a rule with a
+/// condition, then a kind-specific rule.
 pub(crate) fn best(rows: Option<&'static Rows>, changed: &Changed<'_>) -> Option<&'static Row> {
     let own = rows.into_iter().flat_map(|rows| &rows.update).map(|row| (row, 1));
     let all = own.chain(generic().map(|row| (row, 0)));
@@ -174,7 +174,7 @@ pub(crate) fn best(rows: Option<&'static Rows>, changed: &Changed<'_>) -> Option
         let score = fit(&row.path, &changed.segments).filter(|_| row.when.holds(changed))?;
         Some(((score, row.when != When::Always, kind), row))
     });
-    // Of equals the worse, so that the order of the rows means nothing.
+    // Break ties by severity, so that the order of the rows does not matter.
     fitting.max_by_key(|(score, row)| (*score, row.class, row.certainty)).map(|(_, row)| row)
 }
 
