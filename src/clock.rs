@@ -1,5 +1,5 @@
-//! Time as an argument: the only place that reads the system clock. No environment variable and
-//! no file sets it.
+//! Reads the system clock. Other modules take the time as an argument. No environment variable or
+//! file can override it.
 
 use std::fmt;
 use std::str::FromStr;
@@ -18,7 +18,7 @@ use time::{Duration, OffsetDateTime, UtcOffset};
 #[schemars(extend("pattern" = "^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}Z$"))]
 pub struct Instant(OffsetDateTime);
 
-/// A time that is not written as this project writes times.
+/// A timestamp that is not in the format of [`Instant`].
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{0:?} is not a time like 2026-01-31T09:00:00Z (UTC, whole seconds)")]
 pub struct InstantError(String);
@@ -29,13 +29,13 @@ impl Instant {
         Self::whole(OffsetDateTime::now_utc())
     }
 
-    /// `seconds` after this instant (before it, if negative); stops at the ends of the calendar.
+    /// Adds `seconds`, which may be negative. Saturates at the limits of the calendar.
     #[must_use]
     pub fn plus_seconds(self, seconds: i64) -> Self {
         Self::whole(self.0.saturating_add(Duration::seconds(seconds)))
     }
 
-    /// Seconds from `earlier` to this instant; negative if that lies later.
+    /// Seconds from `earlier` to this instant; negative if `earlier` is later.
     pub fn seconds_since(self, earlier: Self) -> i64 {
         (self.0 - earlier.0).whole_seconds()
     }
@@ -50,50 +50,49 @@ impl Instant {
     }
 }
 
-/// The end of somebody's patience, on a clock that only runs forwards. Says nothing about the time
-/// of day.
+/// The end of a timeout, measured on a monotonic clock.
 #[derive(Clone, Copy, Debug)]
 pub struct Deadline(std::time::Instant);
 
 impl Deadline {
-    /// So long from now.
+    /// A deadline this far in the future.
     pub fn after(patience: std::time::Duration) -> Self {
         let now = std::time::Instant::now();
         Self(now.checked_add(patience).unwrap_or(now))
     }
 
-    /// What is left; `None` once it is over.
+    /// The remaining time; `None` once the deadline has passed.
     pub fn left(self) -> Option<std::time::Duration> {
         let left = self.0.saturating_duration_since(std::time::Instant::now());
         Some(left).filter(|left| !left.is_zero())
     }
 }
 
-/// A moment on a clock that only runs forwards, and runs on while the machine sleeps: what others do
-/// meanwhile takes as long as it does for them. Says nothing about the time of day.
+/// A reading of a monotonic clock that keeps running while the machine is suspended, so that
+/// elapsed time matches what other machines see.
 ///
-/// Linux has such a clock as `CLOCK_BOOTTIME`, macOS as `CLOCK_MONOTONIC`. A virtual machine that is
-/// stopped from outside is told by neither.
+/// This is `CLOCK_BOOTTIME` on Linux and `CLOCK_MONOTONIC` on macOS. Neither detects that a virtual
+/// machine was paused by its host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Moment(std::time::Duration);
 
 impl Moment {
-    /// Reads that clock.
+    /// Reads the monotonic clock.
     pub fn now() -> Self {
         #[cfg(any(target_os = "linux", target_os = "android"))]
         const CLOCK: ClockId = ClockId::Boottime;
         #[cfg(not(any(target_os = "linux", target_os = "android")))]
         const CLOCK: ClockId = ClockId::Monotonic;
-        // Since the machine was started, so it is never negative.
+        // Counted from boot, so it is never negative.
         Self(clock_gettime(CLOCK).try_into().unwrap_or_default())
     }
 
-    /// So long after it; `None` beyond what can be counted.
+    /// Adds a duration; `None` on overflow.
     pub fn after(self, time: std::time::Duration) -> Option<Self> {
         self.0.checked_add(time).map(Self)
     }
 
-    /// Time from `earlier` to it; none if that is not earlier.
+    /// The time elapsed since `earlier`; zero if `earlier` is later.
     pub fn since(self, earlier: Self) -> std::time::Duration {
         self.0.saturating_sub(earlier.0)
     }
@@ -105,7 +104,8 @@ impl FromStr for Instant {
         let wrong = || InstantError(text.to_owned());
         let time = OffsetDateTime::parse(text, &Rfc3339).map_err(|_| wrong())?;
         let instant = Self::whole(time);
-        // One spelling only: `+00:00`, fractions, leap seconds and lower case do not come back.
+        // Accept one format only: `+00:00`, fractions, leap seconds and lower case fail the round
+        // trip.
         let same = time.offset() == UtcOffset::UTC && instant.to_string() == text;
         if same { Ok(instant) } else { Err(wrong()) }
     }

@@ -1,10 +1,9 @@
-//! An error and what is behind it, in words: each error says its own layer, and here they are put
-//! together again.
+//! Formats an error together with its chain of causes.
 
 use std::error::Error;
 
-/// The causes of an error, outermost first, without the error itself. A transparent error says what
-/// its source says: that stands once.
+/// The causes of an error, outermost first, excluding the error itself. Consecutive identical
+/// messages appear once.
 pub fn of(error: &(dyn Error + 'static)) -> Vec<String> {
     let mut found: Vec<String> = Vec::new();
     let mut last = error.to_string();
@@ -20,7 +19,7 @@ pub fn of(error: &(dyn Error + 'static)) -> Vec<String> {
     found
 }
 
-/// An error with its causes, in one line.
+/// Joins an error and its causes into one line.
 pub fn line(error: &(dyn Error + 'static)) -> String {
     let mut text = error.to_string();
     for cause in of(error) {

@@ -1,7 +1,7 @@
-//! Countersign turns what somebody wants to change into a canonical plan, checks it against
-//! policies, gets it approved with local signatures, and applies exactly those bytes or nothing.
+//! Countersign turns a requested change into a canonical plan, checks it against policies, collects
+//! locally signed approvals, and applies exactly those bytes or nothing.
 //!
-//! Modules are ordered: each uses only some of the others. `docs/architecture.md` describes them.
+//! Modules are layered; `docs/architecture.md` describes them and their order.
 #![cfg_attr(
     not(feature = "default"),
     allow(dead_code, unused_imports, reason = "a part that was left out is all that needs it")

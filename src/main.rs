@@ -1,7 +1,7 @@
-//! The program: one line, so that everything can be tested as a library.
+//! The binary. All logic is in the library, where it can be tested.
 
-/// A plan of many objects is made on several threads, and let go of on others. The system's own
-/// allocator keeps what it has for each of them; this one needs a third less for 10,000 objects.
+/// Large plans are allocated on some threads and freed on others. The system allocator retains
+/// memory per thread; mimalloc needs a third less for 10,000 objects.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
