@@ -1,4 +1,4 @@
-//! A folder target: where it lies, what of it is left out, and which of its objects a plan may change.
+//! Configuration of a directory target: its path, exclusions and scope.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -14,31 +14,29 @@ use crate::document::ids::{Label, ResourceId};
 pub struct DirectoryTarget {
     /// The folder, relative to the project.
     pub path: TargetPath,
-    /// Namespace of the manifests that name none, where their kind has one. It is never written into
-    /// a file.
+    /// Default namespace for namespaced objects that do not set one. Never written to a file.
     pub namespace: Option<Label>,
-    /// What builds the manifests from the folder; absent: they lie in it.
+    /// Tool that renders the manifests from the folder. Omit for plain manifests.
     pub render: Option<Renderer>,
-    /// Options of Helm.
+    /// Helm options.
     #[serde(default)]
     pub helm: HelmOptions,
-    /// Files and folders that are left out, as patterns of a `.gitignore`.
+    /// Files and folders to exclude, as `.gitignore` patterns.
     #[serde(default)]
     pub exclude: Exclude,
-    /// Namespaces in scope; absent: all.
+    /// Namespaces in scope. Default: all.
     pub namespaces: Option<Vec<Label>>,
-    /// Whether objects without a namespace are in scope; absent: only where `namespaces` is absent
-    /// too.
+    /// Whether cluster-scoped objects are in scope. Default: only if `namespaces` is omitted.
     pub cluster_scoped: Option<bool>,
-    /// A ledger of its own.
+    /// Overrides the ledger for this target.
     pub ledger: Option<Ledger>,
-    /// Folders of policies, which no target holds.
+    /// Policy folders, which never belong to a target.
     #[serde(skip)]
     pub(super) policies: Vec<TargetPath>,
 }
 
 impl DirectoryTarget {
-    /// A folder without any setting.
+    /// A directory target with default settings.
     pub fn at(path: TargetPath) -> Self {
         Self {
             path,
@@ -53,13 +51,12 @@ impl DirectoryTarget {
         }
     }
 
-    /// Whether objects without a namespace are in scope. A target that names its namespaces does not
-    /// take more than it names, unless it says so.
+    /// Whether cluster-scoped objects are in scope. A target that lists its namespaces must opt in.
     pub fn takes_cluster_scoped(&self) -> bool {
         self.cluster_scoped.unwrap_or(self.namespaces.is_none())
     }
 
-    /// Whether every object is in scope, so that it does not matter which have a namespace.
+    /// Whether every object is in scope, namespaced or not.
     pub fn takes_everything(&self) -> bool {
         self.namespaces.is_none() && self.takes_cluster_scoped()
     }
@@ -69,23 +66,23 @@ impl DirectoryTarget {
         covers(self.namespaces.as_deref(), self.takes_cluster_scoped(), id)
     }
 
-    /// Whether a file beneath the target's folder counts as a part of it: every one but those that decide
-    /// about plans, whether manifests are read from it or not. Whoever deploys the folder may read it.
+    /// Whether a file under the target's folder is neither reserved nor a policy. Files that are
+    /// not read as manifests count too, because a deployment tool may read them.
     pub fn owns(&self, path: &str) -> bool {
         if self.render.is_some() {
-            // What is built lies nowhere in the project.
+            // Rendered manifests are not files of the project.
             return true;
         }
         let whole = TargetPath::try_from(format!("{}{path}", self.path.prefix()));
-        // A name that is none for a target is none that decides about plans.
+        // An invalid target path cannot be a reserved one.
         whole.map_or(true, |whole| {
             let policies = self.policies.iter().any(|bundle| whole.within(bundle).is_some());
             whole.reserved().is_none() && !policies
         })
     }
 
-    /// Whether a file or folder beneath the target's folder belongs to the target: it has no dot name,
-    /// does not decide about plans, and is not excluded.
+    /// Whether a file or folder under the target's folder is included: it is not hidden, reserved,
+    /// a policy or excluded.
     pub fn holds(&self, path: &str, is_folder: bool) -> bool {
         if self.render.is_some() {
             return true;

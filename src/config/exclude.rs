@@ -1,4 +1,4 @@
-//! What a folder target leaves out: patterns with the meaning that they have in a `.gitignore`.
+//! Exclusion patterns with `.gitignore` semantics.
 
 use std::borrow::Cow;
 
@@ -15,7 +15,7 @@ pub struct Exclude {
     matcher: Gitignore,
 }
 
-/// A pattern that cannot be used.
+/// An invalid exclusion pattern.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{pattern:?} is not a pattern as in a .gitignore: {message}")]
 pub struct PatternError {
@@ -29,8 +29,8 @@ impl Exclude {
         self.patterns.is_empty()
     }
 
-    /// Whether a path is left out, or lies in a folder that is. As for Git, nothing in such a folder
-    /// can be taken back by a pattern with `!`.
+    /// Whether a path or one of its parent folders is excluded. As in Git, a `!` pattern cannot
+    /// re-include anything inside an excluded folder.
     pub fn takes(&self, path: &str, is_folder: bool) -> bool {
         if self.is_empty() {
             return false;
@@ -51,7 +51,7 @@ impl TryFrom<Vec<String>> for Exclude {
             let pattern = pattern.to_owned();
             PatternError { pattern, message }
         };
-        // On some file systems letter case is no difference, and what separates two targets must hold.
+        // Patterns that separate two targets must also do so on case-insensitive file systems.
         let built = builder.case_insensitive(true).map(|_| ());
         built.map_err(|error| wrong("", error.to_string()))?;
         for pattern in &patterns {

@@ -1,4 +1,4 @@
-//! Where the ledger is kept, as countersign.toml says.
+//! Ledger settings in countersign.toml.
 
 use std::time::Duration;
 
@@ -8,30 +8,30 @@ use serde::{Deserialize, Serialize};
 use super::{Config, ConfigPlace, Target, validate};
 use crate::document::ids::Label;
 
-/// Longest lease, in seconds: for so long a target stays locked after a runner died.
+/// Maximum lease, in seconds. A target stays locked for this long after a runner dies.
 const LONGEST_LEASE: u64 = 3600;
-/// Longest time to wait for an answer, in seconds.
+/// Maximum request timeout, in seconds.
 const LONGEST_TIMEOUT: u64 = 600;
 
-/// Where "once" is kept.
+/// The backend that stores used approvals, locks and receipts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Ledger {
-    /// A folder of one machine, outside every checkout.
+    /// A local folder, outside any checkout.
     Local(LocalLedger),
     /// A branch of the project's own Git remote.
     Git(GitLedger),
-    /// A bucket whose objects are written by conditional puts.
+    /// A bucket that supports conditional writes.
     ObjectStore(ObjectStoreLedger),
     /// A namespace of a cluster.
     Kubernetes(KubernetesLedger),
 }
 
-/// A folder of one machine.
+/// A ledger in a local folder.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct LocalLedger {
-    /// The folder: absolute. Absent: the user's state folder, by project name.
+    /// Absolute path of the folder. Default: a per-project folder in the user's state folder.
     pub path: Option<String>,
 }
 
@@ -39,11 +39,11 @@ pub struct LocalLedger {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", default, deny_unknown_fields)]
 pub struct GitLedger {
-    /// The remote: a name that the clone knows, or an address.
+    /// Name of a configured remote, or a URL.
     pub remote: String,
-    /// The branch. Nobody should be able to move it back or to delete it.
+    /// The branch. Protect it against force pushes and deletion.
     pub branch: String,
-    /// For how long a lock outlives a holder that no longer renews it, in seconds.
+    /// Seconds until a lock expires if its holder stops renewing it.
     pub lease_seconds: u64,
     /// How long to wait for the remote, in seconds.
     pub timeout_seconds: u64,
@@ -60,7 +60,7 @@ impl Default for GitLedger {
     }
 }
 
-/// A bucket whose objects are written by conditional puts.
+/// A ledger in a bucket that supports conditional writes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct ObjectStoreLedger {
@@ -68,36 +68,36 @@ pub struct ObjectStoreLedger {
     pub url: String,
     /// Region of the bucket.
     pub region: Option<String>,
-    /// Address of the service, where it is not the cloud's own.
+    /// Custom endpoint URL. Default: the cloud provider's.
     pub endpoint: Option<String>,
-    /// Profile of the AWS configuration, for S3.
+    /// AWS profile, for S3 only.
     pub profile: Option<String>,
-    /// For how long a lock outlives a holder that no longer renews it, in seconds.
+    /// Seconds until a lock expires if its holder stops renewing it.
     #[serde(default = "minute")]
     pub lease_seconds: u64,
-    /// How long to wait for an answer, in seconds.
+    /// Request timeout, in seconds.
     #[serde(default = "half_minute")]
     pub timeout_seconds: u64,
 }
 
-/// A namespace of a cluster, whose objects are written by the version that was read.
+/// A ledger in a Kubernetes namespace. Writes are conditional on the resource version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct KubernetesLedger {
-    /// Context of the kubeconfig. It may lead to another cluster than those of targets.
+    /// The kubeconfig context. It need not point to a target's cluster.
     pub context: String,
-    /// uid of its namespace `kube-system`.
+    /// UID of the cluster's `kube-system` namespace.
     pub cluster: String,
-    /// Digest of its certificate authority's public key: `sha256:` and 64 hexadecimal digits. A copy
-    /// of a cluster has its uid too.
+    /// Digest of the cluster CA's public key: `sha256:` and 64 hexadecimal digits. Needed because a
+    /// cloned cluster has the same UID.
     pub ca: String,
-    /// The namespace, which holds this ledger and no other.
+    /// A namespace dedicated to this ledger.
     #[serde(default = "countersign")]
     pub namespace: String,
-    /// For how long a lock outlives a holder that no longer renews it, in seconds.
+    /// Seconds until a lock expires if its holder stops renewing it.
     #[serde(default = "minute")]
     pub lease_seconds: u64,
-    /// How long to wait for an answer, in seconds.
+    /// Request timeout, in seconds.
     #[serde(default = "half_minute")]
     pub timeout_seconds: u64,
 }
@@ -121,7 +121,7 @@ impl Default for Ledger {
 }
 
 impl GitLedger {
-    /// For how long a lock outlives its holder.
+    /// How long a lock lasts without renewal.
     pub fn lease(&self) -> Duration {
         Duration::from_secs(self.lease_seconds)
     }
@@ -133,71 +133,71 @@ impl GitLedger {
 }
 
 impl ObjectStoreLedger {
-    /// For how long a lock outlives its holder.
+    /// How long a lock lasts without renewal.
     pub fn lease(&self) -> Duration {
         Duration::from_secs(self.lease_seconds)
     }
 
-    /// How long to wait for an answer.
+    /// The request timeout.
     pub fn timeout(&self) -> Duration {
         Duration::from_secs(self.timeout_seconds)
     }
 }
 
 impl KubernetesLedger {
-    /// Where it is, for people: whatever this machine calls the way there.
+    /// The location for display, independent of the local context name.
     pub fn place(&self) -> String {
         format!("namespace {} of cluster {}", self.namespace, self.cluster)
     }
 
-    /// For how long a lock outlives its holder.
+    /// How long a lock lasts without renewal.
     pub fn lease(&self) -> Duration {
         Duration::from_secs(self.lease_seconds)
     }
 
-    /// How long to wait for an answer.
+    /// The request timeout.
     pub fn timeout(&self) -> Duration {
         Duration::from_secs(self.timeout_seconds)
     }
 }
 
-/// What is wrong with it, if something is.
+/// Validates the settings of a ledger.
 pub(super) fn shape(ledger: &Ledger) -> Result<(), String> {
     match ledger {
         Ledger::Local(LocalLedger { path: Some(path) }) if !path.starts_with('/') => {
-            Err("path is not absolute; a ledger lies outside every checkout".to_owned())
+            Err("path is not absolute; a ledger must be outside any checkout".to_owned())
         }
         Ledger::Local(_) => Ok(()),
         Ledger::Git(git) => {
             if git.remote.is_empty() || git.remote.starts_with('-') {
-                return Err(format!("remote {:?} is no name or address of a remote", git.remote));
+                return Err(format!("remote {:?} is not a valid remote name or URL", git.remote));
             }
             if git.remote.contains("::") {
                 return Err(format!("remote {:?} runs a helper program", git.remote));
             }
             if !is_branch(&git.branch) {
-                return Err(format!("branch {:?} is no name of a branch", git.branch));
+                return Err(format!("branch {:?} is not a valid branch name", git.branch));
             }
             times(git.lease_seconds, git.timeout_seconds)
         }
         Ledger::ObjectStore(store) => {
             let ObjectStoreLedger { url, endpoint, .. } = store;
             if !["s3://", "gs://", "az://"].iter().any(|scheme| url.starts_with(scheme)) {
-                return Err(format!("url {url:?} begins with none of s3://, gs:// and az://"));
+                return Err(format!("url {url:?} must start with s3://, gs:// or az://"));
             }
-            // Neither value is shown: whoever writes these characters writes a secret.
+            // Do not echo either value: these characters suggest embedded credentials.
             if url.contains(['@', '?', '#']) {
-                return Err("url has more than bucket and prefix; it holds no credentials".into());
+                return Err("url must be a bucket and prefix, with no credentials".into());
             }
             let web = |address: &String| {
                 (address.starts_with("https://") || address.starts_with("http://"))
                     && !address.contains(['@', '?', '#'])
             };
             if !endpoint.as_ref().is_none_or(web) {
-                return Err("endpoint is no plain http(s) address; it holds no credentials".into());
+                return Err("endpoint must be a plain http(s) URL with no credentials".into());
             }
             if store.profile.is_some() && !url.starts_with("s3://") {
-                return Err("profile is of the AWS configuration, and url is no s3://".into());
+                return Err("profile applies only to an s3:// url".into());
             }
             times(store.lease_seconds, store.timeout_seconds)
         }
@@ -211,7 +211,8 @@ pub(super) fn shape(ledger: &Ledger) -> Result<(), String> {
     }
 }
 
-/// The targets by whose plans a ledger could be changed: their scope has its namespace.
+/// Finds a target whose scope includes the ledger's namespace, so that its plans could modify the
+/// ledger.
 pub(super) fn reached<'c>(ledger: &Ledger, config: &'c Config) -> Option<ConfigPlace<'c>> {
     let Ledger::Kubernetes(ledger) = ledger else {
         return None;
@@ -230,21 +231,21 @@ pub(super) fn reached<'c>(ledger: &Ledger, config: &'c Config) -> Option<ConfigP
 
 fn times(lease: u64, timeout: u64) -> Result<(), String> {
     if !(1..=LONGEST_LEASE).contains(&lease) {
-        return Err(format!("lease-seconds is from 1 to {LONGEST_LEASE}, not {lease}"));
+        return Err(format!("lease-seconds must be from 1 to {LONGEST_LEASE}, not {lease}"));
     }
     if !(1..=LONGEST_TIMEOUT).contains(&timeout) {
-        return Err(format!("timeout-seconds is from 1 to {LONGEST_TIMEOUT}, not {timeout}"));
+        return Err(format!("timeout-seconds must be from 1 to {LONGEST_TIMEOUT}, not {timeout}"));
     }
-    // One answer that never comes must not cost the lock: there is time for another renewal.
+    // One timed-out request must not lose the lock: leave time for another renewal.
     if lease < timeout.saturating_mul(2) {
         return Err(format!(
-            "lease-seconds ({lease}) is not twice timeout-seconds ({timeout}) or more: a lock would be lost by waiting for one answer"
+            "lease-seconds ({lease}) must be at least twice timeout-seconds ({timeout}), or one slow request could lose the lock"
         ));
     }
     Ok(())
 }
 
-/// Whether Git takes this as the name of a branch, by the rules of `git check-ref-format`.
+/// Whether this is a valid branch name under the rules of `git check-ref-format`.
 fn is_branch(name: &str) -> bool {
     let bad = |c: char| c.is_ascii_control() || " ~^:?*[\\\u{7f}".contains(c);
     let part = |part: &str| {

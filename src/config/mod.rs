@@ -38,17 +38,17 @@ pub use target::describe_planned;
 /// Why a countersign.toml cannot be used.
 #[derive(Debug, Error)]
 pub enum ConfigError {
-    /// Not TOML, or a member that is unknown, missing or misshapen.
+    /// Invalid TOML, or an unknown, missing or malformed key.
     #[error("countersign.toml, line {line}: {message}{}", suggestion(.nearest))]
     Read {
         /// Line, from 1.
         line: usize,
-        /// What the reader said.
+        /// The parser's message.
         message: String,
-        /// The known key that an unknown one is nearest to; empty if none is near.
+        /// The known key most similar to the unknown one; empty if none is close.
         nearest: String,
     },
-    /// Two targets of different environments can be the same thing.
+    /// Two targets in different environments overlap.
     #[error(
         "targets {first} and {second} reach the same objects from two environments: a plan would choose its quorum{hint}"
     )]
@@ -57,41 +57,41 @@ pub enum ConfigError {
         first: String,
         /// `environment/target`.
         second: String,
-        /// What separates them; empty if nothing simple does.
+        /// How to separate them; empty if there is no simple way.
         hint: &'static str,
     },
-    /// An environment that is not there.
+    /// An unknown environment.
     #[error("countersign.toml has no environment {name}; it has {known}")]
     Environment {
-        /// What was asked for.
+        /// The requested name.
         name: Label,
-        /// What there is.
+        /// The configured environments.
         known: String,
     },
-    /// A target that is not there.
+    /// An unknown target.
     #[error("environment {environment} has no target {name}; it has {known}")]
     Target {
         /// The environment.
         environment: Label,
-        /// What was asked for.
+        /// The requested name.
         name: Label,
-        /// What there is.
+        /// The configured targets.
         known: String,
     },
-    /// A target that would hold what decides about plans, or lie in it.
-    #[error("target {target}: its path {path} meets {reserved}, which decides about plans")]
+    /// A target's path is, or is inside, a reserved path or a policy folder.
+    #[error("target {target}: its path {path} overlaps {reserved}, which is reserved")]
     Reserved {
         /// `environment/target`.
         target: String,
         /// The target's path.
         path: TargetPath,
-        /// What it meets.
+        /// The reserved path.
         reserved: String,
     },
-    /// A part that is readable and cannot be meant.
+    /// A section that parses but is invalid.
     #[error("countersign.toml, {part}: {message}")]
     Shape {
-        /// The part, such as `secrets.db-password`.
+        /// The section, such as `secrets.db-password`.
         part: String,
         /// What is wrong with it.
         message: String,
@@ -102,14 +102,14 @@ fn suggestion(nearest: &str) -> String {
     if nearest.is_empty() { String::new() } else { format!(" (did you mean `{nearest}`?)") }
 }
 
-/// countersign.toml, read and checked.
+/// The contents of countersign.toml.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Config {
     /// Project name.
     pub name: Label,
-    /// Random word that tells this project from others of its name: it names the local ledger. Absent:
-    /// all of them share one.
+    /// Random id that distinguishes projects with the same name; part of the local ledger's name.
+    /// Without it, such projects share one local ledger.
     pub id: Option<Label>,
     /// Environments by name.
     #[serde(default)]
@@ -117,19 +117,19 @@ pub struct Config {
     /// Secrets by name.
     #[serde(default)]
     pub secrets: BTreeMap<Label, Secret>,
-    /// Models that `ask` can ask, by name.
+    /// Language models available to `ask`, by name.
     #[serde(default)]
     pub models: BTreeMap<Label, ModelEntry>,
     /// Policies.
     #[serde(default)]
     pub policy: Policy,
-    /// The ledger of every target that has no other.
+    /// The default ledger for all targets.
     #[serde(default)]
     pub ledger: Ledger,
-    /// What a request may change without a plan.
+    /// What a pull request may change without a plan.
     #[serde(default)]
     pub requests: Requests,
-    /// Limits of what is read.
+    /// Input size limits.
     #[serde(default)]
     pub limits: Limits,
 }
@@ -141,7 +141,7 @@ pub struct Environment {
     /// Targets by name.
     #[serde(default)]
     pub targets: BTreeMap<Label, Target>,
-    /// The ledger of this environment, if another.
+    /// Overrides the ledger for this environment.
     pub ledger: Option<Ledger>,
 }
 
@@ -159,7 +159,8 @@ pub enum Target {
     Opentofu(OpentofuTarget),
 }
 
-/// Whether an object lies in one of the namespaces (`None`: all), or has none and that is in scope.
+/// Whether an object is in one of the namespaces (`None` means all), or is cluster-scoped and such
+/// objects are in scope.
 fn covers(namespaces: Option<&[Label]>, cluster_scoped: bool, id: &ResourceId) -> bool {
     if id.namespace.is_empty() {
         return cluster_scoped;
@@ -168,43 +169,43 @@ fn covers(namespaces: Option<&[Label]>, cluster_scoped: bool, id: &ResourceId) -
     namespaces.is_none_or(|list| list.iter().any(named))
 }
 
-/// A cluster, as pinned.
+/// A Kubernetes cluster with a pinned identity.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct KubernetesTarget {
-    /// Context of the kubeconfig.
+    /// The kubeconfig context.
     pub context: String,
-    /// uid of namespace `kube-system`.
+    /// UID of the `kube-system` namespace.
     pub cluster: String,
-    /// Digest of the certificate authority's public key, as `init` writes it: `sha256:` and 64
-    /// hexadecimal digits. A copy of a cluster has its uid too.
+    /// Digest of the cluster CA's public key, as written by `init`: `sha256:` and 64 hexadecimal
+    /// digits. Needed because a cloned cluster has the same UID.
     pub ca: String,
-    /// Folder of the project with the manifests of this cluster: edits in it are planned for the cluster.
+    /// Project folder with this cluster's manifests. Edits in it are planned against the cluster.
     pub source: Option<TargetPath>,
-    /// What builds the manifests from that folder; absent: they lie in it.
+    /// Tool that renders the manifests from `source`. Omit for plain manifests.
     pub render: Option<Renderer>,
-    /// Options of Helm.
+    /// Helm options.
     #[serde(default)]
     pub helm: HelmOptions,
     /// Namespaces in scope.
     pub namespaces: Vec<Label>,
-    /// Whether objects without a namespace are in scope.
+    /// Whether cluster-scoped objects are in scope.
     #[serde(default)]
     pub cluster_scoped: bool,
-    /// Fields left to others, as JSON pointers by kind.
+    /// Fields to ignore because something else manages them, as JSON pointers by kind.
     #[serde(default)]
     pub ignore: BTreeMap<String, Vec<Pointer>>,
-    /// API groups of aggregated API servers that are known to keep to dry runs. Objects of others
-    /// cannot be planned: such a server may take a dry run for the real thing.
+    /// API groups of aggregated API servers that are known to honour dry runs. Objects on other
+    /// aggregated servers cannot be planned, because those might persist a dry run.
     #[serde(default)]
     pub aggregated: Vec<String>,
-    /// A ledger of its own.
+    /// Overrides the ledger for this target.
     pub ledger: Option<Ledger>,
 }
 
 impl KubernetesTarget {
-    /// Whether a plan may change this object. A Namespace has none, like any other object outside
-    /// all of them: being named in `namespaces` lets what is in it be changed, and not itself.
+    /// Whether a plan may change this object. A Namespace is cluster-scoped: listing it in
+    /// `namespaces` covers its contents, not the Namespace object.
     pub fn covers(&self, id: &ResourceId) -> bool {
         covers(Some(&self.namespaces), self.cluster_scoped, id)
     }
@@ -214,35 +215,34 @@ impl KubernetesTarget {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct CloudformationTarget {
-    /// Profile of the AWS configuration.
+    /// AWS profile.
     pub profile: Option<String>,
     /// Account, twelve digits.
     pub account: String,
     /// Region.
     pub region: String,
-    /// Stack names in scope; `*` at the end stands for any rest.
+    /// Stack names in scope; a trailing `*` matches any suffix.
     pub stacks: Vec<String>,
-    /// Another address than that of AWS. None is taken from the environment or a profile.
+    /// Custom endpoint URL. Endpoints in the environment or a profile are ignored.
     pub endpoint: Option<String>,
-    /// Bucket of the account, in the same region and with versions, for templates that are too large for
-    /// a request.
+    /// Versioned bucket in the same account and region, for templates too large to send inline.
     pub bucket: Option<String>,
-    /// ARN of the role that CloudFormation works with; absent: the one that the stack has.
+    /// ARN of the CloudFormation service role. Default: the stack's current role.
     pub role: Option<String>,
-    /// ARNs of topics that are notified; absent: those that the stack has.
+    /// ARNs of the topics to notify. Default: the stack's current topics.
     pub notifications: Option<Vec<String>>,
-    /// What lets an operation be rolled back besides its own failure; absent: what the stack has.
+    /// Rollback triggers. Default: the stack's current triggers.
     pub rollback: Option<RollbackOn>,
-    /// What becomes of a stack where an operation fails.
+    /// What happens to a stack when an operation fails.
     #[serde(default)]
     pub on_failure: OnFailure,
     /// When an operation is complete.
     #[serde(default)]
     pub deployment_mode: DeploymentMode,
-    /// Names of properties and variables in templates that look like secrets and hold none.
+    /// Template property and variable names that look like secrets but are not.
     #[serde(default)]
     pub not_secret: BTreeSet<String>,
-    /// A ledger of its own.
+    /// Overrides the ledger for this target.
     pub ledger: Option<Ledger>,
 }
 
@@ -255,7 +255,7 @@ impl CloudformationTarget {
         })
     }
 
-    /// Whether a plan may change this: a resource of a stack, or the stack itself.
+    /// Whether a plan may change this stack or stack resource.
     pub fn covers(&self, id: &ResourceId) -> bool {
         self.covers_stack(if id.namespace.is_empty() { &id.name } else { &id.namespace })
     }
@@ -271,21 +271,21 @@ pub struct RollbackOn {
     /// ARNs of composite alarms.
     #[serde(default)]
     pub composite_alarms: Vec<String>,
-    /// For how long they are watched after the operation, in minutes: at most 180.
+    /// Minutes to monitor the alarms after the operation; at most 180.
     #[serde(default)]
     pub minutes: u8,
 }
 
-/// What becomes of a stack where an operation fails.
+/// What happens to a stack when an operation fails.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum OnFailure {
-    /// It becomes what it was before; a new one stays, without resources.
+    /// Roll back to the previous state. A new stack remains, without resources.
     #[default]
     Rollback,
-    /// The same, and a new one is deleted.
+    /// Roll back to the previous state. A new stack is deleted.
     Delete,
-    /// What was done stays.
+    /// Keep the changes made so far.
     DoNothing,
 }
 
@@ -296,11 +296,11 @@ pub enum DeploymentMode {
     /// Once its resources are ready.
     #[default]
     Standard,
-    /// Once they are configured: they become ready afterwards, or fail to.
+    /// Once its resources are configured. They may still fail to become ready.
     Express,
 }
 
-/// Where a secret value comes from, and where it may go.
+/// The source of a secret value and its allowed destinations.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Secret {
@@ -308,27 +308,27 @@ pub struct Secret {
     pub env: Option<String>,
     /// From this file.
     pub file: Option<String>,
-    /// From what this command prints.
+    /// From this command's standard output.
     pub command: Option<Vec<String>>,
-    /// Targets it may go to.
+    /// Targets that may receive the value.
     pub targets: Vec<Label>,
-    /// Places it may go to: `Kind/namespace/name#/pointer`.
+    /// Fields that may receive the value: `Kind/namespace/name#/pointer`.
     pub pointers: Vec<String>,
 }
 
-/// Limits of what is read.
+/// Input size limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", default, deny_unknown_fields)]
 pub struct Limits {
-    /// Bytes of all input of one plan.
+    /// Maximum total size of a plan's input, in bytes.
     pub max_bytes: usize,
-    /// Nesting.
+    /// Maximum nesting depth.
     pub max_depth: usize,
-    /// Operations of one plan.
+    /// Maximum number of operations in a plan.
     pub max_operations: usize,
-    /// Bytes of all manifests of a target's folder.
+    /// Maximum total size of the manifests in a target's folder, in bytes.
     pub max_tree_bytes: usize,
-    /// Bytes of a plan.
+    /// Maximum size of a plan, in bytes.
     pub max_plan_bytes: usize,
 }
 
@@ -349,7 +349,7 @@ fn yes() -> bool {
 }
 
 impl Config {
-    /// Reads countersign.toml.
+    /// Parses and validates countersign.toml.
     ///
     /// # Errors
     /// [`ConfigError`], with the line and the nearest known key.
@@ -363,7 +363,7 @@ impl Config {
         Ok(config)
     }
 
-    /// Name of this project's folder among the local ledgers of a machine.
+    /// The folder name of this project's local ledger.
     pub fn ledger_name(&self) -> String {
         match &self.id {
             Some(id) => format!("{}-{id}", self.name),
@@ -371,13 +371,13 @@ impl Config {
         }
     }
 
-    /// Whether a target gives a namespace to objects that name none.
+    /// Whether any directory target has a default namespace.
     pub fn places_objects(&self) -> bool {
         let mut targets = self.environments.values().flat_map(|one| one.targets.values());
         targets.any(|one| matches!(one, Target::Directory(folder) if folder.namespace.is_some()))
     }
 
-    /// What targets of stacks list as `not-secret`.
+    /// The `not-secret` names of all CloudFormation targets.
     pub fn not_secret(&self) -> BTreeSet<String> {
         let targets = self.environments.values().flat_map(|one| one.targets.values());
         let names = targets.filter_map(|target| match target {
@@ -387,7 +387,7 @@ impl Config {
         names.flatten().cloned().collect()
     }
 
-    /// No folder target holds policies, wherever they lie.
+    /// Excludes the policy folders from every directory target.
     fn keep_policies(&mut self) {
         let targets = self.environments.values_mut().flat_map(|one| one.targets.values_mut());
         for target in targets {
@@ -403,7 +403,7 @@ impl Config {
         names.next().filter(|_| names.next().is_none()).cloned()
     }
 
-    /// Whether the manifests of a target are built.
+    /// Whether any target renders its manifests.
     pub fn builds_any(&self) -> bool {
         let mut targets = self.environments.values().flat_map(|one| one.targets.values());
         targets.any(|target| target.rendering().is_some())
@@ -428,10 +428,10 @@ impl Config {
         own.or(environment.and_then(|found| found.ledger.as_ref())).unwrap_or(&self.ledger)
     }
 
-    /// One environment.
+    /// Looks up an environment.
     ///
     /// # Errors
-    /// [`ConfigError`], which lists what there is.
+    /// [`ConfigError`], listing the configured names.
     pub fn environment(&self, name: &Label) -> Result<&Environment, ConfigError> {
         self.environments.get(name).ok_or_else(|| {
             let (name, known) = (name.clone(), listed(self.environments.keys()));
@@ -439,10 +439,10 @@ impl Config {
         })
     }
 
-    /// One target.
+    /// Looks up a target.
     ///
     /// # Errors
-    /// [`ConfigError`], which lists what there is.
+    /// [`ConfigError`], listing the configured names.
     pub fn target(&self, environment: &Label, name: &Label) -> Result<&Target, ConfigError> {
         let found = self.environment(environment)?;
         found.targets.get(name).ok_or_else(|| {

@@ -1,32 +1,35 @@
-//! Models that may be asked: where they are, who pays, and what they may be told without a question.
+//! Language model settings: endpoint, API key, and the evidence that may be sent without
+//! confirmation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A language model behind an address. Only the trusted side names one: whoever chooses the address gets the key.
+/// A language model endpoint. Only the trusted side may configure one, because the API key is sent
+/// to its URL.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct ModelEntry {
-    /// Form of its requests.
+    /// API format.
     pub wire: Wire,
-    /// Address of the API, with or without the path of the wire format; plain HTTP only to this machine.
+    /// API URL, with or without the format's request path. Plain HTTP is allowed for localhost
+    /// only.
     pub url: String,
-    /// Name of the model, as the provider has it.
+    /// The provider's name for the model.
     pub model: String,
-    /// Where the key comes from; absent: none is sent.
+    /// Source of the API key. If omitted, no key is sent.
     pub key: Option<KeySource>,
-    /// Tokens that a request and its answer may have together.
+    /// Maximum tokens of a request and its answer combined.
     #[serde(default = "context")]
     pub context_tokens: usize,
-    /// Tokens that an answer may have.
+    /// Maximum tokens of an answer.
     #[serde(default = "answer")]
     pub answer_tokens: usize,
-    /// Kinds of evidence that are sent without a question.
+    /// Kinds of evidence to send without asking for confirmation.
     #[serde(default)]
     pub send: BTreeSet<EvidenceKind>,
-    /// Further members of each request, for what one provider wants.
+    /// Provider-specific fields to add to each request.
     #[serde(default)]
     pub extra: BTreeMap<String, serde_json::Value>,
 }
@@ -39,17 +42,18 @@ fn answer() -> usize {
     4_000
 }
 
-/// Forms of requests that providers share.
+/// Supported API formats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Wire {
-    /// Chat Completions of OpenAI; also Gemini, Azure, Bedrock, OpenRouter, Ollama, vLLM and llama.cpp.
+    /// OpenAI Chat Completions; also Gemini, Azure, Bedrock, OpenRouter, Ollama, vLLM and
+    /// llama.cpp.
     Chat,
-    /// Messages of Anthropic; also Bedrock.
+    /// Anthropic Messages; also Bedrock.
     Messages,
 }
 
-/// Where the key of a model comes from: exactly one of them.
+/// The source of an API key. Set exactly one of `env`, `file` and `command`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct KeySource {
@@ -57,9 +61,10 @@ pub struct KeySource {
     pub env: Option<String>,
     /// From this file.
     pub file: Option<String>,
-    /// From what this command prints.
+    /// From this command's standard output.
     pub command: Option<Vec<String>>,
-    /// Header that it is sent in; absent: `authorization` for `chat`, `x-api-key` for `messages`.
+    /// Header that carries the key. Default: `authorization` for `chat`, `x-api-key` for
+    /// `messages`.
     pub header: Option<String>,
 }
 
@@ -71,15 +76,15 @@ pub struct KeySource {
 pub enum EvidenceKind {
     /// States and settings of objects and resources.
     Objects,
-    /// Messages of the system about them.
+    /// System events about objects and resources.
     Events,
-    /// What programs wrote.
+    /// Application logs.
     Logs,
     /// Measured load, and alarms.
     Metrics,
     /// Rollouts, commits and receipts.
     Changes,
-    /// Spent money.
+    /// Cost data.
     Cost,
 }
 
@@ -97,13 +102,13 @@ impl EvidenceKind {
     }
 }
 
-/// What is wrong with an entry, if anything is.
+/// Validates the settings of a model.
 pub(super) fn shape(entry: &ModelEntry) -> Result<(), String> {
     super::validate::address(&entry.url)?;
     if let Some(KeySource { env, file, command, header: _ }) = &entry.key {
         let sources = [env.is_some(), file.is_some(), command.is_some()];
         if sources.iter().filter(|one| **one).count() != 1 {
-            return Err("its `key` names not exactly one of `env`, `file` and `command`".to_owned());
+            return Err("its `key` must set exactly one of `env`, `file` and `command`".to_owned());
         }
         if command.as_ref().is_some_and(Vec::is_empty) {
             return Err("the command of its `key` is empty".to_owned());
@@ -111,11 +116,11 @@ pub(super) fn shape(entry: &ModelEntry) -> Result<(), String> {
     }
     if entry.answer_tokens == 0 || entry.context_tokens < entry.answer_tokens.saturating_add(1_000)
     {
-        return Err("`context-tokens` must have room for `answer-tokens` and 1,000 more".to_owned());
+        return Err("`context-tokens` must exceed `answer-tokens` by at least 1,000".to_owned());
     }
     let ours = ["model", "messages", "system", "max_tokens", "max_completion_tokens", "stream"];
     match entry.extra.keys().find(|name| ours.contains(&name.as_str()) && *name != "max_tokens") {
-        Some(name) => Err(format!("`extra` names {name}, which this program writes itself")),
+        Some(name) => Err(format!("`extra` names {name}, which Countersign sets itself")),
         None => Ok(()),
     }
 }

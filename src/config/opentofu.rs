@@ -1,4 +1,4 @@
-//! Targets whose root module OpenTofu or Terraform plans and applies.
+//! Configuration of OpenTofu and Terraform targets.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,7 @@ pub enum Program {
 }
 
 impl Program {
-    /// Its name in the `PATH`.
+    /// The executable's name.
     pub fn name(self) -> &'static str {
         match self {
             Self::Tofu => "tofu",
@@ -43,39 +43,41 @@ pub struct OpentofuTarget {
     /// Workspace.
     #[serde(default = "default_workspace")]
     pub workspace: String,
-    /// Lineage of the state. Absent: any, and each plan holds for the one that it was made on.
+    /// Required state lineage. If omitted, any is accepted, but each plan is bound to the lineage
+    /// it was made against.
     pub lineage: Option<String>,
-    /// Settings of the backend, as `-backend-config` takes them. No credential stands here.
+    /// Backend settings, as for `-backend-config`. Do not put credentials here.
     #[serde(default)]
     pub backend: BTreeMap<String, String>,
-    /// Names of environment variables that the program gets; `*` at the end stands for any rest.
+    /// Environment variables to pass to the program; a trailing `*` matches any suffix.
     #[serde(default)]
     pub environment: Vec<String>,
-    /// Values of variables; `{"$secret" = "name"}` for one of `[secrets]`.
+    /// Variable values. Use `{"$secret" = "name"}` to refer to an entry of `[secrets]`.
     #[serde(default)]
     pub variables: BTreeMap<String, Value>,
-    /// Files of variables in the project, the last one first in rank.
+    /// Variable files in the project. Later files take precedence.
     #[serde(default)]
     pub variable_files: Vec<TargetPath>,
-    /// Further files and folders of the project that modules read.
+    /// Additional project files and folders that the modules read.
     #[serde(default)]
     pub files: Vec<TargetPath>,
-    /// Folder that providers are installed from, as `tofu providers mirror` makes it; absent: their registries.
+    /// Folder to install providers from, as created by `tofu providers mirror`. Default: their
+    /// registries.
     pub providers: Option<String>,
-    /// What data sources of the module must say, so that no other account is changed:
+    /// Required data source values, which guard against changing the wrong account:
     /// `"data.aws_caller_identity.current.account_id" = "123456789012"`.
     #[serde(default)]
     pub identity: BTreeMap<String, String>,
     /// Attributes that change by themselves and are left out of plans, as JSON pointers by resource type.
     #[serde(default)]
     pub ignore: BTreeMap<String, Vec<Pointer>>,
-    /// Names of attributes and variables that look like secrets and hold none.
+    /// Attribute and variable names that look like secrets but are not.
     #[serde(default)]
     pub not_secret: BTreeSet<String>,
-    /// How long an apply waits for the lock of the state, in seconds.
+    /// How long an apply waits for the state lock, in seconds.
     #[serde(default = "half_minute")]
     pub lock_seconds: u32,
-    /// A ledger of its own.
+    /// Overrides the ledger for this target.
     pub ledger: Option<Ledger>,
 }
 
@@ -87,14 +89,15 @@ fn half_minute() -> u32 {
     30
 }
 
-/// Variables of the program itself that say who somebody is. Every other one can make it run something else.
+/// Prefixes of the `TF_` variables that carry credentials. Other `TF_` variables can change what
+/// the program runs.
 const CREDENTIALS: [&str; 3] = ["TF_TOKEN_", "TF_HTTP_USERNAME", "TF_HTTP_PASSWORD"];
 
-/// Variables with keys of this program.
+/// Prefix of Countersign's own variables, which can contain keys.
 const OURS: &str = "COUNTERSIGN_";
 
 impl OpentofuTarget {
-    /// Whether the program gets a variable of the environment.
+    /// Whether an environment variable is passed to the program.
     pub fn takes(&self, name: &str) -> bool {
         let own = (name.starts_with("TF_") && !CREDENTIALS.iter().any(|one| name.starts_with(one)))
             || name.starts_with(OURS);
@@ -105,26 +108,27 @@ impl OpentofuTarget {
         !own && self.environment.iter().any(listed)
     }
 
-    /// The operation that plans the module as it lies there.
+    /// The operation that plans the module from its current files.
     pub(super) fn operation(&self) -> Action {
         Action::Module(ModuleBody { variables: self.variables.clone(), ..ModuleBody::default() })
     }
 
-    /// Adds the variables that are set here to an operation.
+    /// Adds the configured variables to an operation.
     pub(super) fn complete(&self, action: &mut Action) -> Result<(), String> {
         let Action::Module(body) = action else { return Ok(()) };
         for (name, value) in &self.variables {
             let given = body.variables.entry(name.clone()).or_insert_with(|| value.clone());
             if given != value {
                 return Err(format!(
-                    "countersign.toml sets variable {name}, and the input another value"
+                    "countersign.toml sets variable {name}, but the input gives a different value"
                 ));
             }
         }
         Ok(())
     }
 
-    /// What it starts and hands on, in words that a person can judge.
+    /// Describes the program that this target runs and what is passed to it, for the user to
+    /// review.
     pub(super) fn outward(&self, name: &Label) -> String {
         let Self { program, path, environment, providers, .. } = self;
         let given = match environment.as_slice() {
@@ -136,28 +140,28 @@ impl OpentofuTarget {
         format!("target {name} runs {} in {path}{given}{from}", program.name())
     }
 
-    /// Whether both have the same state.
+    /// Whether both targets use the same state.
     pub(super) fn meets(&self, other: &Self) -> bool {
         let place = |one: &Self| (one.path.clone(), one.workspace.clone(), one.backend.clone());
         place(self) == place(other)
     }
 }
 
-/// What is wrong with it, if something is.
+/// Validates the settings of an OpenTofu target.
 pub(super) fn shape(target: &OpentofuTarget) -> Result<(), String> {
     if target.workspace.is_empty() || target.workspace.contains(['/', '\\', '\0']) {
-        return Err(format!("workspace {:?} is no name of a workspace", target.workspace));
+        return Err(format!("workspace {:?} is not a valid workspace name", target.workspace));
     }
     let program = |name: &&String| {
         name.starts_with("TF_") && !CREDENTIALS.iter().any(|one| name.starts_with(one))
     };
     if let Some(name) = target.environment.iter().find(program) {
         return Err(format!(
-            "environment names {name}, by which the program can be made to run something else"
+            "environment names {name}, which can change what the program runs"
         ));
     }
     if let Some(name) = target.environment.iter().find(|name| name.starts_with(OURS)) {
-        return Err(format!("environment names {name}, which is for Countersign alone"));
+        return Err(format!("environment names {name}, which is reserved for Countersign"));
     }
     let inner = |name: &&String| name.strip_suffix('*').unwrap_or(name).contains('*');
     if let Some(name) = target.environment.iter().find(inner) {
@@ -168,7 +172,7 @@ pub(super) fn shape(target: &OpentofuTarget) -> Result<(), String> {
         name.is_empty() || !name.chars().all(part)
     };
     match target.variables.keys().find(identifier) {
-        Some(name) => Err(format!("{name:?} is no name of a variable")),
+        Some(name) => Err(format!("{name:?} is not a valid variable name")),
         None => Ok(()),
     }
 }

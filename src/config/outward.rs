@@ -1,12 +1,12 @@
-//! Settings that start programs or name addresses. In the checkout of a request they are the words of
-//! whoever made the request.
+//! Lists the settings that run programs or contact URLs. In a checkout of a pull request, its
+//! author controls them.
 
 use std::collections::BTreeSet;
 
 use super::{Config, Ledger, Target};
 
 impl Config {
-    /// These settings, each in words that a person can judge.
+    /// Describes each setting that runs a program or contacts a URL, for the user to review.
     pub fn outward(&self) -> BTreeSet<String> {
         let commands = self.secrets.iter().filter_map(|(name, secret)| {
             let command = secret.command.as_ref()?;
@@ -41,7 +41,7 @@ impl Config {
     }
 }
 
-/// Where a ledger is, if the configuration itself says the address.
+/// Describes the ledger's address, if the configuration specifies it directly.
 fn place(ledger: &Ledger) -> Option<String> {
     match ledger {
         Ledger::Git(git) if git.remote.contains(['/', ':', '.']) => {
@@ -53,7 +53,7 @@ fn place(ledger: &Ledger) -> Option<String> {
             let more = [at, profile].into_iter().flatten().collect::<String>();
             Some(format!("the ledger is at {}{more}", store.url))
         }
-        // The clone and the kubeconfig say the address: both are the user's own.
+        // These addresses come from the user's own clone or kubeconfig.
         Ledger::Git(_) | Ledger::Kubernetes(_) | Ledger::Local(_) => None,
     }
 }

@@ -1,4 +1,4 @@
-//! Two environments must not reach the same object: a plan must not choose its quorum.
+//! Rejects environments that cover the same object, which would let a plan choose its quorum.
 
 use super::{Config, ConfigError, ConfigPlace, DirectoryTarget, Target};
 use crate::document::ids::Label;
@@ -33,7 +33,7 @@ fn same_objects(a: &Target, b: &Target) -> bool {
             let cluster = a.takes_cluster_scoped() && b.takes_cluster_scoped();
             let folders = match (a.render, b.render) {
                 (None, None) => same_folders(a, b),
-                // What is built from a folder is not what lies in it.
+                // A folder's rendered output is distinct from its files.
                 (Some(_), Some(_)) => a.path == b.path && a.helm == b.helm,
                 (None, Some(_)) | (Some(_), None) => false,
             };
@@ -58,7 +58,7 @@ fn same_objects(a: &Target, b: &Target) -> bool {
     }
 }
 
-/// Whether two targets have a folder in common: one may leave out where the other lies.
+/// Whether two targets share a folder, taking exclusions into account.
 fn same_folders(a: &DirectoryTarget, b: &DirectoryTarget) -> bool {
     let holds = |outer: &DirectoryTarget, inner: &DirectoryTarget| {
         let inner = inner.path.within(&outer.path);
@@ -74,7 +74,7 @@ fn shared(a: Option<&[Label]>, b: Option<&[Label]>) -> bool {
     }
 }
 
-/// Whether some name matches both patterns, of which each may end in `*`.
+/// Whether some name matches both patterns, each of which may end in `*`.
 fn patterns_meet(a: &str, b: &str) -> bool {
     match (a.strip_suffix('*'), b.strip_suffix('*')) {
         (Some(a), Some(b)) => a.starts_with(b) || b.starts_with(a),

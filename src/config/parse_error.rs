@@ -1,4 +1,4 @@
-//! Where in countersign.toml an error stands, and which known key was meant.
+//! Adds a line number and a "did you mean" suggestion to TOML errors.
 
 use super::ConfigError;
 use crate::document::merge_conflict;
@@ -12,7 +12,7 @@ pub(super) fn read_error(text: &str, error: &toml::de::Error) -> ConfigError {
     let message = error.message().to_owned();
     let at = culprit(text, at, &message);
     let line = text.bytes().take(at).filter(|c| *c == b'\n').count() + 1;
-    // The list of known keys says less than the nearest of them.
+    // A suggestion is more useful than the list of all known keys.
     let nearest = nearest(&message);
     let message = if nearest.is_empty() {
         message
@@ -22,8 +22,8 @@ pub(super) fn read_error(text: &str, error: &toml::de::Error) -> ConfigError {
     ConfigError::Read { line, nearest, message }
 }
 
-/// Where the key or value that a message quotes first stands, if the error only names its table:
-/// a target is read as a whole before its kind is known.
+/// The offset of the key or value that the message quotes. serde buffers a target's table until it
+/// knows the kind, so its errors point only at the table.
 fn culprit(text: &str, at: usize, message: &str) -> usize {
     let table = text.get(at..).unwrap_or_default();
     if !table.starts_with('[') {

@@ -1,4 +1,4 @@
-//! A folder of the project that a target or a policy bundle may have.
+//! Validated project-relative paths for targets and policy bundles.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -7,8 +7,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-/// Places that no target lies in, and that are no part of one around them: what decides about plans, and
-/// Git itself.
+/// Paths that control approvals or belong to Git. A target cannot be inside one, and they are
+/// excluded from any target that contains them.
 const RESERVED: [&str; 6] =
     [".git", ".github", "plans", "policies", "trust.json", "countersign.toml"];
 
@@ -18,7 +18,7 @@ const RESERVED: [&str; 6] =
 #[serde(try_from = "String", into = "String")]
 pub struct TargetPath(String);
 
-/// A path that cannot be a folder of the project.
+/// An invalid [`TargetPath`].
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error(
     "{0:?} is not a folder inside the project (relative, `/`-separated, without `..`; `.` is the project itself)"
@@ -26,7 +26,7 @@ pub struct TargetPath(String);
 pub struct PathError(String);
 
 impl TargetPath {
-    /// The project itself.
+    /// The project root.
     pub fn project() -> Self {
         Self(".".to_owned())
     }
@@ -36,18 +36,17 @@ impl TargetPath {
         &self.0
     }
 
-    /// What the paths of its files begin with, seen from the project: empty for the project itself.
+    /// The path with a trailing `/`; empty for the project root.
     pub fn prefix(&self) -> String {
         if self.is_project() { String::new() } else { format!("{}/", self.0) }
     }
 
-    /// Whether it is the project itself.
+    /// Whether this is the project root.
     pub fn is_project(&self) -> bool {
         self.0 == "."
     }
 
-    /// The place that decides about plans, or Git's own, which this folder is or lies in. Letter
-    /// case is no difference: on some file systems it is none.
+    /// The reserved path that this path equals or is inside. Ignores case, as some file systems do.
     pub fn reserved(&self) -> Option<&'static str> {
         let mut parts = self.0.split('/');
         let first = parts.next().unwrap_or_default();
@@ -57,8 +56,8 @@ impl TargetPath {
         RESERVED.iter().find(is).copied().or(git)
     }
 
-    /// The path of this folder as seen from another that holds it, whatever the letter case; empty if
-    /// it is the same folder.
+    /// This path relative to `other`, in lower case. Empty if they are equal ignoring case; `None`
+    /// if it is outside `other`.
     pub fn within(&self, other: &Self) -> Option<String> {
         let (inner, outer) = (self.0.to_lowercase(), other.0.to_lowercase());
         if other.is_project() {
@@ -73,7 +72,7 @@ impl TargetPath {
     }
 }
 
-/// Characters that some file systems pass over: with one of them, `.git` is still `.git`.
+/// Whether some file systems ignore this character in names, so that it could disguise `.git`.
 /// Source: Git, `is_hfs_dotgit` (CVE-2014-9390).
 fn unseen(c: char) -> bool {
     matches!(c, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}')

@@ -1,4 +1,4 @@
-//! Which policies judge, and what they judge.
+//! Policy settings: which bundles are evaluated, and against which input.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -10,20 +10,20 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::TargetPath;
 
-/// Which policies judge.
+/// The policy bundles to evaluate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Policy {
-    /// Folders of the trusted side, after the built-in bundle.
+    /// Policy folders on the trusted side, evaluated after the built-in bundle.
     #[serde(default)]
     pub bundles: Vec<PolicyFolder>,
-    /// Whether the built-in bundle judges too.
+    /// Whether to evaluate the built-in bundle.
     #[serde(default = "super::yes")]
     pub builtin: bool,
 }
 
 impl PolicyInput {
-    /// Every one.
+    /// All variants.
     pub const ALL: [Self; 3] = [Self::Plan, Self::Object, Self::TerraformPlan];
 }
 
@@ -34,18 +34,18 @@ impl Default for Policy {
 }
 
 impl Policy {
-    /// Whether any bundle judges documents of the target's own program.
+    /// Whether any bundle takes OpenTofu or Terraform plan JSON as its input.
     pub fn judges_documents(&self) -> bool {
         self.bundles.iter().any(|bundle| bundle.input == PolicyInput::TerraformPlan)
     }
 
-    /// The folders of policies.
+    /// The paths of the bundles.
     pub fn folders(&self) -> impl Iterator<Item = &TargetPath> {
         self.bundles.iter().map(|bundle| &bundle.path)
     }
 }
 
-/// What `input` is to the rules of a bundle.
+/// The document that a bundle's rules receive as `input`.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
@@ -54,21 +54,21 @@ pub enum PolicyInput {
     /// The plan.
     #[default]
     Plan,
-    /// Each object of the plan as it will be, one after the other: how conftest asks.
+    /// Each object in its planned state, one at a time, as in conftest.
     Object,
-    /// What `show -json` of OpenTofu and Terraform says of a plan, without its secrets. Nothing for plans of
+    /// The `show -json` output of OpenTofu or Terraform, with secrets masked. Does not apply to
     /// other kinds of targets.
     TerraformPlan,
 }
 
-/// A folder of policies: its path alone, or a table.
+/// A policy bundle, configured as a path or a table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PolicyFolder {
     /// The folder.
     pub path: TargetPath,
-    /// What its rules judge.
+    /// The input of its rules.
     pub input: PolicyInput,
-    /// Packages whose rules are asked, `*` standing for anything; empty for all.
+    /// Packages to evaluate; `*` is a wildcard. Empty means all.
     pub namespaces: Vec<String>,
 }
 
@@ -77,10 +77,10 @@ pub struct PolicyFolder {
 struct Table {
     /// The folder.
     path: TargetPath,
-    /// What `input` is to its rules.
+    /// The document that its rules receive as `input`.
     #[serde(default)]
     input: PolicyInput,
-    /// Packages whose rules are asked, with `input = "object"`; `*` stands for anything. All if empty.
+    /// Packages to evaluate with `input = "object"`; `*` is a wildcard. Default: all.
     #[serde(default)]
     namespaces: Vec<String>,
 }

@@ -7,36 +7,37 @@ use super::{Target, TargetPath};
 use crate::document::effect::Renderer;
 use crate::document::ids::Label;
 
-/// What `helm template` is told.
+/// Options for `helm template`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct HelmOptions {
-    /// Name of the release; by default that of the target.
+    /// Release name. Default: the target's name.
     pub release: Option<String>,
-    /// Files of values in the project, the last one first in rank. `FILE#/POINTER` takes them from a place in
-    /// a manifest, such as `apps/shop.yaml#/spec/source/helm/valuesObject` of an Application of Argo CD.
+    /// Values files in the project; later files take precedence. `FILE#/POINTER` reads values from
+    /// inside a manifest, such as `apps/shop.yaml#/spec/source/helm/valuesObject` in an Argo CD
+    /// Application.
     pub values: Vec<String>,
-    /// Version of Kubernetes that the chart is told.
+    /// Kubernetes version passed to the chart.
     pub kube_version: Option<String>,
-    /// API versions that the chart is told, such as `monitoring.coreos.com/v1`.
+    /// API versions passed to the chart, such as `monitoring.coreos.com/v1`.
     pub api_versions: Vec<String>,
 }
 
-/// How the manifests of a target are built.
+/// How a target's manifests are rendered.
 #[derive(Clone, Copy, Debug)]
 pub struct Rendering<'c> {
-    /// What builds them.
+    /// The tool to run.
     pub renderer: Renderer,
-    /// The folder that it is given.
+    /// The source folder.
     pub folder: &'c TargetPath,
-    /// Options of Helm.
+    /// Helm options.
     pub helm: &'c HelmOptions,
-    /// Namespace of objects that name none.
+    /// The default namespace.
     pub namespace: Option<&'c Label>,
 }
 
 impl Target {
-    /// How its manifests are built, if they are.
+    /// The render settings; `None` if the target does not use a renderer.
     pub fn rendering(&self) -> Option<Rendering<'_>> {
         match self {
             Self::Directory(target) => Some(Rendering {
@@ -56,7 +57,7 @@ impl Target {
     }
 }
 
-/// Whether the options fit the renderer.
+/// Checks that the options match the renderer.
 pub(super) fn shape(
     render: Option<Renderer>,
     helm: &HelmOptions,

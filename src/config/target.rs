@@ -1,4 +1,4 @@
-//! What is asked of a target whatever its kind, and answered by the trusted configuration alone.
+//! Queries on any kind of target that need only the trusted configuration.
 
 use super::{DirectoryTarget, Ledger, Target, TargetPath};
 use crate::document::effect::TargetIdentity;
@@ -7,7 +7,8 @@ use crate::document::operation::Action;
 use crate::document::root_module::MODULE_GROUP;
 
 impl Target {
-    /// The folder of the project with its manifests, if it has one. What is built from a folder lies in none.
+    /// The project folder that contains the target's manifests, if any. `None` for rendered
+    /// manifests.
     pub fn folder(&self) -> Option<&TargetPath> {
         match self {
             _ if self.rendering().is_some() => None,
@@ -17,7 +18,7 @@ impl Target {
         }
     }
 
-    /// The target itself, if it is a folder: its files are what is written.
+    /// The directory settings, if this is a directory target.
     pub fn as_directory(&self) -> Option<&DirectoryTarget> {
         match self {
             Self::Directory(target) => Some(target),
@@ -25,7 +26,7 @@ impl Target {
         }
     }
 
-    /// Its own ledger.
+    /// The target's ledger override.
     pub(super) fn ledger(&self) -> Option<&Ledger> {
         match self {
             Self::Directory(target) => target.ledger.as_ref(),
@@ -40,8 +41,8 @@ impl Target {
         self.as_directory().is_none()
     }
 
-    /// Whether looking at it makes something there or starts a program, which whoever is interrupted has to
-    /// delete or end.
+    /// Whether a preview creates remote resources or starts a program, and so needs cleanup after
+    /// an interrupt.
     pub fn is_previewed_by_writing(&self) -> bool {
         match self {
             Self::Cloudformation(_) | Self::Opentofu(_) => true,
@@ -49,7 +50,8 @@ impl Target {
         }
     }
 
-    /// The operation that plans it as it lies there; `None` where somebody has to say what is to change.
+    /// The operation that plans the target from its current files; `None` if it needs explicit
+    /// input.
     pub fn own_operation(&self) -> Option<Action> {
         match self {
             Self::Opentofu(target) => Some(target.operation()),
@@ -57,10 +59,10 @@ impl Target {
         }
     }
 
-    /// Adds what the configuration says about an operation.
+    /// Adds configured values to an operation.
     ///
     /// # Errors
-    /// They contradict each other: how.
+    /// A message if the operation conflicts with the configuration.
     pub fn complete(&self, action: &mut Action) -> Result<(), String> {
         match self {
             Self::Opentofu(target) => target.complete(action),
@@ -78,7 +80,7 @@ impl Target {
         }
     }
 
-    /// Whether it is the one that a plan was made for, as far as that needs no look at it.
+    /// Whether a plan was made for this target, as far as can be checked offline.
     pub fn is(&self, project: &Label, planned: &TargetIdentity) -> bool {
         match (self, planned) {
             (
@@ -126,7 +128,7 @@ impl Target {
         }
     }
 
-    /// It, for people.
+    /// Describes the target for messages.
     pub fn describe(&self, project: &Label) -> String {
         match self {
             Self::Directory(target) => {
@@ -145,7 +147,7 @@ impl Target {
     }
 }
 
-/// The target that a plan was made for, in the words of [`Target::describe`].
+/// Describes a plan's target in the same format as [`Target::describe`].
 pub fn describe_planned(identity: &TargetIdentity) -> String {
     match identity {
         TargetIdentity::Directory { project, path, namespace, render: _ } => {

@@ -1,5 +1,4 @@
-//! What the shape of countersign.toml alone does not show: parts that contradict themselves, and
-//! targets that would hold what decides about plans.
+//! Semantic checks of countersign.toml: inconsistent settings, and targets inside reserved paths.
 
 use super::{
     Config, ConfigError, ConfigPlace, DeploymentMode, Limits, OnFailure, PolicyFolder, PolicyInput,
@@ -21,7 +20,7 @@ pub(super) fn shape(config: &Config) -> Result<(), ConfigError> {
         }
     }
     if config.policy.folders().any(TargetPath::is_project) {
-        let message = "the project itself is no folder of policies".to_owned();
+        let message = "the project root cannot be a policy folder".to_owned();
         return wrong("policy.bundles".to_owned(), message);
     }
     let whole =
@@ -68,7 +67,7 @@ fn secret_shape(config: &Config, secret: &Secret) -> Result<(), String> {
     let sources =
         usize::from(env.is_some()) + usize::from(file.is_some()) + usize::from(command.is_some());
     if sources != 1 {
-        return Err("names not exactly one source; give `env`, `file` or `command`".to_owned());
+        return Err("needs exactly one source; give `env`, `file` or `command`".to_owned());
     }
     if command.as_ref().is_some_and(Vec::is_empty) {
         return Err("its command is empty".to_owned());
@@ -95,12 +94,12 @@ fn secret_shape(config: &Config, secret: &Secret) -> Result<(), String> {
         })
     };
     match pointers.iter().find(|place| !good(place)) {
-        Some(place) => Err(format!("{place:?} is no place like `Secret/shop/db#/data/password`")),
+        Some(place) => Err(format!("{place:?} is not of the form `Secret/shop/db#/data/password`")),
         None => Ok(()),
     }
 }
 
-/// Members that are never left to others.
+/// Fields that identify an object and cannot be ignored.
 const IDENTITY: [&str; 4] = ["/apiVersion", "/kind", "/metadata/name", "/metadata/namespace"];
 
 fn target_shape(target: &Target) -> Result<(), String> {
@@ -115,11 +114,11 @@ fn target_shape(target: &Target) -> Result<(), String> {
                 parts.any(|part| part.is_within(pointer))
             };
             if let Some(pointer) = all.find(around) {
-                return Err(format!("ignore names {pointer:?}, which says what an object is"));
+                return Err(format!("ignore names {pointer:?}, which identifies the object"));
             }
             match target.ignore.keys().find(|key| !is_kind(key)) {
                 Some(key) => Err(format!(
-                    "ignore names {key:?}, which is no kind: write `ConfigMap` or `apps/Deployment`, without a version"
+                    "ignore names {key:?}, which is not a kind: write `ConfigMap` or `apps/Deployment`, without a version"
                 )),
                 None => Ok(()),
             }
@@ -152,7 +151,7 @@ fn target_shape(target: &Target) -> Result<(), String> {
     }
 }
 
-/// An address that secret values can be sent to: by HTTPS, or to this machine.
+/// Checks that a URL is safe to send secrets to: HTTPS, or HTTP to localhost.
 pub(super) fn address(endpoint: &str) -> Result<(), String> {
     let here = |rest: &str| {
         let host = rest.split(['/', '?', '#']).next().unwrap_or_default();
@@ -163,12 +162,12 @@ pub(super) fn address(endpoint: &str) -> Result<(), String> {
         (Some(rest), _) if !rest.is_empty() => Ok(()),
         (_, Some(rest)) if here(rest) => Ok(()),
         _ => {
-            Err(format!("endpoint {endpoint:?} is no `https://` address, nor one of this machine"))
+            Err(format!("endpoint {endpoint:?} must use `https://` or point to localhost"))
         }
     }
 }
 
-/// Whether this is `Kind` or `group/Kind`. A version in it would match nothing, ever.
+/// Whether this is `Kind` or `group/Kind`. A key with a version would never match.
 fn is_kind(key: &str) -> bool {
     let (group, kind) = key.split_once('/').unwrap_or(("", key));
     let version =
@@ -177,7 +176,7 @@ fn is_kind(key: &str) -> bool {
     good && (!version || group.contains('.'))
 }
 
-/// The way to a cluster and both halves of its identity are there: one that is left empty pins
+/// Checks that the context, the cluster UID and the CA digest are set. An empty value would pin
 /// nothing.
 pub(super) fn pinned(context: &str, cluster: &str, ca: &str) -> Result<(), String> {
     let init = "`countersign init --context NAME` prints the lines of a cluster";
@@ -208,8 +207,8 @@ fn limits(limits: &Limits) -> Result<(), ConfigError> {
     Err(ConfigError::Shape { part: "limits".to_owned(), message })
 }
 
-/// No target lies in what decides about plans: the files of this project, Git's own, and the folders of
-/// policies. Where a target holds one of them, it is no part of the target.
+/// Checks that no target is inside a reserved path or a policy folder. A target may contain such
+/// paths; they are then excluded from it.
 pub(super) fn reserved(config: &Config) -> Result<(), ConfigError> {
     for (environment, inner) in &config.environments {
         for (name, target) in &inner.targets {
