@@ -1,6 +1,6 @@
-//! A client of ssh-agent: lists Ed25519 keys and has one of them sign. What comes back is bounded,
-//! waited for only so long, and verified before it is believed.
-//! Protocol: draft-ietf-sshm-ssh-agent, sections 3.5 (list) and 3.6 (sign).
+//! An ssh-agent client that lists Ed25519 keys and requests signatures. Responses have size and
+//! time limits, and signatures are verified. Protocol: draft-ietf-sshm-ssh-agent, sections 3.5
+//! (list) and 3.6 (sign).
 
 use std::io::{Read as _, Write as _};
 use std::os::unix::net::UnixStream;
@@ -16,11 +16,11 @@ use crate::trust::key::{ED25519, PublicKey};
 use crate::trust::sign::{Sign, SignError};
 use crate::trust::ssh_wire::{self, Misframed, Wire, push_string};
 
-/// Most bytes of a request or an answer (OpenSSH's own limit, `AGENT_MAX_LEN`).
+/// Maximum size of a request or response, in bytes (OpenSSH's `AGENT_MAX_LEN`).
 const MAX_MESSAGE: u32 = 256 << 10;
-/// How long the list of keys is waited for.
+/// Timeout for listing keys.
 const LIST: Duration = Duration::from_secs(5);
-/// How long a signature is waited for: a person may have to confirm it (`ssh-add -c`).
+/// Timeout for signing. The user may have to confirm the request (`ssh-add -c`).
 const SIGN: Duration = Duration::from_secs(60);
 
 const FAILURE: u8 = 5;
@@ -29,57 +29,57 @@ const IDENTITIES_ANSWER: u8 = 12;
 const SIGN_REQUEST: u8 = 13;
 const SIGN_RESPONSE: u8 = 14;
 
-/// Why the agent was of no use.
+/// An error communicating with ssh-agent.
 #[derive(Debug, Error)]
 pub enum AgentError {
-    /// The socket is not one to trust.
+    /// The socket is missing or insecure.
     #[error("the socket of the agent cannot be used")]
     Socket(#[source] FileError),
-    /// Nobody listens, or the connection broke.
+    /// The connection failed or was lost.
     #[error("the agent at {path} cannot be reached", path = .path.display())]
     Connection {
         /// The socket.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
-    /// It did not answer.
+    /// The request timed out.
     #[error("the agent at {path} did not answer within {seconds} seconds", path = .path.display())]
     Silent {
         /// The socket.
         path: PathBuf,
-        /// How long it was waited for.
+        /// The timeout.
         seconds: u64,
     },
-    /// An answer longer than any it has reason to give.
+    /// The response exceeds the size limit.
     #[error("the agent at {path} answers with {bytes} bytes; at most {MAX_MESSAGE} are read", path = .path.display())]
     TooLarge {
         /// The socket.
         path: PathBuf,
-        /// How many it announced.
+        /// The announced length.
         bytes: u32,
     },
-    /// A message longer than an agent reads.
+    /// The request exceeds the agent's size limit.
     #[error(
         "{bytes} bytes are too many for an agent to sign, which reads {MAX_MESSAGE}; sign with a key file"
     )]
     MessageTooLarge {
-        /// How many there are, with the frame around them.
+        /// The request's size, including framing.
         bytes: usize,
     },
-    /// Not an answer to what was asked.
-    #[error("the agent at {path} gives no proper answer", path = .path.display())]
+    /// The response is malformed or of the wrong type.
+    #[error("the agent at {path} sent an invalid response", path = .path.display())]
     Answer {
         /// The socket.
         path: PathBuf,
     },
-    /// It will not list its keys.
+    /// The agent refused to list its keys.
     #[error("the agent at {path} refuses to list its keys; it may be locked (ssh-add -X)", path = .path.display())]
     ListRefused {
         /// The socket.
         path: PathBuf,
     },
-    /// It has the key, and does not sign with it.
+    /// The agent has the key but refused to sign.
     #[error(
         "the agent refuses to sign with {key}: it was not confirmed, or may be used for some hosts only (ssh-add -h)"
     )]
@@ -87,13 +87,13 @@ pub enum AgentError {
         /// The key.
         key: Fingerprint,
     },
-    /// A signature that is not by this key over this message.
+    /// The signature does not verify against the key and message.
     #[error("the agent gave a signature that is not by {key}")]
     WrongSignature {
         /// The key that was asked for.
         key: Fingerprint,
     },
-    /// It does not have the key.
+    /// The agent does not have the key.
     #[error("the agent at {path} has no Ed25519 key {key}", path = .path.display())]
     NoKey {
         /// The socket.
@@ -103,7 +103,7 @@ pub enum AgentError {
     },
 }
 
-/// An agent that listens at a socket.
+/// An ssh-agent listening on a Unix socket.
 #[derive(Clone, Debug)]
 pub struct Agent {
     path: PathBuf,
@@ -111,22 +111,22 @@ pub struct Agent {
     sign: Duration,
 }
 
-/// What an agent holds.
+/// The keys loaded in an agent.
 #[derive(Clone, Debug)]
 pub struct Holding {
-    /// Its Ed25519 keys that can be enrolled, in its order, each with its comment (untrusted text).
+    /// Usable Ed25519 keys in the agent's order, each with its untrusted comment.
     pub keys: Vec<(PublicKey, String)>,
     /// How many other keys it has.
     pub others: usize,
 }
 
 impl Agent {
-    /// The agent at this socket. Nothing is opened yet.
+    /// Creates a client for this socket without connecting.
     pub fn at(path: &Path) -> Self {
         Self { path: path.to_owned(), list: LIST, sign: SIGN }
     }
 
-    /// Waits no longer than this for any answer.
+    /// Sets the timeout of all requests.
     #[must_use]
     pub fn with_patience(self, patience: Duration) -> Self {
         Self { path: self.path, list: patience, sign: patience }
@@ -137,7 +137,7 @@ impl Agent {
         &self.path
     }
 
-    /// What it holds.
+    /// Lists the agent's keys.
     ///
     /// # Errors
     /// [`AgentError`].
@@ -155,7 +155,7 @@ impl Agent {
             let blob = wire.string().map_err(broken)?;
             let comment = String::from_utf8_lossy(wire.string().map_err(broken)?).into_owned();
             match PublicKey::from_blob(blob) {
-                // A security key does not sign what this would ask for; `ssh-keygen` works with it.
+                // Security keys use a different signature format and sign through `ssh-keygen`.
                 Ok(key) if !key.is_security_key() => holding.keys.push((key, comment)),
                 Ok(_) | Err(_) => holding.others += 1,
             }
@@ -164,7 +164,7 @@ impl Agent {
         Ok(holding)
     }
 
-    /// The key with this fingerprint, as something that signs.
+    /// Returns a signer for the key with this fingerprint.
     ///
     /// # Errors
     /// [`AgentError::NoKey`] if the agent does not have it.
@@ -202,7 +202,7 @@ impl Agent {
         }
     }
 
-    /// One request, one answer, on a connection of its own.
+    /// Sends one request on a new connection and reads the response.
     fn ask(&self, request: &[u8], patience: Duration) -> Result<Vec<u8>, AgentError> {
         if request.len() > usize::try_from(MAX_MESSAGE).unwrap_or_default() {
             return Err(AgentError::MessageTooLarge { bytes: request.len() });
@@ -223,7 +223,8 @@ impl Agent {
         push_string(&mut framed, request);
         stream.write_all(&framed).map_err(failed)?;
 
-        // The time left is set again before each read, so that a slow drip gains nothing.
+        // Recompute the timeout before each read, so that a trickle of bytes cannot extend the
+        // deadline.
         let mut fill = |buffer: &mut [u8]| {
             let mut rest = buffer;
             while !rest.is_empty() {
@@ -250,7 +251,7 @@ impl Agent {
     }
 }
 
-/// One key of an agent.
+/// Signs with one of an agent's keys.
 #[derive(Clone, Debug)]
 pub struct AgentSigner {
     agent: Agent,

@@ -1,5 +1,5 @@
-//! A setting that holds the text of a key file, or the path of one: its value reaches no message,
-//! since what was meant as a path may be a secret in a spelling that nobody foresaw.
+//! Reads a private key from an environment variable that contains the key or its path. Errors never
+//! include the value, because an apparent path may be a key in an unexpected encoding.
 
 use std::path::Path;
 
@@ -13,27 +13,27 @@ use super::passphrase::Ask;
 use super::signer::SignerError;
 use crate::files::{self, FileError};
 
-/// Longest value that is taken for a path, in bytes. The shortest key file has about 390, and in
-/// base64 more than this.
+/// Maximum length of a value that is treated as a path, in bytes. The shortest key file has about
+/// 390 bytes, and exceeds this limit when base64-encoded.
 const LONGEST_PATH: usize = 512;
 
-/// Why a setting gives no key. Names the setting, never what it holds.
+/// An error reading a key from a variable. Includes the variable's name, never its value.
 #[derive(Debug, Error)]
 pub enum SettingError {
-    /// It looks like a key, in a form that is not read.
+    /// The value looks like a key in an unsupported format.
     #[error(
         "{name} holds something that is neither the text of an OpenSSH private key, first line first, nor a path"
     )]
     Neither {
-        /// Name of the setting.
+        /// The variable's name.
         name: String,
     },
     /// It names a file that cannot be used.
     #[error("the file that {name} names cannot be used as a key")]
     File {
-        /// Name of the setting.
+        /// The variable's name.
         name: String,
-        /// Why, without the path.
+        /// The underlying error, without the path.
         source: Withheld,
     },
 }
@@ -41,18 +41,18 @@ pub enum SettingError {
 /// A [`FileError`] without its path.
 #[derive(Debug, Error)]
 pub enum Withheld {
-    /// The system refused.
+    /// An I/O error.
     #[error("it cannot be {verb}")]
     System {
-        /// What was tried.
+        /// The attempted operation.
         verb: &'static str,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
-    /// It is no plain file, or not its owner's alone.
+    /// The file is not a regular file, or is not private.
     #[error("it {0}")]
     State(&'static str),
-    /// It is no key file: those are small.
+    /// The file exceeds the size limit.
     #[error("it is larger than {0} bytes, the most that is read")]
     TooLarge(u64),
 }
@@ -63,16 +63,16 @@ impl From<FileError> for Withheld {
             FileError::System { path: _, verb, source } => Self::System { verb, source },
             FileError::Unsynced { path: _, source } => Self::System { verb: "read", source },
             FileError::Exposed { path: _, what } => Self::State(what),
-            FileError::Surprise { .. } => Self::State("is no plain file"),
+            FileError::Surprise { .. } => Self::State("is not a plain file"),
             FileError::TooLarge { path: _, most } => Self::TooLarge(most),
             FileError::Exists { .. } | FileError::Changed { .. } => Self::State("was changed"),
         }
     }
 }
 
-/// The key of a setting. `name` is what the setting is called; a passphrase is asked for by it.
+/// Reads the key from a variable's value. `name` appears in errors and the passphrase prompt.
 pub(super) fn read(name: &str, value: &str, ask: &mut Ask<'_>) -> Result<SecretKey, SignerError> {
-    // A shell or a secret store that puts something in front must not turn a key into a path.
+    // Whitespace or a BOM added by a shell or secret store must not make a key look like a path.
     let value = value.trim_start_matches(|c: char| c.is_whitespace() || c == '\u{feff}');
     let parse = |text: &[u8], ask: &mut Ask<'_>| SecretKey::parse(text, Path::new(name), ask);
     if value.starts_with("-----BEGIN") {
@@ -89,7 +89,7 @@ pub(super) fn read(name: &str, value: &str, ask: &mut Ask<'_>) -> Result<SecretK
     parse(&text, ask).map_err(SignerError::File)
 }
 
-/// Whether a text that should be a path may be a private key, or a part of one.
+/// Whether a supposed path could be a private key, or part of one.
 pub(super) fn is_secret(text: &str) -> bool {
     text.len() > LONGEST_PATH
         || text.contains(['\n', '\r'])
@@ -99,14 +99,14 @@ pub(super) fn is_secret(text: &str) -> bool {
         || is_token(text)
 }
 
-/// Whether the text is one long word, as 32 bytes are in hexadecimal or base64. A path of that
-/// length has a slash or a dot.
+/// Whether the text is one long token, like 32 bytes in hexadecimal or base64. A path of that
+/// length would contain a slash or a dot.
 fn is_token(text: &str) -> bool {
     text.len() >= 40
         && text.bytes().all(|c| c.is_ascii_alphanumeric() || matches!(c, b'+' | b'-' | b'_' | b'='))
 }
 
-/// Whether the text begins as a key file, or the inside of one, does in base64 of either alphabet.
+/// Whether the text starts like a key file or key blob in standard or URL-safe base64.
 fn is_encoded(text: &str) -> bool {
     let spelled = |c: char| match c {
         '-' => Some('+'),

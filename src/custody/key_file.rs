@@ -1,5 +1,5 @@
-//! Ed25519 private keys in the OpenSSH format: read only from a file that is its owner's alone,
-//! made only outside every Git work tree, and never over an existing file.
+//! Ed25519 private keys in OpenSSH format. Key files must be private to their owner. New keys are
+//! never created inside a Git work tree or over an existing file.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -19,26 +19,26 @@ use crate::trust::key::{ED25519, KeyError, PublicKey};
 use crate::trust::sign::{Sign, SignError};
 use crate::trust::ssh_wire::Wire;
 
-/// Most bytes of a key file.
+/// Maximum size of a key file, in bytes.
 pub(super) const MAX_BYTES: u64 = 64 << 10;
-/// Most rounds of the key derivation: a file must not keep the program busy for minutes.
-/// `ssh-keygen` writes 16 or 24, unless `-a` says another number; 1,000 take about 20 seconds.
+/// Maximum key derivation rounds, so that a file cannot stall the program for minutes. `ssh-keygen`
+/// uses 16 or 24 unless `-a` is given; 1,000 take about 20 seconds.
 const MAX_ROUNDS: u32 = 1_000;
 
 const BEGIN: &str = "-----BEGIN OPENSSH PRIVATE KEY-----";
 const END: &str = "-----END OPENSSH PRIVATE KEY-----";
 const MAGIC: &[u8] = b"openssh-key-v1\0";
 
-/// Why a private key is not read or made.
+/// An error reading or creating a private key.
 #[derive(Debug, Error)]
 pub enum KeyFileError {
     /// The file cannot be used.
     #[error("the key file cannot be used")]
     File(#[source] FileError),
-    /// A key would be committed sooner or later.
-    #[error("{path} lies in the Git work tree {tree}; keys are kept outside", path = .path.display(), tree = .tree.display())]
+    /// The path is in a Git work tree, where the key could be committed by accident.
+    #[error("{path} is inside the Git work tree {tree}; store keys outside it", path = .path.display(), tree = .tree.display())]
     WorkTree {
-        /// Where the key was to go.
+        /// The requested path.
         path: PathBuf,
         /// The work tree.
         tree: PathBuf,
@@ -46,20 +46,20 @@ pub enum KeyFileError {
     /// Not a private key in the OpenSSH format.
     #[error("{path} is {found}, not an OpenSSH private key", path = .path.display())]
     Format {
-        /// The file, or the name of what held the text.
+        /// The file, or the variable that contained the text.
         path: PathBuf,
-        /// What it is.
+        /// The detected format.
         found: &'static str,
     },
-    /// A private key, and damaged.
+    /// The key file is corrupt.
     #[error("{path} is damaged", path = .path.display())]
     Damaged {
         /// The file.
         path: PathBuf,
-        /// What was found.
+        /// The parser's error.
         source: ssh_key::Error,
     },
-    /// A key of another kind.
+    /// The key is not an Ed25519 key.
     #[error("{path} holds a key of kind {kind}; only ssh-ed25519 keys sign (ssh-keygen -t ed25519 makes one)", path = .path.display())]
     Kind {
         /// The file.
@@ -67,7 +67,7 @@ pub enum KeyFileError {
         /// Its kind.
         kind: String,
     },
-    /// An encrypted key, and nobody gave the passphrase.
+    /// The key is encrypted and no passphrase was given.
     #[error("{path} is encrypted", path = .path.display())]
     Passphrase {
         /// The file.
@@ -75,32 +75,32 @@ pub enum KeyFileError {
         /// Why there is no passphrase.
         source: Unanswered,
     },
-    /// The passphrase does not open it.
+    /// The passphrase is wrong.
     #[error("the passphrase does not open {path}", path = .path.display())]
     WrongPassphrase {
         /// The file.
         path: PathBuf,
     },
-    /// A derivation that would take minutes.
-    #[error("{path} asks for {rounds} rounds of key derivation; at most {MAX_ROUNDS} are done", path = .path.display())]
+    /// The key derivation would take too long.
+    #[error("{path} asks for {rounds} rounds of key derivation; at most {MAX_ROUNDS} are allowed", path = .path.display())]
     Rounds {
         /// The file.
         path: PathBuf,
-        /// How many it asks for.
+        /// The number of rounds in the file.
         rounds: u32,
     },
-    /// The public half in the file is not that of the private half.
+    /// The file's public key does not match its private key.
     #[error("the public key in {path} does not belong to its private key", path = .path.display())]
     Halves {
         /// The file.
         path: PathBuf,
     },
-    /// The public half could not be enrolled.
+    /// The public key is not acceptable.
     #[error("the key in {path} is refused", path = .path.display())]
     Refused {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: KeyError,
     },
 }
@@ -112,10 +112,10 @@ pub struct SecretKey {
 }
 
 impl SecretKey {
-    /// The key of this seed (RFC 8032, section 5.1.5).
+    /// Derives a key from a seed (RFC 8032, section 5.1.5).
     ///
     /// # Errors
-    /// [`KeyError`] never in practice: the key of a seed is of prime order.
+    /// [`KeyError`] in theory only: a key derived from a seed has prime order.
     pub fn from_seed(seed: &[u8; 32]) -> Result<Self, KeyError> {
         let signing = SigningKey::from_bytes(seed);
         let public = PublicKey::from_bytes(signing.verifying_key().as_bytes())?;
@@ -131,7 +131,7 @@ impl SecretKey {
         Self::parse(&bytes, path, ask)
     }
 
-    /// Reads the text of a key file; `name` says in messages where it came from.
+    /// Parses the contents of a key file. `name` identifies the source in errors.
     ///
     /// # Errors
     /// [`KeyFileError`].
@@ -140,7 +140,7 @@ impl SecretKey {
         if let Some(found) = other_format(text) {
             return Err(KeyFileError::Format { path: path(), found });
         }
-        // Named before a passphrase is asked for in vain.
+        // Reject unsupported key types before prompting for a passphrase.
         if let Some(kind) = other_kind(text) {
             return Err(KeyFileError::Kind { path: path(), kind });
         }
@@ -153,15 +153,15 @@ impl SecretKey {
         let seed = Zeroizing::new(pair.private.to_bytes());
         let secret = Self::from_seed(&seed)
             .map_err(|source| KeyFileError::Refused { path: path(), source })?;
-        // The public half in the file is not believed: signing with a false one leaks the key.
+        // Do not trust the stored public key: signing with a wrong one leaks the private key.
         if secret.public.as_bytes() != pair.public.as_ref() {
             return Err(KeyFileError::Halves { path: path() });
         }
         Ok(secret)
     }
 
-    /// Makes a key pair of `seed`: `name` with the private half, unencrypted and its owner's alone,
-    /// and `name.pub`. Neither may be there yet.
+    /// Writes the key pair for `seed`: the private key to `name`, unencrypted and owner-only, and
+    /// the public key to `name.pub`. Neither file may exist.
     ///
     /// # Errors
     /// [`KeyFileError::WorkTree`] inside a Git work tree; [`KeyFileError::File`] if a file exists.
@@ -197,7 +197,7 @@ impl SecretKey {
     }
 }
 
-/// Refuses a place for a secret that Git could pick up.
+/// Rejects a path for a secret that is inside a Git work tree.
 pub(super) fn outside_work_trees(path: &Path) -> Result<(), KeyFileError> {
     match files::git_work_tree_above(path).map_err(KeyFileError::File)? {
         Some(tree) => Err(KeyFileError::WorkTree { path: path.to_owned(), tree }),
@@ -215,7 +215,7 @@ fn decrypt(key: &PrivateKey, name: &Path, ask: &mut Ask<'_>) -> Result<PrivateKe
     let passphrase =
         ask(name).map_err(|source| KeyFileError::Passphrase { path: path(), source })?;
     key.decrypt(passphrase.as_bytes()).map_err(|source| {
-        // The two check numbers differ: what a wrong passphrase looks like.
+        // A wrong passphrase shows up as a mismatch of the two check integers.
         match source == ssh_key::Error::Crypto {
             true => KeyFileError::WrongPassphrase { path: path() },
             false => KeyFileError::Damaged { path: path(), source },
@@ -223,7 +223,7 @@ fn decrypt(key: &PrivateKey, name: &Path, ask: &mut Ask<'_>) -> Result<PrivateKe
     })
 }
 
-/// What a text is that does not begin as a private key of OpenSSH does.
+/// Describes the format of text that is not an OpenSSH private key.
 fn other_format(text: &[u8]) -> Option<&'static str> {
     let begins = |with: &str| text.starts_with(with.as_bytes());
     if begins(BEGIN) {
@@ -239,8 +239,8 @@ fn other_format(text: &[u8]) -> Option<&'static str> {
     }
 }
 
-/// The kind of a well-framed key that is not Ed25519, from its public half, which is never
-/// encrypted (OpenSSH, PROTOCOL.key, section 1). The parser of the key knows only some kinds.
+/// The type of a well-formed key that is not Ed25519. Read from the unencrypted public key
+/// (OpenSSH, PROTOCOL.key, section 1), because the key parser knows only some types.
 fn other_kind(text: &[u8]) -> Option<String> {
     let text = std::str::from_utf8(text).ok()?;
     let body = text.trim_end().strip_prefix(BEGIN)?.strip_suffix(END)?;
@@ -254,7 +254,7 @@ fn other_kind(text: &[u8]) -> Option<String> {
     let _how_many = wire.uint32().ok()?;
     let kind = Wire::new(wire.string().ok()?).string().ok()?;
     let kind = std::str::from_utf8(kind).ok()?;
-    // It is shown. In a file that was mangled, anything may stand in its place.
+    // The type appears in errors, and a corrupt file could have anything in this field.
     let plain = kind.bytes().all(|c| c.is_ascii_alphanumeric() || b"-@._".contains(&c));
     let known = ["ssh-", "ecdsa-", "sk-", "rsa-"].iter().any(|start| kind.starts_with(start));
     (plain && known && kind.len() <= 64 && kind != ED25519).then(|| kind.to_owned())

@@ -1,5 +1,5 @@
-//! Text that may leave this machine. A [`Masker`] takes out values that it knows, and what has the shape of a
-//! secret; [`Masked`] is what is left, and the only text that a model, an agent or a log file is given.
+//! Masks text before it leaves this machine. A [`Masker`] removes known secret values and anything
+//! that looks like a secret. Models, agents and log files receive only [`Masked`] text.
 //!
 //! ```compile_fail
 //! // No other text becomes one.
@@ -18,10 +18,10 @@ use zeroize::Zeroizing;
 use super::vault::spellings;
 use crate::document::ids::Digest;
 
-/// Values that are shorter than this cannot be told from other text.
+/// Shorter values cannot be distinguished from ordinary text.
 const SHORTEST: usize = 6;
 
-/// See the module.
+/// Text from which secrets have been removed.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Masked(String);
 
@@ -31,12 +31,12 @@ impl Masked {
         &self.0
     }
 
-    /// Our own words, which hold no value.
+    /// Wraps a string literal, which contains no secrets.
     pub fn words(text: &'static str) -> Self {
         Self(text.to_owned())
     }
 
-    /// Texts, one after the other.
+    /// Concatenates masked texts.
     pub fn joined<'m>(parts: impl IntoIterator<Item = &'m Self>) -> Self {
         Self(parts.into_iter().map(Self::as_str).collect())
     }
@@ -54,27 +54,28 @@ impl fmt::Debug for Masked {
     }
 }
 
-/// Takes secrets out of texts. One value has the same number in all of them, so that a reader sees which
-/// are equal, and nothing else of it.
+/// Replaces secrets with numbered placeholders. Equal values get the same number across calls,
+/// which reveals their equality and nothing else.
 pub struct Masker {
-    /// Those of this masker alone.
+    /// Secret values known only to this masker.
     own: Vec<Zeroizing<Vec<u8>>>,
     search: Mutex<Search>,
     numbers: Mutex<HashMap<Digest, usize>>,
 }
 
-/// Finds known values.
+/// A cached matcher for known secret values.
 #[derive(Default)]
 struct Search {
-    /// How many values were remembered when it was made.
+    /// The number of registered secrets when the matcher was built.
     remembered: usize,
     known: Option<Arc<AhoCorasick>>,
 }
 
-/// Values that this process has read from the sources of secrets: whatever it writes later can repeat them.
+/// Every value that this process has read from a secret source. Any later output could contain
+/// them.
 static REMEMBERED: RwLock<Vec<Zeroizing<Vec<u8>>>> = RwLock::new(Vec::new());
 
-/// From now on, every masker knows this value.
+/// Registers a secret value with all current and future maskers.
 pub(in crate::custody) fn remember(value: &[u8]) {
     let mut all = REMEMBERED.write().unwrap_or_else(PoisonError::into_inner);
     if !all.iter().any(|known| known.as_slice() == value) {
@@ -83,14 +84,14 @@ pub(in crate::custody) fn remember(value: &[u8]) {
 }
 
 impl Masker {
-    /// One that knows these values, however a program spells them, besides the shapes.
+    /// Creates a masker that also hides these values and their common encodings.
     pub fn knowing<'v>(values: impl IntoIterator<Item = &'v [u8]>) -> Self {
         let own = values.into_iter().map(|value| Zeroizing::new(value.to_vec())).collect();
         let search = Search { remembered: usize::MAX, known: None };
         Self { own, search: Mutex::new(search), numbers: Mutex::default() }
     }
 
-    /// The search for every value that is known by now.
+    /// The matcher for all known values, rebuilt if more have been registered.
     fn known(&self) -> Option<Arc<AhoCorasick>> {
         let remembered = REMEMBERED.read().unwrap_or_else(PoisonError::into_inner);
         let mut search = self.search.lock().unwrap_or_else(PoisonError::into_inner);
@@ -103,7 +104,7 @@ impl Masker {
                 .collect();
             let mut builder = AhoCorasick::builder();
             builder.match_kind(MatchKind::LeftmostLongest);
-            // More values than it can hold: no program has them.
+            // Building fails only at a pattern count that is unreachable in practice.
             let built = builder.build(spelled.iter().map(|one| one.as_slice())).ok();
             search.known = built.filter(|_| !spelled.is_empty()).map(Arc::new);
             search.remembered = remembered.len();
@@ -111,7 +112,8 @@ impl Masker {
         search.known.clone()
     }
 
-    /// What somebody wrote: a log, a message, a question. Names such as `password` hide what follows them.
+    /// Masks free text, such as a log, message or question. Also hides values that follow names
+    /// such as `password`.
     pub fn text(&self, text: &str) -> Masked {
         let mut found = self.certain(text);
         for shape in NAMED.iter() {
@@ -121,25 +123,25 @@ impl Masker {
         self.without(text, found)
     }
 
-    /// What this program wrote of things that have no secret among their members: names stay, such as
-    /// `secretName: web-tls`.
+    /// Masks text that Countersign generated from non-secret fields. Does not mask by field name,
+    /// so `secretName: web-tls` is kept.
     pub fn facts(&self, text: &str) -> Masked {
         self.without(text, self.certain(text))
     }
 
-    /// How many values were taken out so far.
+    /// The number of distinct values hidden so far.
     pub fn count(&self) -> usize {
         self.numbers.lock().unwrap_or_else(PoisonError::into_inner).len()
     }
 
-    /// Known values, and what is a secret wherever it stands.
+    /// Byte ranges of known values and of patterns that are secret in any context.
     fn certain(&self, text: &str) -> Vec<(usize, usize)> {
         let search = self.known();
         let known = search.iter().flat_map(|known| known.find_iter(text));
         let mut found: Vec<(usize, usize)> = known.map(|one| (one.start(), one.end())).collect();
         for shape in SHAPES.iter() {
             let values = shape.captures_iter(text).filter_map(|shape| value_of(&shape));
-            // An image with its digest is no user at a host.
+            // `image@sha256:…` is not `user@host`.
             let digest =
                 |end: usize| text.get(end..).is_some_and(|rest| rest.starts_with("@sha256:"));
             found.extend(values.filter(|(_, end)| !digest(*end)));
@@ -186,18 +188,19 @@ impl fmt::Debug for Masker {
     }
 }
 
-/// The place of the first group that matched.
+/// The byte range of the first capture group that matched.
 fn value_of(found: &Captures<'_>) -> Option<(usize, usize)> {
     found.iter().skip(1).flatten().next().map(|value| (value.start(), value.end()))
 }
 
-/// What was taken out before.
+/// Whether the value is a placeholder from an earlier pass.
 fn is_hidden(value: &str) -> bool {
     let number = value.strip_prefix("<hidden ").map(|rest| rest.trim_end_matches('>'));
     number.is_some_and(|number| number.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
-/// Whether a value after a telling name says that there is none, or what became of it.
+/// Whether the value after a secret-like name is too short, already masked, or a word such as
+/// `null` or `expired`.
 fn is_harmless(text: &str, start: usize, end: usize) -> bool {
     let value = text.get(start..end).unwrap_or_default();
     let words = [
@@ -225,8 +228,8 @@ fn is_harmless(text: &str, start: usize, end: usize) -> bool {
     value.len() < 3 || is_hidden(value) || words.iter().any(|word| value.eq_ignore_ascii_case(word))
 }
 
-/// Whether a part of it has letters of both cases that belong to no word. `WebServer12AB34CD` and
-/// `shop-Web-1UK2ODI1ABCDE` are names, and paths have short parts.
+/// Whether a long segment has mixed-case letters that mostly form no words. This excludes names
+/// like `WebServer12AB34CD` and `shop-Web-1UK2ODI1ABCDE`, and paths, whose segments are short.
 fn is_random(word: &str) -> bool {
     let is_random = |part: &str| {
         let count = |kind: fn(&u8) -> bool| part.bytes().filter(kind).count();
@@ -240,15 +243,15 @@ fn is_random(word: &str) -> bool {
         && word.split(['-', '_', '/', '+', '=']).any(is_random)
 }
 
-/// Long runs of the letters of base64.
+/// Long runs of base64 characters.
 static WORD: LazyLock<Regex> = LazyLock::new(|| pattern(r"[A-Za-z0-9+/_=-]{20,}"));
-/// A word within a name in mixed case.
+/// A word inside a mixed-case name.
 static SPOKEN: LazyLock<Regex> = LazyLock::new(|| pattern(r"[A-Z]?[a-z]{3,}"));
 
-/// What is a secret wherever it stands; the group is the value.
+/// Patterns that are secret in any context. The capture group is the value.
 static SHAPES: LazyLock<[Regex; 6]> = LazyLock::new(|| {
     [
-        // Users and passwords in addresses: whatever stands before the last `@`, if it has a colon.
+        // Credentials in URLs: everything before the last `@`, if it contains a colon.
         pattern(r#"[A-Za-z][A-Za-z0-9+.-]*://([^\s/"'<>]+|[^\s"'<>]+:[^\s"'<>]+)@"#),
         pattern(r"(?i)\b(?:bearer|basic)\s+([A-Za-z0-9._~+/=-]{8,})"),
         pattern(
@@ -256,18 +259,18 @@ static SHAPES: LazyLock<[Regex; 6]> = LazyLock::new(|| {
         ),
         // JSON Web Tokens.
         pattern(r"\b(eyJ[A-Za-z0-9_-]{5,}(?:\.[A-Za-z0-9_-]*)+)"),
-        // How well-known services begin theirs.
+        // Token prefixes of well-known services.
         pattern(
             r"\b((?:AKIA|ASIA|AIza|gh[pousr]_|github_pat_|glpat-|xox[abeprs]-|sk-|npm_|dckr_pat_|hvs\.|SG\.)[A-Za-z0-9_.-]{10,})",
         ),
-        // Headers that are secret as a whole.
+        // Headers whose entire value is secret.
         pattern(
             r#"(?i)\b(?:(?:proxy-)?authorization|(?:set-)?cookie|x-api-key)\\?["']?\s*[:=]\s*\\?["']?([^"'\r\n\\]+)"#,
         ),
     ]
 });
 
-/// Names that tell what follows them; the group is the value.
+/// Patterns for values that follow a secret-like name. The capture group is the value.
 static NAMED: LazyLock<[Regex; 4]> = LazyLock::new(|| {
     // At the end of a name: `DB_PASSWORD`, `apiKey`, `pass`; not `passed` or `max_tokens`.
     let name = concat!(
@@ -276,14 +279,14 @@ static NAMED: LazyLock<[Regex; 4]> = LazyLock::new(|| {
         r"|(?:[\w.-]*[_.-])?(?:pass|pwd|auth|token|sid)|[a-z]+Token)",
     );
     let quote = r#"\\?["']?"#;
-    // In JSON within JSON, in quotes of either kind, or a single word, which can begin with what was taken out.
+    // A string in nested JSON, a quoted string, or a bare word that may include placeholders.
     let value = r#"(?:\\"((?:[^"\\]|\\\\.)+)|"((?:[^"\\]|\\.)+)|'([^']+)|((?:<hidden \d+>|[^\s"',;&)}\]\\])+))"#;
     [
         pattern(&format!(r"(?i)\b{name}{quote}\s*(?:=>|:=|[:=])\s*{value}")),
-        // Options, also as a list of arguments.
+        // Command-line options, including in argument arrays.
         pattern(&format!(r#"(?i)--?{name}{quote}\s*,?\s+{value}"#)),
         pattern(r"(?i)\b(?:password|passphrase)\s+(?:is|was)\s+((?:<hidden \d+>|\S)+)"),
-        // How some programs take them.
+        // Password syntax of SQL, curl and mysql.
         pattern(
             r#"(?i)\bidentified\s+by\s+["']([^"']+)|\bcurl\b[^\n]*?\s(?:-u|--user)\s*(\S+:\S+)|\bmysql\w*\b[^\n]*?\s-p((?:<hidden \d+>|\S)+)"#,
         ),
@@ -291,7 +294,7 @@ static NAMED: LazyLock<[Regex; 4]> = LazyLock::new(|| {
 });
 
 fn pattern(text: &str) -> Regex {
-    // Every one is compiled by a test; one that were wrong would hide all text rather than none.
+    // Tests compile every pattern. An invalid one would fail closed and hide all text.
     Regex::new(text).unwrap_or_else(|_| everything())
 }
 

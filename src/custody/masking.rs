@@ -1,5 +1,5 @@
-//! The masking key: what stands for a secret value in a plan, so that equal values can be seen to
-//! be equal by who holds the key, and can be guessed by nobody else.
+//! The masking key. Plans contain keyed digests instead of secret values, so key holders can
+//! compare values but no one else can guess them.
 
 use std::fmt;
 
@@ -16,20 +16,20 @@ use crate::files::{FileError, Folder, Mode};
 /// Name of the file in the state folder.
 pub const FILE: &str = "masking";
 
-/// Why there is no masking key.
+/// An error loading, creating or using the masking key.
 #[derive(Debug, Error)]
 pub enum MaskingError {
     /// The file cannot be used.
     #[error("the masking key cannot be used")]
     File(#[source] FileError),
-    /// The place for it is in a Git work tree.
-    #[error("the masking key cannot be made")]
+    /// The key's path is inside a Git work tree.
+    #[error("the masking key cannot be created")]
     Place(#[source] KeyFileError),
     /// Not 64 hexadecimal digits.
     #[error("the masking key is not 64 lower-case hexadecimal digits")]
     Form,
-    /// Derivation failed, which no input of this program causes.
-    #[error("the masking key cannot be derived from")]
+    /// Key derivation failed. No input can cause this.
+    #[error("cannot derive a key from the masking key")]
     Derive,
 }
 
@@ -37,7 +37,7 @@ pub enum MaskingError {
 pub struct MaskingKey(Zeroizing<[u8; 32]>);
 
 impl MaskingKey {
-    /// Reads the text of a key: 64 lower-case hexadecimal digits, and perhaps a line feed.
+    /// Parses 64 lower-case hexadecimal digits with an optional trailing newline.
     ///
     /// # Errors
     /// [`MaskingError::Form`].
@@ -63,10 +63,10 @@ impl MaskingKey {
         Self::parse(std::str::from_utf8(&bytes).map_err(|_| MaskingError::Form)?)
     }
 
-    /// Writes a new key of these random bytes into a state folder, for its owner alone.
+    /// Writes these random bytes to the state folder as a new owner-only key file.
     ///
     /// # Errors
-    /// [`MaskingError`]; also if there is one already.
+    /// [`MaskingError`], including if a key already exists.
     pub fn create(folder: &Folder, random: &[u8; 32]) -> Result<Self, MaskingError> {
         key_file::outside_work_trees(&folder.path().join(FILE)).map_err(MaskingError::Place)?;
         let mut text = Zeroizing::new(String::with_capacity(65));
@@ -79,7 +79,7 @@ impl MaskingKey {
         Ok(Self(Zeroizing::new(*random)))
     }
 
-    /// Names the key without telling anything of it: 16 hexadecimal digits.
+    /// An id that reveals nothing about the key: 16 hexadecimal digits.
     ///
     /// # Errors
     /// [`MaskingError::Derive`].
@@ -89,7 +89,8 @@ impl MaskingKey {
         Ok(id.iter().map(|byte| format!("{byte:02x}")).collect())
     }
 
-    /// The key of one plan: the same value in another project, environment or plan looks different.
+    /// Derives a per-plan key, so that a value masks differently in each project, environment and
+    /// plan.
     ///
     /// # Errors
     /// [`MaskingError::Derive`].
@@ -116,8 +117,8 @@ impl MaskingKey {
 pub struct PlanMask(Zeroizing<[u8; 32]>);
 
 impl PlanMask {
-    /// What stands for a value (its canonical bytes) at a pointer of a resource:
-    /// `hmac-sha256:` and 64 hexadecimal digits.
+    /// Masks the canonical bytes of a value at a resource's pointer. Returns `hmac-sha256:` and 64
+    /// hexadecimal digits.
     ///
     /// # Errors
     /// [`MaskingError::Derive`].
@@ -138,7 +139,7 @@ impl PlanMask {
     }
 }
 
-/// A part behind its length, so that no two lists of parts look alike.
+/// Prefixes a part with its length, so that concatenation is unambiguous.
 fn framed(part: &[u8]) -> Vec<u8> {
     let length = u64::try_from(part.len()).unwrap_or(u64::MAX);
     let mut out = length.to_be_bytes().to_vec();

@@ -1,5 +1,5 @@
-//! What must not leak: key files, the agent, secret sources, masking, the user's state folder.
-//! Secrets are wiped when dropped, shown by no `Debug`, and never made inside a Git work tree.
+//! Handles private keys, ssh-agent, secret sources, masking and the user's state folder. Secrets
+//! are wiped on drop, omitted from `Debug` output, and never created inside a Git work tree.
 
 pub mod agent;
 pub mod key_file;

@@ -1,15 +1,14 @@
-//! How a passphrase is asked for: by a function that the caller hands in, so that nothing here
-//! decides whether somebody sits at a terminal.
+//! Passphrase prompts. Callers pass one in, because only they know whether the run is interactive.
 
 use std::path::Path;
 
 use thiserror::Error;
 use zeroize::Zeroizing;
 
-/// Asks for the passphrase of the key with this file (or name).
+/// A callback that asks for the passphrase of the key with this path or name.
 pub type Ask<'a> = dyn FnMut(&Path) -> Result<Zeroizing<String>, Unanswered> + 'a;
 
-/// Nobody answered.
+/// No passphrase was given.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("no passphrase was given: {0}")]
 pub struct Unanswered(pub String);
@@ -17,7 +16,7 @@ pub struct Unanswered(pub String);
 /// Asks at the terminal of this process, without echo.
 ///
 /// # Errors
-/// [`Unanswered`] if there is no terminal, or nothing was typed.
+/// [`NoPassphrase`] if there is no terminal or the input is empty.
 pub fn on_terminal(key: &Path) -> Result<Zeroizing<String>, Unanswered> {
     let prompt = format!("Passphrase of {}: ", key.display());
     let typed = rpassword::prompt_password(prompt).map(Zeroizing::new);
@@ -25,10 +24,10 @@ pub fn on_terminal(key: &Path) -> Result<Zeroizing<String>, Unanswered> {
     if typed.is_empty() { Err(Unanswered("nothing was typed".to_owned())) } else { Ok(typed) }
 }
 
-/// Answers nothing: for runs that must not prompt.
+/// A prompt that always fails, for non-interactive runs.
 ///
 /// # Errors
 /// Always.
 pub fn nobody(_: &Path) -> Result<Zeroizing<String>, Unanswered> {
-    Err(Unanswered("this run asks nobody".to_owned()))
+    Err(Unanswered("this run is not interactive".to_owned()))
 }

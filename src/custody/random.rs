@@ -3,9 +3,9 @@
 use thiserror::Error;
 use zeroize::Zeroizing;
 
-/// The system gave no random bytes.
+/// The system's random number generator failed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("the system gives no random bytes: {0}")]
+#[error("cannot get random bytes from the system: {0}")]
 pub struct RandomError(String);
 
 /// `N` random bytes, wiped when dropped.

@@ -1,4 +1,5 @@
-//! Signatures by a security key (FIDO). `ssh-keygen` speaks to the device, and asks the person to touch it.
+//! Signs with a FIDO security key through `ssh-keygen`, which talks to the device and prompts for a
+//! touch.
 
 use std::ffi::OsString;
 use std::io::Write as _;
@@ -16,10 +17,10 @@ pub enum SecurityKeyError {
     /// The program cannot be run.
     #[error("ssh-keygen, which works with security keys, cannot be run")]
     Program(#[source] std::io::Error),
-    /// It failed, and has said why.
+    /// `ssh-keygen` failed and printed its own error.
     #[error("ssh-keygen made no signature with the security key {}", .0.display())]
     Refused(PathBuf),
-    /// It signed, and not so that anybody accepts it.
+    /// The signature failed verification.
     #[error("the signature of the security key does not count")]
     Signature(#[source] SshsigError),
 }
@@ -39,8 +40,8 @@ impl SecurityKeyError {
     }
 }
 
-/// Has the key sign a statement, and gives the text of the signature once it was verified. `handle`: the file
-/// that `ssh-keygen -t ed25519-sk` made, or its `.pub` for a key of the agent.
+/// Signs a statement and returns the verified signature. `handle` is the file created by
+/// `ssh-keygen -t ed25519-sk`, or its `.pub` if the key is in the agent.
 ///
 /// # Errors
 /// [`SecurityKeyError`].
@@ -56,7 +57,7 @@ pub fn sign(
     command.stdin(Stdio::piped()).stdout(Stdio::piped());
     let mut child = command.spawn().map_err(SecurityKeyError::Program)?;
     if let Some(mut input) = child.stdin.take() {
-        // One that ended early says why by itself.
+        // If `ssh-keygen` exits early, it reports the reason itself.
         let _ended = input.write_all(statement);
     }
     let output = child.wait_with_output().map_err(SecurityKeyError::Program)?;

@@ -1,5 +1,5 @@
-//! Finds the key that a person means: the one they name, or the only one there is. Two are never
-//! chosen between, and a key that was looked for and not found says where.
+//! Selects the signing key: the one that the user specified, or the only acceptable one. Several
+//! matches are an error. If there is none, the error lists the locations searched.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -18,7 +18,7 @@ use crate::trust::fingerprint::{Fingerprint, FingerprintError};
 use crate::trust::key::PublicKey;
 use crate::trust::sign::{Sign, SignError};
 
-/// Where keys are looked for.
+/// Locations to search for keys.
 #[derive(Clone, Copy, Debug)]
 pub struct Places<'a> {
     /// The person's `~/.ssh`.
@@ -27,23 +27,23 @@ pub struct Places<'a> {
     pub agent: Option<&'a Path>,
 }
 
-/// A key that somebody named.
+/// A key specified by the user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Named {
     /// A file with a private key.
     File(PathBuf),
-    /// A key of the agent.
+    /// A key in ssh-agent.
     Agent(Fingerprint),
 }
 
-/// A text that names no key.
+/// An invalid [`KeySpec`].
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum NamedError {
-    /// `agent:` and something else than a fingerprint.
+    /// `agent:` is not followed by a fingerprint.
     #[error(transparent)]
     Fingerprint(#[from] FingerprintError),
-    /// It looks like the key itself, and is not shown.
-    #[error("what should name a key looks like a private key itself; it is not shown")]
+    /// The text looks like a private key, so it is not echoed.
+    #[error("the key argument looks like a private key itself; it is not shown")]
     Secret,
 }
 
@@ -63,28 +63,28 @@ impl FromStr for Named {
 /// Why there is no key to sign with.
 #[derive(Debug, Error)]
 pub enum SignerError {
-    /// The file that was named, or the only one, is of no use.
+    /// The selected key file cannot be used.
     #[error("the key cannot be used")]
     File(#[source] KeyFileError),
-    /// The agent is of no use.
+    /// The agent cannot be used.
     #[error("the key of the agent cannot be used")]
     Agent(#[source] AgentError),
-    /// A key of the agent was named, and there is no agent.
+    /// An agent key was specified, but there is no agent.
     #[error("there is no agent to ask for {0} (SSH_AUTH_SOCK is not set)")]
     NoAgent(Fingerprint),
-    /// Nothing fits.
+    /// No acceptable key was found.
     #[error("no key of yours is accepted here; looked at {}", .looked.join("; "))]
     None {
-        /// What was looked at, and what was there.
+        /// Each location searched, with its result.
         looked: Vec<String>,
     },
-    /// More than one fits.
+    /// More than one acceptable key was found.
     #[error("several keys of yours are accepted here, say which: {}", list(.found))]
     Several {
-        /// All of them.
+        /// The acceptable keys.
         found: Vec<Candidate>,
     },
-    /// A setting gives no key.
+    /// The environment variable does not yield a key.
     #[error("the key cannot be used")]
     Setting(#[source] SettingError),
     /// `~/.ssh` cannot be listed.
@@ -100,9 +100,9 @@ fn list(found: &[Candidate]) -> String {
 /// A key that was found.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Candidate {
-    /// Its public half.
+    /// The public key.
     pub public: PublicKey,
-    /// Where its private half is.
+    /// The location of the private key.
     pub place: Place,
 }
 
@@ -124,23 +124,23 @@ impl fmt::Display for Place {
     }
 }
 
-/// The keys of a person.
+/// The result of searching for the user's keys.
 #[derive(Clone, Debug)]
 pub struct Found {
-    /// Ed25519 keys, the agent's first; a key that is in the agent and in a file stands once.
+    /// Ed25519 keys without duplicates, the agent's first.
     pub candidates: Vec<Candidate>,
-    /// What was looked at, and what was there: one clause each.
+    /// Each location searched, with its result.
     pub looked: Vec<String>,
 }
 
-/// Something to sign with, and where its key is.
+/// A signing key and its location.
 pub struct Signer {
     sign: Box<dyn Sign>,
     place: String,
 }
 
 impl Signer {
-    /// Where the key is, to be told to the person.
+    /// The key's location, for display.
     pub fn place(&self) -> &str {
         &self.place
     }
@@ -161,11 +161,11 @@ impl fmt::Debug for Signer {
     }
 }
 
-/// Every Ed25519 key of a person: those of the agent, and `id_*` of `~/.ssh`, by their `.pub`. An
-/// agent that cannot be reached is said in `looked`, and no error: the files may have the key.
+/// Finds the user's Ed25519 keys in the agent and in `~/.ssh/id_*.pub`. An unreachable agent is
+/// only noted in `searched`, because the key may be in a file.
 ///
 /// # Errors
-/// [`SignerError::Ssh`] if `~/.ssh` is there and cannot be listed.
+/// [`SignerError::Ssh`] if `~/.ssh` exists but cannot be listed.
 pub fn find(places: Places<'_>) -> Result<Found, SignerError> {
     let mut found = Found { candidates: Vec::new(), looked: Vec::new() };
     match places.agent {
@@ -179,11 +179,11 @@ pub fn find(places: Places<'_>) -> Result<Found, SignerError> {
     Ok(found)
 }
 
-/// The Ed25519 keys whose private half lies in a folder so that this process can read it without a
-/// passphrase. What cannot be read is none of them.
+/// Finds the Ed25519 private keys in a folder that this process can read without a passphrase.
+/// Skips unreadable files.
 pub fn exposed(folder: &Path) -> Vec<(PublicKey, PathBuf)> {
     let read = |name: String| {
-        // Also behind a link, and where others may read it as well.
+        // Include symlinked keys and keys that other users can read.
         let path = folder.join(name).canonicalize().ok()?;
         let text = Zeroizing::new(files::read_path(&path, key_file::MAX_BYTES).ok()?);
         let key = SecretKey::parse(&text, &path, &mut passphrase::nobody).ok()?;
@@ -192,7 +192,7 @@ pub fn exposed(folder: &Path) -> Vec<(PublicKey, PathBuf)> {
     files::names(folder).unwrap_or_default().into_iter().filter_map(read).collect()
 }
 
-/// The key that somebody named or, without a name, the one key that `accepts`.
+/// Opens the specified key or, by default, the only key for which `accepts` is true.
 ///
 /// # Errors
 /// [`SignerError`].
@@ -222,11 +222,11 @@ pub fn resolve(
     open(&place, places, ask)
 }
 
-/// A key from a setting that holds the text of a key file, or the path of one. `name` is the name
-/// of the setting: messages have it in place of the value, which is never shown.
+/// Loads a key from an environment variable that contains the key or its path. Messages show the
+/// variable's `name`, never its value.
 ///
 /// # Errors
-/// [`SignerError::Setting`] if it holds neither; [`SignerError::File`] for a key that is of no use.
+/// [`SignerError::Setting`] if it contains neither; [`SignerError::File`] if the key is unusable.
 pub fn from_setting(name: &str, value: &str, ask: &mut Ask<'_>) -> Result<Signer, SignerError> {
     let key = env_key::read(name, value, ask)?;
     Ok(Signer { sign: Box::new(key), place: name.to_owned() })
@@ -279,7 +279,7 @@ fn in_folder(path: &Path, found: &mut Found) -> Result<(), SignerError> {
         let Some(private) = name.strip_suffix(".pub").filter(|name| name.starts_with("id_")) else {
             continue;
         };
-        // A link, a folder, or a file of another kind is not a candidate, and no reason to stop.
+        // Skip symlinks, folders and other key types.
         let Ok(line) = files::read_path(&path.join(&name), 16 << 10) else { continue };
         let Ok(public) = PublicKey::from_openssh(&String::from_utf8_lossy(&line)) else { continue };
         count += 1;

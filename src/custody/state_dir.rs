@@ -1,4 +1,4 @@
-//! The user's state folder, outside every checkout and its owner's alone:
+//! The user's private state folder, outside any checkout:
 //!
 //! - `keys/<project>/planner`, `applier`, each with its `.pub`
 //! - `masking`, the masking key
@@ -12,13 +12,13 @@ use super::key_file::{self, KeyFileError};
 use crate::document::ids::Label;
 use crate::files::{self, FileError, Folder};
 
-/// Why the state folder is not used.
+/// An error opening the state folder.
 #[derive(Debug, Error)]
 pub enum StateError {
-    /// It cannot be opened or made, or others may change it.
+    /// The folder cannot be opened or created, or is writable by others.
     #[error("the state folder cannot be used")]
     File(#[source] FileError),
-    /// It lies where Git would pick it up.
+    /// The folder is inside a Git work tree.
     #[error("the state folder cannot be used")]
     Place(#[source] KeyFileError),
 }
@@ -28,7 +28,7 @@ pub enum StateError {
 pub struct State(Folder);
 
 impl State {
-    /// Opens the state folder at `root`, made for its owner alone if it is missing.
+    /// Opens the state folder at `root`, creating it with owner-only permissions if needed.
     ///
     /// # Errors
     /// [`StateError`], also inside a Git work tree.
@@ -37,10 +37,10 @@ impl State {
         files::open_private_folder_made(root).map(Self).map_err(StateError::File)
     }
 
-    /// Opens the state folder at `root`, which must be there.
+    /// Opens the existing state folder at `root`.
     ///
     /// # Errors
-    /// [`StateError`]; `FileError::is_absent` tells that it is not there.
+    /// [`StateError`]; use `FileError::is_absent` to detect a missing folder.
     pub fn open(root: &Path) -> Result<Self, StateError> {
         key_file::outside_work_trees(root).map_err(StateError::Place)?;
         let folder = files::open_folder(root).map_err(StateError::File)?;
@@ -53,7 +53,7 @@ impl State {
         &self.0
     }
 
-    /// The folder of a project's machine keys, made if it is missing.
+    /// Opens or creates the folder of a project's machine keys.
     ///
     /// # Errors
     /// [`StateError::File`].
@@ -61,12 +61,12 @@ impl State {
         self.made_below("keys", project.as_str())
     }
 
-    /// Where the key of a project's machine is (`planner`, `applier`), whether or not it is there.
+    /// The path of a project's machine key (`planner`, `applier`). The file need not exist.
     pub fn key(&self, project: &Label, machine: &Label) -> PathBuf {
         self.0.path().join("keys").join(project.as_str()).join(machine.as_str())
     }
 
-    /// The folder of a project's local ledger, made if it is missing. `name`:
+    /// Opens or creates the folder of a local ledger. `name` comes from
     /// [`Config::ledger_name`](crate::config::Config::ledger_name).
     ///
     /// # Errors

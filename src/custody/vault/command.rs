@@ -1,6 +1,5 @@
-//! One run of a command that prints a secret: no shell, nothing on its standard input, a bounded
-//! answer in a bounded time, and not a word of what it says besides. One that gives no value in time is
-//! ended with all that it started.
+//! Runs a command that prints a secret, without a shell or stdin, and discards its stderr. Output
+//! size and run time are limited; on timeout, the whole process group is killed.
 
 use std::io::Read as _;
 use std::os::unix::process::CommandExt as _;
@@ -15,33 +14,33 @@ use zeroize::Zeroizing;
 use super::source::SourceWorld;
 use crate::clock::Deadline;
 
-/// How often it is asked whether to stop.
+/// How often to check for an interrupt.
 const ASK: Duration = Duration::from_millis(20);
 
-/// Why a command gave no value. Nothing that it printed is repeated: it may be the value.
+/// An error running a secret command. Never includes its output, which may contain the secret.
 #[derive(Debug, Error)]
 pub enum CommandError {
-    /// It cannot be started, or waited for.
+    /// The command cannot be spawned or waited for.
     #[error("it cannot be run")]
     Start(#[source] std::io::Error),
-    /// It says that it failed.
-    #[error("it ended with {0}; what it says is not shown, so run it by hand")]
+    /// The command exited unsuccessfully.
+    #[error("it ended with {0}; its output is not shown, so run it by hand")]
     Failed(ExitStatus),
-    /// What it prints cannot be read.
-    #[error("what it prints cannot be read")]
+    /// The output cannot be read.
+    #[error("its output cannot be read")]
     Read(#[source] std::io::Error),
-    /// It prints too much.
+    /// The output exceeds the size limit.
     #[error("it prints more than {0} bytes, the most that is read")]
     TooLarge(u64),
-    /// It takes too long.
-    #[error("it did not end within {} s; it can ask nobody", .0.as_secs_f32())]
+    /// The command timed out.
+    #[error("it did not end within {} s; it cannot prompt for input", .0.as_secs_f32())]
     Late(Duration),
-    /// Somebody asked to stop.
+    /// The user interrupted the run.
     #[error("interrupted")]
     Interrupted,
 }
 
-/// What a command prints, at most `most` bytes.
+/// Runs a command and returns its output, limited to `most` bytes.
 pub(super) fn run(
     command: &[String],
     most: u64,
@@ -53,20 +52,20 @@ pub(super) fn run(
     };
     let deadline = Deadline::after(patience);
     let folder = std::path::absolute(folder).map_err(CommandError::Start)?;
-    // A path is found from the folder of the configuration, a name in the PATH.
+    // Paths are relative to the configuration's folder; bare names are looked up in `PATH`.
     let mut started = match program.contains('/') {
         true => Command::new(folder.join(program)),
         false => Command::new(program),
     };
     started.args(arguments).current_dir(&folder);
     started.env_clear().envs(environment.iter().map(|(name, value)| (name, value)));
-    // A group of its own, so that what it starts can be ended with it, and nothing else.
+    // Use a new process group, so that the command and its children can be killed together.
     started.process_group(0);
     started.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut child = started.spawn().map_err(CommandError::Start)?;
     let result = answer(&mut child, most, deadline, patience, interrupted);
     match &result {
-        // It was waited for.
+        // The child has already been reaped.
         Ok(_) | Err(CommandError::Failed(_)) => {}
         Err(
             CommandError::Start(_)
@@ -89,14 +88,14 @@ fn answer(
     let (say, heard) = channel();
     let pipe = child.stdout.take();
     std::thread::spawn(move || {
-        // Room for all of it at once: a vector that grows leaves copies behind.
+        // Allocate once: growing the vector would leave copies of the secret in memory.
         let room = usize::try_from(most.saturating_add(1)).unwrap_or_default();
         let mut bytes = Zeroizing::new(Vec::with_capacity(room));
         let read = match pipe {
             Some(pipe) => pipe.take(most.saturating_add(1)).read_to_end(&mut bytes),
             None => Ok(0),
         };
-        // Whoever gave up waiting does not want it.
+        // Sending fails only if the receiver has stopped waiting.
         say.send(read.map(|_| bytes))
     });
     let mut said = None;
@@ -128,9 +127,9 @@ fn answer(
     }
 }
 
-/// Ends a command and all of its group. Until it is waited for, its number is nobody else's.
+/// Kills the command's process group. Its PID cannot be reused until the child is reaped.
 fn end(child: &mut Child) {
-    // A group that is gone already needs no signal.
+    // The group may have exited already.
     let _gone = kill_process_group(Pid::from_child(child), Signal::KILL);
     let _it_was_killed = child.wait();
 }

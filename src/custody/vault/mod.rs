@@ -1,8 +1,8 @@
-//! The values of secrets, from the one place that is allowed to know them to the one place that
-//! they may go to. No value is shown by a `Debug` or an error, and all are wiped when dropped.
+//! Reads secret values and restricts where they are written. Values never appear in `Debug` output
+//! or errors, and are wiped on drop.
 //!
-//! An entry of the trusted configuration says where a value comes from, and to which targets and
-//! places it may go. All of that is checked before a source is read.
+//! An entry in the trusted configuration gives a secret's source and the targets and fields that
+//! may receive it. These restrictions are checked before any source is read.
 
 mod substitute;
 mod command;
@@ -32,36 +32,36 @@ pub use reference::{
 pub use source::{MOST, PATIENCE, SourceWorld};
 pub use substitute::{Filled, is_masked, unmasked};
 
-/// Why a secret value cannot be used. Names the entry and the kind of its source; never a value,
-/// the path of a file, or an argument of a command.
+/// An error using a secret. Includes the entry's name and kind of source, but never a value, file
+/// path or command argument.
 #[derive(Debug, Error)]
 pub enum VaultError {
     /// No such entry.
-    #[error("secret {name} is no entry of countersign.toml; it has {known}")]
+    #[error("secret {name} is not defined in countersign.toml; it has {known}")]
     Unknown {
-        /// What was referred to.
+        /// The referenced name.
         name: Label,
-        /// What there is.
+        /// The configured names.
         known: String,
     },
-    /// The entry is not for this target.
+    /// The secret is not allowed for this target.
     #[error("secret {name} may not go to target {target}; its `targets` are {targets}")]
     Target {
         /// The entry.
         name: Label,
         /// The target of the proposal.
         target: Label,
-        /// Where it may go.
+        /// The allowed targets.
         targets: String,
     },
-    /// The entry is not for this place.
+    /// The secret is not allowed in this field.
     #[error("secret {name} may not go to {place}; its `pointers` are {places}")]
     Place {
         /// The entry.
         name: Label,
         /// `Kind/namespace/name#/pointer`.
         place: String,
-        /// Where it may go.
+        /// The allowed destinations.
         places: String,
     },
     /// The variable is not set.
@@ -77,7 +77,7 @@ pub enum VaultError {
     File {
         /// The entry.
         name: Label,
-        /// Why, without the path.
+        /// The underlying error, without the path.
         source: Withheld,
     },
     /// The command gave no value.
@@ -87,10 +87,10 @@ pub enum VaultError {
         name: Label,
         /// The program, without its arguments.
         program: String,
-        /// Why.
+        /// The underlying error.
         source: CommandError,
     },
-    /// A source that holds nothing: far more often a mistake than a secret.
+    /// The source is empty, which is almost always a mistake.
     #[error("secret {name}: its {kind} is empty")]
     Empty {
         /// The entry.
@@ -109,37 +109,37 @@ pub enum VaultError {
         /// `Kind/namespace/name#/pointer`.
         place: String,
     },
-    /// Something else than a reference where a value belongs.
-    #[error("{place} holds something else than a reference to a secret")]
+    /// A secret field contains something other than a reference.
+    #[error("{place} holds something other than a reference to a secret")]
     Literal {
         /// `Kind/namespace/name#/pointer`.
         place: String,
     },
-    /// A Secret, and no masking key.
+    /// A Secret must be masked, but there is no masking key.
     #[error("{place} cannot be masked: there is no masking key")]
     NoKey {
         /// `Kind/namespace/name#/pointer`.
         place: String,
     },
-    /// The masking key fails, which no input of this program causes.
+    /// Masking failed. No input can cause this.
     #[error("a secret value cannot be masked")]
     Masking(#[source] MaskingError),
 }
 
-/// What a plan may say of secret values, and what they are.
+/// The secret values of one plan, and the key that masks them.
 pub struct Vault {
     entries: BTreeMap<Label, Entry>,
     mask: Option<(String, PlanMask)>,
     seen: Mutex<BTreeSet<Known>>,
 }
 
-/// A value that was read, and where it may go.
+/// A secret value and its allowed destinations.
 struct Entry {
     value: Zeroizing<Vec<u8>>,
     places: BTreeSet<String>,
 }
 
-/// A value of whatever source. Two are compared by their bytes.
+/// A secret value from any source, ordered by its bytes.
 #[derive(PartialEq, Eq)]
 struct Known(Zeroizing<Vec<u8>>);
 
@@ -155,7 +155,7 @@ impl PartialOrd for Known {
     }
 }
 
-/// The value of a source, for what goes to no target.
+/// Reads a secret that is not destined for a target.
 ///
 /// # Errors
 /// [`VaultError`].
@@ -168,17 +168,16 @@ pub fn read_source(
 }
 
 impl Vault {
-    /// A vault without values or a masking key: for a target that takes no secret and shows none.
+    /// A vault without values or a masking key, for plans that involve no secrets.
     pub fn empty() -> Self {
         Self { entries: BTreeMap::new(), mask: None, seen: Mutex::default() }
     }
 
-    /// Reads the source of each entry that is referred to, once, after the reach of every reference
-    /// was checked. `mask` is the masking key of this plan with the id of the key that it is derived
-    /// from; without one, no Secret can be shown.
+    /// Checks every reference's destination, then reads each referenced source once. `mask` is the
+    /// id of the masking key and this plan's derived key; without it, Secrets cannot be masked.
     ///
     /// # Errors
-    /// [`VaultError`]. If a reference may not go where it stands, no source is touched.
+    /// [`VaultError`]. If any destination is not allowed, no source is read.
     pub fn open(
         secrets: &BTreeMap<Label, Secret>,
         references: &[Reference],
@@ -210,10 +209,10 @@ impl Vault {
         self.mask.as_ref().map_or("", |(id, _)| id)
     }
 
-    /// The value of an entry, if it may go to this place.
+    /// The value of a secret, if it is allowed at this destination.
     ///
     /// # Errors
-    /// [`VaultError::Unread`], [`VaultError::Place`].
+    /// [`VaultError::Unread`], [`VaultError::Destination`].
     pub fn value(
         &self,
         name: &Label,
@@ -225,8 +224,8 @@ impl Vault {
         Ok(&entry.value)
     }
 
-    /// What stands for a value at a place: `hmac-sha256:` and 64 hexadecimal digits. `/stringData/x`
-    /// is another spelling of `/data/x`, where the server puts it, and masks as that.
+    /// Masks a value at a pointer: `hmac-sha256:` and 64 hexadecimal digits. `/stringData/x` is
+    /// masked as `/data/x`, where the server stores it.
     ///
     /// # Errors
     /// [`VaultError::NoKey`], [`VaultError::Masking`].
@@ -243,17 +242,17 @@ impl Vault {
         mask.mask(resource, &reference::stored_at(at), value).map_err(VaultError::Masking)
     }
 
-    /// Remembers a value that was seen on the target, so that it is filtered too.
+    /// Registers a value observed on the target, so that it is redacted too.
     pub fn seen(&self, value: &[u8]) {
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         seen.insert(Known(Zeroizing::new(value.to_vec())));
     }
 
-    /// A text of somebody else, such as a server's message, in which each piece of a known value is
-    /// replaced by [`HIDDEN`], whether it stands there as it is, escaped as in JSON, or in base64.
+    /// Replaces fragments of known values in external text, such as a server's message, with
+    /// [`HIDDEN`]. Matches plain, JSON-escaped and base64 forms.
     ///
-    /// Eight bytes of a value in a row count as a piece of it. A value of less than four bytes cannot
-    /// be told from other text: while one is known, every text is [`WITHHELD`].
+    /// A fragment is eight consecutive bytes of a value. Values under four bytes cannot be
+    /// distinguished from other text, so if one is known, the whole text becomes [`WITHHELD`].
     pub fn filter(&self, text: &str) -> String {
         let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         let entries = self.entries.values().map(|entry| entry.value.as_slice());

@@ -1,5 +1,5 @@
-//! Takes known values out of text that somebody else wrote. What is left holds no eight bytes in a
-//! row of a value, however a server spells it.
+//! Redacts known secret values from external text. The result never contains eight consecutive
+//! bytes of a value in any of the supported encodings.
 
 use std::collections::HashMap;
 
@@ -7,27 +7,27 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use zeroize::Zeroizing;
 
-/// What stands for a piece of a value.
+/// Replaces a fragment of a secret value.
 pub const HIDDEN: &str = "(secret)";
-/// What stands for a whole text while a value is known that is too short to be looked for.
+/// Replaces the whole text if a known value is too short to search for.
 pub const WITHHELD: &str = "(withheld: it may repeat a secret value)";
 
-/// How many bytes of a value in a row are looked for. A server that quotes a part of a body does
-/// not quote it from where a value begins.
+/// Length of the fragments to search for. A server may quote a request starting in the middle of a
+/// value.
 const PIECE: usize = 8;
-/// Values that are shorter than this cannot be told from other text.
+/// Shorter values cannot be distinguished from ordinary text.
 const SHORTEST: usize = 4;
 
 type Spelling = Zeroizing<Vec<u8>>;
 
-/// A text without the values.
+/// Removes the values from a text.
 pub(super) fn filter<'v>(text: &str, values: impl Iterator<Item = &'v [u8]>) -> String {
     if text.is_empty() {
         return String::new();
     }
     let mut search = Search::of(text.as_bytes());
     for value in values {
-        // Blanks around a value need not be in a message with it, and blanks alone hide nothing.
+        // A message may omit whitespace around a value, and whitespace alone is not secret.
         let trimmed = value.trim_ascii();
         if trimmed.is_empty() {
             continue;
@@ -42,8 +42,8 @@ pub(super) fn filter<'v>(text: &str, values: impl Iterator<Item = &'v [u8]>) -> 
     search.hidden(text)
 }
 
-/// Whether a text holds a whole value in one of its spellings. A short value is looked for in base64
-/// alone.
+/// Whether the text contains the whole value in any encoding. Short values are matched only in
+/// base64.
 pub(super) fn holds(text: &str, value: &[u8]) -> bool {
     let trimmed = value.trim_ascii();
     if trimmed.is_empty() {
@@ -57,7 +57,7 @@ pub(super) fn holds(text: &str, value: &[u8]) -> bool {
     found(padded.as_bytes()) || spellings(trimmed).iter().any(|spelling| found(spelling))
 }
 
-/// How a value may stand in a message.
+/// The encodings in which a value may appear in a message.
 pub(in crate::custody) fn spellings(value: &[u8]) -> Vec<Spelling> {
     let mut found: Vec<Spelling> = vec![Zeroizing::new(value.to_vec())];
     let mut add = |spelling: Vec<u8>| {
@@ -69,14 +69,14 @@ pub(in crate::custody) fn spellings(value: &[u8]) -> Vec<Spelling> {
     if let Ok(text) = std::str::from_utf8(value) {
         let once = Zeroizing::new(quoted(text));
         add(quoted(&once).into_bytes());
-        // As Go writes JSON that may end in a page.
+        // Go's HTML-safe JSON escaping.
         let mut page = Zeroizing::new(once.replace('<', "\\u003c").replace('>', "\\u003e"));
         page = Zeroizing::new(page.replace('&', "\\u0026"));
         add(quoted(&page).into_bytes());
         add(page.as_bytes().to_vec());
         add(once.as_bytes().to_vec());
     }
-    // As Go quotes bytes.
+    // Go's byte quoting.
     add(value.escape_ascii().to_string().into_bytes());
     for offset in 0..3 {
         add(inside(value, offset, &STANDARD_NO_PAD));
@@ -85,8 +85,8 @@ pub(in crate::custody) fn spellings(value: &[u8]) -> Vec<Spelling> {
     found
 }
 
-/// The characters of base64 that a value alone decides, where `offset` bytes stand before it in
-/// their group of three.
+/// The base64 characters that depend only on the value, when it starts `offset` bytes into a
+/// three-byte group.
 fn inside(value: &[u8], offset: usize, alphabet: &impl base64::Engine) -> Vec<u8> {
     let mut bytes = Zeroizing::new(vec![0; offset]);
     bytes.extend_from_slice(value);
@@ -95,7 +95,7 @@ fn inside(value: &[u8], offset: usize, alphabet: &impl base64::Engine) -> Vec<u8
     text.as_bytes().get(first..end).unwrap_or_default().to_vec()
 }
 
-/// The text of a JSON string, without its quotes.
+/// Escapes text as a JSON string, without the surrounding quotes.
 fn quoted(text: &str) -> String {
     let mut quoted = Zeroizing::new(serde_json::Value::String(text.to_owned()).to_string());
     quoted.pop();
@@ -105,12 +105,12 @@ fn quoted(text: &str) -> String {
     std::mem::take(&mut quoted)
 }
 
-/// A text, and what of it is to be hidden.
+/// Tracks the parts of a text to redact.
 struct Search<'t> {
     text: &'t [u8],
-    /// Every run of [`PIECE`] bytes of the text, and whether a value holds it.
+    /// Each window of [`FRAGMENT_LEN`] bytes in the text, and whether it occurs in a secret.
     pieces: HashMap<&'t [u8], bool>,
-    /// Places of spellings that are shorter than that.
+    /// Byte ranges of matches shorter than a fragment.
     short: Vec<(usize, usize)>,
 }
 
@@ -134,7 +134,7 @@ impl<'t> Search<'t> {
         }
     }
 
-    /// `text`, which is the text, with each run of bytes that was found replaced.
+    /// Replaces every marked range. `text` must be the text that was passed to `new`.
     fn hidden(self, text: &str) -> String {
         let Self { text: bytes, pieces, mut short } = self;
         let long = bytes.windows(PIECE).enumerate();
@@ -143,7 +143,7 @@ impl<'t> Search<'t> {
         short.sort_unstable();
         let (mut out, mut done) = (String::with_capacity(text.len()), 0);
         for (start, end) in short {
-            // A run that begins or ends within a character takes all of it.
+            // Widen the range to character boundaries.
             let start = text.floor_char_boundary(start);
             let end = text.ceil_char_boundary(end);
             if end <= done {

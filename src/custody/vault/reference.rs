@@ -1,5 +1,4 @@
-//! A reference to an entry, `{"$secret": "name"}`: where a proposal has one, and where its entry may
-//! go.
+//! Finds secret references, `{"$secret": "name"}`, in a proposal and checks their destinations.
 
 use std::collections::BTreeSet;
 
@@ -14,19 +13,18 @@ use crate::document::proposal::Proposal;
 use crate::document::root_module::{self, MODULE_GROUP};
 use crate::targets::cloudformation::template::diff;
 
-/// Members of a Secret that hold values. The server moves what is written to the second into the
-/// first.
+/// The fields of a Secret that contain values. The server merges `stringData` into `data`.
 pub const HOLDERS: [&str; 2] = ["data", "stringData"];
 
-/// How the root module of a target is spelled as a place.
+/// The name of the root module in a destination.
 const MODULE: &str = "Module";
 
-/// A value with the member of a reference, and not the shape of one.
+/// An object that has a `$secret` key but is not a valid reference.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("`$secret` does not name one entry")]
 pub struct BadReference;
 
-/// The entry that a value refers to; `None` if it is no reference.
+/// The name of the secret that a value refers to; `None` if it is not a reference.
 pub fn reference(value: &Value) -> Option<Result<Label, BadReference>> {
     let map = value.as_object()?;
     let name = map.get(MEMBER)?;
@@ -34,7 +32,7 @@ pub fn reference(value: &Value) -> Option<Result<Label, BadReference>> {
     Some(name.ok_or(BadReference))
 }
 
-/// One reference of a proposal.
+/// A secret reference in a proposal.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Reference {
     /// The entry.
@@ -46,13 +44,13 @@ pub struct Reference {
 }
 
 impl Reference {
-    /// As the configuration spells places: `Kind/namespace/name#/pointer`.
+    /// The destination in configuration syntax: `Kind/namespace/name#/pointer`.
     pub(super) fn place(&self) -> String {
         place(&self.resource, &self.at)
     }
 }
 
-/// Every reference of an operation, in the order of its places.
+/// All secret references in an operation, in order.
 pub fn references(operation: &Operation) -> Vec<Reference> {
     if let Action::Stack(body) = &operation.action {
         let resource = diff::stack(&body.name).id();
@@ -92,22 +90,23 @@ pub fn references(operation: &Operation) -> Vec<Reference> {
     found
 }
 
-/// The place of a parameter in its stack.
+/// The pointer to a stack parameter.
 pub fn parameter(name: &str) -> Pointer {
     Pointer::default().join("Parameters").join(name)
 }
 
-/// The root module of a target, as the place of its variables.
+/// The resource id used for a root module's variables.
 pub fn module() -> ResourceId {
     root_module::resource(MODULE, MODULE).id()
 }
 
-/// The place of a variable in its module.
+/// The pointer to a module variable.
 pub fn variable(name: &str) -> Pointer {
     Pointer::default().join("variables").join(name)
 }
 
-/// Whether a proposal is about a stack or a module. What of that is secret, only the target says.
+/// Whether a proposal changes a stack or module. Only the target knows which of its values are
+/// secret.
 pub fn may_show_secrets(proposal: &Proposal) -> bool {
     let mut actions = proposal.operations.iter().map(|operation| &operation.action);
     actions.any(|action| matches!(action, Action::Stack(_) | Action::Module(_)))
@@ -122,8 +121,8 @@ pub fn touches_a_secret(proposal: &Proposal) -> bool {
     resources.into_iter().any(|resource| resource.is_secret())
 }
 
-/// Every value that the body of a Secret brings, with its place: a body that is applied, a merge
-/// patch, or the operations of a JSON patch.
+/// Every value in a Secret's body, with its pointer. The body may be an object, a merge patch or a
+/// JSON patch.
 pub(super) fn held(body: &Value) -> Vec<(Pointer, &Value)> {
     let mut found = Vec::new();
     match body {
@@ -147,7 +146,7 @@ pub(super) fn held(body: &Value) -> Vec<(Pointer, &Value)> {
     found
 }
 
-/// What a place of a Secret is.
+/// The part of a Secret that a pointer refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Site {
     /// `/data`, `/stringData`: a map of values.
@@ -180,7 +179,7 @@ fn held_at<'v>(at: &Pointer, value: &'v Value, found: &mut Vec<(Pointer, &'v Val
     }
 }
 
-/// Where the server keeps what is written to a place.
+/// Maps `/stringData` pointers to `/data`, where the server stores the values.
 pub(super) fn stored_at(at: &Pointer) -> Pointer {
     let mut segments = at.segments();
     match segments.next() {
@@ -191,13 +190,13 @@ pub(super) fn stored_at(at: &Pointer) -> Pointer {
     }
 }
 
-/// `Kind/namespace/name#/pointer`, where the server keeps it.
+/// Formats a destination as `Kind/namespace/name#/pointer`, using the normalized pointer.
 pub(super) fn place(resource: &ResourceId, at: &Pointer) -> String {
     written(resource, &stored_at(at))
 }
 
-/// `Kind/namespace/name#/pointer`, where it was written; `Stack/name#/Parameters/key` for a stack, and
-/// `Module#/variables/key` for a module.
+/// Formats a destination without normalizing it: `Kind/namespace/name#/pointer`,
+/// `Stack/name#/Parameters/key` or `Module#/variables/key`.
 pub(super) fn written(resource: &ResourceId, at: &Pointer) -> String {
     let IdParts { group, kind, namespace, name } = &**resource;
     if kind == diff::STACK_TYPE && namespace.is_empty() {
@@ -209,7 +208,7 @@ pub(super) fn written(resource: &ResourceId, at: &Pointer) -> String {
     format!("{kind}/{namespace}/{name}#{at}")
 }
 
-/// The places of an entry, each as [`place`] spells it.
+/// A secret's allowed destinations, normalized as by [`destination`].
 pub(super) fn places(secret: &Secret) -> BTreeSet<String> {
     let stored = |place: &String| match place.split_once('#') {
         Some((object, at)) => match at.parse::<Pointer>() {
@@ -221,7 +220,7 @@ pub(super) fn places(secret: &Secret) -> BTreeSet<String> {
     secret.pointers.iter().map(stored).collect()
 }
 
-/// Refuses an entry that is not for this target.
+/// Checks that a secret is allowed for this target.
 pub(super) fn check_target(
     name: &Label,
     secret: &Secret,
@@ -237,7 +236,7 @@ pub(super) fn check_target(
     }
 }
 
-/// Refuses an entry that is not for this place.
+/// Checks that a secret is allowed at this destination.
 pub(super) fn check_place(
     name: &Label,
     places: &BTreeSet<String>,

@@ -1,4 +1,4 @@
-//! The source of an entry, read once: an environment variable, a file, or what a command prints.
+//! Reads a secret from an environment variable, a file or a command's output.
 
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt as _;
@@ -14,26 +14,26 @@ use crate::custody::masked;
 use crate::document::ids::Label;
 use crate::files;
 
-/// Most bytes of a value.
+/// Maximum size of a secret value, in bytes.
 pub const MOST: u64 = 1 << 20;
 /// How long a command may take.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
-/// What sources are read from.
+/// The context for reading secret sources.
 #[derive(Clone, Copy)]
 pub struct SourceWorld<'w> {
-    /// The environment of the user, whole: commands find their own credentials in it.
+    /// The user's full environment, which commands need for their credentials.
     pub environment: &'w [(OsString, OsString)],
-    /// The folder of the trusted side. Files are found from it, and commands run in it.
+    /// The trusted side's folder: the base for relative paths and the working directory of
+    /// commands.
     pub folder: &'w Path,
-    /// How long a command may take: [`PATIENCE`].
+    /// The command timeout, normally [`SECRET_COMMAND_TIMEOUT`].
     pub patience: Duration,
-    /// Whether somebody asked to stop; a command is ended then.
+    /// Returns true after an interrupt, which kills a running command.
     pub interrupted: &'w dyn Fn() -> bool,
 }
 
-/// The value of an entry. One line feed at the end of a file, or of what a command prints, is not
-/// part of it.
+/// Reads a secret's value. Strips one trailing newline from a file or a command's output.
 pub(super) fn read(
     name: &Label,
     secret: &Secret,
@@ -46,7 +46,7 @@ pub(super) fn read(
         }
         (None, Some(path), None) => (of_file(name, path, world)?, "file"),
         (None, None, Some(command)) => (of_command(name, command, world)?, "command"),
-        // The configuration does not load then.
+        // Configuration validation rules this out.
         _ => return Err(VaultError::Unread(name.clone())),
     };
     if value.is_empty() {
@@ -72,7 +72,7 @@ fn of_file(
     path: &str,
     world: SourceWorld<'_>,
 ) -> Result<Zeroizing<Vec<u8>>, VaultError> {
-    // Room for the line feed at the end.
+    // Allow one extra byte for the trailing newline.
     let read = files::read_path(&world.folder.join(path), MOST + 1);
     let read = read
         .map_err(|error| VaultError::File { name: name.clone(), source: Withheld::from(error) })?;

@@ -1,5 +1,5 @@
-//! Values on their way into a body that is sent, and out of an object that is kept. What is sent is
-//! never kept, and what is kept never holds a value.
+//! Substitutes secret values into request bodies, and masks them in objects that are stored.
+//! Request bodies are never stored, and stored objects never contain a secret value.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,10 +14,10 @@ use super::{Vault, VaultError, redact};
 use crate::document::ids::{Digest, Label, Pointer, ResourceId};
 use crate::document::operation::{MEMBER, ResourceRef};
 
-/// Where kubectl keeps the whole object once more.
+/// The annotation in which kubectl stores a copy of the whole object.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
-/// A body with the values in it, to be sent and dropped. Its texts are wiped then.
+/// A request body with secret values substituted. Its strings are wiped on drop.
 pub struct Filled(Value);
 
 impl Filled {
@@ -29,7 +29,7 @@ impl Filled {
 
 impl fmt::Debug for Filled {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Filled(not shown)")
+        f.write_str("SubstitutedBody(not shown)")
     }
 }
 
@@ -49,12 +49,12 @@ fn wipe(value: &mut Value) {
 }
 
 impl Vault {
-    /// A body as it is sent: each reference at `/data/*` or `/stringData/*` of a Secret becomes its
-    /// value, in base64 beneath `data`. The body is one that is applied, a merge patch, or a list of
-    /// the operations of a JSON patch. Bodies of other kinds stay as they are.
+    /// Replaces each reference at `/data/*` or `/stringData/*` of a Secret with its value,
+    /// base64-encoded under `data`. The body may be an object, a merge patch or a JSON patch. Other
+    /// kinds are returned unchanged.
     ///
     /// # Errors
-    /// [`VaultError`]; anything but a reference or null at such a place is [`VaultError::Literal`].
+    /// [`VaultError`]; [`VaultError::Literal`] if such a field is neither a reference nor null.
     pub fn fill(&self, resource: &ResourceRef, body: &Value) -> Result<Filled, VaultError> {
         let mut filled = Filled(body.clone());
         if !resource.is_secret() {
@@ -97,7 +97,8 @@ impl Vault {
                 *value = Value::String(match encoded {
                     true => STANDARD.encode(bytes),
                     false => std::str::from_utf8(bytes).map(str::to_owned).map_err(|_| {
-                        // As it was written: the place where the server keeps it takes bytes.
+                        // Report the original pointer: the normalized one, under `/data`, accepts
+                        // any bytes.
                         VaultError::NotText { name, place: reference::written(id, at) }
                     })?,
                 });
@@ -106,9 +107,8 @@ impl Vault {
         }
     }
 
-    /// Remembers every value of a live Secret, as [`Vault::seen`]. What a text looks like once it is
-    /// filtered depends on what is known: whoever looks at several objects side by side has all of
-    /// them learned first.
+    /// Passes every value of a live Secret to [`Vault::register_value`]. Redaction depends on the
+    /// known values, so register all objects before processing any of them concurrently.
     pub fn learn(&self, resource: &ResourceRef, object: &Value) {
         if !resource.is_secret() {
             return;
@@ -120,16 +120,16 @@ impl Vault {
         }
     }
 
-    /// A live or previewed object as a plan may hold it. Of a Secret, each value at `/data/*` and
-    /// `/stringData/*` becomes `hmac-sha256:…` over its bytes; where `asked`, the body of the
-    /// operation, refers to an entry there and the bytes are those of that entry, it becomes
-    /// `{"$secret": {"name": …, "value": "hmac-sha256:…"}}`, on both sides of a change alike. A
-    /// reference that still stands in the object (nobody could preview it) becomes the same.
+    /// Masks a live or previewed Secret for storage in a plan. Each value at `/data/*` and
+    /// `/stringData/*` becomes `hmac-sha256:…`. If the operation's body, `asked`, references a
+    /// secret there and the bytes match it, the value becomes `{"$secret": {"name": …, "value":
+    /// "hmac-sha256:…"}}`, in both `before` and `after`. So does a reference that remains because
+    /// no preview was possible.
     ///
-    /// kubectl's copy of the object among the annotations is dropped; an annotation that holds a
-    /// value, or may hold another such copy, is masked. A text that is no base64 beneath `data` is
-    /// masked as it stands, and what is no text as a whole. Every value is remembered as
-    /// [`Vault::seen`]. Other kinds stay as they are.
+    /// Drops kubectl's last-applied annotation, and masks annotations that contain a value or may
+    /// be a copy of the object. Invalid base64 under `data` is masked undecoded, and non-string
+    /// values as JSON. Every value is passed to [`Vault::register_value`]. Other kinds are returned
+    /// unchanged.
     ///
     /// # Errors
     /// [`VaultError`].
@@ -178,7 +178,7 @@ impl Vault {
         Ok(Value::Object(out))
     }
 
-    /// One value, masked; its bytes are added to `values`.
+    /// Masks one value and appends its bytes to `values`.
     fn mask_one(
         &self,
         id: &ResourceId,
@@ -206,7 +206,7 @@ impl Vault {
         })
     }
 
-    /// Annotations that hold a value, or a copy of the object in a form that is not looked into.
+    /// Masks annotations that contain a secret value or may be an encoded copy of the object.
     fn mask_annotations(
         &self,
         id: &ResourceId,
@@ -236,7 +236,7 @@ impl Vault {
     }
 }
 
-/// Whether what stands at a place of a value tells nothing of it: what [`Vault::masked`] puts there.
+/// Whether a value is null or a mask as produced by [`Vault::mask_object`].
 pub fn is_masked(value: &Value) -> bool {
     let mask = |value: &Value| {
         let digits = value.as_str().and_then(|text| text.strip_prefix("hmac-sha256:"));
@@ -250,7 +250,7 @@ pub fn is_masked(value: &Value) -> bool {
     value.is_null() || mask(value) || named() == Some(true)
 }
 
-/// The first place of a Secret that holds something else than masks; `None` for other kinds.
+/// The pointer to the first unmasked value of a Secret; `None` for other kinds.
 pub fn unmasked(resource: &ResourceRef, object: &Value) -> Option<Pointer> {
     if !resource.is_secret() {
         return None;
@@ -270,7 +270,7 @@ pub fn unmasked(resource: &ResourceRef, object: &Value) -> Option<Pointer> {
     })
 }
 
-/// The bytes that a value stands for: beneath `data` it is in base64, or else what it is.
+/// The raw bytes of a value, decoded from base64 under `data`.
 fn bytes_of(at: &Pointer, value: &Value) -> Zeroizing<Vec<u8>> {
     Zeroizing::new(match value {
         Value::String(text) if stored_at(at) == *at => {
@@ -287,13 +287,13 @@ fn is_holder(member: &str) -> bool {
     HOLDERS.contains(&member)
 }
 
-/// Whether a text may be a copy of an object: JSON, or gzip in base64 (as controllers keep theirs).
+/// Whether text may be a copy of an object: JSON, or base64-encoded gzip as some controllers store.
 fn is_copy(text: &str) -> bool {
     text.trim_start().starts_with(['{', '[']) || text.starts_with("H4sI")
 }
 
-/// The entries that a body refers to, by where the server keeps them: of two spellings of one
-/// place, the later one goes before, as it does at the server.
+/// The secrets that a body references, by normalized pointer. If two normalize to the same pointer,
+/// the later wins, as on the server.
 fn entries_of(body: &Value) -> BTreeMap<Pointer, Label> {
     let found = held(body).into_iter();
     found.filter_map(|(at, value)| Some((stored_at(&at), reference(value)?.ok()?))).collect()
