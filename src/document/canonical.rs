@@ -1,5 +1,5 @@
-//! Canonical bytes: RFC 8785 (JCS) plus one line feed, under a strict profile. `read` accepts a
-//! byte string only if writing what it means gives the same bytes again.
+//! Canonical JSON: a strict profile of RFC 8785 (JCS) plus one line feed. `read` accepts input only
+//! if serializing it again yields the same bytes.
 
 use std::cmp::Ordering;
 use std::io::Write as _;
@@ -18,36 +18,36 @@ pub const MAX_INTEGER: u64 = (1 << 53) - 1;
 /// Deepest nesting of arrays and objects that is read or written.
 pub const MAX_DEPTH: usize = 64;
 
-/// Why something has no canonical bytes, or bytes are not canonical.
+/// An error writing or reading canonical JSON.
 #[derive(Debug, Error)]
 pub enum CanonicalError {
     /// An integer that other readers would round.
     #[error("the number {number} at {at:?} is beyond +-(2^53-1); write it as a string")]
     Integer {
-        /// Where it stands.
+        /// The number's location.
         at: Pointer,
-        /// How it is spelled.
+        /// The number as text.
         number: String,
     },
     /// Nested deeper than [`MAX_DEPTH`].
     #[error("nested deeper than {MAX_DEPTH} levels at {at:?}")]
     Depth {
-        /// Where the limit was passed.
+        /// Where the limit was exceeded.
         at: Pointer,
     },
-    /// The text is not JSON, or a member stands twice.
+    /// Invalid JSON, or a duplicate key.
     #[error("not strict JSON: {0}")]
     Json(serde_json::Error),
-    /// Half of a merge.
+    /// The text contains merge conflict markers.
     #[error("line {line}: {}; {}", merge_conflict::MESSAGE, merge_conflict::HINT)]
     Conflict {
         /// Where the conflict begins, from 1.
         line: usize,
     },
-    /// Valid JSON of the wrong shape: an unknown or missing member, another type.
+    /// Valid JSON with an unknown, missing or wrongly typed field.
     #[error("not the expected document: {0}")]
     Shape(serde_json::Error),
-    /// JSON with other bytes than its canonical form.
+    /// Valid JSON that is not in canonical form.
     #[error("not canonical: differs from its canonical form at byte {at}")]
     Bytes {
         /// Offset of the first byte that differs.
@@ -76,7 +76,8 @@ pub fn to_jcs<T: Serialize>(value: &T) -> Result<Vec<u8>, CanonicalError> {
     Ok(out)
 }
 
-/// Reads canonical bytes: strict JSON, no member twice, and `to_bytes(read(bytes)) == bytes`.
+/// Reads canonical bytes: strict JSON without duplicate keys, where `to_bytes(read(bytes)) ==
+/// bytes`.
 ///
 /// # Errors
 /// [`CanonicalError`], which says what differs and where.
@@ -88,7 +89,7 @@ pub fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CanonicalError> {
 /// Reads canonical bytes as a plain JSON value.
 ///
 /// # Errors
-/// As [`read`], without the shape.
+/// As [`read`], except for [`CanonicalError::Shape`].
 pub fn read_value(bytes: &[u8]) -> Result<Value, CanonicalError> {
     read_ending(bytes, b"\n")
 }
@@ -113,7 +114,7 @@ fn read_ending(bytes: &[u8], ending: &[u8]) -> Result<Value, CanonicalError> {
     Err(CanonicalError::Bytes { at })
 }
 
-/// Whether bytes are canonical, whatever they mean.
+/// Checks that bytes are canonical JSON.
 ///
 /// # Errors
 /// As [`read_value`].
@@ -121,7 +122,7 @@ pub fn check(bytes: &[u8]) -> Result<(), CanonicalError> {
     read_value(bytes).map(|_| ())
 }
 
-/// Parses JSON in which no object has a member twice; whitespace and order are free.
+/// Parses JSON and rejects duplicate keys. Accepts any whitespace and key order.
 ///
 /// # Errors
 /// [`CanonicalError::Json`] with line and column.
@@ -136,7 +137,7 @@ pub fn parse_strict(bytes: &[u8]) -> Result<Value, CanonicalError> {
     Ok(value)
 }
 
-/// The way down to a value, kept on the stack so that it costs nothing until an error needs it.
+/// The path to a value, kept on the stack so that only errors allocate a pointer.
 enum Path<'a> {
     Root,
     Member(&'a Path<'a>, &'a str),
@@ -222,8 +223,8 @@ fn write_number(
     Ok(())
 }
 
-/// The text of a finite number as ECMAScript's Number::toString gives it, which RFC 8785,
-/// 3.2.2.3 asks for. Knows nothing of the profile.
+/// Formats a finite number like ECMAScript's Number::toString, as RFC 8785, 3.2.2.3 requires. Does
+/// not enforce the integer range.
 pub fn float_text(float: f64) -> String {
     ryu_js::Buffer::new().format_finite(float).to_owned()
 }
@@ -233,7 +234,7 @@ fn write_string(text: &str, out: &mut Vec<u8>) -> Result<(), CanonicalError> {
     serde_json::to_writer(out, text).map_err(CanonicalError::Json)
 }
 
-/// Builds a value and refuses a member that stands twice, which `Value` alone would overwrite.
+/// Deserializes a `Value` but rejects duplicate keys instead of overwriting them.
 struct Strict;
 
 impl<'de> DeserializeSeed<'de> for Strict {

@@ -1,18 +1,19 @@
-//! How a plan names what an edited file says besides objects: by an id like that of an object, so that it
-//! has a class and is counted like one.
+//! Resource ids for the non-object content of edited files, so that plans can classify and count it
+//! like an object.
 
 use super::ids::{IdParts, ResourceId};
 use super::operation::ResourceRef;
 
-/// The version of such names. No API group has it: one has a dot, or is Kubernetes' own.
+/// The `apiVersion` of these ids. It cannot collide with a real API group, which is either built in
+/// or contains a dot.
 const VERSION: &str = "countersign/v1";
-/// Its group.
+/// The API group of these ids.
 pub const GROUP: &str = "countersign";
 
-/// What a file is to those who read manifests.
+/// How manifest tools treat a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileKind {
-    /// A manifest by its name; what it says is no object: a Kustomization, values, a template.
+    /// Named like a manifest, but not an object: a Kustomization, values or a template.
     Manifest,
     /// Any other file.
     Plain,
@@ -28,12 +29,12 @@ impl FileKind {
     }
 }
 
-/// How an id names a file: it has no `/` in a name, so `:` stands for it.
+/// Encodes a path as a resource name. Names cannot contain `/`, so it becomes `:`.
 pub fn name(path: &str) -> String {
     path.replace('%', "%25").replace(':', "%3A").replace('/', ":")
 }
 
-/// The name of a file's other content.
+/// The resource that represents a file's non-object content.
 pub fn resource(path: &str, kind: FileKind) -> ResourceRef {
     ResourceRef {
         api_version: VERSION.to_owned(),
@@ -43,13 +44,13 @@ pub fn resource(path: &str, kind: FileKind) -> ResourceRef {
     }
 }
 
-/// The path of the file that an id stands for; `None` for an object.
+/// The path of the file that an id represents; `None` for an object.
 pub fn path_of(id: &ResourceId) -> Option<String> {
     let IdParts { group, name, .. } = &**id;
     (group == GROUP).then(|| name.replace(':', "/").replace("%3A", ":").replace("%25", "%"))
 }
 
-/// Whether an id stands for a file that no reader of manifests reads.
+/// Whether an id represents a file that manifest tools do not read.
 pub fn is_plain(id: &ResourceId) -> bool {
     id.group == GROUP && id.kind == FileKind::Plain.as_str()
 }

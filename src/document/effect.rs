@@ -1,5 +1,6 @@
-//! What was found out from a proposal. Members are *observed* (what the target said; observed
-//! again at apply) or *derived* (a pure function of the document; checked offline by every reader).
+//! The effect of a proposal. Fields are either *observed* (reported by the target and observed
+//! again at apply time) or *derived* (a pure function of the document, which every reader checks
+//! offline).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,7 +19,7 @@ pub use super::preview::{Because, Preview, PreviewState};
 use super::root_module::RootModule;
 use super::stack::Stack;
 
-/// The worst that a change may do, least first, so that the greater is the worse.
+/// The worst that a change may do, in ascending order of severity.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
@@ -30,7 +31,7 @@ pub enum Class {
     Additive,
     /// Stored configuration differs; the platform interrupts nothing.
     Mutating,
-    /// Processes are restarted, evicted or fewer.
+    /// Processes are restarted, evicted or scaled down.
     Disruptive,
     /// Something stops for longer than a restart.
     Outage,
@@ -39,7 +40,7 @@ pub enum Class {
 }
 
 impl Class {
-    /// Every class, least first.
+    /// All classes, least severe first.
     pub const ALL: [Self; 6] = [
         Self::None,
         Self::Additive,
@@ -63,13 +64,14 @@ impl std::fmt::Display for Class {
     }
 }
 
-/// How sure the class is. At the worst class, the first present of certain, unknown, possible.
+/// Confidence in the class. Among findings of the worst class, `certain` takes precedence over
+/// `unknown`, and `unknown` over `possible`.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "kebab-case")]
 pub enum Certainty {
-    /// The mechanism is certain, its trigger lies later.
+    /// The effect occurs only if something triggers it later.
     Possible,
     /// A needed fact was not readable, or the kind is not known.
     Unknown,
@@ -77,57 +79,57 @@ pub enum Certainty {
     Certain,
 }
 
-/// A security-relevant fact beside the class (closed list; never changes the class).
+/// A security-relevant property of a change. The set is fixed, and flags never affect the class.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "kebab-case")]
 pub enum Flag {
-    /// What the API accepts or rewrites changes.
+    /// Changes what the API server admits or mutates.
     Admission,
-    /// An object that is there already is managed from now on.
+    /// Starts managing an existing object.
     Adopts,
     /// Its provider comes from a folder of the project.
     BundledProvider,
-    /// Authority that suffices to take over.
+    /// Grants permissions that allow a takeover.
     Escalation,
     /// Reachable from more places or by more principals.
     Exposure,
-    /// An object stays, and nothing manages it any more.
+    /// Stops managing an object without deleting it.
     Forgets,
     /// A protection was removed or loosened.
     GuardRemoved,
     /// A pod with host or kernel access.
     Host,
-    /// Another identity is used.
+    /// Uses a different identity.
     Identity,
     /// No API call restores the old value.
     Irreversible,
-    /// It gets another address; the object stays as it is.
+    /// Changes a resource's address but not the object.
     Moves,
-    /// A second file of its module changes what the first one says.
+    /// An override file in its module changes its definition.
     Overridden,
     /// Owner references added or changed.
     Owner,
-    /// Authority that did not exist before.
+    /// Grants new permissions.
     Privilege,
-    /// Deleted under one address and created under another, in no order.
+    /// Deleted under one address and created under another, in no guaranteed order.
     Renamed,
-    /// Programs are run for it where the plan is applied.
+    /// Runs commands on the machine that applies the plan.
     RunsCommands,
     /// References a secret it did not reference before.
     SecretAccess,
-    /// An object of the system itself.
+    /// Changes a system object.
     System,
     /// Its provider has no digest in the lock file.
     UnlockedProvider,
-    /// What was marked as a secret no longer is.
+    /// A sensitive value is no longer marked as sensitive.
     UnmarksSecret,
     /// A changed or new image without a digest, or code in a bucket without a version.
     UnpinnedImage,
-    /// Its module is named by a version or branch, which can become another one.
+    /// Its module is referenced by a mutable version or branch.
     UnpinnedModule,
-    /// A value that is looked up without a version, and can be another one when it is applied.
+    /// An unversioned reference, which may resolve differently at apply time.
     UnpinnedReference,
 }
 
@@ -135,11 +137,11 @@ pub enum Flag {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Step {
-    /// The object comes into being.
+    /// Create the object.
     Create,
-    /// The object changes where it stands.
+    /// Update the object in place.
     Update,
-    /// The object goes.
+    /// Delete the object.
     Delete,
 }
 
@@ -149,7 +151,7 @@ pub enum Step {
 pub struct Forced {
     /// The field.
     pub path: Pointer,
-    /// Who held it.
+    /// The previous field manager.
     pub manager: String,
 }
 
@@ -159,7 +161,7 @@ pub struct Forced {
 pub struct Change {
     /// Identity of the object.
     pub id: ResourceId,
-    /// The operation that asks for it.
+    /// The operation that causes the change.
     pub operation: Label,
     /// The object, with its version.
     pub resource: ResourceRef,
@@ -167,17 +169,17 @@ pub struct Change {
     pub actions: Vec<Step>,
     /// Derived: the worst it may do.
     pub class: Class,
-    /// Derived: how sure that is.
+    /// Derived: confidence in the class.
     pub certainty: Certainty,
-    /// Derived: sorted.
+    /// Derived: security flags, sorted.
     pub flags: BTreeSet<Flag>,
-    /// Observed: how `after` came about.
+    /// Observed: how `after` was computed.
     pub preview: Preview,
-    /// Observed: the whole object as it is, normalised; null if absent.
+    /// Observed: the current object, normalized; null if absent.
     pub before: Arc<Value>,
-    /// Observed: the whole object as it will be, normalised; null if it goes.
+    /// Observed: the resulting object, normalized; null if deleted.
     pub after: Arc<Value>,
-    /// Observed: what only the target will decide.
+    /// Observed: fields whose values are known only after apply.
     pub unknown: Vec<Pointer>,
     /// Derived: pointers that hold secrets in this kind, where present.
     pub sensitive: Vec<Pointer>,
@@ -186,15 +188,15 @@ pub struct Change {
     pub replace_paths: Vec<Pointer>,
     /// Observed: fields taken over from other managers.
     pub force: Vec<Forced>,
-    /// Observed: what the target warned of. Untrusted text.
+    /// Observed: warnings from the target. Untrusted text.
     pub warnings: Vec<String>,
-    /// Observed: asked for, and without effect because somebody else holds it.
+    /// Observed: requested changes that have no effect because another manager owns the field.
     pub without_effect: Vec<Pointer>,
-    /// Derived: of a delete, what happens to dependents; `None` (empty text) for anything else.
+    /// Derived: what a delete does to dependents; an empty string for other changes.
     #[serde(with = "optional_propagation")]
     #[schemars(with = "String")]
     pub propagation: Option<Propagation>,
-    /// Observed: what ties the change to this very object (`uid`, `physicalId`).
+    /// Observed: ids that bind the change to this instance of the object (`uid`, `physicalId`).
     pub guard: BTreeMap<String, String>,
 }
 
@@ -209,7 +211,7 @@ pub enum Renderer {
 }
 
 impl Renderer {
-    /// Its name, for people.
+    /// The display name.
     pub fn name(self) -> &'static str {
         match self {
             Self::Kustomize => "Kustomize",
@@ -233,21 +235,21 @@ pub enum TargetIdentity {
         project: Label,
         /// Path inside the project, `/`-separated.
         path: String,
-        /// Namespace of the manifests that name none; not written where the target sets none.
+        /// The target's default namespace; omitted if it has none.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         namespace: Option<Label>,
-        /// What builds the manifests from the folder: the plan's files are the objects that it gives. Not
-        /// written where the folder has the manifests themselves.
+        /// The tool that renders the folder; the plan's files are then the rendered objects.
+        /// Omitted for plain manifests.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         render: Option<Renderer>,
     },
     /// A Kubernetes cluster.
     Kubernetes {
-        /// uid of namespace `kube-system`.
+        /// UID of the `kube-system` namespace.
         cluster_uid: String,
         /// `sha256:` digest of the CA's public key.
         ca_spki: String,
-        /// uid by namespace; empty for one that the plan makes.
+        /// UID of each namespace; empty for one that the plan creates.
         namespaces: BTreeMap<String, String>,
     },
     /// A CloudFormation stack.
@@ -260,7 +262,7 @@ pub enum TargetIdentity {
         region: String,
         /// Stack name.
         stack: String,
-        /// Stack id; empty: must not exist.
+        /// Stack id; empty if the stack must not exist yet.
         stack_id: String,
     },
     /// A root module of OpenTofu or Terraform, with its state.
@@ -271,13 +273,13 @@ pub enum TargetIdentity {
         path: String,
         /// Workspace.
         workspace: String,
-        /// Lineage of the state; empty: there must be none.
+        /// State lineage; empty if no state may exist yet.
         lineage: String,
     },
 }
 
 impl TargetIdentity {
-    /// The path of the folder that it is, inside the project.
+    /// The project-relative path of a directory target.
     pub fn folder(&self) -> Option<&str> {
         match self {
             Self::Directory { path, .. } => Some(path),
@@ -286,19 +288,19 @@ impl TargetIdentity {
     }
 }
 
-/// A file of a directory target that could not be read, and names an object that changes: what it
-/// says of that object is not known.
+/// An unreadable file in a directory target that mentions a changed object. Its effect on that
+/// object is unknown.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct UnreadFile {
     /// Path beneath the target's folder, `/`-separated.
     pub path: String,
-    /// Why it could not be read, in words.
+    /// Why the file could not be read.
     pub cause: String,
 }
 
-/// One file of a directory target, whole. It may hold no object that changes: a `kustomization.yaml`
-/// lists the files that come and go.
+/// The full contents of a changed file in a directory target. It need not contain a changed object:
+/// a `kustomization.yaml` changes when files are added or removed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct FileChange {
@@ -306,11 +308,11 @@ pub struct FileChange {
     pub path: String,
     /// Observed: its text; null if absent.
     pub before: Option<String>,
-    /// Derived: its text afterwards; null if it goes.
+    /// Derived: its new text; null if deleted.
     pub after: Option<String>,
 }
 
-/// How far the plan reaches. Derived; names, never counts that move by themselves.
+/// The plan's blast radius. Derived; contains no counts that fluctuate at run time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Impact {
@@ -318,7 +320,7 @@ pub struct Impact {
     pub create: u64,
     /// Objects updated.
     pub update: u64,
-    /// Objects deleted and created anew.
+    /// Objects deleted and recreated.
     pub replace: u64,
     /// Objects deleted.
     pub delete: u64,
@@ -326,22 +328,22 @@ pub struct Impact {
     pub by_class: BTreeMap<Class, u64>,
     /// Changes by `group/Kind`.
     pub by_kind: BTreeMap<String, u64>,
-    /// Namespaces of changed and reached objects, sorted.
+    /// Namespaces of changed and affected objects, sorted.
     pub namespaces: Vec<String>,
     /// Changed objects without a namespace, sorted.
     pub cluster_scoped: Vec<ResourceId>,
-    /// Changed or reached objects that hold or mount persistent data, sorted.
+    /// Changed or affected objects that hold or mount persistent data, sorted.
     pub stateful: Vec<ResourceId>,
-    /// Reached from changes of class disruptive or worse, and not changed, sorted; at most 1,000.
-    /// A whole kind is one pattern id, with `*` as its name.
+    /// Unchanged objects affected by disruptive or worse changes, sorted; at most 1,000. An id with
+    /// the name `*` represents a whole kind.
     pub dependents: Vec<ResourceId>,
-    /// Reads that a rule of this plan needs and did not get, sorted. Observed.
+    /// Observed: reads that a rule needed but that were unavailable, sorted.
     pub unresolved: Vec<String>,
     /// Whether a limit was hit.
     pub truncated: bool,
 }
 
-/// All that was found out.
+/// Everything that planning observed and derived.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Effect {
@@ -349,30 +351,30 @@ pub struct Effect {
     pub target: TargetIdentity,
     /// Id of the masking key; empty when nothing is sensitive.
     pub masking: String,
-    /// Observed: what the rules rest on.
+    /// Observed: the facts that the rules use.
     pub facts: Facts,
     /// One per object, sorted by id.
     pub changes: Vec<Change>,
     /// Files of a directory target, sorted by path; empty for others.
     pub files: Vec<FileChange>,
-    /// Observed: files of a directory target that could not be read and name an object that changes,
-    /// sorted by path. Documents of rules 1 do not have this member.
+    /// Observed: unreadable files of a directory target that mention a changed object, sorted by
+    /// path. Absent in plans with `rules: 1`.
     pub unread: Vec<UnreadFile>,
     /// The stack of a CloudFormation target; null for others.
     pub stack: Option<Stack>,
     /// The root module of an OpenTofu target; left out for others.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub module: Option<RootModule>,
-    /// Derived: how far it reaches.
+    /// Derived: the blast radius.
     pub impact: Impact,
     /// Derived: order of execution.
     pub waves: Vec<Vec<ResourceId>>,
-    /// Derived: whether it can be applied at all.
+    /// Derived: whether the plan can be applied.
     pub complete: bool,
 }
 
 impl Effect {
-    /// Whether its facts follow from the rest of it.
+    /// Whether `facts` is derived from the other fields rather than observed.
     pub fn derives_facts(&self) -> bool {
         self.stack.is_some() || self.module.is_some()
     }

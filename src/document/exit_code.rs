@@ -1,4 +1,4 @@
-//! The exit codes: one table, which the program, its JSON and docs/exit-codes.md share.
+//! The exit codes, shared by the CLI, its JSON output and docs/exit-codes.md.
 
 use serde::{Serialize, Serializer};
 
@@ -11,17 +11,17 @@ pub enum Code {
     Error,
     /// There are changes (`plan --detailed-exitcode` only).
     ChangesPresent,
-    /// Policies refuse.
+    /// A policy denies the plan.
     PolicyDenied,
     /// Below quorum.
     ApprovalRequired,
-    /// Below quorum, and an approval that is there was refused; or rejected.
+    /// The plan was rejected, or is below quorum and has an invalid approval.
     ApprovalInvalid,
     /// The live state or the identity of the target differs.
     PlanStale,
-    /// plan.json or its planner's statement is not what it must be.
+    /// plan.json or the planner's statement failed verification.
     PlanIntegrity,
-    /// Somebody else holds the target, or a round was begun.
+    /// Another process holds the target's lock, or an apply attempt has already begun.
     LockHeld,
     /// The plan cannot be applied at all.
     NotApplyable,
@@ -94,7 +94,7 @@ impl Code {
         }
     }
 
-    /// The word that stands in messages and in JSON.
+    /// The name used in messages and JSON.
     pub fn name(self) -> &'static str {
         match self {
             Self::Ok => "ok",

@@ -1,4 +1,4 @@
-//! What the class and the blast radius of a change rest on besides the change itself.
+//! Facts about related objects that determine a change's class and blast radius.
 
 use std::collections::BTreeSet;
 
@@ -8,21 +8,21 @@ use serde_json::Value;
 
 use super::ids::ResourceId;
 
-/// A fact that may be out of reach of this target: never rounded to a yes or a no.
+/// A yes/no fact that may be unavailable. An unavailable fact is never treated as yes or no.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "lowercase")]
 pub enum Known {
-    /// It is so.
+    /// True.
     Yes,
-    /// It is not so.
+    /// False.
     No,
-    /// This target cannot say, or the read failed.
+    /// The target cannot provide the fact, or the read failed.
     Unread,
 }
 
-/// What is known of a claim and the volume behind it.
+/// A claim and the volume that backs it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct VolumeFact {
@@ -56,11 +56,11 @@ pub struct RoleFact {
 pub struct InstanceFact {
     /// The CustomResourceDefinition.
     pub crd: ResourceId,
-    /// Whether there is one at least.
+    /// Whether at least one instance exists.
     pub some: Known,
 }
 
-/// What is known of an owner that a change refers to.
+/// The state of an owner that a changed object references.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct OwnerFact {
@@ -72,7 +72,7 @@ pub struct OwnerFact {
     pub state: OwnerState,
 }
 
-/// See [`OwnerFact`].
+/// Whether an owner reference resolves.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
@@ -82,13 +82,13 @@ pub enum OwnerState {
     Present,
     /// It does not exist.
     Absent,
-    /// Another uid, or another namespace.
+    /// It has a different UID or namespace.
     Foreign,
-    /// Not readable here.
+    /// It could not be read.
     Unread,
 }
 
-/// What a namespace holds, as far as its deletion is concerned.
+/// The contents of a namespace that matter if it is deleted.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ContentFact {
@@ -115,17 +115,17 @@ pub struct DeclaredFact {
     pub stateful: bool,
 }
 
-/// What class and radius rest on besides the changes. Observed; every list sorted.
+/// Observed facts that determine classes and the blast radius. Every list is sorted.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Facts {
-    /// Who refers to whom.
+    /// Dependencies between objects.
     pub edges: Vec<Edge>,
     /// Claims and their volumes.
     pub volumes: Vec<VolumeFact>,
     /// Rules of referenced roles.
     pub roles: Vec<RoleFact>,
-    /// Instances of definitions.
+    /// Whether custom resource definitions have instances.
     pub instances: Vec<InstanceFact>,
     /// Owners.
     pub owners: Vec<OwnerFact>,
@@ -133,12 +133,12 @@ pub struct Facts {
     pub contents: Vec<ContentFact>,
     /// Sizes of workloads.
     pub declared: Vec<DeclaredFact>,
-    /// What many Services select together. Left out if there is none.
+    /// Groups of Services that select the same workloads. Omitted if empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub selections: Vec<Selection>,
 }
 
-/// One dependence between two objects: if `to` changes, `from` is in the radius.
+/// A dependency between two objects: if `to` changes, `from` is in the blast radius.
 #[derive(
     Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
@@ -150,15 +150,16 @@ pub struct Edge {
     pub to: ResourceId,
     /// Name of the rule that found it.
     pub by: String,
-    /// Whether the dependent says that it can do without.
+    /// Whether the reference is marked as optional.
     pub optional: bool,
-    /// Whether it stands in the live graph.
+    /// Whether the dependency exists before the plan is applied.
     pub before: bool,
-    /// Whether it stands once every change of the plan is made.
+    /// Whether the dependency exists after the plan is applied.
     pub after: bool,
 }
 
-/// Services that select the same workloads: stands for an [`Edge`] from each of them to each of those.
+/// Services that select the same workloads. Shorthand for an [`Edge`] from each Service to each
+/// workload.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Selection {

@@ -1,4 +1,4 @@
-//! Names and digests: each is checked once, when it is made, and can be trusted afterwards.
+//! Names and digests, validated once on construction.
 
 use std::fmt;
 use std::ops::Deref;
@@ -10,7 +10,7 @@ use serde_json::Value;
 use sha2::Digest as _;
 use thiserror::Error;
 
-/// Why a text is not the identifier it should be.
+/// An invalid identifier.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum IdentError {
     /// Not a DNS label (RFC 1123): 1 to 63 of `a-z 0-9 -`, no `-` at either end.
@@ -98,9 +98,9 @@ impl fmt::Display for Digest {
     }
 }
 
-/// One object of a target: `group/Kind/namespace/name`, four segments always; the group of the
-/// core API and the namespace of a cluster-scoped object are empty. A copy shares the text: a plan
-/// names each of its objects many times.
+/// Identifies an object of a target as `group/Kind/namespace/name`. The group is empty for the core
+/// API, and the namespace for cluster-scoped objects. Clones share their storage, because a plan
+/// refers to each object many times.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct ResourceId(Arc<IdParts>);
@@ -163,7 +163,7 @@ impl Pointer {
         &self.0
     }
 
-    /// This pointer with one more segment, which is escaped here.
+    /// Escapes a segment and appends it.
     #[must_use]
     pub fn join(&self, segment: &str) -> Self {
         let mut text = String::with_capacity(self.0.len() + 1 + segment.len());
@@ -184,14 +184,14 @@ impl Pointer {
         self.0.split('/').skip(1).map(|part| part.replace("~1", "/").replace("~0", "~"))
     }
 
-    /// Whether `self` is `other` or lies beneath it.
+    /// Whether `self` is `other` or a descendant of it.
     pub fn is_within(&self, other: &Self) -> bool {
         self.0.strip_prefix(&other.0).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     }
 }
 
-/// The value at a JSON pointer, as [`Value::pointer`] finds it. That one copies every segment to undo
-/// its escapes; here nothing is copied where there are none, as in the pointers of the rules.
+/// Like [`Value::pointer`], but does not copy each segment if the pointer has no escapes, which is
+/// the case in the classification rules.
 pub(crate) fn at<'v>(value: &'v Value, pointer: &str) -> Option<&'v Value> {
     if pointer.contains('~') || !pointer.starts_with('/') {
         return value.pointer(pointer);

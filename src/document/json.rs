@@ -1,10 +1,11 @@
-//! Reads of JSON by pointer. A member that is absent or of another type is an answer, never an error.
+//! Typed JSON lookups by pointer. A missing or wrongly typed value yields a default, never an
+//! error.
 
 use serde_json::Value;
 
 use super::ids::at;
 
-/// The text at a pointer; empty where there is none.
+/// The string at a pointer; empty if there is none.
 pub(crate) fn text<'a>(value: &'a Value, pointer: &str) -> &'a str {
     at(value, pointer).and_then(Value::as_str).unwrap_or_default()
 }
@@ -14,12 +15,12 @@ pub(crate) fn number(value: &Value, pointer: &str) -> Option<i64> {
     at(value, pointer).and_then(Value::as_i64)
 }
 
-/// Whether `true` stands at a pointer.
+/// Whether the value at a pointer is `true`.
 pub(crate) fn yes(value: &Value, pointer: &str) -> bool {
     at(value, pointer) == Some(&Value::Bool(true))
 }
 
-/// The same for templates, in which a text says it as well.
+/// Like [`is_true_at`], but also accepts the string `"true"`, as templates do.
 pub(crate) fn is_on(value: &Value, pointer: &str) -> bool {
     yes(value, pointer) || text(value, pointer) == "true"
 }

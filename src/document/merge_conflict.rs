@@ -1,4 +1,4 @@
-//! Git's conflict markers: a file that has them is half of a merge, and no other error about it helps.
+//! Detects Git conflict markers, which explain a broken file better than a parse error does.
 
 /// Line, from 1, at which an unresolved conflict begins.
 pub fn line(bytes: &[u8]) -> Option<usize> {
@@ -9,7 +9,7 @@ pub fn line(bytes: &[u8]) -> Option<usize> {
     Some(begin + 1)
 }
 
-/// What is wrong with a text that has one.
+/// The error message for a file with conflict markers.
 pub const MESSAGE: &str = "a merge conflict is not resolved (`<<<<<<<`)";
-/// What to do about it.
+/// The hint that accompanies [`MESSAGE`].
 pub const HINT: &str = "resolve it, then run this again";

@@ -1,5 +1,5 @@
-//! What is written down: every document Countersign signs, hashes or applies, as a type that can
-//! only hold a valid one. Pure: no file, clock, network or environment is touched here.
+//! Validated types for every document that Countersign signs, hashes or applies. This module does
+//! not access files, the clock, the network or the environment.
 
 pub mod canonical;
 pub mod exit_code;

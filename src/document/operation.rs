@@ -1,4 +1,4 @@
-//! One thing that was asked for: a verb and what it needs, already in its shape.
+//! One requested operation: a verb and its typed body.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -6,10 +6,10 @@ use serde_json::Value;
 
 use super::ids::{Digest, IdParts, Label, ResourceId, at};
 
-/// The one member of a reference to a secret, `{"$secret": "name"}`.
+/// The only key of a secret reference, `{"$secret": "name"}`.
 pub const MEMBER: &str = "$secret";
 
-/// How one object is named in a document.
+/// A reference to an object.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ResourceRef {
@@ -45,7 +45,7 @@ impl ResourceRef {
         is_secret_kind(self.group(), &self.kind)
     }
 
-    /// What a whole object says of itself; `None` where apiVersion, kind or name is missing.
+    /// Reads an object's identity; `None` if apiVersion, kind or name is missing.
     pub fn of(object: &Value) -> Option<Self> {
         let text = |pointer: &str| at(object, pointer).and_then(Value::as_str);
         Some(Self {
@@ -57,8 +57,8 @@ impl ResourceRef {
     }
 }
 
-/// Whether a kind is Secret in any spelling: a value is kept out of plans even where the API would
-/// not know the kind.
+/// Whether a kind is Secret, ignoring case. Values stay out of plans even if the API would reject
+/// the spelling.
 pub fn is_secret_kind(group: &str, kind: &str) -> bool {
     group.is_empty() && kind.eq_ignore_ascii_case("Secret")
 }
@@ -86,11 +86,11 @@ pub struct PatchBody {
 /// What happens to the dependents of a deleted object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Propagation {
-    /// The object goes first, its dependents after it.
+    /// Delete the object first, then its dependents.
     Background,
-    /// The dependents go first.
+    /// Delete the dependents first.
     Foreground,
-    /// The dependents stay.
+    /// Keep the dependents.
     Orphan,
 }
 
@@ -98,13 +98,13 @@ pub enum Propagation {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct DeleteBody {
-    /// The object that goes; it must exist.
+    /// The object to delete; it must exist.
     pub resource: ResourceRef,
     /// What happens to its dependents. Never left to the server's default, which differs by kind.
     pub propagation: Propagation,
 }
 
-/// Body of a `stack`: a CloudFormation stack as it should be.
+/// Body of a `stack`: the desired state of a CloudFormation stack.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct StackBody {
@@ -120,29 +120,29 @@ pub struct StackBody {
     pub capabilities: Vec<String>,
 }
 
-/// Body of a `module`: the root module of the target, as it lies there.
+/// Body of a `module`: options for planning the target's root module.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ModuleBody {
     /// Values of variables by name.
     pub variables: std::collections::BTreeMap<String, Value>,
-    /// Addresses of resources that are made anew.
+    /// Addresses of resources to replace.
     pub replace: Vec<String>,
-    /// Whether everything that the module has made is destroyed.
+    /// Whether to destroy everything that the module manages.
     pub destroy: bool,
-    /// Ids of objects that are there already, by the address that each gets.
+    /// Ids of existing objects to import, by resource address.
     pub import: std::collections::BTreeMap<String, String>,
 }
 
-/// Body of an `edit`: files of a folder as somebody edited them. The texts stand in the effect.
+/// Body of an `edit`: the edited files of a folder. Their contents are stored in the effect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct EditBody {
-    /// SHA-256 of the text that each file gets, by path beneath the target's folder; null if it goes.
+    /// SHA-256 of each file's new text, by path relative to the target's folder; null if deleted.
     pub files: std::collections::BTreeMap<String, Option<Digest>>,
 }
 
-/// What is done, with what it needs.
+/// An operation's verb and body.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
     /// The whole object (directory), or the set of fields to own (Kubernetes).
@@ -160,7 +160,8 @@ pub enum Action {
 }
 
 impl Action {
-    /// The object this is about; `None` for a stack, a module, edits, or an `apply` body that names no object.
+    /// The affected object; `None` for a stack, a module, edits, or an `apply` body without an
+    /// identity.
     pub fn resource(&self) -> Option<ResourceRef> {
         match self {
             Self::Apply(object) => ResourceRef::of(object),
@@ -171,7 +172,7 @@ impl Action {
     }
 }
 
-/// The word for an [`Action`] in a document.
+/// The serialized name of an [`Action`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Verb {
@@ -189,18 +190,18 @@ pub enum Verb {
     Edit,
 }
 
-/// Whether something that is refused by default was asked for in so many words.
+/// Explicit permission for something that is refused by default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Consent {
-    /// Not asked for.
+    /// Not permitted.
     #[default]
     Refused,
-    /// Asked for.
+    /// Permitted.
     Allowed,
 }
 
-/// How long to wait for what was applied.
+/// Whether and how long to wait for readiness after applying.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Wait {
@@ -211,7 +212,7 @@ pub struct Wait {
 }
 
 impl Wait {
-    /// For a stack, whose databases and distributions take their time.
+    /// The default for stacks, whose databases and distributions are slow to provision.
     pub const STACK: Self = Self { ready: true, timeout_seconds: 3600 };
 }
 
@@ -221,7 +222,7 @@ impl Default for Wait {
     }
 }
 
-/// One operation of a proposal, every member explicit.
+/// One operation of a proposal, with all defaults filled in.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(try_from = "WrittenOperation", into = "WrittenOperation")]
 pub struct Operation {
@@ -229,11 +230,11 @@ pub struct Operation {
     pub id: Label,
     /// What is done.
     pub action: Action,
-    /// Why, in the words of whoever asked. Untrusted text.
+    /// The requester's reason. Untrusted text.
     pub reason: String,
     /// Operations that must be done before this one.
     pub depends_on: Vec<Label>,
-    /// Whether the object may be deleted and created anew where a field cannot be changed.
+    /// Whether the object may be deleted and recreated to change an immutable field.
     pub replace: Consent,
     /// Whether fields that another manager owns may be taken over.
     pub force: Consent,
@@ -241,7 +242,7 @@ pub struct Operation {
     pub wait: Wait,
 }
 
-/// The written form of an [`Operation`]: verb and body beside the rest.
+/// The serialized form of an [`Operation`], with separate `verb` and `body` fields.
 #[derive(Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(rename = "Operation")]

@@ -1,4 +1,4 @@
-//! The plan document: what was asked and what it does, in one canonical byte string.
+//! The plan document: the proposal and its effect, as canonical JSON.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 use super::effect::Effect;
 use super::proposal::Proposal;
 
-/// The version of the derivation: of classes, graph, normalisation, and file texts. Plans of older
-/// versions keep their bytes and are judged by these rules, too; newer ones are refused.
+/// The version of the rules that derive classes, the graph, normalized objects and file contents.
+/// Older plans keep their bytes and are also evaluated under these rules; newer plans are refused.
 pub const RULES: u32 = 2;
 
 /// Version of every document of this project.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum ApiVersion {
-    /// The only one.
+    /// Version 1.
     #[default]
     #[serde(rename = "countersign/v1")]
     V1,
@@ -22,7 +22,7 @@ pub enum ApiVersion {
 /// The kind of a plan document.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum PlanKind {
-    /// The only one.
+    /// A plan.
     #[default]
     Plan,
 }
@@ -36,10 +36,10 @@ pub struct PlanDocument {
     pub api_version: ApiVersion,
     /// `Plan`.
     pub kind: PlanKind,
-    /// Version of the derivation; [`RULES`] when made here.
+    /// Version of the derivation rules; [`RULES`] for new plans.
     pub rules: u32,
-    /// What was asked.
+    /// The requested change.
     pub proposal: Proposal,
-    /// What it does.
+    /// Its effect on the target.
     pub effect: Effect,
 }

@@ -1,9 +1,9 @@
-//! How it was found out what a change makes of its object.
+//! Records how the result of a change was previewed.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Where the evaluation of `after` was made.
+/// How `after` was computed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum PreviewState {
@@ -11,16 +11,16 @@ pub enum PreviewState {
     Server,
     /// By Countersign, over files.
     Local,
-    /// Not yet possible: `by` makes what it needs.
+    /// Not possible until the change named in `by` is applied.
     Deferred,
     /// The target refuses it.
     Blocked,
-    /// The target cannot say.
+    /// The target cannot preview the change.
     Unpreviewable,
 }
 
-/// Why a change could not be evaluated like the others. The cases that decide something have a name;
-/// any other reason is text for people. In documents it is one text.
+/// Why a change could not be previewed normally, serialized as a string. Reasons that affect
+/// behaviour have fixed values; others are free text.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(from = "String", into = "String")]
 #[schemars(with = "String")]
@@ -30,20 +30,20 @@ pub enum Because {
     Evaluated,
     /// Deferred: another change of the plan defines its kind.
     Kind,
-    /// Deferred: another change of the plan makes its namespace.
+    /// Deferred: another change of the plan creates its namespace.
     Namespace,
-    /// Deferred: the old object has to go first.
+    /// Deferred: the old object must be deleted first.
     Replacement,
     /// A stack that is deleted has no change set.
     NoChangeSet,
-    /// The change set of a stack does not say it, and its templates do.
+    /// The templates differ, but the change set omits the change.
     AbsentFromChangeSet,
-    /// Anything else, in words.
+    /// Any other reason, as free text.
     Text(String),
 }
 
 impl Because {
-    /// The cases with a name.
+    /// The variants with fixed values.
     const NAMED: [Self; 6] = [
         Self::Evaluated,
         Self::Kind,
@@ -53,7 +53,7 @@ impl Because {
         Self::AbsentFromChangeSet,
     ];
 
-    /// As it stands in a document.
+    /// The serialized form.
     pub fn as_str(&self) -> &str {
         match self {
             Self::Evaluated => "",
@@ -66,7 +66,7 @@ impl Because {
         }
     }
 
-    /// Whether there is no reason, as nothing was in the way.
+    /// Whether there is no reason, meaning that the preview succeeded.
     pub fn is_empty(&self) -> bool {
         self.as_str().is_empty()
     }
@@ -97,14 +97,14 @@ impl std::fmt::Display for Because {
     }
 }
 
-/// How `after` came about.
+/// How `after` was computed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Preview {
     /// Where it was evaluated.
     pub state: PreviewState,
-    /// Why it could not be; empty where it could.
+    /// Why it could not be previewed; empty if it could.
     pub because: Because,
-    /// Id of the change that makes what a deferred one needs; else empty.
+    /// Id of the change that a deferred preview depends on; otherwise empty.
     pub by: String,
 }

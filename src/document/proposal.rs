@@ -1,4 +1,4 @@
-//! What was asked, with every default made explicit: the half of a plan that nobody derives.
+//! The requested change with all defaults filled in: the input half of a plan.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::ids::Label;
 use super::operation::{Action, EditBody, Operation};
 
-/// What the request was, in two untrusted texts: shown as a quotation, decides nothing.
+/// Untrusted descriptions of the request. They are shown as quotations and affect no decision.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Intent {
@@ -24,24 +24,24 @@ pub struct Proposal {
     pub project: Label,
     /// Name of the plan.
     pub name: Label,
-    /// Environment, which chooses the quorum.
+    /// Environment, which determines the quorum.
     pub environment: Label,
     /// Target of that environment.
     pub target: Label,
     /// Principal that signs the planner's statement.
     pub planner: Label,
-    /// Person who asked, as a principal; `None` (empty text) if nobody said.
+    /// The principal who requested the change; an empty string if unspecified.
     #[serde(with = "optional_label")]
     #[schemars(with = "String")]
     pub requested_by: Option<Label>,
-    /// The request, in words.
+    /// A description of the request.
     pub intent: Intent,
-    /// What is to be done, in the order asked.
+    /// The operations, in the requested order.
     pub operations: Vec<Operation>,
 }
 
 impl Proposal {
-    /// The operation that asks for edited files; `None` where objects are named.
+    /// The proposal's `edit` operation, if it has one.
     pub fn edit(&self) -> Option<(&Operation, &EditBody)> {
         self.operations.iter().find_map(|operation| match &operation.action {
             Action::Edit(body) => Some((operation, body)),

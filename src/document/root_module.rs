@@ -1,5 +1,5 @@
-//! A root module of OpenTofu or Terraform: the code that runs, what it runs on, and what the program says it
-//! would do. All of it is observed, and none of it is a secret.
+//! The part of a plan that describes an OpenTofu or Terraform root module. Every field is observed,
+//! and none contains a secret.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,7 @@ pub const CHECK: &str = "check";
 /// The kind of a program that is run while planning or applying, and manages nothing.
 pub const EXTERNAL: &str = "external";
 
-/// How a document names something of a module: an id has no `/` in a name.
+/// The resource reference for an address in a module. Escapes `/`, which names cannot contain.
 pub fn resource(kind: &str, address: &str) -> ResourceRef {
     ResourceRef {
         api_version: MODULE_API.to_owned(),
@@ -32,42 +32,43 @@ pub fn resource(kind: &str, address: &str) -> ResourceRef {
     }
 }
 
-/// The address that an id stands for; `None` for anything else than a part of a module.
+/// The address that an id represents; `None` if the id does not belong to a module.
 pub fn address_of(id: &ResourceId) -> Option<String> {
     (id.group == MODULE_GROUP).then(|| id.name.replace("%2F", "/").replace("%25", "%"))
 }
 
-/// See the module.
+/// An OpenTofu or Terraform root module: its code, backend, inputs and planned changes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct RootModule {
     /// Version of the program.
     pub version: String,
-    /// SHA-256 of every file of the repository that the program gets to see, by path.
+    /// SHA-256 of every repository file that the program can read, by path.
     pub files: BTreeMap<String, Digest>,
-    /// Folders of the modules that are a part of the repository, by their names in the program's list (`vpc`,
-    /// `web.database`); the root module has the empty name.
+    /// Folders of the modules in this repository, by module key (`vpc`, `web.database`). The root
+    /// module's key is empty.
     pub folders: BTreeMap<String, String>,
-    /// Modules from elsewhere, by the same names.
+    /// External modules, by module key.
     pub modules: BTreeMap<String, ModuleSource>,
-    /// Versions of the providers by address. Their digests stand in the lock file, which is among the files.
+    /// Provider versions by address. Their digests are in the lock file, which `files` includes.
     pub providers: BTreeMap<String, Provider>,
-    /// Where the state is.
+    /// The state backend.
     pub backend: Backend,
     /// Final values of the variables of the root module; those that are secret are masked.
     pub variables: BTreeMap<String, Value>,
-    /// What the program would do with each part that changes, sorted by id.
+    /// The planned changes, sorted by id.
     pub planned: Vec<PlannedChange>,
-    /// Resources for which programs are run, by address without instance keys.
+    /// Addresses of resources that run commands, without instance keys.
     pub commands: BTreeSet<String>,
-    /// Who depends on what changes in more than a few fields, as of the last apply.
+    /// Dependents, as of the last apply, of resources whose change goes beyond a few fields.
     pub dependents: BTreeMap<ResourceId, BTreeSet<ResourceId>>,
-    /// Attributes by which the schema of a type says that it holds data; for types that no table has.
+    /// Schema attributes that suggest a resource type stores data, for types missing from the
+    /// built-in tables.
     pub holds: BTreeMap<String, BTreeSet<String>>,
-    /// Names that look like those of secrets and are none, as the trusted configuration says.
+    /// Names that look like secrets but are not, according to the trusted configuration.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub not_secret: BTreeSet<String>,
-    /// The program's own document, masked, for rules that are written for it; left out where none is.
+    /// The program's masked plan JSON, for policies that take it as input. Omitted if none does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub document: Option<Value>,
 }
@@ -78,7 +79,7 @@ pub struct RootModule {
 pub struct ModuleSource {
     /// Where it comes from.
     pub source: String,
-    /// Version, where a registry has it; else empty.
+    /// The version of a registry module; otherwise empty.
     pub version: String,
     /// SHA-256 over the paths and digests of all of its files.
     pub digest: Digest,
@@ -106,35 +107,35 @@ pub struct Backend {
     pub settings: BTreeMap<String, Value>,
 }
 
-/// What the program says of one part of the module.
+/// One change that OpenTofu or Terraform plans.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct PlannedChange {
-    /// The part.
+    /// The affected resource.
     pub resource: ResourceId,
-    /// Address of its provider; empty for what has none.
+    /// The provider's address; empty if there is none.
     pub provider: String,
     /// `create`, `delete` and `create`, `no-op` ... in their order.
     pub actions: Vec<String>,
-    /// Why, in a word of the program (`replace_because_tainted`); empty where it says none.
+    /// The program's reason, such as `replace_because_tainted`; empty if none.
     pub reason: String,
-    /// The address that it had; empty where it keeps it.
+    /// The previous address; empty if it has not moved.
     pub moved_from: String,
-    /// Id of the object that it takes over; empty if none.
+    /// Id of the object to import; empty if none.
     pub imports: String,
-    /// Where a value was marked as secret, and is not any more.
+    /// Values that are no longer marked as sensitive.
     pub unmarked: Vec<Pointer>,
 }
 
 impl PlannedChange {
-    /// What is done to the object, in the words of a plan; `None` for words that are not known.
+    /// Maps the actions to plan steps; `None` for unknown actions.
     pub fn steps(&self) -> Option<Vec<Step>> {
         let actions: Vec<&str> = self.actions.iter().map(String::as_str).collect();
         let is_kept = self.moved_from.is_empty() && self.imports.is_empty();
         Some(match actions.as_slice() {
             ["no-op"] if is_kept => vec![],
             ["read"] => vec![],
-            // The object stays as it is; the state says something else of it.
+            // Moves, imports and `forget` change only the state, and count as updates.
             ["no-op" | "forget" | "update"] => vec![Step::Update],
             ["create"] | ["forget", "create"] => vec![Step::Create],
             ["delete"] => vec![Step::Delete],
@@ -143,12 +144,12 @@ impl PlannedChange {
         })
     }
 
-    /// Whether the new object is there before the old one goes.
+    /// Whether the new object is created before the old one is destroyed.
     pub fn creates_first(&self) -> bool {
         self.actions.first().is_some_and(|first| first == "create") && self.actions.len() == 2
     }
 
-    /// Whether the object stays, and the module lets go of it.
+    /// Whether the object is removed from the state without being destroyed.
     pub fn forgets(&self) -> bool {
         self.actions.first().is_some_and(|first| first == "forget")
     }

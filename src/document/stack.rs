@@ -1,5 +1,5 @@
-//! A CloudFormation stack: as it is, as it will be sent, and what the service said of the step from
-//! one to the other. All of it is observed.
+//! The part of a plan that describes a CloudFormation stack: its deployed state, desired state and
+//! change set. Every field is observed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,45 +15,43 @@ pub const STACK_GROUP: &str = "cloudformation";
 /// `apiVersion` of a stack's resources: the only version that templates have had.
 pub const STACK_API: &str = "cloudformation/2010-05-15";
 
-/// A stack as it will be sent, and what is known of the way there.
+/// The desired state of a stack, and the changes that lead to it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Stack {
     /// The template; null to delete.
     pub template: Value,
-    /// Effective parameter values, defaults included; those that are secret are masked. Null: a secret
-    /// one keeps the value that it has.
+    /// Effective parameter values, including defaults. Secret values are masked; null means that a
+    /// secret parameter keeps its previous value.
     pub parameters: BTreeMap<String, Value>,
-    /// What those parameters stand for whose value is a name in the parameter store, as it was read
-    /// there.
+    /// Resolved values of the parameters that refer to Parameter Store.
     pub resolved: BTreeMap<String, Value>,
     /// ARN of the service role; empty if none.
     pub role: String,
     /// ARNs that are notified.
     pub notifications: Vec<String>,
-    /// Rollback configuration, as the service takes it.
+    /// Rollback configuration, in the API's format.
     pub rollback: Value,
     /// What happens on failure.
     pub on_failure: String,
     /// `STANDARD`: complete once its resources are ready; `EXPRESS`: once they are configured.
     pub deployment_mode: String,
-    /// Whether resources that exist outside of any stack are taken into it: none are, so far.
+    /// Whether existing resources are imported into the stack. Currently always false.
     pub import_existing: bool,
     /// Tags by key.
     pub tags: BTreeMap<String, String>,
     /// Acknowledged capabilities.
     pub capabilities: Vec<String>,
-    /// Names in the templates that look like those of secrets and are none, as the trusted
-    /// configuration says.
+    /// Template names that look like secrets but are not, according to the trusted configuration.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub not_secret: BTreeSet<String>,
-    /// The stack as it is; null if there is none.
+    /// The deployed stack; null if it does not exist.
     pub deployed: Option<Deployed>,
-    /// What the change set says of each resource, sorted by id.
+    /// The change set's resource changes, sorted by id.
     pub said: Vec<Said>,
     /// Exports of the stack that other stacks import, sorted by name.
     pub exports: Vec<Export>,
-    /// Stacks that this one makes, and that change, by their names in the template.
+    /// Nested stacks that change, by logical id.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub nested: BTreeMap<String, Stack>,
 }
@@ -64,13 +62,13 @@ impl Stack {
         self.deployment_mode != "EXPRESS"
     }
 
-    /// Whether what was done stays where an operation fails.
+    /// Whether a failed operation keeps its changes instead of rolling back.
     pub fn keeps(&self) -> bool {
         self.on_failure == "DO_NOTHING"
     }
 }
 
-/// A stack as it was deployed last.
+/// The currently deployed state of a stack.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Deployed {
@@ -82,7 +80,7 @@ pub struct Deployed {
     pub role: String,
     /// ARNs that are notified.
     pub notifications: Vec<String>,
-    /// Its rollback configuration, as the service gives it.
+    /// Its rollback configuration, in the API's format.
     pub rollback: Value,
     /// Its tags by key.
     pub tags: BTreeMap<String, String>,
@@ -92,7 +90,7 @@ pub struct Deployed {
     pub protected: bool,
 }
 
-/// What a change set says of one resource (`ResourceChange` of the CloudFormation API).
+/// One resource's entry in a change set (`ResourceChange` of the CloudFormation API).
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Said {
@@ -100,9 +98,9 @@ pub struct Said {
     pub resource: ResourceId,
     /// `Add`, `Modify`, `Remove` or `Dynamic`.
     pub action: String,
-    /// `True`, `False` or `Conditional`; empty where it is not said.
+    /// `True`, `False` or `Conditional`; empty if not reported.
     pub replacement: String,
-    /// `Delete`, `Retain`, `Snapshot`, `ReplaceAndDelete` ...; empty where it is not said.
+    /// `Delete`, `Retain`, `Snapshot`, `ReplaceAndDelete` ...; empty if not reported.
     pub policy: String,
     /// `Properties`, `Metadata`, `Tags`, `DeletionPolicy` ...
     pub scope: BTreeSet<String>,
@@ -116,16 +114,15 @@ pub struct Said {
 pub struct Detail {
     /// Where in the resource: `/Properties/BucketName`.
     pub path: Pointer,
-    /// `Never`, `Conditionally` or `Always`; empty where it is not said.
+    /// `Never`, `Conditionally` or `Always`; empty if not reported.
     pub recreation: String,
-    /// `Static` or `Dynamic`; empty where it is not said.
+    /// `Static` or `Dynamic`; empty if not reported.
     pub evaluation: String,
-    /// `DirectModification`, `ParameterReference`, `ResourceAttribute` ...; empty where it is not
-    /// said.
+    /// `DirectModification`, `ParameterReference`, `ResourceAttribute` ...; empty if not reported.
     pub source: String,
-    /// What causes it, such as `Topic.Arn`; empty where it is not said.
+    /// The causing entity, such as `Topic.Arn`; empty if not reported.
     pub entity: String,
-    /// Whether its value afterwards is known only once it is applied.
+    /// Whether the new value is known only after apply.
     pub after_unknown: bool,
 }
 

@@ -1,5 +1,5 @@
-//! What is signed: in-toto Statement v1 with exactly one subject, and the three predicates of this
-//! project. Integers in predicates are strings, because some readers turn numbers into doubles.
+//! Signed statements: in-toto Statement v1 with exactly one subject, and Countersign's three
+//! predicates. Integers in predicates are strings, because some parsers read numbers as doubles.
 //! Format: in-toto attestation framework, spec/v1/statement.md.
 
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use crate::clock::Instant;
 
 /// `payloadType` of every envelope.
 pub const PAYLOAD_TYPE: &str = "application/vnd.in-toto+json";
-/// What writes statements, as they say.
+/// The `generator` recorded in statements.
 pub const GENERATOR: &str = concat!("countersign ", env!("CARGO_PKG_VERSION"));
 /// `_type` of every statement.
 const STATEMENT_TYPE: &str = "https://in-toto.io/Statement/v1";
@@ -24,18 +24,18 @@ const SUBJECT: &str = "plan.json";
 /// Why bytes are not the statement that was expected.
 #[derive(Debug, Error)]
 pub enum StatementError {
-    /// Not strict JSON, not in its canonical bytes, or an unknown, missing or misshapen member.
+    /// Not canonical JSON, or an unknown, missing or malformed field.
     #[error("the statement cannot be read")]
     Read(#[source] CanonicalError),
-    /// `_type` is another.
+    /// Unexpected `_type`.
     #[error("the statement's _type is {0:?}, not {STATEMENT_TYPE:?}")]
     Type(String),
-    /// `predicateType` is another.
+    /// Unexpected `predicateType`.
     #[error("the statement's predicateType is {found:?}, not {wanted:?}")]
     PredicateType {
-        /// What stands there.
+        /// The actual type.
         found: String,
-        /// What was asked for.
+        /// The expected type.
         wanted: &'static str,
     },
     /// Not exactly one subject `plan.json`.
@@ -43,7 +43,7 @@ pub enum StatementError {
     Subject,
 }
 
-/// Something that is said about a plan.
+/// A claim about a plan.
 pub trait Predicate: Serialize + serde::de::DeserializeOwned {
     /// Its `predicateType`, compared exactly.
     const TYPE: &'static str;
@@ -54,7 +54,7 @@ pub trait Predicate: Serialize + serde::de::DeserializeOwned {
 pub struct Statement<P> {
     /// Digest of `plan.json`.
     pub plan: Digest,
-    /// What is said.
+    /// The claim about the plan.
     pub predicate: P,
 }
 
@@ -101,15 +101,16 @@ impl<P: Predicate> Statement<P> {
         canonical::to_jcs(&written).map_err(StatementError::Read)
     }
 
-    /// Reads the very bytes whose signature was verified, and only those that
-    /// [`Statement::to_bytes`] gives: a signature over another spelling is not one over this.
+    /// Parses the exact bytes whose signature was verified. Accepts only the canonical encoding
+    /// that [`Statement::to_bytes`] produces.
     ///
     /// # Errors
     /// [`StatementError`], for anything but the one expected statement.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, StatementError> {
         let value = canonical::read_jcs(bytes).map_err(StatementError::Read)?;
         let shape = |error| StatementError::Read(CanonicalError::Shape(error));
-        // Derived readers also take an array for a struct: only objects are statements.
+        // Derived deserializers also accept an array for a struct, but a statement must be an
+        // object.
         let objects = value.is_object() && value.get("predicate").is_some_and(|p| p.is_object());
         let written: Written = serde_json::from_value(value).map_err(shape)?;
         if written.kind != STATEMENT_TYPE {
@@ -131,13 +132,14 @@ impl<P: Predicate> Statement<P> {
     }
 }
 
-/// Who planned, from what: evidence, and everything volatile that the plan itself leaves out.
+/// The planner's predicate: who planned and from which input, plus the volatile details that the
+/// plan omits.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Planned {
     /// Principal that planned: the plan's `planner`.
     pub principal: Label,
-    /// When.
+    /// When the plan was made.
     pub planned_at: Instant,
     /// `countersign <version>`.
     pub generator: String,
@@ -145,8 +147,8 @@ pub struct Planned {
     pub model: String,
     /// SHA-256 of the prompt; empty if none was given.
     pub prompt_digest: String,
-    /// SHA-256 of the evidence that the model was given; of several pieces, over the lines of their digests.
-    /// Left out if there was none.
+    /// SHA-256 of the evidence given to the model; for several items, of their digests, one per
+    /// line. Omitted if there was none.
     #[serde(default, skip_serializing_if = "String::is_empty", deserialize_with = "filled")]
     pub evidence_digest: String,
     /// SHA-256 of what the model wrote, as it was read.
@@ -155,11 +157,12 @@ pub struct Planned {
     pub commit: String,
 }
 
-/// A text that is written only if there is one, so that each statement has one spelling.
+/// Rejects an empty string: the field must be omitted instead, so that each statement has one
+/// encoding.
 fn filled<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
     let text = String::deserialize(from)?;
     match text.is_empty() {
-        true => Err(serde::de::Error::custom("a member is left out where it would be empty")),
+        true => Err(serde::de::Error::custom("an empty field must be omitted")),
         false => Ok(text),
     }
 }
@@ -168,13 +171,13 @@ impl Predicate for Planned {
     const TYPE: &'static str = "urn:countersign:planner:v1";
 }
 
-/// A person's yes or no.
+/// A person's decision on a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Decision {
-    /// Yes.
+    /// Approves the plan.
     Approve,
-    /// No: refuses until withdrawn by the same principal.
+    /// Blocks the plan until the same principal withdraws the rejection.
     Reject,
 }
 
@@ -182,35 +185,36 @@ pub enum Decision {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Approval {
-    /// Yes or no.
+    /// Approval or rejection.
     pub decision: Decision,
-    /// Random; spent once.
+    /// A random, single-use id.
     pub approval_id: ApprovalId,
-    /// Who: must be the principal of the key.
+    /// The signer, who must own the signing key.
     pub principal: Label,
-    /// When it was made. A claim.
+    /// The signing time, as claimed by the signer.
     pub approved_at: Instant,
     /// No write begins after this.
     pub expires_at: Instant,
-    /// Digest of the policies that judged the plan.
+    /// Digest of the policies that the plan was evaluated against.
     pub policy_digest: Digest,
     /// Version of the trust root, as a decimal number.
     pub trust_version: String,
-    /// What rendered the plan for the approver. Evidence.
+    /// The renderer that showed the plan to the approver. Informational.
     pub renderer: String,
-    /// Why, in the approver's words.
+    /// The approver's reason.
     pub reason: String,
-    /// Statements of the same principal that this one takes back although they bear a later time: they
-    /// were made where the clock was ahead. Left out if there are none.
+    /// Statements by the same principal that this one withdraws despite their later timestamps,
+    /// which came from a clock that was ahead. Omitted if empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "some")]
     pub withdraws: Vec<ApprovalId>,
 }
 
-/// A list that is written only if it holds something, so that each statement has one spelling.
+/// Rejects an empty list: the field must be omitted instead, so that each statement has one
+/// encoding.
 fn some<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<ApprovalId>, D::Error> {
     let ids = Vec::deserialize(from)?;
     match ids.is_empty() {
-        true => Err(serde::de::Error::custom("withdraws is left out where it would be empty")),
+        true => Err(serde::de::Error::custom("withdraws must be omitted if empty")),
         false => Ok(ids),
     }
 }
@@ -225,7 +229,7 @@ impl Predicate for Approval {
 #[schemars(extend("pattern" = "^[0-9a-f]{32}$"))]
 pub struct ApprovalId(String);
 
-/// An approval id of another shape.
+/// A malformed approval id.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{0:?} is not an id (32 lower-case hexadecimal digits)")]
 pub struct ApprovalIdError(String);
@@ -281,22 +285,22 @@ impl std::fmt::Debug for ApprovalId {
 pub enum Outcome {
     /// Everything was written.
     Applied,
-    /// Everything was written, and something did not become ready in time.
+    /// Everything was written, but something did not become ready in time.
     NotReady,
-    /// Something failed, and the target itself took everything back.
+    /// Something failed, and the target rolled everything back.
     RolledBack,
     /// Nothing was written.
     FailedClean,
-    /// Some was written.
+    /// Some changes were written.
     Partial,
     /// The result of a write is not known.
     Indeterminate,
-    /// A partial apply was given up by a person.
+    /// A person abandoned a partial apply.
     Abandoned,
 }
 
 impl Outcome {
-    /// The word that stands for it in documents.
+    /// The serialized name.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Applied => "applied",
@@ -310,7 +314,7 @@ impl Outcome {
     }
 }
 
-/// What became of one change (of one file, for a directory).
+/// The result of one change, or of one file for a directory target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fate {
@@ -318,9 +322,9 @@ pub enum Fate {
     Written,
     /// An earlier part of this apply had written it.
     AlreadyWritten,
-    /// Not begun.
+    /// Not attempted.
     NotWritten,
-    /// Begun, and failed.
+    /// Attempted and failed.
     Failed,
 }
 
@@ -330,21 +334,21 @@ pub enum Fate {
 pub struct ReceiptItem {
     /// Resource id, or path of a file.
     pub item: String,
-    /// What became of it.
+    /// The result.
     pub fate: Fate,
-    /// SHA-256 of the (masked) result; empty if it is gone or not written.
+    /// SHA-256 of the masked result; empty if deleted or not written.
     pub digest: String,
     /// Why it failed, or is not ready; else empty.
     pub because: String,
 }
 
-/// What apply did.
+/// The result of an apply.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Receipt {
     /// Principal that applied.
     pub principal: Label,
-    /// Round of the ledger's record: names the receipt.
+    /// Id of the apply attempt in the ledger; also names the receipt.
     pub apply_id: ApprovalId,
     /// How it ended.
     pub outcome: Outcome,
@@ -366,11 +370,11 @@ pub struct Receipt {
     pub approvals: Vec<ApprovalId>,
     /// Per change or file, in the order of execution.
     pub items: Vec<ReceiptItem>,
-    /// What the target gave back, by name: the outputs of a stack.
+    /// Outputs returned by the target, such as stack outputs, by name.
     pub outputs: BTreeMap<String, String>,
     /// SHA-256 of the payload of the previous receipt of this target; empty for the first.
     pub previous: String,
-    /// What a person said of it (abandon); else empty.
+    /// The reason given for abandoning the apply; otherwise empty.
     pub reason: String,
 }
 
