@@ -1,20 +1,20 @@
-//! Announces every durable step to one observer, if a program installed one. The shipped binary
-//! installs none; a test does, and ends its own process there.
+//! Reports each step of a durable write to an optional observer. The released binary installs none;
+//! tests install one to kill the process at a chosen step.
 
 use std::sync::OnceLock;
 
-/// Is told the name of a step before it is taken and after it.
+/// Called with the name of each step.
 pub type Observer = Box<dyn Fn(&str) + Send + Sync>;
 
 static OBSERVER: OnceLock<Observer> = OnceLock::new();
 
-/// Installs the observer of this process; the first one stays.
+/// Installs the process-wide observer. Later calls have no effect.
 pub fn observe(observer: Observer) {
-    // A second observer would be a mistake of the test that installs it; the first goes on.
+    // Installing a second observer is a bug in the test; keep the first.
     let _first_stays = OBSERVER.set(observer);
 }
 
-/// Announces a step.
+/// Reports a step to the observer.
 pub(crate) fn step(name: &str) {
     if let Some(observer) = OBSERVER.get() {
         observer(name);

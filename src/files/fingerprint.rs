@@ -1,16 +1,16 @@
-//! Whether anything beneath a folder has changed, by names, sizes and times: enough to know when to look again,
-//! and nothing to decide by.
+//! Detects changes under a folder from names, sizes and modification times. Suitable for triggering
+//! a refresh, not for security decisions.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::Path;
 
 use ignore::WalkBuilder;
 
-/// Files and folders that are looked at. In a larger folder, changes of the others are not noticed.
+/// Maximum number of entries to scan. Changes to further entries go unnoticed.
 const MOST: usize = 200_000;
 
-/// A number that is another one after a change. What `.gitignore` leaves out does not count, and neither does the
-/// folder `besides`.
+/// A hash that changes when the folder's contents do. Skips `besides` and anything that
+/// `.gitignore` excludes.
 pub fn fingerprint(folder: &Path, besides: Option<&Path>) -> u64 {
     let besides = besides.map(Path::to_owned);
     let mut walk = WalkBuilder::new(folder);
@@ -21,7 +21,7 @@ pub fn fingerprint(folder: &Path, besides: Option<&Path>) -> u64 {
     let mut hasher = DefaultHasher::new();
     for entry in walk.build().take(MOST).filter_map(Result::ok) {
         entry.path().hash(&mut hasher);
-        // A folder has another time also where something comes that does not count.
+        // Skip folder timestamps, which also change when an ignored file is added.
         if let Some(found) = entry.metadata().ok().filter(|found| !found.is_dir()) {
             (found.len(), found.modified().ok()).hash(&mut hasher);
         }

@@ -1,7 +1,7 @@
-//! Line ends: with `core.autocrlf`, as Git for Windows sets it, a checkout has CRLF where the
-//! repository has LF. Both are the same file.
+//! Line endings. With `core.autocrlf`, the default in Git for Windows, a checkout has CRLF where
+//! the repository has LF. Both count as the same file.
 
-/// Text as the repository has it: every CRLF becomes LF. A lone CR stays.
+/// Converts CRLF to LF. A lone CR is kept.
 pub fn with_lf(bytes: Vec<u8>) -> Vec<u8> {
     if !bytes.contains(&b'\r') {
         return bytes;
@@ -16,13 +16,13 @@ pub fn with_lf(bytes: Vec<u8>) -> Vec<u8> {
     out
 }
 
-/// Whether a file holds `text`, or is what a checkout with CRLF makes of it.
+/// Whether `found` equals `text`, allowing for CRLF conversion on checkout.
 pub fn holds_text(found: &[u8], text: &[u8]) -> bool {
     // Git does not convert a text that has a CR already.
     found == text || (!text.contains(&b'\r') && with_lf(found.to_vec()) == text)
 }
 
-/// Most bytes that a checkout makes of `text`.
+/// The maximum size of `text` after CRLF conversion.
 pub fn length_with_crlf(text: &str) -> usize {
     text.len() + text.bytes().filter(|byte| *byte == b'\n').count()
 }

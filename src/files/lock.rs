@@ -1,5 +1,5 @@
-//! A file that one open handle holds at a time, in whatever process. The system lets go of it when
-//! that process ends, however it ends.
+//! Exclusive file locks across processes. The operating system releases a lock when its process
+//! exits, even after a crash.
 
 use std::fs::TryLockError;
 
@@ -9,15 +9,15 @@ use cap_std::fs::{OpenOptions, OpenOptionsExt as _};
 use super::read::{Folder, not_blocking};
 use super::{FileError, plain_name};
 
-/// Keeps every other handle from holding the same file; ends when dropped.
+/// An exclusive file lock, released on drop.
 #[derive(Debug)]
 pub struct Hold {
     _file: std::fs::File,
 }
 
 impl Folder {
-    /// Waits until nobody holds the file of this name, then holds it. The file is made if it is
-    /// missing, stays afterwards, and is empty.
+    /// Blocks until it has locked the named file. Creates an empty file if needed, and never
+    /// removes it.
     ///
     /// # Errors
     /// [`FileError`].
@@ -27,7 +27,7 @@ impl Folder {
         Ok(Hold { _file: file })
     }
 
-    /// As [`Folder::hold`], without waiting: `None` while somebody holds it.
+    /// Like [`Folder::lock`], but returns `None` instead of blocking.
     ///
     /// # Errors
     /// [`FileError`].

@@ -1,6 +1,5 @@
-//! Files without surprises: a name is opened once, never through a symlink, as a plain file of
-//! bounded size; what is written is whole and durable, or not there. Every room that touches a
-//! disk does it here.
+//! All disk access. Files are opened once, never through a symlink, and must be regular files of
+//! bounded size. Writes are atomic and durable.
 //!
 //! Each durable step is announced to [`failpoints`], so that tests can stop a process at any of them.
 
@@ -32,25 +31,26 @@ pub use write::{Append, Mode};
 /// Why a file or folder could not be used.
 #[derive(Debug, Error)]
 pub enum FileError {
-    /// The system refused.
+    /// An I/O error.
     #[error("{path} cannot be {verb}", path = .path.display())]
     System {
         /// The file or folder.
         path: PathBuf,
-        /// What was tried: `opened`, `read`, `written`, `removed` ...
+        /// The attempted operation: `opened`, `read`, `written`, `removed` ...
         verb: &'static str,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
-    /// Something that is neither a plain file nor a folder, or a file where a folder is wanted.
+    /// An unexpected file type, such as a symlink or a file instead of a folder, or an invalid
+    /// name.
     #[error("{path} is {what}; only plain files and folders are used", path = .path.display())]
     Surprise {
         /// The file or folder.
         path: PathBuf,
-        /// What it is.
+        /// What was found.
         what: &'static str,
     },
-    /// More bytes than are read.
+    /// The file exceeds the size limit.
     #[error("{path} is larger than {most} bytes, the most that is read", path = .path.display())]
     TooLarge {
         /// The file.
@@ -58,7 +58,7 @@ pub enum FileError {
         /// The limit, in bytes.
         most: u64,
     },
-    /// Others could read or change it, or it is not this user's.
+    /// The permissions are too open, or the owner is another user.
     #[error("{path} {what}", path = .path.display())]
     Exposed {
         /// The file, folder or socket.
@@ -66,30 +66,30 @@ pub enum FileError {
         /// What is wrong with it, and what fixes it.
         what: &'static str,
     },
-    /// It is there already, and is never overwritten.
+    /// The file already exists.
     #[error("{path} exists already and is not overwritten", path = .path.display())]
     Exists {
         /// The file.
         path: PathBuf,
     },
-    /// It no longer holds what it held when it was looked at; it was left alone.
+    /// The file changed since it was read, and was left untouched.
     #[error("{path} was changed by somebody else meanwhile, and is left as it is", path = .path.display())]
     Changed {
         /// The file.
         path: PathBuf,
     },
-    /// The change was made, and the system cannot say whether it would outlive a loss of power.
+    /// The change was made, but fsync failed, so it may not survive a power loss.
     #[error("{path} was changed, and the change may not be durable", path = .path.display())]
     Unsynced {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
 }
 
 impl FileError {
-    /// Whether the file or folder is simply not there.
+    /// Whether the file or folder does not exist.
     pub fn is_absent(&self) -> bool {
         match self {
             Self::System { source, .. } => source.kind() == std::io::ErrorKind::NotFound,
@@ -103,13 +103,13 @@ impl FileError {
     }
 }
 
-/// The name of one entry: it never leads into another folder, wherever a symlink may point.
+/// Checks that a name is a single path component, so that it cannot lead into another folder.
 fn plain_name<'a>(folder: &Path, name: &'a str) -> Result<&'a str, FileError> {
     let plain = !matches!(name, "" | "." | "..") && !name.contains(['/', '\0']);
     if plain {
         return Ok(name);
     }
-    // Escaped, because a message must not carry a NUL or a line break of somebody else's.
+    // Escape the name, so that it cannot inject a NUL or line break into the message.
     let path = folder.join(name.escape_debug().to_string().trim_start_matches('/'));
     Err(FileError::Surprise { path, what: "not a plain name" })
 }

@@ -1,5 +1,5 @@
-//! Files and folders that are their owner's alone: who may read or change them is looked at on the
-//! open handle, before a byte of them is used.
+//! Owner-only files and folders. Ownership and permissions are checked on the open handle before
+//! anything is read.
 
 use std::io::Read as _;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
@@ -12,8 +12,8 @@ use super::read::Folder;
 use super::{FileError, open_folder};
 
 impl Folder {
-    /// Reads a plain file that belongs to this user and that nobody else may read or change (as
-    /// `ssh` asks of a private key); `most` bytes at most. The bytes are wiped when dropped.
+    /// Reads a regular file of up to `most` bytes that the current user owns and no one else can
+    /// access, as `ssh` requires of a private key. The bytes are wiped on drop.
     ///
     /// # Errors
     /// [`FileError::Exposed`] for another owner or wider permissions; else as [`Folder::read`].
@@ -24,7 +24,7 @@ impl Folder {
         if found.mode() & 0o077 != 0 {
             return Err(exposed(&path, "may be read or changed by others; run chmod 600 on it"));
         }
-        // Room for all of it at once: a vector that grows leaves copies behind.
+        // Allocate once: growing the vector would leave copies of the secret in memory.
         let room = usize::try_from(most.saturating_add(1)).unwrap_or_default();
         let mut bytes = Zeroizing::new(Vec::with_capacity(room));
         let failed = |source| FileError::System { path: path.clone(), verb: "read", source };
@@ -35,7 +35,7 @@ impl Folder {
         Ok(bytes)
     }
 
-    /// Opens a folder beneath this one (a plain name), made for its owner alone if it is missing.
+    /// Opens a direct subfolder, creating it with owner-only permissions if needed.
     ///
     /// # Errors
     /// [`FileError::Exposed`] if it belongs to another user, or others may change it.
@@ -57,7 +57,7 @@ impl Folder {
         Ok(folder)
     }
 
-    /// Whether this folder belongs to this user, and nobody else may change what is in it.
+    /// Checks that the current user owns this folder and that no one else can write to it.
     ///
     /// # Errors
     /// [`FileError::Exposed`] if not.
@@ -83,8 +83,7 @@ pub fn read_private_path(path: &Path, most: u64) -> Result<Zeroizing<Vec<u8>>, F
     open_ambient(folder)?.read_private(name, most)
 }
 
-/// Opens a private folder by its path, made for its owner alone (with what is missing above it) if
-/// it is not there.
+/// Opens a private folder, creating it and any missing parents with owner-only permissions.
 ///
 /// # Errors
 /// [`FileError`].
@@ -99,8 +98,8 @@ pub fn open_private_folder_made(path: &Path) -> Result<Folder, FileError> {
     above.private_folder_made(name)
 }
 
-/// The names in a folder that others fill as they like, sorted. What they are is not looked at, and
-/// names that are not UTF-8 are left out: whoever opens one of them looks then.
+/// The sorted entry names of a folder with arbitrary contents, skipping those that are not UTF-8.
+/// File types are checked only when an entry is opened.
 ///
 /// # Errors
 /// [`FileError`].
@@ -114,11 +113,11 @@ pub fn names(path: &Path) -> Result<Vec<String>, FileError> {
     Ok(names)
 }
 
-/// The nearest folder at or above `path` that is a Git work tree; `path` need not exist. Symlinks
-/// on the way are resolved first, so that none hides one.
+/// The nearest Git work tree at or above `path`, which need not exist. Resolves symlinks first, so
+/// that they cannot hide a work tree.
 ///
 /// # Errors
-/// [`FileError::System`] if what is there cannot be looked at.
+/// [`FileError::System`] if a path cannot be inspected.
 pub fn git_work_tree_above(path: &Path) -> Result<Option<PathBuf>, FileError> {
     let failed = |source| FileError::System { path: path.to_owned(), verb: "looked at", source };
     let absolute = std::path::absolute(path).map_err(failed)?;
@@ -146,8 +145,8 @@ pub fn git_work_tree_above(path: &Path) -> Result<Option<PathBuf>, FileError> {
     Ok(None)
 }
 
-/// Whether `path` is a socket of this user or of root, in a folder where nobody else can put
-/// another in its place. A symlink to one is followed, as sessions that are resumed use them.
+/// Checks that `path` is a socket owned by the current user or root, in a folder where no one else
+/// can replace it. Follows symlinks, which resumed terminal sessions rely on.
 ///
 /// # Errors
 /// [`FileError`].
@@ -191,7 +190,7 @@ fn parent(path: &Path) -> Result<(&Path, &str), FileError> {
     Ok((above.unwrap_or(Path::new(".")), name))
 }
 
-/// As [`open_folder`], through a symlink if the path is one: it is what the user named.
+/// Like [`open_folder`], but follows a symlink, because the user chose this path.
 fn open_ambient(path: &Path) -> Result<Folder, FileError> {
     let failed = |source| FileError::System { path: path.to_owned(), verb: "opened", source };
     open_folder(&std::fs::canonicalize(path).map_err(failed)?)

@@ -1,4 +1,4 @@
-//! Opening and reading: one open handle from the first look to the last byte.
+//! Opens folders and reads files, using the same handle for the checks and the read.
 
 use std::io::Read as _;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
@@ -16,7 +16,7 @@ pub struct Folder {
     pub(super) dir: Dir,
     /// For messages only.
     pub(super) path: PathBuf,
-    /// What temporary files are named by; by chance if empty.
+    /// The tag in temporary file names; if empty, a random one is used.
     pub(super) tag: String,
 }
 
@@ -29,16 +29,16 @@ pub struct Entry {
     pub folder: bool,
 }
 
-/// What stands in a folder, whatever it is.
+/// A folder entry of any file type.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Found {
-    /// Its name; where that is not UTF-8, as much of it as is.
+    /// The name, lossily converted to UTF-8.
     pub name: String,
-    /// What it is.
+    /// The file type.
     pub kind: FoundKind,
 }
 
-/// See [`Found`].
+/// The file type of a [`RawEntry`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FoundKind {
     /// A plain file.
@@ -65,7 +65,7 @@ pub fn open_folder(path: &Path) -> Result<Folder, FileError> {
         return Err(FileError::Surprise { path: path.to_owned(), what });
     }
     let dir = Dir::open_ambient_dir(path, ambient_authority()).map_err(failed)?;
-    // What was opened is what was looked at, even if a symlink took its place in between.
+    // Detect a symlink swapped in between the check and the open.
     let opened = dir.dir_metadata().map_err(failed)?;
     if (opened.dev(), opened.ino()) != (found.dev(), found.ino()) {
         return Err(FileError::Surprise { path: path.to_owned(), what: "not what it just was" });
@@ -73,8 +73,8 @@ pub fn open_folder(path: &Path) -> Result<Folder, FileError> {
     Ok(Folder { dir, path: path.to_owned(), tag: String::new() })
 }
 
-/// As [`open_folder`], making the folder, and those above it, where they are missing; each for its
-/// owner alone.
+/// Like [`open_folder`], but creates the folder and any missing parents with owner-only
+/// permissions.
 ///
 /// # Errors
 /// [`FileError`].
@@ -104,19 +104,19 @@ pub fn read_path(path: &Path, most: u64) -> Result<Vec<u8>, FileError> {
     Folder { dir, path: parent.to_owned(), tag: String::new() }.read(name, most)
 }
 
-/// A file that was reached by a path whose links were followed.
+/// A file read after resolving symlinks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Followed {
     /// Its bytes.
     pub bytes: Vec<u8>,
-    /// Whether it may be run.
+    /// Whether it is executable.
     pub executable: bool,
-    /// Where it lies beneath the folder, whatever links led there.
+    /// Its resolved path, relative to the folder.
     pub place: PathBuf,
 }
 
-/// Reads a plain file beneath a folder, by whatever links that do not leave the folder; `most` bytes at most.
-/// `None` if there is none.
+/// Reads a regular file of up to `most` bytes under `top`, following symlinks as long as the result
+/// is inside `top`. Returns `None` if there is no such file.
 ///
 /// # Errors
 /// [`FileError`].
@@ -139,7 +139,7 @@ pub fn read_beneath(top: &Path, path: &str, most: u64) -> Result<Option<Followed
     Ok(Some(Followed { bytes: read_path(&real, most)?, executable, place: place.to_owned() }))
 }
 
-/// Whether no file can have such a path.
+/// Whether the error means that no file exists, or can exist, at the path.
 fn names_nothing(kind: std::io::ErrorKind) -> bool {
     use std::io::ErrorKind::{InvalidFilename, InvalidInput, NotADirectory, NotFound};
     [InvalidFilename, InvalidInput, NotADirectory, NotFound].contains(&kind)
@@ -167,14 +167,14 @@ impl Folder {
             if !kind.is_dir() {
                 return Err(FileError::Surprise { path: inner, what: "not a folder" });
             }
-            // Again without following, for a symlink that took its place in between.
+            // Do not follow a symlink swapped in since the check.
             let dir = at.dir.open_dir_nofollow(part).map_err(failed)?;
             at = Self { dir, path: inner, tag: at.tag };
         }
         Ok(at)
     }
 
-    /// As [`Folder::folder`], making what is missing (and its entry durable) on the way.
+    /// Like [`Folder::folder`], but durably creates missing folders.
     ///
     /// # Errors
     /// [`FileError`].
@@ -205,7 +205,7 @@ impl Folder {
         Ok(bytes)
     }
 
-    /// Opens a plain file of this folder that says it has `most` bytes at most.
+    /// Opens a regular file in this folder whose reported size is at most `most` bytes.
     pub(super) fn open_plain(
         &self,
         name: &str,
@@ -213,7 +213,7 @@ impl Folder {
     ) -> Result<(cap_std::fs::File, cap_std::fs::Metadata), FileError> {
         let path = self.path.join(plain_name(&self.path, name)?);
         let failed = |source| FileError::System { path: path.clone(), verb: "read", source };
-        // A link that O_NOFOLLOW refuses gives an error without a name for it; look first.
+        // Check the type first: the error from `O_NOFOLLOW` does not identify a symlink.
         let kind = self.dir.symlink_metadata(name).map_err(failed)?.file_type();
         if let Some(what) = surprise(&kind) {
             return Err(FileError::Surprise { path, what });
@@ -231,7 +231,7 @@ impl Folder {
         Ok((file, found))
     }
 
-    /// As [`Folder::read`]; `None` if no such file is there.
+    /// Like [`Folder::read`], but returns `None` if the file does not exist.
     ///
     /// # Errors
     /// [`FileError`] for anything else.
@@ -268,8 +268,8 @@ impl Folder {
         Ok(found)
     }
 
-    /// Everything in the folder, sorted by name: for whoever passes over what is neither a plain file nor
-    /// a folder.
+    /// All entries, sorted by name. Unlike [`Folder::entries`], accepts symlinks and special files,
+    /// so that the caller can skip them.
     ///
     /// # Errors
     /// [`FileError`], if the folder cannot be read.
@@ -293,7 +293,7 @@ impl Folder {
         Ok(found)
     }
 
-    /// What a symlink of this folder names, as text; it is not followed.
+    /// Reads a symlink's target without following it.
     ///
     /// # Errors
     /// [`FileError`].
@@ -304,7 +304,7 @@ impl Folder {
         Ok(named.to_string_lossy().into_owned())
     }
 
-    /// Whether an entry is there: `Some(true)` for a folder, `Some(false)` for a plain file.
+    /// `Some(true)` for a folder, `Some(false)` for a regular file, `None` if the entry is missing.
     ///
     /// # Errors
     /// [`FileError`], also for a symlink or device.
@@ -328,7 +328,7 @@ impl Folder {
     }
 }
 
-/// The flag that keeps the opening of a pipe from waiting for its other end.
+/// `O_NONBLOCK`, so that opening a FIFO does not wait for its other end.
 pub(super) fn not_blocking() -> i32 {
     i32::try_from(rustix::fs::OFlags::NONBLOCK.bits()).unwrap_or_default()
 }

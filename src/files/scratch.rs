@@ -1,17 +1,17 @@
-//! A private folder of copies: nothing in it has to last, and it goes with its value.
+//! Private temporary folders for disposable copies.
 
 use std::path::{Component, Path, PathBuf};
 
 use super::{FileError, open_folder, open_private_folder_made};
 
-/// See the module.
+/// A private temporary folder, removed on drop.
 #[derive(Debug)]
 pub struct Scratch {
     path: PathBuf,
 }
 
 impl Scratch {
-    /// A new folder `name` in a folder that is this user's alone, and is made if need be.
+    /// Creates the folder `name` inside the owner-only `folder`, which is created if needed.
     ///
     /// # Errors
     /// [`FileError`].
@@ -25,7 +25,7 @@ impl Scratch {
         &self.path
     }
 
-    /// Copies a file into it, with the time of its last change: Git goes by that of its index.
+    /// Copies a file in and preserves its modification time, which Git relies on for its index.
     ///
     /// # Errors
     /// [`FileError`].
@@ -40,27 +40,27 @@ impl Scratch {
         copied().map_err(failed)
     }
 
-    /// Makes a symlink at a path beneath it.
+    /// Creates a symlink at a relative path.
     ///
     /// # Errors
-    /// [`FileError`], also for a path that leads elsewhere.
+    /// [`FileError`], including for a path outside the folder.
     pub fn link(&self, path: &str, to: &str) -> Result<(), FileError> {
         let whole = self.place(path)?;
         let failed = |source| FileError::System { path: whole.clone(), verb: "linked", source };
         std::os::unix::fs::symlink(to, &whole).map_err(failed)
     }
 
-    /// Writes a new file at a path beneath it.
+    /// Writes a file at a relative path.
     ///
     /// # Errors
-    /// [`FileError`], also for a path that leads elsewhere.
+    /// [`FileError`], including for a path outside the folder.
     pub fn put(&self, path: &str, bytes: &[u8]) -> Result<(), FileError> {
         let whole = self.place(path)?;
         let failed = |source| FileError::System { path: whole.clone(), verb: "written", source };
         std::fs::write(&whole, bytes).map_err(failed)
     }
 
-    /// Lets a file of it be run.
+    /// Makes a file executable.
     ///
     /// # Errors
     /// [`FileError`].
@@ -72,7 +72,8 @@ impl Scratch {
         std::fs::set_permissions(&whole, mode).map_err(failed)
     }
 
-    /// Moves a file out of it, for its owner alone, so that it stays; `false` if there is none. No link is followed.
+    /// Moves a file out to keep it, with owner-only permissions. Returns `false` if there is no
+    /// such file. Does not follow symlinks.
     ///
     /// # Errors
     /// [`FileError`].
@@ -90,7 +91,7 @@ impl Scratch {
         Ok(true)
     }
 
-    /// A place beneath it, with the folders above.
+    /// Resolves a relative path and creates its parent folders.
     fn place(&self, path: &str) -> Result<PathBuf, FileError> {
         let whole = self.path.join(path);
         if !Path::new(path).components().all(|part| matches!(part, Component::Normal(_))) {
@@ -106,7 +107,7 @@ impl Scratch {
 
 impl Drop for Scratch {
     fn drop(&mut self) {
-        // What is left of it is copies.
+        // Best effort: any leftovers are only copies.
         let _left = std::fs::remove_dir_all(&self.path);
     }
 }

@@ -13,9 +13,9 @@ use super::{FileError, plain_name, surprise};
 /// Who may read a new file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
-    /// Everybody that the umask lets.
+    /// Anyone that the umask permits.
     Open,
-    /// Its owner alone.
+    /// Only the owner.
     Private,
 }
 
@@ -28,7 +28,7 @@ impl Mode {
     }
 }
 
-/// Whether the bytes of a file are those that were expected.
+/// Returns whether a file has the expected contents.
 type Expect<'a> = &'a dyn Fn(&[u8]) -> bool;
 
 impl Folder {
@@ -38,7 +38,7 @@ impl Folder {
     /// [`FileError::Exists`] if it is there, also as a symlink; [`FileError::Unsynced`] if it was
     /// written and may not be durable; else [`FileError::System`], and nothing was written.
     pub fn create(&self, name: &str, bytes: &[u8], mode: Mode) -> Result<(), FileError> {
-        // Whole or not at all: written under another name first, then linked, which never replaces.
+        // For atomicity, write a temporary file and hard-link it. Linking never overwrites.
         let temporary = self.write_temporary(name, bytes, mode, None)?;
         step(&format!("create {name}: link"));
         let linked = self.dir.hard_link(&temporary.name, &self.dir, name);
@@ -53,8 +53,8 @@ impl Folder {
         }
     }
 
-    /// Writes a file whole, in place of what is there; durable when it returns. A symlink or device
-    /// of that name is refused. The permissions of a file that is replaced stay.
+    /// Atomically and durably writes a file, keeping the permissions of the file that it replaces.
+    /// Refuses to replace a symlink or device.
     ///
     /// # Errors
     /// [`FileError`]; the old file is untouched then, except for [`FileError::Unsynced`].
@@ -63,9 +63,8 @@ impl Folder {
         self.rename(temporary, name)
     }
 
-    /// As [`Folder::replace`] for several files of this folder, in their order. All new bytes are on the
-    /// disk before the first takes its place, so that a full disk changes none of them. For a folder
-    /// without a tag.
+    /// Like [`Folder::replace`] for several files, in order. Writes all temporary files before the
+    /// first rename, so that a full disk changes nothing. The folder must not be tagged.
     ///
     /// # Errors
     /// [`FileError`].
@@ -78,8 +77,8 @@ impl Folder {
         written.into_iter().try_for_each(|(temporary, name)| self.rename(temporary, &name))
     }
 
-    /// As [`Folder::replace`], for a file that must be there and hold what is expected: looked at
-    /// before anything is written, and once more directly before the new bytes take its place.
+    /// Like [`Folder::replace`], but the file must exist and have the expected contents. This is
+    /// checked before writing and again just before the rename.
     ///
     /// # Errors
     /// [`FileError::Changed`] if it does not; else as [`Folder::replace`].
@@ -111,7 +110,7 @@ impl Folder {
         self.sync(name, &format!("remove {name}"))
     }
 
-    /// As [`Folder::remove`], for a file that must hold what is expected.
+    /// Like [`Folder::remove`], but the file must have the expected contents.
     ///
     /// # Errors
     /// [`FileError::Changed`] if it does not; else as [`Folder::remove`].
@@ -120,8 +119,8 @@ impl Folder {
         self.remove(name)
     }
 
-    /// This folder, whose temporary files are named by `tag` from now on, and those of the folders
-    /// opened from it. Whoever knows the tag can find them after a crash.
+    /// A handle to this folder that uses `tag` in temporary file names, including in subfolders, so
+    /// that they can be found after a crash.
     ///
     /// # Errors
     /// [`FileError`] if the handle cannot be duplicated.
@@ -142,8 +141,8 @@ impl Folder {
         }
     }
 
-    /// Removes every temporary file of this folder, whoever made it: for a folder in which nobody
-    /// else can be writing.
+    /// Removes all temporary files in this folder. Use only if no other process can be writing to
+    /// it.
     ///
     /// # Errors
     /// [`FileError`].
@@ -157,7 +156,7 @@ impl Folder {
         Ok(())
     }
 
-    /// Makes the entries of this folder durable, whoever changed them.
+    /// Syncs the folder's entries to disk, including changes by other processes.
     ///
     /// # Errors
     /// [`FileError::Unsynced`].
@@ -165,7 +164,7 @@ impl Folder {
         self.sync("", "settle")
     }
 
-    /// Opens a file to append records to, making it if need be.
+    /// Opens a file for appending, creating it if needed.
     ///
     /// # Errors
     /// [`FileError`].
@@ -226,7 +225,7 @@ impl Folder {
         self.sync(name, &format!("replace {name}"))
     }
 
-    /// A temporary file with these bytes, synced, removed again unless it is renamed.
+    /// Writes and syncs a temporary file, which is removed on drop unless it is renamed.
     fn write_temporary(
         &self,
         name: &str,
@@ -248,7 +247,7 @@ impl Folder {
         let mut options = OpenOptions::new();
         options.write(true).create_new(true).mode(mode.bits());
         let mut file = self.dir.open_with(&temporary, &options).map_err(failed)?;
-        // From here on it is removed on every way out: a full disk must not be made fuller.
+        // From here on, the guard removes the file on any error, such as a full disk.
         let temporary = Temporary { folder: self, name: temporary };
         step(&format!("write {name}: write"));
         file.write_all(bytes).map_err(failed)?;
@@ -286,14 +285,14 @@ fn temporary_name(tag: &str) -> String {
     format!("{PREFIX}{tag}{SUFFIX}")
 }
 
-/// A temporary file, which goes when this does.
+/// A temporary file, removed on drop.
 struct Temporary<'a> {
     folder: &'a Folder,
     name: String,
 }
 
 impl Temporary<'_> {
-    /// It has another name now.
+    /// Disarms the guard after the file has been renamed.
     fn renamed(mut self) {
         self.name.clear();
     }
@@ -302,13 +301,13 @@ impl Temporary<'_> {
 impl Drop for Temporary<'_> {
     fn drop(&mut self) {
         if !self.name.is_empty() {
-            // Best effort: a leftover is never read, and the error that led here says more.
+            // Best effort: leftovers are never read, and the original error is more useful.
             let _leftover_is_harmless = self.folder.dir.remove_file(&self.name);
         }
     }
 }
 
-/// A file that only grows, record by record.
+/// An append-only file.
 #[derive(Debug)]
 pub struct Append {
     file: cap_std::fs::File,
@@ -317,7 +316,7 @@ pub struct Append {
 }
 
 impl Append {
-    /// Adds bytes at the end; durable when it returns, and with it everything noted before.
+    /// Appends bytes and syncs them, along with any earlier unsynced writes.
     ///
     /// # Errors
     /// [`FileError::System`]; a part of the bytes may have been written then.
@@ -329,10 +328,10 @@ impl Append {
         Ok(())
     }
 
-    /// Adds bytes at the end, which become durable with the next [`Append::push`].
+    /// Appends bytes without syncing. They become durable with the next [`AppendFile::push`].
     ///
     /// # Errors
-    /// As [`Append::push`].
+    /// As [`AppendFile::push`].
     pub fn note(&mut self, bytes: &[u8]) -> Result<(), FileError> {
         step(&format!("append {}: write", self.name));
         self.file.write_all(bytes).map_err(|source| self.failed(source))
