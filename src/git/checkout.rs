@@ -1,5 +1,5 @@
-//! The checkout of a repository: where a folder lies in it, and how it follows when its branch got a
-//! commit from elsewhere. Only `fast_forward` touches files; of the index only what is named changes.
+//! Locates a folder in its work tree, and updates the checkout after its branch gains a commit.
+//! Only `fast_forward` touches files; other methods change only the given index entries.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -11,26 +11,26 @@ use super::name::{ObjectId, RefName, Remote, check_path};
 use super::object::EntryKind;
 use super::run::Call;
 
-/// Where a folder lies in a work tree.
+/// The location of a folder in a work tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Within {
-    /// The uppermost folder of the work tree.
+    /// The root of the work tree.
     pub top: PathBuf,
-    /// The way from there, each part followed by `/`; empty for the uppermost folder itself.
+    /// The path from the root, with a trailing `/`; empty for the root itself.
     pub prefix: String,
 }
 
-/// What the index is to say of one file.
+/// The new index entry for one file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Staged {
-    /// From the top of the tree.
+    /// The path from the repository root.
     pub path: String,
-    /// Its blob, and whether it can be run; `None` if it is gone.
+    /// The blob and its executable bit; `None` to remove the entry.
     pub blob: Option<(ObjectId, bool)>,
 }
 
 impl Within {
-    /// Where a folder lies; `None` if it is in no work tree.
+    /// Locates a folder; `None` if it is not in a work tree.
     ///
     /// # Errors
     /// [`GitError`].
@@ -55,7 +55,7 @@ impl Within {
             ["true", top, prefix, ""] => {
                 Ok(Some(Self { top: PathBuf::from(top), prefix: (*prefix).to_owned() }))
             }
-            // A line feed in the name of a folder is among what is not understood.
+            // This includes folder names that contain a newline.
             _ => Err(strange()),
         }
     }
@@ -74,14 +74,14 @@ impl Repository {
         let call = Call::new(format!("git ls-remote {remote}"), &["ls-remote", "--quiet", "--"]);
         let answer = self.run(call.argument(remote.as_str()).argument(name.as_str()))?;
         let text = answer.succeeded()?;
-        // The pattern also matches longer names that end like it.
+        // The pattern also matches longer names with the same suffix.
         let text = String::from_utf8_lossy(&text);
         let exact = text.lines().filter_map(|line| line.split_once('\t'));
         let found = exact.filter(|(_, found)| *found == name.as_str()).map(|(id, _)| id).next();
         found.map(str::parse).transpose()
     }
 
-    /// Settings of the configuration, by name in small letters; those that are not set are left out.
+    /// Reads Git configuration values by lower-case name. Unset ones are omitted.
     ///
     /// # Errors
     /// [`GitError`].
@@ -90,16 +90,16 @@ impl Repository {
         let text = answer.succeeded()?;
         let text = String::from_utf8_lossy(&text);
         let entries = text.split('\0').filter_map(|entry| {
-            // A name without a value is a yes.
+            // A key without a value means true.
             let (name, value) = entry.split_once('\n').unwrap_or((entry, "true"));
             names.contains(&name).then(|| (name.to_owned(), value.to_owned()))
         });
-        // Of several, the last one counts.
+        // If a key is repeated, the last value wins.
         Ok(entries.collect())
     }
 
-    /// The attributes of files, by path: name and value of each that is set or unset. Paths are
-    /// from the folder that the repository was opened at.
+    /// The Git attributes that are set or unset for each path. Paths are relative to the folder
+    /// where the repository was opened.
     ///
     /// # Errors
     /// [`GitError`].
@@ -133,8 +133,8 @@ impl Repository {
         Ok(found)
     }
 
-    /// Files whose entries in the index are not those of a commit, sorted; those beneath one path
-    /// only, if one is given.
+    /// The sorted paths whose index entries differ from a commit, optionally only those under
+    /// `beneath`.
     ///
     /// # Errors
     /// [`GitError`].
@@ -164,10 +164,10 @@ impl Repository {
         Ok(paths.map(|path| String::from_utf8_lossy(path).into_owned()).collect())
     }
 
-    /// Lets the index say of these files what is given, and leaves the rest of it as it is.
+    /// Updates the index entries of these files only.
     ///
     /// # Errors
-    /// [`GitError`]; the index is as it was then.
+    /// [`GitError`]; the index is then unchanged.
     pub fn stage(&self, files: &[Staged]) -> Result<(), GitError> {
         let mut lines = Vec::new();
         for Staged { path, blob } in files {
@@ -183,8 +183,8 @@ impl Repository {
         self.run(call.stdin(lines))?.succeeded().map(|_| ())
     }
 
-    /// Brings branch, index and files to a commit that has this one in its history. Git refuses that where a file
-    /// was edited that differs there, and changes nothing then.
+    /// Fast-forwards the branch, index and files to a descendant commit. If that would overwrite
+    /// local edits, Git fails without changing anything.
     ///
     /// # Errors
     /// [`GitError`].
@@ -193,8 +193,8 @@ impl Repository {
         self.run(call.argument(to.as_str()))?.succeeded().map(|_| ())
     }
 
-    /// Moves what is checked out from one commit to another: the branch, or `HEAD` itself where no
-    /// branch is checked out. Index and files stay as they are.
+    /// Moves the current branch, or a detached `HEAD`, from one commit to another. Does not touch
+    /// the index or files.
     ///
     /// # Errors
     /// [`GitError`], also if it is not at `from`.

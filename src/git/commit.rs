@@ -1,53 +1,53 @@
-//! Making a commit: whole, in the object store of the repository, without a touch of anybody's
-//! index, work tree or branches. Its objects are no part of any branch until a push makes them so.
+//! Creates commits directly in the object store, without touching the index, work tree or branches.
+//! They are unreferenced until pushed.
 
 use super::Repository;
 use super::error::GitError;
 use super::name::{ObjectId, check_path};
 use super::run::Call;
 
-/// A commit to be made.
+/// A commit to create.
 #[derive(Clone, Debug)]
 pub struct NewCommit<'c> {
-    /// The commit that it follows; `None` for the first of a history, whose tree begins empty.
+    /// The parent; `None` for a root commit, which starts from an empty tree.
     pub parent: Option<&'c ObjectId>,
-    /// How its tree differs from that of its parent. No path stands here twice.
+    /// Changes to the parent's tree, at most one per path.
     pub edits: Vec<Edit>,
-    /// Who made it.
+    /// The author and committer.
     pub author: Person,
-    /// A line, and perhaps more after an empty one.
+    /// The subject, optionally followed by a blank line and a body.
     pub message: String,
 }
 
-/// A difference at one path.
+/// A change to one path.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Edit {
-    /// A file is there, with these bytes.
+    /// Creates or replaces a file.
     Put {
-        /// From the top of the tree.
+        /// The path from the repository root.
         path: String,
         /// Its bytes.
         bytes: Vec<u8>,
-        /// Whether it can be run.
+        /// Whether it is executable.
         executable: bool,
     },
-    /// Nothing is there.
+    /// Removes the path.
     Remove {
-        /// From the top of the tree.
+        /// The path from the repository root.
         path: String,
     },
 }
 
-/// Who made a commit.
+/// The author of a commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Person {
     /// Name.
     pub name: String,
-    /// Address, which need not be one of mail.
+    /// The email field, which need not be a real address.
     pub address: String,
 }
 
-/// A commit that was made.
+/// A newly created commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Made {
     /// Its id.
@@ -57,15 +57,15 @@ pub struct Made {
 }
 
 impl Repository {
-    /// Makes a commit that is not signed, whatever is configured: [`Repository::signed`] does that.
+    /// Creates an unsigned commit regardless of configuration; see [`Repository::sign_commit`].
     ///
     /// # Errors
-    /// [`GitError`], and perhaps some objects are there that belong to nothing.
+    /// [`GitError`]; unreferenced objects may be left behind.
     pub fn commit(&self, new: &NewCommit<'_>) -> Result<Made, GitError> {
         let asked =
             instructions(new, self.surroundings.clock.as_ref()().unix_seconds(), &self.zero())?;
-        // One process that reads all and answers with ids, where `hash-object`, `mktree` and
-        // `commit-tree` are one for each object.
+        // `fast-import` needs one process in total; `hash-object`, `mktree` and `commit-tree` need
+        // one per object.
         let arguments = ["fast-import", "--quiet", "--done", "--date-format=raw-permissive"];
         let answer = self.run(Call::new("git fast-import", &arguments).stdin(asked))?;
         let what = answer.what.clone();
@@ -83,7 +83,7 @@ impl Repository {
         }
     }
 
-    /// Whether the configuration wants commits to be signed (`commit.gpgsign`).
+    /// Whether `commit.gpgsign` is enabled.
     ///
     /// # Errors
     /// [`GitError`].
@@ -93,10 +93,10 @@ impl Repository {
         Ok(["true", "yes", "on", "1"].contains(&value.to_lowercase().as_str()))
     }
 
-    /// The same commit once more, signed as the configuration says (`gpg.format`, `user.signingkey`).
+    /// Creates a signed copy of a commit, using `gpg.format` and `user.signingkey`.
     ///
     /// # Errors
-    /// [`GitError`], also where the signing program fails: nothing asks for a passphrase here.
+    /// [`GitError`], including if the signing program fails. There is no passphrase prompt.
     pub fn signed(&self, commit: &ObjectId, new: &NewCommit<'_>) -> Result<ObjectId, GitError> {
         let NewCommit { parent, edits: _, author, message } = new;
         let (name, address) =
@@ -114,7 +114,7 @@ impl Repository {
         text.parse().map_err(|_| GitError::Answer(what))
     }
 
-    /// Removes a ref of this repository, wherever it is.
+    /// Deletes a local ref regardless of its current value.
     ///
     /// # Errors
     /// [`GitError`].
@@ -127,7 +127,7 @@ impl Repository {
     }
 }
 
-/// What `git fast-import` reads.
+/// Builds the input for `git fast-import`.
 fn instructions(new: &NewCommit<'_>, seconds: i64, zero: &str) -> Result<Vec<u8>, GitError> {
     let NewCommit { parent, edits, author, message } = new;
     let mut to = Vec::new();
@@ -154,7 +154,7 @@ fn instructions(new: &NewCommit<'_>, seconds: i64, zero: &str) -> Result<Vec<u8>
             }
         }
     }
-    // A ref that lives in this process only: it is reset to nothing before refs are written.
+    // A temporary ref: it is reset before `fast-import` writes any refs.
     let name = "refs/countersign/new";
     let plain = |text: &str| -> String {
         text.chars().map(|c| if c.is_control() || "<>".contains(c) { '-' } else { c }).collect()
@@ -176,7 +176,7 @@ fn instructions(new: &NewCommit<'_>, seconds: i64, zero: &str) -> Result<Vec<u8>
     Ok(to)
 }
 
-/// A path as git quotes it, so that no byte of it ends the line.
+/// Quotes a path in Git's C style, so that it cannot end the line.
 fn quoted(path: &str) -> String {
     let mut text = "\"".to_owned();
     for c in path.chars() {

@@ -1,4 +1,4 @@
-//! What differs between two commits, or between a commit and the files of the work tree.
+//! Diffs between two commits, or between a commit and the work tree.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -10,37 +10,38 @@ use super::object::EntryKind;
 use super::run::Call;
 use crate::files::Scratch;
 
-/// A path at which two trees differ. What is renamed differs at both paths.
+/// A path that differs between two trees. A rename appears as a deletion and an addition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Difference {
-    /// From the top of the tree. One that is not UTF-8 ends with NUL, so that it is equal to none that is.
+    /// The path from the repository root. A non-UTF-8 path gets a trailing NUL, so that it never
+    /// equals a valid one.
     pub path: String,
-    /// What is there in the first tree; `None` if nothing is.
+    /// The entry in the first tree, if any.
     pub before: Option<Entry>,
-    /// What is there in the second one.
+    /// The entry in the second tree, if any.
     pub after: Option<Entry>,
 }
 
-/// What is at a path.
+/// One side of a [`Difference`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// What it is.
+    /// The entry type.
     pub kind: EntryKind,
     /// Its object; `None` for a file of the work tree.
     pub id: Option<ObjectId>,
 }
 
-/// What a merge gives.
+/// The result of a merge.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Merged {
-    /// The tree of it, which belongs to no commit.
+    /// The merged tree, which no commit references.
     Tree(ObjectId),
-    /// Nothing: both sides change these files in other ways.
+    /// The paths that conflict.
     Conflicts(Vec<String>),
 }
 
 impl Repository {
-    /// The commit that somebody named in any way that git takes: a branch, `origin/main`, `HEAD~2`.
+    /// Resolves any Git revision, such as a branch, `origin/main` or `HEAD~2`, to a commit.
     ///
     /// # Errors
     /// [`GitError`].
@@ -48,7 +49,7 @@ impl Repository {
         self.commit_of(revision)
     }
 
-    /// The newest commit that both have in their history; `None` if there is none here.
+    /// The best common ancestor; `None` if the local history has none.
     ///
     /// # Errors
     /// [`GitError`].
@@ -62,7 +63,7 @@ impl Repository {
         String::from_utf8_lossy(&text).trim_end().parse().map(Some)
     }
 
-    /// Merges two commits without a work tree. Only objects are written, which belong to nothing.
+    /// Merges two commits without a work tree. Writes only unreferenced objects.
     ///
     /// # Errors
     /// [`GitError`].
@@ -83,8 +84,8 @@ impl Repository {
         })
     }
 
-    /// The files of the work tree as they would be committed: a tree that belongs to no commit. Files that are ignored
-    /// are none of it. The index of the user stays as it is; `scratch` gets a copy.
+    /// Writes the work tree, except ignored files, as an unreferenced tree object. Works on a copy
+    /// of the index in `scratch`, so that the user's index is unchanged.
     ///
     /// # Errors
     /// [`GitError`].
@@ -115,9 +116,9 @@ impl Repository {
         read(&answer.succeeded()?).ok_or(GitError::Answer(what))
     }
 
-    /// Where the files of the work tree may differ from a commit, beneath one path if one is given: files
-    /// that git does not know count unless they are ignored. Nothing is written, the index included, so
-    /// files are among them that were only touched.
+    /// Paths in the work tree that may differ from a commit, optionally only those under `beneath`.
+    /// Includes untracked files unless they are ignored. The index is not refreshed, so files that
+    /// were merely touched are included too.
     ///
     /// # Errors
     /// [`GitError`].
@@ -154,7 +155,7 @@ impl Repository {
         let answer = self.run(beneath.iter().fold(call, |call, path| call.argument(path)))?;
         for path in answer.succeeded()?.split(|byte| *byte == 0).filter(|path| !path.is_empty()) {
             let path = text(path);
-            // It may be in the commit, and not in the index.
+            // The file may be in the commit but not in the index.
             let new = Difference { path: path.clone(), before: None, after: None };
             let known = found.entry(path).or_insert(new);
             known.after = Some(Entry { kind: EntryKind::File, id: None });
@@ -163,7 +164,7 @@ impl Repository {
     }
 }
 
-/// `:<mode> <mode> <id> <id> <letter>\0<path>\0`, again and again.
+/// Parses a sequence of `:<mode> <mode> <id> <id> <letter>\0<path>\0` records.
 fn read(bytes: &[u8]) -> Option<Vec<Difference>> {
     let mut parts = bytes.split(|byte| *byte == 0);
     let mut found = Vec::new();

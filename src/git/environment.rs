@@ -1,5 +1,5 @@
-//! What git finds around it: the environment and settings under which it does the same everywhere,
-//! asks nobody, and runs nothing of the clone's.
+//! The environment and settings that make git behave consistently, never prompt, and run no code
+//! from the clone.
 
 use std::ffi::OsString;
 use std::fmt;
@@ -16,19 +16,19 @@ use crate::clock::Instant;
 pub struct Surroundings {
     /// The program: `git`, looked for in the `PATH` of the environment, or a path.
     pub program: PathBuf,
-    /// The environment of the user, whole: git's credentials are found by it. Variables that would
-    /// lead git elsewhere (`GIT_DIR` ...) are not handed on.
+    /// The user's full environment, which git needs for credentials. Variables that redirect git,
+    /// such as `GIT_DIR`, are filtered out.
     pub environment: Vec<(OsString, OsString)>,
     /// How long one run may take.
     pub patience: Duration,
-    /// Whether somebody asked to stop; git is ended then.
+    /// Returns true after an interrupt, which terminates git.
     pub interrupted: Arc<dyn Fn() -> bool + Send + Sync>,
-    /// The time that commits get.
+    /// The clock for commit timestamps.
     pub clock: Arc<dyn Fn() -> Instant + Send + Sync>,
 }
 
-/// The variables of git itself that are handed on: how it connects and proves who it is, and
-/// where its configuration is. Whatever says which repository, index or objects to use is not.
+/// The `GIT_` variables that are passed through: transport, authentication and configuration. Those
+/// that select a repository, index or object store are dropped.
 const KEPT: [&str; 15] = [
     "GIT_ALLOW_PROTOCOL",
     "GIT_ASKPASS",
@@ -46,11 +46,11 @@ const KEPT: [&str; 15] = [
     "GIT_SSH_COMMAND",
     "GIT_SSH_VARIANT",
 ];
-/// And those that begin with one of these.
+/// Prefixes of further variables that are passed through.
 const KEPT_PREFIXES: [&str; 5] =
     ["GIT_CONFIG_KEY_", "GIT_CONFIG_VALUE_", "GIT_HTTP_", "GIT_PROXY_SSL_", "GIT_SSL_"];
 
-/// What is set for git in every run.
+/// Variables set for every run.
 const SET: [(&str, &str); 4] = [
     ("LC_ALL", "C"),
     ("GIT_TERMINAL_PROMPT", "0"),
@@ -58,13 +58,13 @@ const SET: [(&str, &str); 4] = [
     ("GIT_OPTIONAL_LOCKS", "0"),
 ];
 
-/// Set where the user has nothing else: ssh then fails at once where it would ask at a terminal,
-/// which nobody of its process group may read.
+/// Defaults that make ssh fail immediately instead of prompting on a terminal that its process
+/// group cannot read.
 const SET_IF_UNSET: [(&str, &str); 2] =
     [("SSH_ASKPASS", "false"), ("SSH_ASKPASS_REQUIRE", "force")];
 
-/// Settings that go before those of any file. The hooks of a clone, its file monitor and its
-/// upkeep are for people at work in it; `ext` runs a command that stands in an address.
+/// Settings that override all configuration files. Hooks, fsmonitor and maintenance are meant for
+/// interactive use; the `ext` protocol runs a command taken from a URL.
 const SETTINGS: [&str; 9] = [
     "core.hooksPath=/dev/null",
     "core.fsmonitor=false",
@@ -78,27 +78,26 @@ const SETTINGS: [&str; 9] = [
 ];
 
 impl Surroundings {
-    /// Options that stand before every command.
+    /// Global options passed before every subcommand.
     pub(super) fn options() -> impl Iterator<Item = &'static str> {
         let settings = SETTINGS.iter().flat_map(|setting| ["-c", setting]);
         ["--no-pager"].into_iter().chain(settings)
     }
 
-    /// The program by its path, as the environment's `PATH` has it; by its name, where it is not found.
+    /// Resolves the program in the environment's `PATH`, falling back to its bare name.
     ///
-    /// By its path it is started beside this process, and not as a copy of it first
-    /// (`posix_spawn`), which takes the longer the more objects are held.
+    /// A full path allows `posix_spawn` instead of `fork`, whose cost grows with memory use.
     pub(super) fn found(&self) -> PathBuf {
         let named = self.program.components().count() == 1;
         let path = self.environment.iter().find(|(name, _)| name == "PATH").filter(|_| named);
         let folders = path.into_iter().flat_map(|(_, value)| std::env::split_paths(value));
-        // A relative folder would be one of the clone, and hold what somebody committed.
+        // A relative `PATH` entry would resolve inside the clone and could run a committed file.
         let mut files = folders.filter(|one| one.is_absolute()).map(|one| one.join(&self.program));
         let runs = |file: &PathBuf| file.is_file() && access(file, Access::EXEC_OK).is_ok();
         files.find(runs).unwrap_or_else(|| self.program.clone())
     }
 
-    /// The environment of git.
+    /// The environment variables to pass to git.
     pub(super) fn of_git(&self) -> Vec<(OsString, OsString)> {
         let mut found = Vec::new();
         for (name, value) in &self.environment {
@@ -110,7 +109,7 @@ impl Surroundings {
             }
             let mut value = value.clone();
             if text == "GIT_ALLOW_PROTOCOL" {
-                // It goes before every setting.
+                // This variable overrides the `protocol.*.allow` settings.
                 let allowed = value.to_string_lossy().into_owned();
                 let allowed: Vec<_> =
                     allowed.split(':').filter(|kind| !matches!(*kind, "ext" | "fd")).collect();
@@ -131,9 +130,9 @@ impl Surroundings {
 impl fmt::Debug for Surroundings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // The environment holds secrets.
-        f.debug_struct("Surroundings")
+        f.debug_struct("GitEnvironment")
             .field("program", &self.program)
-            .field("patience", &self.patience)
+            .field("timeout", &self.patience)
             .finish_non_exhaustive()
     }
 }

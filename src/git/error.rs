@@ -1,12 +1,12 @@
-//! Why git did not do what it was asked. Every text in it may be shown: secrets of addresses are
-//! struck out, and control characters are written as escapes.
+//! Git errors. They are safe to display: URL credentials are redacted and control characters are
+//! escaped.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use thiserror::Error;
 
-/// Why git did not do what it was asked.
+/// An error running git.
 #[derive(Debug, Error)]
 pub enum GitError {
     /// The program cannot be started, or its pipes fail.
@@ -14,50 +14,50 @@ pub enum GitError {
     Program {
         /// The program.
         program: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
-    /// It ended with an error.
+    /// Git exited unsuccessfully.
     #[error("{what} failed ({status}): {words}")]
     Failed {
-        /// What it was to do, in short.
+        /// A short description of the command.
         what: String,
         /// How it ended: `exit status 128`, `signal 9`.
         status: String,
         /// The last lines that it wrote on stderr, joined by `; `.
         words: String,
     },
-    /// It was still at work when patience was over, and was ended, with all that it had started.
+    /// Git timed out and was terminated along with its children.
     #[error("{what} did not end within {seconds} seconds{said}", seconds = .patience.as_secs())]
     Late {
-        /// What it was to do.
+        /// A short description of the command.
         what: String,
-        /// The patience.
+        /// The timeout.
         patience: Duration,
         /// `: ` and the last lines that it wrote on stderr; or empty.
         said: String,
     },
-    /// Somebody asked to stop.
+    /// The user interrupted the run.
     #[error("{0} was interrupted")]
     Interrupted(String),
-    /// It had more to say than is read.
+    /// The output exceeds the size limit.
     #[error("{what} gave more than {most} bytes, the most that is read")]
     TooLarge {
-        /// What it was to do.
+        /// A short description of the command.
         what: String,
         /// The limit, in bytes.
         most: u64,
     },
-    /// It said something that this program does not understand.
-    #[error("the answer of {0} is not what git documents")]
+    /// The output cannot be parsed.
+    #[error("unexpected output from {0}")]
     Answer(String),
-    /// A file that is to be committed, and was changed since it was written.
-    #[error("{0} is not as it was written just now")]
+    /// A file changed between being written and being committed.
+    #[error("{0} changed after it was written")]
     Changed(String),
-    /// A name that git would take for something else.
+    /// A name that is invalid or that git would misinterpret.
     #[error("{text:?} cannot be used as {kind}")]
     Name {
-        /// What it was to be: `a branch`, `a remote`, `a path in a commit`.
+        /// The expected kind of name: `a branch`, `a remote`, `a path in a commit`.
         kind: &'static str,
         /// The text.
         text: String,
@@ -65,12 +65,12 @@ pub enum GitError {
 }
 
 impl GitError {
-    /// Whether the remote is there and has no such branch or tag.
+    /// Whether the remote was reached but has no such branch or tag.
     pub fn is_missing_ref(&self) -> bool {
         self.words().is_some_and(|words| words.contains("couldn't find remote ref"))
     }
 
-    /// Whether another process of git has locked what this one was to change, or left such a lock.
+    /// Whether another git process holds, or left behind, a conflicting lock.
     pub fn is_locked(&self) -> bool {
         self.words().is_some_and(|words| {
             words.contains("cannot lock ref")
@@ -79,12 +79,12 @@ impl GitError {
         })
     }
 
-    /// Whether the remote cannot take several refs or none.
+    /// Whether the remote does not support atomic pushes.
     pub fn is_not_atomic(&self) -> bool {
         self.words().is_some_and(|words| words.contains("does not support --atomic"))
     }
 
-    /// What git wrote on stderr, if it ended with an error.
+    /// Git's stderr, if it exited unsuccessfully.
     pub(super) fn words(&self) -> Option<&str> {
         match self {
             Self::Failed { words, .. } => Some(words),

@@ -3,7 +3,7 @@
 use super::run::Call;
 use super::{GitError, Repository};
 
-/// A commit, for people.
+/// A commit summary for display.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Touched {
     /// Its id, shortened.
@@ -17,7 +17,7 @@ pub struct Touched {
 }
 
 impl Repository {
-    /// The last commits on what is checked out that touched the folder this repository was opened in, newest
+    /// The latest commits on `HEAD` that touch the folder where the repository was opened, newest
     /// first.
     ///
     /// # Errors
@@ -27,7 +27,7 @@ impl Repository {
             return Ok(Vec::new());
         }
         let count = format!("--max-count={most}");
-        // A record begins with a character that no file name of it can begin with.
+        // Control characters delimit the records and their fields.
         let form = "--format=%x01%h%x02%cI%x02%s";
         let arguments = ["log", &count, form, "--name-only", "--relative", "--no-renames", "-z"];
         let call = Call::new("git log", &arguments).argument("--").argument(".");

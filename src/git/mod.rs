@@ -1,6 +1,5 @@
-//! The only way to the program `git`: each run is bounded in time and size, reads no hook of the
-//! clone, asks nobody, and changes nothing that was not named. What it says is shown without
-//! secrets.
+//! All access to the `git` program. Each run has time and output limits, runs no hooks, never
+//! prompts, and changes only what the caller specifies. Credentials are redacted from its messages.
 //!
 //! Works with git 2.39 and newer.
 
@@ -32,7 +31,7 @@ pub use remote::{Depth, PushError, Pushed, RefUpdate, Refspec};
 
 use run::{Answer, Call};
 
-/// A repository of this machine.
+/// A local repository.
 #[derive(Clone, Debug)]
 pub struct Repository {
     folder: PathBuf,
@@ -43,7 +42,7 @@ pub struct Repository {
 }
 
 impl Repository {
-    /// The repository that a folder lies in, or is.
+    /// Opens the repository that contains a folder.
     ///
     /// # Errors
     /// [`GitError`], also if there is none, or it is one that git does not trust.
@@ -73,8 +72,7 @@ impl Repository {
         Ok(Self { folder: folder.to_owned(), common, digits, shallow, surroundings })
     }
 
-    /// The same repository, for work that goes on to its end although somebody asked to stop: what
-    /// was begun is written down.
+    /// A handle that ignores interrupts, for recording work that has already started.
     #[must_use]
     pub fn undisturbed(&self) -> Self {
         let surroundings =
@@ -82,17 +80,17 @@ impl Repository {
         Self { surroundings, ..self.clone() }
     }
 
-    /// The folder of the repository's own files, which all of its work trees share.
+    /// The Git common directory, which all work trees share.
     pub fn common_folder(&self) -> &Path {
         &self.common
     }
 
-    /// Whether a part of its history was cut off when it was opened.
+    /// Whether the repository was shallow when it was opened.
     pub fn is_shallow(&self) -> bool {
         self.shallow
     }
 
-    /// How it is run.
+    /// The settings for running git.
     pub fn surroundings(&self) -> &Surroundings {
         &self.surroundings
     }
@@ -113,8 +111,8 @@ impl Repository {
         self.commit_of("HEAD")
     }
 
-    /// The commits that the files of the work tree come from: both sides of a merge, be it going on or
-    /// just made, else the commit that is checked out.
+    /// The commits that the work tree is based on: both sides of an ongoing or just-committed
+    /// merge, otherwise `HEAD`.
     ///
     /// # Errors
     /// [`GitError`].
@@ -127,7 +125,7 @@ impl Repository {
         Ok(if sides.len() < 2 && parents.len() > 1 { parents } else { sides })
     }
 
-    /// The branch that is checked out; `None` if a commit is without one.
+    /// The current branch; `None` if `HEAD` is detached.
     ///
     /// # Errors
     /// [`GitError`].
@@ -135,7 +133,7 @@ impl Repository {
         self.symbolic("HEAD")
     }
 
-    /// The ref that another one stands for; `None` if it stands for none.
+    /// The target of a symbolic ref; `None` if the ref is not symbolic.
     ///
     /// # Errors
     /// [`GitError`].
@@ -165,7 +163,7 @@ impl Repository {
         call.run(&self.folder, &self.surroundings)
     }
 
-    /// The id that names nothing.
+    /// The all-zero object id.
     fn zero(&self) -> String {
         "0".repeat(self.digits)
     }

@@ -1,5 +1,4 @@
-//! Names that git is given: each is what it says, and never an option or an address of another
-//! kind.
+//! Validated names that git cannot mistake for an option or a remote helper address.
 
 use std::fmt;
 use std::str::FromStr;
@@ -64,7 +63,7 @@ impl RefName {
         &self.0
     }
 
-    /// As people say it: a branch without `refs/heads/`.
+    /// The name without `refs/heads/`.
     pub fn short(&self) -> &str {
         self.0.strip_prefix("refs/heads/").unwrap_or(&self.0)
     }
@@ -111,7 +110,7 @@ impl fmt::Debug for RefName {
 pub struct Remote(String);
 
 impl Remote {
-    /// Its name or address, as git takes it: never shown.
+    /// The raw name or URL. It may contain credentials, so never display it.
     pub(super) fn as_str(&self) -> &str {
         &self.0
     }
@@ -126,7 +125,7 @@ impl FromStr for Remote {
     type Err = GitError;
     fn from_str(text: &str) -> Result<Self, GitError> {
         let bad = |c: char| c.is_control() || c.is_whitespace();
-        // Two colons name a program that is to be run.
+        // `transport::address` would run a remote helper.
         if text.is_empty() || text.starts_with('-') || text.contains(bad) || text.contains("::") {
             let text = redacted(text);
             return Err(GitError::Name { kind: "the name or address of a remote", text });
@@ -136,7 +135,7 @@ impl FromStr for Remote {
 }
 
 impl fmt::Display for Remote {
-    /// Without secrets.
+    /// Redacts credentials.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&redacted(&self.0))
     }
@@ -148,7 +147,7 @@ impl fmt::Debug for Remote {
     }
 }
 
-/// Refuses what cannot be the path of a file in a commit.
+/// Checks that a path is valid for a file in a commit.
 pub(super) fn check_path(path: &str) -> Result<(), GitError> {
     let part = |part: &str| !matches!(part, "" | "." | "..") && !part.eq_ignore_ascii_case(".git");
     if path.split('/').all(part) && !path.contains('\0') {

@@ -1,27 +1,27 @@
-//! Reading what a repository holds: the files of a commit and their bytes, all of them or an error.
+//! Reads trees and blobs. A read either returns everything or fails.
 
 use super::Repository;
 use super::error::GitError;
 use super::name::ObjectId;
 use super::run::Call;
 
-/// What stands at a path of a commit.
+/// An entry in a commit's tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TreeEntry {
     /// Path from the top of the tree; bytes that are not UTF-8 are replaced.
     pub path: String,
-    /// What it is.
+    /// The entry type.
     pub kind: EntryKind,
     /// Id of its blob; of its commit for a submodule.
     pub id: ObjectId,
 }
 
-/// What an entry of a tree is.
+/// The type of a tree entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EntryKind {
     /// A file.
     File,
-    /// A file that can be run.
+    /// An executable file.
     Executable,
     /// A symlink.
     Symlink,
@@ -30,8 +30,8 @@ pub enum EntryKind {
 }
 
 impl Repository {
-    /// Every file of a commit, beneath all folders, sorted by the bytes of the path; those beneath
-    /// one path only, if one is given.
+    /// Lists a commit's files recursively, sorted bytewise by path, optionally only those under
+    /// `beneath`.
     ///
     /// # Errors
     /// [`GitError`].
@@ -57,17 +57,17 @@ impl Repository {
         entries.ok_or(GitError::Answer(what))
     }
 
-    /// The bytes of blobs, in the order asked for; `None` for one that is not in the repository, or
-    /// is no blob. Together they may have `most` bytes.
+    /// Reads blobs in the given order, up to `most` bytes in total. An entry is `None` if the
+    /// object is missing or is not a blob.
     ///
     /// # Errors
-    /// [`GitError`]; [`GitError::TooLarge`] if there are more.
+    /// [`GitError`]; [`GitError::TooLarge`] if the limit is exceeded.
     pub fn blobs(&self, ids: &[ObjectId], most: u64) -> Result<Vec<Option<Vec<u8>>>, GitError> {
         if ids.is_empty() {
             return Ok(Vec::new());
         }
         let lines: String = ids.iter().map(|id| format!("{id}\n")).collect();
-        // Each is led by its id, kind and size, and followed by a line feed.
+        // Allow for each blob's header (id, type and size) and trailing newline.
         let frame = u64::try_from(ids.len()).unwrap_or(u64::MAX).saturating_mul(128);
         let call = Call::new("git cat-file", &["cat-file", "--batch"]);
         let answer = self.run(call.stdin(lines.into()).most(most.saturating_add(frame)))?;
@@ -78,7 +78,7 @@ impl Repository {
         read.filter(|_| rest.is_empty()).ok_or(GitError::Answer(what))
     }
 
-    /// The bytes of one plain file of a commit, `most` of them; `None` if there is none.
+    /// Reads a regular file of up to `most` bytes from a commit; `None` if there is no such file.
     ///
     /// # Errors
     /// As [`Repository::blobs`].
@@ -105,7 +105,7 @@ impl Repository {
         Ok(answer.succeeded()? == b"commit\n")
     }
 
-    /// Whether one commit is the other, or in its history. Both must be in the repository.
+    /// Whether `earlier` is `later` or an ancestor of it. Both must be in the repository.
     ///
     /// # Errors
     /// [`GitError`].
@@ -124,19 +124,19 @@ impl Repository {
 }
 
 impl EntryKind {
-    /// What the mode of an entry says.
+    /// Parses a tree entry's mode.
     pub(super) fn of_mode(mode: &str) -> Option<Self> {
         Some(match mode {
             "100755" => Self::Executable,
             "120000" => Self::Symlink,
             "160000" => Self::Submodule,
-            // Old programs wrote others, like 100664.
+            // Old tools wrote other modes, such as 100664.
             file if file.starts_with("100") => Self::File,
             _ => return None,
         })
     }
 
-    /// What it is, for people.
+    /// A description for messages.
     pub fn words(self) -> &'static str {
         match self {
             Self::File => "a file",
@@ -158,7 +158,7 @@ fn entry(line: &[u8]) -> Option<TreeEntry> {
     Some(TreeEntry { path, kind, id: id.parse().ok()? })
 }
 
-/// `<id> blob <size>\n<bytes>\n`, or `<id> missing\n`; moves on behind it.
+/// Consumes `<id> blob <size>\n<bytes>\n` or `<id> missing\n` from `rest`.
 fn one(rest: &mut &[u8], id: &ObjectId) -> Option<Option<Vec<u8>>> {
     let at = rest.iter().position(|byte| *byte == b'\n')?;
     let head = std::str::from_utf8(rest.get(..at)?).ok()?;

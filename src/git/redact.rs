@@ -1,16 +1,16 @@
-//! What git says, made fit to be shown: no secret of an address, no control character, not too
-//! much.
+//! Makes git's output safe to display: redacts URL credentials, escapes control characters and
+//! limits the length.
 
 /// How many lines are shown, and how many characters of each.
 const LINES: usize = 12;
 const CHARACTERS: usize = 400;
-/// An option of a fetch. Git warns of one that matches nothing, which is as it should be.
+/// A fetch option. Git warns if it matches nothing, which is expected, so the warning is dropped.
 pub(super) const IGNORABLE: &str = "--negotiation-tip=";
 
-/// The last lines of a text that somebody else wrote.
+/// The last lines of untrusted output, sanitized.
 pub(super) fn last_lines(bytes: &[u8]) -> Vec<String> {
     let text = String::from_utf8_lossy(bytes);
-    // Progress overwrites itself with carriage returns; only its last state says something.
+    // Progress output overwrites itself with carriage returns; keep only its final state.
     let lines = text.lines().map(|line| line.rsplit('\r').find(|part| !part.trim().is_empty()));
     let says = |line: &String| !line.is_empty() && !line.contains(IGNORABLE);
     let mut lines: Vec<_> = lines.flatten().map(one_line).filter(says).collect();
@@ -18,7 +18,7 @@ pub(super) fn last_lines(bytes: &[u8]) -> Vec<String> {
     lines
 }
 
-/// One line: control characters as escapes, secrets struck out, cut where it is too long.
+/// Redacts credentials, escapes control characters and truncates the line.
 pub(super) fn one_line(line: &str) -> String {
     let safe: String = redacted(line.trim_end()).chars().map(neutral).collect();
     match safe.char_indices().nth(CHARACTERS) {
@@ -38,7 +38,7 @@ fn neutral(c: char) -> String {
     }
 }
 
-/// A text in whose addresses nobody's name or password stands, nor what follows a `?`.
+/// Redacts the credentials and query string of every URL in a text.
 pub fn redacted(text: &str) -> String {
     let mut shown = String::new();
     let mut rest = text;
@@ -47,7 +47,7 @@ pub fn redacted(text: &str) -> String {
         let (address, more) = after.split_at(after.find(end).unwrap_or(after.len()));
         let host = address.split(['/', '?', '#']).next().unwrap_or_default();
         let port = host.rsplit_once(':').map(|(_, port)| port);
-        // A password with a slash in it is not one to git, and is not to be seen either.
+        // Git cannot parse a password that contains a slash, but it must still be hidden.
         let torn = port.is_some_and(|port| !port.bytes().all(|c| c.is_ascii_digit() || c == b']'));
         let secret = if torn { address.rfind('@') } else { host.rfind('@') };
         let user = secret.and_then(|at| address.get(..at)).unwrap_or_default();

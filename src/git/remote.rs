@@ -1,5 +1,5 @@
-//! The way to a remote and back. What a push did is read from what git documents for programs, and
-//! where its answer is missing, that is said too.
+//! Fetches and pushes. Push results come from git's porcelain output; a missing response is
+//! reported as such.
 
 use thiserror::Error;
 
@@ -9,64 +9,64 @@ use super::name::{ObjectId, RefName, Remote};
 use super::redact::{self, IGNORABLE};
 use super::run::{Answer, Call};
 
-/// A ref that is to be moved at a remote.
+/// A conditional update of a remote ref.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RefUpdate {
-    /// The ref there.
+    /// The remote ref.
     pub name: RefName,
-    /// Where it must be; `None` if it must not be there.
+    /// Its required current value; `None` if it must not exist.
     pub expected: Option<ObjectId>,
-    /// Where it will be: a commit of this repository.
+    /// Its new value, a commit in this repository.
     pub new: ObjectId,
 }
 
-/// What became of one ref of a push.
+/// The result of pushing one ref.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Pushed {
-    /// It is where it was to be.
+    /// The ref has the new value.
     Taken,
-    /// It is not where it was expected; nothing was changed.
+    /// The ref did not have the expected value. Nothing changed.
     Moved,
-    /// The remote could not change it, which another push at the same time explains, and so do
-    /// other things; in its words. Nothing was changed.
+    /// The remote failed to update the ref, possibly because of a concurrent push. Contains its
+    /// message. Nothing changed.
     Contended(String),
-    /// The remote refuses, in its words; nothing was changed.
+    /// The remote rejected the update with this message. Nothing changed.
     Refused(String),
-    /// Another ref of the same push was not taken, and so neither was this one.
+    /// Another ref in the same atomic push failed.
     Withheld,
 }
 
-/// Why it is not known ref by ref what a push did.
+/// A push that produced no per-ref results.
 #[derive(Debug, Error)]
 pub enum PushError {
     /// The remote was not reached, or cannot do what was asked: nothing was changed.
     #[error("nothing was sent")]
     NotSent(#[source] GitError),
-    /// It was perhaps sent, and its answer is missing. It may happen even later.
+    /// The push may have been sent, but there was no response. It may still take effect.
     #[error("the answer of the remote is missing")]
     Unanswered(#[source] GitError),
 }
 
-/// A piece of a remote's history that is to stand in a ref of this repository.
+/// Maps a remote ref to a local ref.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refspec {
-    /// The ref there.
+    /// The remote ref.
     pub from: RefName,
-    /// The ref here, moved wherever it stood.
+    /// The local ref, which is force-updated.
     pub to: RefName,
 }
 
 /// How much of a history is fetched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Depth {
-    /// What is missing here; what this repository has cut off stays cut off.
+    /// Missing commits only; a shallow clone stays shallow.
     Missing,
-    /// All, also what this repository has cut off in the history of these refs.
+    /// The full history of these refs, even in a shallow clone.
     Whole,
 }
 
 impl Repository {
-    /// The address of a remote, fit to be shown.
+    /// A remote's URL, redacted for display.
     ///
     /// # Errors
     /// [`GitError`], also if no such remote is configured.
@@ -79,8 +79,8 @@ impl Repository {
         Ok(redact::one_line(String::from_utf8_lossy(&answer).trim_end()))
     }
 
-    /// Fetches refs. No tag, no other ref and no `FETCH_HEAD` is written, and a repository that has
-    /// all of its history keeps it.
+    /// Fetches refs without writing tags, other refs or `FETCH_HEAD`. Never makes a full clone
+    /// shallow.
     ///
     /// # Errors
     /// [`GitError`]; see [`GitError::is_missing_ref`].
@@ -95,17 +95,16 @@ impl Repository {
             "--no-write-fetch-head",
             "--no-recurse-submodules",
             "--no-auto-maintenance",
-            // What the configuration maps the branch to is the user's.
+            // Leave the user's remote-tracking branches alone.
             "--refmap=",
         ];
         let mut call = Call::new(format!("git fetch from {remote}"), &arguments);
         if depth == Depth::Whole {
-            // Not `--unshallow`, which would also fetch what lies behind every other branch.
+            // Not `--unshallow`, which would also fetch the history of every other branch.
             call = call.argument("--depth=1000000000");
         }
-        // What is here of the same histories is all that the remote needs to hear of. Without this
-        // it hears of everything here, and a clone of a large project has much to say. Patterns,
-        // because a plain name must be there.
+        // Negotiate only with local refs of the same history; advertising all of them is slow in a
+        // large clone. Use globs, because an exact name would have to exist.
         for Refspec { from, to } in refs {
             call = call.argument(format!("{IGNORABLE}{to}*"));
             if !remote.is_address() {
@@ -120,8 +119,8 @@ impl Repository {
         self.run(call)?.succeeded().map(|_| ())
     }
 
-    /// Moves refs of a remote, each only from where it is expected to be. With `atomic`, all or none.
-    /// Gives back what became of each, in their order.
+    /// Updates each remote ref only if it has its expected value; with `atomic`, all or none.
+    /// Returns one result per update, in order.
     ///
     /// # Errors
     /// [`PushError`].
@@ -175,7 +174,7 @@ impl Repository {
     }
 }
 
-/// Whether git failed before anything was sent. It says these at the first contact only.
+/// Whether git failed before sending anything. These messages occur only while connecting.
 fn is_before(answer: &Answer) -> bool {
     const BEFORE: [&str; 10] = [
         "Could not read from remote repository",
@@ -190,14 +189,14 @@ fn is_before(answer: &Answer) -> bool {
         "transport '",
         "unable to access '",
     ];
-    // What the remote says of itself proves nothing.
+    // Ignore lines relayed from the remote, which prove nothing.
     let own = || answer.words.iter().filter(|line| !line.starts_with("remote:"));
     let said = |text: &str| own().any(|line| line.contains(text));
     BEFORE.into_iter().any(said) && !said("RPC failed") && !said("unexpected disconnect")
 }
 
-/// `<flag>\t<from>:<to>\t<summary> (<reason>)`; `None` if nothing is said of the ref, or only that
-/// nothing is known.
+/// Parses `<flag>\t<from>:<to>\t<summary> (<reason>)`; `None` if the ref is not listed or its
+/// result is unknown.
 fn outcome(text: &str, update: &RefUpdate, answer: &Answer) -> Option<Pushed> {
     let line = text.lines().find_map(|line| {
         let mut parts = line.splitn(3, '\t');
@@ -213,7 +212,7 @@ fn outcome(text: &str, update: &RefUpdate, answer: &Answer) -> Option<Pushed> {
     if rest.starts_with("[rejected]") {
         return match reason {
             "atomic push failed" => Some(Pushed::Withheld),
-            // Against the lease, or the local rules on what may follow what.
+            // The lease or the local fast-forward check failed.
             _ => Some(Pushed::Moved),
         };
     }
@@ -223,7 +222,7 @@ fn outcome(text: &str, update: &RefUpdate, answer: &Answer) -> Option<Pushed> {
     let said = words(reason, answer);
     let about = |text: &str| said.contains(text);
     if reason == "atomic transaction failed" || reason == "atomic push failure" {
-        // All of them get this one, also the one that was the cause.
+        // Every ref gets this reason, including the one that caused the failure.
         return Some(if about("but expected") || about("cannot lock ref") {
             Pushed::Contended(said)
         } else {
@@ -245,7 +244,7 @@ fn outcome(text: &str, update: &RefUpdate, answer: &Answer) -> Option<Pushed> {
     Some(Pushed::Refused(said))
 }
 
-/// The reason that the remote gives for a ref, and what it wrote besides.
+/// Joins the remote's reason for a ref with its other messages.
 fn words(reason: &str, answer: &Answer) -> String {
     let lines = answer.words.iter().filter_map(|line| line.strip_prefix("remote:"));
     let mut said = vec![redact::one_line(reason)];

@@ -1,5 +1,5 @@
-//! One run of git: a bounded answer within a bounded time, or an error; when it returns, nothing
-//! that it started is at work any more, except what a well ended git left running on purpose.
+//! Runs git with time and output limits. No child process outlives the call, unless git exited
+//! normally and left it running on purpose.
 
 use std::ffi::OsString;
 use std::io::{Read, Write as _};
@@ -17,23 +17,23 @@ use super::error::GitError;
 use super::redact;
 use crate::clock::Deadline;
 
-/// How often it is asked whether to stop.
+/// How often to check for an interrupt.
 const ASK: Duration = Duration::from_millis(20);
-/// How often a process is looked at that is about to end.
+/// How often to poll a process that is about to exit.
 const LOOK: Duration = Duration::from_millis(1);
-/// How long stderr may stay open when git has ended: a shared connection of ssh keeps it.
+/// How long to wait for stderr to close after git exits. A shared ssh connection keeps it open.
 const LINGER: Duration = Duration::from_millis(200);
-/// How long processes that were asked to end have for it: git removes its lock files then.
+/// The time between SIGTERM and SIGKILL, in which git removes its lock files.
 const LEAVE: Duration = Duration::from_secs(2);
-/// How much of stderr is kept: its end.
+/// How many trailing bytes of stderr to keep.
 const WORDS: usize = 64 << 10;
-/// How much git may answer, in bytes, unless something else is said.
+/// The default limit on stdout, in bytes.
 const MOST: u64 = 64 << 20;
 
-/// What git is to do.
+/// A git command to run.
 #[derive(Debug)]
 pub(super) struct Call {
-    /// In short, for people: `git push to origin`.
+    /// A short description for messages: `git push to origin`.
     what: String,
     arguments: Vec<OsString>,
     stdin: Vec<u8>,
@@ -42,14 +42,14 @@ pub(super) struct Call {
     index: Option<PathBuf>,
 }
 
-/// What it said.
+/// The output of a finished git command.
 #[derive(Debug)]
 pub(super) struct Answer {
     pub(super) what: String,
     /// `None` if a signal ended it.
     pub(super) code: Option<i32>,
     pub(super) stdout: Vec<u8>,
-    /// The last lines of stderr, fit to be shown.
+    /// The last lines of stderr, sanitized for display.
     pub(super) words: Vec<String>,
     status: ExitStatus,
 }
@@ -75,13 +75,13 @@ impl Call {
         self
     }
 
-    /// The most bytes that stdout may have.
+    /// Sets the limit on stdout, in bytes.
     pub(super) fn most(mut self, most: u64) -> Self {
         self.most = most;
         self
     }
 
-    /// Runs it in a folder, to its end, whatever that is.
+    /// Runs the command in a folder. A non-zero exit status is not an error here.
     pub(super) fn run(
         self,
         folder: &Path,
@@ -95,7 +95,7 @@ impl Call {
         command.env_clear().envs(surroundings.of_git());
         command.envs(index.map(|index| ("GIT_INDEX_FILE", index)));
         command.args(Surroundings::options()).args(arguments).current_dir(folder);
-        // A group of its own, so that what git starts can be ended with it, and nothing else.
+        // Use a new process group, so that git and its children can be terminated together.
         command.process_group(0).stdout(Stdio::piped()).stderr(Stdio::piped());
         command.stdin(if stdin.is_empty() { Stdio::null() } else { Stdio::piped() });
         let mut child = command.spawn().map_err(failed)?;
@@ -139,25 +139,25 @@ impl Call {
 }
 
 impl Answer {
-    /// What it wrote on stdout, if it ended well.
+    /// Returns stdout if git succeeded, and an error otherwise.
     pub(super) fn succeeded(self) -> Result<Vec<u8>, GitError> {
         if self.code == Some(0) { Ok(self.stdout) } else { Err(self.failure()) }
     }
 
-    /// As an error, however it ended.
+    /// Converts the output to an error, regardless of the exit status.
     pub(super) fn failure(self) -> GitError {
         let words =
             if self.words.is_empty() { "it says nothing".into() } else { self.words.join("; ") };
         GitError::Failed { what: self.what, status: self.status.to_string(), words }
     }
 
-    /// An answer that is not understood.
+    /// The error for output that cannot be parsed.
     pub(super) fn strange(self) -> GitError {
         GitError::Answer(self.what)
     }
 }
 
-/// The ends of a child's pipes, each read or written by a thread of its own.
+/// A child's pipes, each served by its own thread.
 struct Pipes {
     heard: Receiver<Heard>,
     /// All of stdout, once it has ended.
@@ -175,14 +175,15 @@ impl Pipes {
     fn of(child: &mut Child, stdin: Vec<u8>, most: u64) -> Self {
         let (say, heard) = channel();
         if let Some(mut pipe) = child.stdin.take() {
-            // Whoever does not read all of it says why by the way it ends.
+            // If git stops reading early, its exit status reports why.
             std::thread::spawn(move || drop(pipe.write_all(&stdin)));
         }
         if let Some(pipe) = child.stdout.take() {
             let say = say.clone();
             std::thread::spawn(move || {
                 let mut bytes = Vec::new();
-                // What cannot be read is missing at the end, and every answer has a known end.
+                // A read error truncates the output, which is detectable because every format has a
+                // known terminator.
                 let _cut = pipe.take(most.saturating_add(1)).read_to_end(&mut bytes);
                 say.send(Heard::Stdout(bytes))
             });
@@ -208,7 +209,7 @@ impl Pipes {
         self.stdout.is_some()
     }
 
-    /// Waits a moment for whatever comes.
+    /// Waits briefly for a pipe event.
     fn listen(&mut self) {
         self.listen_for(if self.is_answered() { LOOK } else { ASK });
     }
@@ -222,7 +223,7 @@ impl Pipes {
         }
     }
 
-    /// Waits until stderr has ended, but not long.
+    /// Waits up to `most` for stderr to close.
     fn listen_out(&mut self, most: Duration) {
         let deadline = Deadline::after(most);
         while !self.stderr_ended && deadline.left().is_some() {
@@ -235,11 +236,11 @@ fn tail(bytes: &Mutex<Vec<u8>>) -> Vec<u8> {
     bytes.lock().unwrap_or_else(PoisonError::into_inner).clone()
 }
 
-/// Ends a child and all of its group: first asked, then not. Until it is waited for, its number is
-/// nobody else's.
+/// Sends SIGTERM, then SIGKILL, to the child's process group. Its PID cannot be reused until the
+/// child is reaped.
 fn end(child: &mut Child, pipes: &mut Pipes) {
     let group = Pid::from_child(child);
-    // A group that is gone already needs no signal, and nothing else can be wrong with it.
+    // Signalling fails only if the group has already exited.
     let send = |signal| {
         let _gone = kill_process_group(group, signal);
     };
@@ -249,7 +250,7 @@ fn end(child: &mut Child, pipes: &mut Pipes) {
     let options = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT | WaitIdOptions::NOHANG;
     while deadline.left().is_some() {
         let ended = matches!(waitid(WaitId::Pid(group), options), Ok(Some(_)));
-        // Those that git started have its stderr, and close it when they end.
+        // Git's children inherit its stderr, so it closes when they have all exited.
         if ended && pipes.stderr_ended {
             break;
         }
@@ -257,6 +258,6 @@ fn end(child: &mut Child, pipes: &mut Pipes) {
     }
     send(Signal::KILL);
     let _it_was_killed = child.wait();
-    // The others of the group end at the same time, or as soon as the system gets to it.
+    // The rest of the group may take a moment longer to exit.
     pipes.listen_out(LEAVE);
 }
