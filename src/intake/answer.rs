@@ -1,6 +1,6 @@
-//! Finds the Proposal in a model's answer. What is read of it is one whole fenced block; where that is
-//! not certain, the answer is refused. A text that is a document itself is read whole, whatever fences
-//! stand in its values.
+//! Extracts the Proposal from a model's answer. It must be exactly one complete fenced block;
+//! ambiguous answers are rejected. Input that is itself a document is read in full, even if its
+//! values contain fences.
 
 use super::fenced_block::{Block, Blocks};
 use super::source_text::{Page, Report};
@@ -12,10 +12,10 @@ use crate::manifest::cloudformation_tags::Dialect;
 use crate::manifest::diagnostic::Problem;
 use crate::manifest::read;
 
-/// Most blocks that one message names.
+/// Maximum number of blocks listed in one message.
 const MOST_NAMED: usize = 5;
 
-/// The page of a text: the Proposal that is fenced in it, or all of it.
+/// Selects the text to parse: the fenced Proposal, or the whole input.
 pub(super) fn page<'s>(
     file: &'s str,
     text: &'s str,
@@ -60,7 +60,7 @@ pub(super) fn page<'s>(
     }
 }
 
-/// What is wrong with a text that holds a document and something else.
+/// The diagnostic for input that mixes a document with other text.
 fn beside_it(text: &str, document: u32, beside: u32) -> Problem {
     if let Some(line) = merge_conflict::line(text.as_bytes()) {
         let line = u32::try_from(line).unwrap_or(u32::MAX);
@@ -72,12 +72,12 @@ fn beside_it(text: &str, document: u32, beside: u32) -> Problem {
     Problem::new(message).at(beside, 1).hint(hint)
 }
 
-/// Whether a text is a template, and not one that speaks of resources.
+/// Whether the text is a template, rather than prose that mentions resources.
 fn is_template(text: &str) -> bool {
     stack::is_template(text) && text.contains("AWS::") && !text.contains("countersign/")
 }
 
-/// The one Proposal among the blocks, whole; `None` where no block is fenced.
+/// Finds the single complete Proposal among the blocks; `None` if there are no blocks.
 fn the_proposal<'a, 't>(
     text: &'a Blocks<'t>,
     file: &str,
@@ -100,8 +100,8 @@ fn the_proposal<'a, 't>(
         }
         ([one], _) if is_within_a_text(text, one) => refused(
             one.line,
-            "a Proposal within a text of another document".to_owned(),
-            "if it is meant, save it as a file of its own",
+            "a Proposal inside a string of another document".to_owned(),
+            "to use it, save it as a file of its own",
         ),
         ([one], _) if !one.closed => refused(
             one.line,
@@ -112,13 +112,13 @@ fn the_proposal<'a, 't>(
             (None, None) => Ok(Some(one)),
             (Some(line), _) => refused(
                 line,
-                "a text of several lines begins here, and the fence ends before it".to_owned(),
+                "a multi-line string starts here, but the fence closes before its content".to_owned(),
                 "indent the whole text, its own fences too",
             ),
             (None, Some(line)) => refused(
                 line,
                 format!(
-                    "this looks like a part of the Proposal that is fenced at line {}, and stands outside of the fence",
+                    "this looks like a part of the Proposal that is fenced at line {}, but is outside the fence",
                     one.line
                 ),
                 "if it is one, indent all of the text before it; otherwise take it out",
@@ -129,12 +129,12 @@ fn the_proposal<'a, 't>(
                 proposals.iter().take(MOST_NAMED).map(|block| block.line.to_string()).collect();
             let lines = lines.join(" and at line ");
             let message = format!("{} fenced Proposals, at line {lines}", proposals.len());
-            refused(second.line, message, "keep the one that is meant")
+            refused(second.line, message, "keep only one")
         }
     }
 }
 
-/// Whether all of a text is documents, without a mistake and without a sentence for a member.
+/// Whether the whole text parses as documents, with no prose mistaken for a key.
 fn reads_as_documents(page: &Page<'_>, limits: &Limits) -> bool {
     let reading = read::reading_as(&page.text, &page.limits(limits), Dialect::Proposal);
     let document = |one: &read::Document| {
@@ -143,7 +143,7 @@ fn reads_as_documents(page: &Page<'_>, limits: &Limits) -> bool {
     reading.problems.is_empty() && reading.documents.iter().all(document)
 }
 
-/// The line on which a document begins that is not fenced.
+/// The first line of an unfenced document.
 fn document_at(text: &Blocks<'_>) -> Option<u32> {
     let mut lines = text.around.iter().filter(|(_, line)| !line.trim_matches(is_blank).is_empty());
     let (first, line) = lines.next()?;
@@ -159,20 +159,20 @@ fn document_at(text: &Blocks<'_>) -> Option<u32> {
     };
     match (begins("apiVersion"), begins("kind")) {
         (Some(version), Some(kind)) => Some(version.min(kind)),
-        // Without a fence at the margin there is nothing else that it could be.
+        // Without an unindented fence, it can only be a document.
         (one, other) if text.blocks.iter().all(|block| block.margin > 0) => one.or(other),
         _ => None,
     }
 }
 
-/// The first line that no document can hold: a fence that is not indented, or a sentence.
+/// The first line that cannot be part of a document: an unindented fence or a sentence.
 fn beside_a_document(text: &Blocks<'_>) -> Option<u32> {
     let fence = text.blocks.iter().find(|block| block.margin == 0).map(|block| block.line);
     let sentence = text.around.iter().find(|(_, line)| is_sentence(line)).map(|(at, _)| *at);
     fence.into_iter().chain(sentence).min()
 }
 
-/// Whether a line is neither indented nor anything that YAML or JSON has at its margin.
+/// Whether an unindented line is prose rather than YAML or JSON.
 fn is_sentence(line: &str) -> bool {
     let line = line.trim_end_matches(is_blank);
     let own = |c: char| is_blank(c) || is_quote(c) || "#-{}[],%?.&!*<".contains(c);
@@ -195,13 +195,13 @@ fn proposes(block: &Block<'_>, file: &str, limits: &Limits) -> bool {
         let plain = plain.trim_matches(['{', ',']);
         plain == "kind:Proposal" || plain.starts_with("apiVersion:countersign/")
     };
-    // Deeper, a Proposal may be a text in some other document.
+    // An indented Proposal may be a string inside another document.
     let at_the_margin = |line: &&str| !line.starts_with(' ') || text.trim_start().starts_with('{');
     reading.documents.iter().any(|document| proposal::is_proposal(&document.value))
         || (!reading.problems.is_empty() && text.lines().filter(at_the_margin).any(is_header))
 }
 
-/// What a block is, for a message.
+/// Describes a block for a message.
 fn described(block: &Block<'_>, file: &str, limits: &Limits) -> String {
     let page = block.page(file);
     let reading = read::reading_as(&page.text, &page.limits(limits), Dialect::Proposal);
@@ -213,8 +213,8 @@ fn described(block: &Block<'_>, file: &str, limits: &Limits) -> String {
     format!("{what} at line {}", block.line)
 }
 
-/// The first line outside of the Proposal that looks like a part of it: a fence at the margin, in the
-/// middle of a value, ends the block and leaves the rest outside.
+/// The first line outside the Proposal that appears to belong to it. This happens when an
+/// unindented fence inside a value closes the block early.
 fn left_out(text: &Blocks<'_>, proposal: &Block<'_>) -> Option<u32> {
     let others = text.blocks.iter().filter(|block| block.line != proposal.line);
     let mut lines = text.around.clone();
@@ -225,7 +225,7 @@ fn left_out(text: &Blocks<'_>, proposal: &Block<'_>) -> Option<u32> {
         let next = lines.get(index + 1).map(|(_, line)| *line).unwrap_or_default();
         is_operation(line, next).then_some(*number)
     });
-    // The fence that closes the value opens a block of its own, and needs no info string for that.
+    // The value's closing fence then opens a new block without an info string.
     let next = text.blocks.iter().find(|block| block.line > proposal.line);
     let rest = next.filter(|block| block.fence.info.is_empty()).and_then(|block| {
         let (number, line) =
@@ -236,15 +236,15 @@ fn left_out(text: &Blocks<'_>, proposal: &Block<'_>) -> Option<u32> {
     operation.into_iter().chain(rest).min()
 }
 
-/// Members that an operation or a Proposal has, and few other documents.
+/// Keys that are typical of an operation or Proposal and rare elsewhere.
 const MEMBERS: [&[&str]; 2] =
     [&operation::BESIDE, &["environment", "target", "intent", "operations"]];
 
-/// Members that stand directly beneath a verb.
+/// Keys that appear directly under a verb.
 const BODIES: [&[&str]; 3] =
     [&object_body::RESOURCE, &patch::PATCH, &["metadata", "propagation", "template"]];
 
-/// What follows the name of a member at the beginning of a text, if it is one of these.
+/// If the text starts with one of these keys, returns what follows the colon.
 fn behind_member<'l>(text: &'l str, names: &[&[&str]]) -> Option<&'l str> {
     let around = |c: char| is_blank(c) || is_quote(c) || "-?{[,>+".contains(c);
     let text = text.trim_start_matches(around);
@@ -257,7 +257,7 @@ fn is_member(line: &str) -> bool {
     behind_member(line, &MEMBERS).is_some()
 }
 
-/// Whether a line holds a verb, and this or the next line what belongs to one.
+/// Whether a line has a verb whose body starts on the same or the next line.
 fn is_operation(line: &str, next: &str) -> bool {
     let verbs: [&[&str]; 1] = [&operation::VERBS];
     let is_body = |text: &str| behind_member(text, &BODIES).is_some();
@@ -271,12 +271,12 @@ fn is_operation(line: &str, next: &str) -> bool {
         && line.split(['{', ',']).any(is_body)
 }
 
-/// Characters in front of the first that is seen.
+/// The number of leading blank characters.
 fn column(line: &str) -> usize {
     line.chars().take_while(|c| is_blank(*c)).count()
 }
 
-/// Whether the line beneath which a block is indented announces a text of several lines.
+/// Whether a fenced block is nested in a YAML block scalar.
 fn is_within_a_text(text: &Blocks<'_>, block: &Block<'_>) -> bool {
     let mut above = text.around.iter().rev().skip_while(|(number, _)| *number > block.line);
     let outer = above
@@ -284,7 +284,7 @@ fn is_within_a_text(text: &Blocks<'_>, block: &Block<'_>) -> bool {
     outer.is_some_and(|(_, line)| is_text_header(line.trim_end_matches(is_blank)))
 }
 
-/// Whether a line announces a text of several lines: `README.md: |`.
+/// Whether a line starts a block scalar: `README.md: |`.
 fn is_text_header(line: &str) -> bool {
     let mut words = line.rsplit(is_blank).filter(|word| !word.is_empty());
     let header = words.next().is_some_and(|word| {
@@ -293,7 +293,7 @@ fn is_text_header(line: &str) -> bool {
     header && words.next().is_some_and(|before| before.ends_with(':') || before == "-")
 }
 
-/// Whether the last value of a block is a text of several lines.
+/// Whether a block's last value is a block scalar.
 fn ends_in_text(block: &Block<'_>) -> bool {
     let lines = block.lines.iter().rev().map(|line| line.text.trim_end_matches(is_blank));
     let mut least = usize::MAX;
@@ -307,7 +307,7 @@ fn ends_in_text(block: &Block<'_>) -> bool {
     false
 }
 
-/// The line of the last value of a block, if that is a text of several lines without any.
+/// The line of a block's last value, if that is an empty block scalar.
 fn empty_text(block: &Block<'_>) -> Option<u32> {
     let content = |line: &str| !line.trim_matches(is_blank).is_empty() && !line.starts_with('#');
     let last = block.numbered().filter(|(_, line)| content(line)).last();

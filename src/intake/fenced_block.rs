@@ -1,14 +1,14 @@
-//! The fenced blocks of a text, and what stands around them.
+//! Splits Markdown into fenced blocks and the text around them.
 //!
-//! Fences are those of CommonMark 0.31, 4.5, at any indentation, behind list markers and in quotes. Two
-//! rules differ. A value of YAML may hold fences of its own, so a fence that is indented deeper than
-//! the first line of its block is a line of the block. And a fence with an info string always opens a
-//! block, so that one that was never closed does not hide the next.
+//! Follows CommonMark 0.31, 4.5, at any indentation, after list markers and in block quotes, with
+//! two differences. A fence indented deeper than its block's first line is content, because YAML
+//! values can contain fences. A fence with an info string always opens a block, so that an unclosed
+//! block cannot hide the next one.
 
 use super::source_text::Page;
 use super::typography::is_blank;
 
-/// A text, taken apart.
+/// A text split into fenced blocks and other lines.
 pub(super) struct Blocks<'t> {
     pub(super) blocks: Vec<Block<'t>>,
     /// Every line outside of the blocks, with its number.
@@ -25,7 +25,7 @@ pub(super) struct Block<'t> {
     pub(super) closed: bool,
     /// Column of its first line with content, from 0.
     pub(super) column: usize,
-    /// Its lines with their ends, each behind the quotes (`>`) that the block stands in.
+    /// Its lines, with line endings and without block quote markers (`>`).
     pub(super) lines: Vec<Line<'t>>,
     quotes: usize,
 }
@@ -34,16 +34,16 @@ pub(super) struct Block<'t> {
 #[derive(Clone, Copy)]
 pub(super) struct Line<'t> {
     pub(super) text: &'t str,
-    /// Characters in front of it that belong to the quote.
+    /// The width of the stripped block quote markers.
     quoted: u32,
 }
 
-/// A fence as it is written.
+/// An opening or closing fence.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Fence<'t> {
     mark: char,
     length: usize,
-    /// What is said behind an opening fence.
+    /// The info string of an opening fence.
     pub(super) info: &'t str,
 }
 
@@ -89,7 +89,8 @@ impl<'t> Block<'t> {
         Some(Self { line, margin, fence, closed, column, lines, quotes })
     }
 
-    /// Takes the next line if it belongs to the block, and says whether the block goes on.
+    /// Consumes a line and returns whether the block is still open; `None` if the line is not part
+    /// of it.
     fn take(&mut self, line: &'t str) -> Option<bool> {
         let text = behind_quotes(line, self.quotes)?;
         let content = text.trim_start_matches(is_blank);
@@ -116,7 +117,7 @@ impl<'t> Block<'t> {
         Some(true)
     }
 
-    /// What stands in the block, as a page of its file.
+    /// The block's dedented contents, with their position in the file.
     pub(super) fn page<'s>(&self, file: &'s str) -> Page<'s> {
         let mut indents = Vec::with_capacity(self.lines.len());
         let mut text = String::new();
@@ -155,7 +156,7 @@ fn behind_list_marker(text: &str) -> Option<&str> {
     rest.starts_with(is_blank).then_some(rest)
 }
 
-/// A line without this many quotes in front of it; `None` if it has fewer.
+/// Strips this many block quote markers; `None` if the line has fewer.
 fn behind_quotes(line: &str, quotes: usize) -> Option<&str> {
     (0..quotes).try_fold(line, |rest, _| {
         let rest = rest.trim_start_matches(is_blank).strip_prefix('>')?;

@@ -1,5 +1,5 @@
-//! What the command line names becomes bytes, never more of them than the limit. A folder is read
-//! with its folders, in the order of its paths.
+//! Reads the inputs given on the command line, up to the size limit. Folders are read recursively,
+//! in path order.
 
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use crate::config::Limits;
 use crate::files::{self, FileError, Folder};
 use crate::manifest::object;
 
-/// What `-f` names.
+/// An argument of `-f`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
     /// `-`.
@@ -35,7 +35,7 @@ pub enum GatherError {
     /// Standard input failed.
     #[error("standard input cannot be read")]
     Standard(#[source] std::io::Error),
-    /// More bytes than are read of one input.
+    /// The combined input exceeds the size limit.
     #[error("the input is larger than {most} bytes, the most that is read (`max-bytes`)")]
     TooLarge {
         /// The limit, in bytes.
@@ -47,21 +47,21 @@ pub enum GatherError {
         /// The folder.
         path: PathBuf,
     },
-    /// Folders in folders without end.
-    #[error("{path} is nested deeper than folders are read", path = .path.display())]
+    /// Folders are nested too deeply.
+    #[error("{path} is nested too deeply", path = .path.display())]
     Depth {
         /// The folder.
         path: PathBuf,
     },
-    /// `-` twice.
+    /// `-` was given twice.
     #[error("standard input is named twice")]
     Twice,
-    /// Several inputs, each for a reason of its own.
+    /// Several inputs failed.
     #[error("{} inputs cannot be read", .0.len())]
     Several(Vec<GatherError>),
 }
 
-/// Reads everything that was named, in the order named.
+/// Reads all inputs in order.
 ///
 /// # Errors
 /// [`GatherError`].
@@ -107,7 +107,7 @@ impl Gathered<'_> {
         u64::try_from(self.left).unwrap_or(u64::MAX)
     }
 
-    /// A file beyond what is left is one input beyond the whole limit.
+    /// Reports a file that exceeds the remaining budget as exceeding the total limit.
     fn within(&self, read: Result<Vec<u8>, FileError>) -> Result<Vec<u8>, GatherError> {
         match read {
             Ok(bytes) => Ok(bytes),
@@ -126,7 +126,7 @@ impl Gathered<'_> {
     fn path(&mut self, path: &Path) -> Result<(), GatherError> {
         match files::open_folder(path) {
             Ok(root) => self.folder(path, &root),
-            // Not a folder: a file, or what `read_path` refuses by name.
+            // Not a folder: `read_path` reads it or reports what it is.
             Err(FileError::Surprise { .. }) => {
                 let bytes = self.within(files::read_path(path, self.left()))?;
                 self.push(path.display().to_string(), bytes);
@@ -153,7 +153,7 @@ impl Gathered<'_> {
         if found.is_empty() {
             return Err(GatherError::Empty { path: path.to_owned() });
         }
-        // Of whole paths, so that the order does not depend on how folders are walked.
+        // Sort full paths, so that the order does not depend on the traversal.
         found.sort();
         for name in found {
             let (inner, file) = name.rsplit_once('/').unwrap_or(("", &name));

@@ -1,4 +1,4 @@
-//! Where in the input something is written, for problems that show only when a plan is made.
+//! Maps problems found during planning back to positions in the input.
 
 use super::operation::{About, Draft};
 use super::source_text::Report;
@@ -10,8 +10,8 @@ use crate::manifest::cloudformation_tags::Dialect;
 use crate::manifest::diagnostic::Problem;
 use crate::manifest::{read, text};
 
-/// Places each problem, given for a pointer within an object, where its value is written in the input
-/// that [`super::read()`] took; one whose object is not there stays without a place.
+/// Adds a source position to each problem, from its object and pointer. `sources` must be the input
+/// of [`super::read()`]. Problems whose object is not found are returned unchanged.
 pub fn locate(
     sources: &[Source],
     defaults: &Defaults,
@@ -29,7 +29,7 @@ pub fn locate(
     });
     let documents: Vec<Vec<read::Document>> = documents.collect();
     let placed = |(object, problem): (ResourceId, Problem)| {
-        // A target may give a namespace to what names none.
+        // The object's namespace may be the target's default, which is not in the input.
         let parts = IdParts { namespace: String::new(), ..IdParts::clone(&object) };
         let bare = defaults.places.then(|| About::Object(parts.into()));
         let about = Some(About::Object(object));
@@ -54,7 +54,7 @@ pub fn locate(
     problems.into_iter().map(placed).collect()
 }
 
-/// Where an operation writes what comes to stand at a pointer of its object.
+/// Maps a pointer into an object to the pointer of the input that sets it.
 fn written(draft: &Draft, pointer: &Pointer, within_proposal: bool) -> Pointer {
     let below = |at: Pointer, rest: &Pointer| rest.segments().fold(at, |at, part| at.join(&part));
     let at = draft.place.pointer.clone();
@@ -66,7 +66,7 @@ fn written(draft: &Draft, pointer: &Pointer, within_proposal: bool) -> Pointer {
             Patch::Operations(operations) => {
                 let at = at.join("patch").join("operations");
                 let each = operations.as_array().map(Vec::as_slice).unwrap_or_default();
-                // The last one that writes there decides.
+                // The last operation that writes the field wins.
                 let last = each.iter().enumerate().rev().find_map(|(index, operation)| {
                     let path: Pointer = operation.get("path")?.as_str()?.parse().ok()?;
                     let rest = pointer.as_str().strip_prefix(path.as_str())?.parse().ok()?;

@@ -1,8 +1,8 @@
-//! Untrusted bytes become a [`Proposal`] with every default explicit, or the list of everything
-//! that is wrong with them. The only reader of free text.
+//! Parses untrusted input into a [`Proposal`] with all defaults filled in, or reports every problem
+//! with it. This is the only module that parses free text.
 //!
-//! `read` is pure; `gather` is what reads the disk for it. What a trusted configuration must fix
-//! (credentials, roles, endpoints, who asked, who plans) is no member of what is read here.
+//! `read` is pure; `gather` loads its input from disk. The input cannot set anything that must come
+//! from a trusted source: credentials, roles, endpoints, the requester or the planner.
 
 mod answer;
 mod parameters_file;
@@ -45,10 +45,10 @@ use operation::Draft;
 use proposal::Header;
 use source_text::{Page, Report};
 
-/// Problems of one input that are reported at once.
+/// Maximum number of problems reported for one input.
 pub const MOST_PROBLEMS: usize = 100;
 
-/// One text that was given.
+/// One input file or stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Source {
     /// Its name in messages: a path, or `-` for standard input.
@@ -57,8 +57,8 @@ pub struct Source {
     pub bytes: Vec<u8>,
 }
 
-/// What the command line and the trusted configuration say. The optional parts fill what the input
-/// leaves open; where both speak, they must say the same.
+/// Values from the command line and the trusted configuration. Optional values fill gaps in the
+/// input; if both give a value, they must agree.
 #[derive(Clone, Debug)]
 pub struct Defaults {
     /// Project.
@@ -71,47 +71,47 @@ pub struct Defaults {
     pub environment: Option<Label>,
     /// `--target`.
     pub target: Option<Label>,
-    /// The only target of the trusted configuration with its environment, if there is just one:
-    /// taken where neither the input nor the command line names them.
+    /// The environment and name of the only configured target, if there is just one. Used when
+    /// neither the input nor the command line selects one.
     pub only: Option<(Label, Label)>,
-    /// `--requested-by`: who asked. No input can name this person, because whoever asks may be
-    /// kept from approving.
+    /// `--requested-by`. The input cannot set this, because the requester may be barred from
+    /// approving.
     pub requested_by: Option<Label>,
-    /// `--stack` and what belongs to it: the input is a template.
+    /// `--stack` and related options. If set, the input is a template.
     pub stack: Option<AsStack>,
-    /// Whether a target gives a namespace to objects that name none. Which target is meant may stand in
-    /// the input; that it does is found out when it is observed.
+    /// Whether any target has a default namespace. The input may select the target, so the selected
+    /// one is checked later, during the preview.
     pub places: bool,
-    /// `--wait`: for objects whose operation does not say how long to wait for them.
+    /// `--wait`: the default for operations without `wait`.
     pub wait: Option<Wait>,
-    /// `--namespace`: for objects that name none.
+    /// `--namespace`: the default for objects without a namespace.
     pub namespace: Option<Label>,
-    /// Names in templates that look like those of secrets and are none: `not-secret` of the trusted
+    /// Template names that look like secrets but are not: `not-secret` in the trusted
     /// configuration.
     pub not_secret: BTreeSet<String>,
 }
 
-/// What was read.
+/// Successfully parsed input.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Intake {
-    /// What is asked for.
+    /// The requested change.
     pub proposal: Proposal,
-    /// SHA-256 of the bytes that were read; of several texts, over the canonical list of theirs.
+    /// SHA-256 of the input; for several sources, of the canonical list of their digests.
     pub input_digest: Digest,
-    /// What a person may want to know of the reading.
+    /// Notes for the user about how the input was interpreted.
     pub notes: Vec<String>,
     /// Whether the input itself names its target.
     pub names_target: bool,
 }
 
-/// Why no proposal could be read: everything at once, at most [`MOST_PROBLEMS`].
+/// All problems with an input, up to [`MAX_PROBLEMS`].
 #[derive(Debug, Error)]
 #[error("the input cannot be used: {}", listed(.problems))]
 pub struct IntakeError {
     /// What is wrong, in the order of the input; never empty.
     pub problems: Vec<Problem>,
-    /// Whether all of it is what would be found out only when it is applied: the input can be read,
-    /// and no plan of it could be held to.
+    /// Whether every problem is a value that resolves only at deploy time: the input is valid, but
+    /// a plan cannot pin its effect.
     pub floats: bool,
 }
 
@@ -123,10 +123,10 @@ fn listed(problems: &[Problem]) -> String {
     }
 }
 
-/// Reads a proposal: in its own form, as manifests, or in a model's chat text.
+/// Parses a Proposal document, manifests, or a model's answer.
 ///
 /// # Errors
-/// [`IntakeError`], with every problem and its place.
+/// [`IntakeError`], with every problem and its position.
 pub fn read(
     sources: &[Source],
     defaults: &Defaults,
@@ -168,7 +168,7 @@ pub fn read(
             names_target: header.names_target,
         }),
         (Err(error), _) => Err(error),
-        // A header that does not settle has reported why.
+        // A header that fails to resolve has already reported why.
         (Ok(_), None) => Err(unplaced("no plan is named")),
     }
 }
@@ -186,12 +186,12 @@ fn digest(sources: &[Source], beside: Option<&Source>) -> Result<Digest, Canonic
     Ok(Digest::of(&canonical::to_jcs(&each)?))
 }
 
-/// The text of a source, without the mark that editors on Windows write in front of it.
+/// Decodes a source as UTF-8 and strips the byte order mark that Windows editors add.
 fn text_of(source: &Source) -> Result<&str, Problem> {
     text::utf8(source.bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&source.bytes))
 }
 
-/// The texts to read: of a chat text, its one fenced Proposal.
+/// The texts to parse. For a model's answer, this is its fenced Proposal.
 fn pages<'s>(
     sources: &'s [Source],
     defaults: &Defaults,
@@ -208,7 +208,7 @@ fn pages<'s>(
     let mut pages = Vec::new();
     for source in sources {
         let page = match text_of(source) {
-            // A template is no answer of a model, whatever stands in it.
+            // Never treat a template as a model's answer, whatever it contains.
             Ok(text) if defaults.stack.is_some() => Some(Page::whole(&source.name, text)),
             Ok(text) => answer::page(&source.name, text, limits, report)
                 .and_then(|page| restored(page, limits, report)),
@@ -224,8 +224,8 @@ fn pages<'s>(
     pages
 }
 
-/// A page as it was before a chat program changed its characters. A manifest stays as `kubectl` reads
-/// it, unless it cannot be read.
+/// Undoes typographic substitutions by chat programs. A manifest is left as `kubectl` would read
+/// it, unless it fails to parse.
 fn restored<'s>(page: Page<'s>, limits: &Limits, report: &mut Report) -> Option<Page<'s>> {
     let Some(restored) = typography::restored(&page.text) else { return Some(page) };
     let read = |text: &str| read::reading_as(text, &page.limits(limits), Dialect::Proposal);
@@ -248,12 +248,12 @@ fn restored<'s>(page: Page<'s>, limits: &Limits, report: &mut Report) -> Option<
     Some(Page { text: restored.text.into(), ..page })
 }
 
-/// What the pages held so far.
+/// Accumulates the documents parsed so far.
 #[derive(Default)]
 struct Taken {
     header: Option<Header>,
     drafts: Vec<Draft>,
-    /// Where the first Proposal stands, and the first manifest.
+    /// The positions of the first Proposal and the first manifest.
     proposal: Option<(String, u32)>,
     manifest: Option<(String, u32)>,
     wrong: bool,
@@ -268,7 +268,7 @@ impl Taken {
         }
         if stack::is_template(&page.text) {
             self.wrong = true;
-            let problem = Problem::new("a CloudFormation template, and no stack is named for it");
+            let problem = Problem::new("a CloudFormation template needs a stack name");
             let hint = "give `--stack NAME`, or put it into a Proposal as `stack:`";
             return report.add(&page.file, problem.at(page.first_line, 1).hint(hint));
         }
@@ -301,7 +301,7 @@ impl Taken {
         }
     }
 
-    /// A page that is a template.
+    /// Parses a text as a CloudFormation template.
     fn template(&mut self, page: &Page<'_>, stack: &AsStack, limits: &Limits, report: &mut Report) {
         let reading = read::reading_as(&page.text, &page.limits(limits), Dialect::Template);
         self.wrong |= !reading.problems.is_empty();
@@ -313,13 +313,13 @@ impl Taken {
             if let Some((file, first)) = &self.manifest {
                 let message = format!("a second template; the first is at {file}, line {first}");
                 let problem = Problem::new(message).at(place.1, 1);
-                report.add(&page.file, problem.hint("a plan is of one stack"));
+                report.add(&page.file, problem.hint("a plan covers one stack"));
                 continue;
             }
             self.manifest = Some(place);
             if proposal::is_proposal(&value) || value.get("apiVersion").is_some() {
                 let problem =
-                    Problem::new("no CloudFormation template, and `--stack` asks for one");
+                    Problem::new("not a CloudFormation template, which `--stack` requires");
                 report.add(&page.file, problem.at(1, 1).hint("leave `--stack` out"));
                 continue;
             }
@@ -329,7 +329,7 @@ impl Taken {
         }
     }
 
-    /// What only all pages together show.
+    /// Runs the checks that span all sources.
     fn settle(&self, report: &mut Report) {
         if let (Some((file, line)), Some((other, at))) = (&self.proposal, &self.manifest) {
             let message = format!("a manifest beside the Proposal at {file}, line {line}");
@@ -344,12 +344,12 @@ impl Taken {
     }
 }
 
-/// What a header says once every default is filled in.
+/// A header with all defaults filled in.
 struct Settled {
     name: Label,
     environment: Label,
     target: Label,
-    /// Whether the input says so.
+    /// Whether the input itself names the target.
     names_target: bool,
     intent: Intent,
 }

@@ -1,5 +1,5 @@
-//! What an answer of a model has besides a proposal: its words, and a fenced document of kind `Wanted` with ids
-//! of evidence that it wants to see.
+//! Extracts the other parts of a model's answer: its prose, and a `Wanted` document that requests
+//! evidence by id.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::fenced_block::Blocks;
 use crate::manifest::{Limits, read};
 
-/// Ids that are read of one answer.
+/// Maximum number of ids read from one answer.
 const MOST: usize = 20;
 
 /// The ids that an answer asks for; `None` if it asks for none.
@@ -27,11 +27,11 @@ pub fn wanted(answer: &str) -> Option<BTreeSet<String>> {
     })
 }
 
-/// What an answer says around its fenced documents; `None` if it has no document at all.
+/// The prose around an answer's fenced documents; `None` if it has no document.
 pub fn words_around(answer: &str) -> Option<String> {
     let found = Blocks::of(answer);
     match found.blocks.is_empty() {
-        // The whole of it can be one.
+        // The whole answer may be a document.
         true => answer.contains("apiVersion").then(String::new),
         false => {
             let words: String = found.around.iter().map(|(_, line)| *line).collect();

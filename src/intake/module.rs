@@ -1,5 +1,4 @@
-//! What is asked of the root module of a target: variables, resources that are made anew, objects that are taken
-//! over, or that everything goes.
+//! Parses `module` operations: variables, replacements, imports and `destroy`.
 
 use std::collections::BTreeMap;
 
@@ -55,7 +54,7 @@ pub(super) fn module(
             Some(id) if is_address(&address) => {
                 import.insert(address, id.to_owned());
             }
-            Some(_) => leaf.refuse_member(&at, "no address of a resource", ADDRESS),
+            Some(_) => leaf.refuse_member(&at, "not a resource address", ADDRESS),
             None => {
                 leaf.expected(&at, &id, "the id of an object");
             }
@@ -77,14 +76,14 @@ fn addresses(value: &Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) -> Vec<String
             Some(address) => found.push(address.to_owned()),
             None => {
                 let at = at.join(&index.to_string());
-                leaf.refuse(&at, "no address of a resource", ADDRESS);
+                leaf.refuse(&at, "not a resource address", ADDRESS);
             }
         }
     }
     found
 }
 
-/// Whether a text can stand in a module as the address of one resource, and as nothing else.
+/// Whether the text is exactly one resource address, and so is safe to embed in a module.
 fn is_address(text: &str) -> bool {
     let mut rest = text;
     let mut parts = 0;
@@ -108,7 +107,8 @@ fn is_address(text: &str) -> bool {
     }
 }
 
-/// What follows the key of an instance: a number, or a text in quotes without anything that is computed.
+/// Strips an instance key, which must be a number or a quoted string without escapes or
+/// interpolation.
 fn after_key(inner: &str) -> Option<&str> {
     let Some(quoted) = inner.strip_prefix('"') else {
         let end = inner.find(']')?;

@@ -1,5 +1,5 @@
-//! The namespace of objects that name none, as `kubectl -n` gives it. Whether a custom kind has a
-//! namespace is for the cluster to say.
+//! Applies a default namespace, like `kubectl -n`. Skips custom kinds, because only the cluster
+//! knows whether they are namespaced.
 
 use serde_json::{Map, Value};
 
@@ -7,7 +7,7 @@ use super::proposal;
 use crate::document::ids::Label;
 use crate::manifest::object::is_cluster_scoped;
 
-/// Writes it into the objects of a document, and into what a Proposal says of objects.
+/// Sets the default namespace on a document's objects, or on the objects that a Proposal refers to.
 pub(super) fn fill(document: &mut Value, namespace: &Label) {
     if !proposal::is_proposal(document) {
         let items = document.get_mut("items").and_then(Value::as_array_mut);

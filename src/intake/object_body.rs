@@ -1,5 +1,5 @@
-//! What `apply` and `delete` hold: whole objects that say who they are, and nothing that
-//! only a server or a trusted configuration may write.
+//! Parses the bodies of `apply` and `delete`. They must identify an object and cannot set anything
+//! reserved for the server or the trusted configuration.
 
 use serde_json::Value;
 
@@ -20,7 +20,7 @@ pub(super) const DELETE: [&str; 5] = ["apiVersion", "kind", "namespace", "name",
 
 /// Why Kustomize's own files are refused.
 pub(super) fn kustomization() -> Problem {
-    Problem::new("a Kustomization says how manifests are built and is no object itself")
+    Problem::new("a Kustomization says how manifests are built and is not an object")
         .hint("give what it builds: `kustomize build DIR | countersign plan -f -`")
 }
 
@@ -72,7 +72,7 @@ pub(super) fn server_owned(at: &Pointer, field: &Pointer, leaf: &mut Leaf<'_, '_
     leaf.refuse_member(at, message, hint);
 }
 
-/// Reports a value that is too deep for the plan that would hold it.
+/// Reports a value that is nested too deeply to fit in a plan.
 pub(super) fn depth(value: &Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) {
     if limits::depth(value) > BODY_DEPTH {
         let hint = "give the innermost values as one text, or leave them out";
@@ -80,8 +80,8 @@ pub(super) fn depth(value: &Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) {
     }
 }
 
-/// Reports why a value names no object. In an object, name and namespace stand in its metadata; in
-/// a reference to one they do not.
+/// Reports an invalid identity. Name and namespace are under `metadata` in an object, but at the
+/// top level in a reference.
 fn identity_error(
     error: &ObjectError,
     at: &Pointer,
@@ -93,7 +93,7 @@ fn identity_error(
         parts.fold(at.clone(), |at, part| at.join(part))
     };
     let (place, hint) = match error {
-        ObjectError::Missing(name) => (member(name), "every object says who it is"),
+        ObjectError::Missing(name) => (member(name), "every object needs this field"),
         ObjectError::Name { member: name, .. } => (member(name), "see `kubectl explain`"),
         ObjectError::NoNamespace { .. } => (
             member("metadata"),
@@ -111,7 +111,7 @@ fn identity_error(
     leaf.refuse(&place, message, hint);
 }
 
-/// Reads how an object is named where its body does not stand.
+/// Parses a reference to an object.
 pub(super) fn resource(members: &mut Members, leaf: &mut Leaf<'_, '_>) -> Option<ResourceRef> {
     let at = members.root();
     let mut need = |name: &str| match members.text(name, leaf) {
@@ -167,7 +167,7 @@ pub(super) fn delete(
             "Orphan" => Some(Propagation::Orphan),
             _ => {
                 let hint = "write Background, Foreground or Orphan";
-                leaf.refuse(&place, format!("{text:?} is no way to delete"), hint);
+                leaf.refuse(&place, format!("{text:?} is not a propagation policy"), hint);
                 None
             }
         },

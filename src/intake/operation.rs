@@ -1,4 +1,4 @@
-//! One operation of a Proposal, and a manifest as the operation that it stands for.
+//! Parses the operations of a Proposal, and converts manifests and templates to operations.
 
 use serde_json::Value;
 
@@ -11,39 +11,39 @@ use crate::document::ids::{Label, Pointer, ResourceId};
 use crate::document::operation::{Action, Consent, Wait};
 use crate::manifest::{bookkeeping, object};
 
-/// The verbs, each a member that holds what it needs.
+/// The verbs. Each is a key whose value is the operation's body.
 pub(super) const VERBS: [&str; 5] = ["apply", "patch", "delete", "stack", "module"];
-/// Members of an operation beside its verb.
+/// The fields of an operation other than its verb.
 pub(super) const BESIDE: [&str; 6] = ["id", "reason", "dependsOn", "replace", "force", "wait"];
 /// Members of a wait.
 pub(super) const WAIT: [&str; 2] = ["ready", "timeoutSeconds"];
 
-/// Longest wait that may be asked for: a day.
+/// Maximum wait, in seconds: one day.
 const LONGEST_WAIT: u64 = 86_400;
 
-/// An operation before its neighbours are known.
+/// An operation that has not yet been validated against the others.
 pub(super) struct Draft {
-    /// Its own name, if it has one.
+    /// Its explicit id, if any.
     pub(super) id: Member<(Label, Place)>,
-    /// What it does; `None` if that was refused.
+    /// The action; `None` if it was invalid.
     pub(super) action: Option<Action>,
-    /// The object it is about.
+    /// What it changes.
     pub(super) about: Option<About>,
-    /// Why.
+    /// The requester's reason.
     pub(super) reason: String,
-    /// What goes before it.
+    /// Operations that must run first.
     pub(super) depends_on: Vec<(Label, Place)>,
     /// See [`crate::document::operation::Operation::replace`].
     pub(super) replace: Consent,
     /// See [`crate::document::operation::Operation::force`].
     pub(super) force: Consent,
-    /// What to wait for; `None` if that is not said.
+    /// What to wait for, if specified.
     pub(super) wait: Option<Wait>,
-    /// Where it stands.
+    /// Its position in the input.
     pub(super) place: Place,
 }
 
-/// What an operation changes: no two may change the same.
+/// What an operation changes. Must be unique within a proposal.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum About {
     /// An object.
@@ -176,7 +176,7 @@ fn labels(value: Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) -> Vec<(Label, Pl
     found
 }
 
-/// Reads a document that is no Proposal: each object of it is one `apply`.
+/// Converts each object of a manifest to an `apply` operation.
 pub(super) fn manifests(value: Value, leaf: &mut Leaf<'_, '_>, drafts: &mut Vec<Draft>) {
     let at = Pointer::default();
     match object::into_list_items(value) {
@@ -197,7 +197,7 @@ fn manifest(mut value: Value, at: &Pointer, leaf: &mut Leaf<'_, '_>, drafts: &mu
     drafts.push(draft);
 }
 
-/// Reads a template that is a document of its own: one `stack`.
+/// Converts a standalone template to a `stack` operation.
 pub(super) fn template(
     value: Value,
     stack: &AsStack,
@@ -210,7 +210,7 @@ pub(super) fn template(
     draft
 }
 
-/// What a value is, if it is an object: its kind and name.
+/// An object's kind and name; `None` if the value is not a valid object.
 pub(super) fn said(value: &Value) -> Option<String> {
     let resource = object::identity(value).ok()?;
     Some(format!("{} {}", resource.kind, resource.name))

@@ -1,6 +1,5 @@
-//! The file of parameters that stands beside a template, in each of the forms that people have: of the
-//! `aws` program (a list of keys and values, or of `Key=Value`), and of a CodePipeline (a map of
-//! parameters and one of tags).
+//! Parses a template's parameters file, in the AWS CLI formats (a list of key/value objects or
+//! `Key=Value` strings) or the CodePipeline format (maps of parameters and tags).
 //!
 //! Sources: AWS CLI, `create-change-set --parameters` and `deploy --parameter-overrides`; AWS
 //! CodePipeline, template configuration file.
@@ -17,19 +16,19 @@ use crate::document::ids::Pointer;
 use crate::manifest::diagnostic::Problem;
 use crate::manifest::read;
 
-/// Members of one parameter in the list of the `aws` program.
+/// The fields of a parameter in the AWS CLI format.
 const ONE: [&str; 4] = ["ParameterKey", "ParameterValue", "UsePreviousValue", "ResolvedValue"];
 /// Members of a template configuration file.
 const CONFIGURATION: [&str; 3] = ["Parameters", "Tags", "StackPolicy"];
 
-/// What such a file holds.
+/// The contents of a parameters file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Beside {
     pub(super) parameters: BTreeMap<String, Value>,
     pub(super) tags: BTreeMap<String, String>,
 }
 
-/// Reads the file that belongs to a stack, if there is one.
+/// Reads a stack's parameters file, if it has one.
 pub(super) fn gathered(
     stack: &AsStack,
     template: &Value,
@@ -60,16 +59,16 @@ pub(super) fn gathered(
             beside
         }
         (None, _) => {
-            // What could not be read has said so.
+            // Parse errors have already been reported.
             if !unreadable {
-                let problem = Problem::new("the file of parameters is empty");
-                let hint = "leave `--parameters` out, or name the file that is meant";
+                let problem = Problem::new("the parameters file is empty");
+                let hint = "leave `--parameters` out, or name the correct file";
                 report.add(&page.file, problem.at(1, 1).hint(hint));
             }
             Beside::default()
         }
         (Some(_), Some(second)) => {
-            let problem = Problem::new("a second document in a file of parameters");
+            let problem = Problem::new("a second document in a parameters file");
             let hint = "put all parameters into the first";
             report.add(&page.file, problem.at(second.line, 1).hint(hint));
             Beside::default()
@@ -77,7 +76,7 @@ pub(super) fn gathered(
     }
 }
 
-/// What the file holds, for the parameters that the template declares.
+/// Parses the file's contents and checks them against the template's parameters.
 fn held(value: Value, template: &Value, leaf: &mut Leaf<'_, '_>) -> Beside {
     let root = Pointer::default();
     match value {
@@ -87,7 +86,7 @@ fn held(value: Value, template: &Value, leaf: &mut Leaf<'_, '_>) -> Beside {
                 let at = root.join(&index.to_string());
                 let Some((name, value)) = one(item, &at, leaf) else { continue };
                 if given.iter().any(|(known, ..)| *known == name) {
-                    leaf.refuse(&at, format!("parameter {name} stands twice"), "keep one of them");
+                    leaf.refuse(&at, format!("parameter {name} appears twice"), "keep one of them");
                 }
                 given.push((name, value, at));
             }
@@ -121,7 +120,7 @@ fn held(value: Value, template: &Value, leaf: &mut Leaf<'_, '_>) -> Beside {
     }
 }
 
-/// One parameter of a list; null for the value that it has.
+/// Parses one list item. A null value means "use the previous value".
 fn one(value: Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) -> Option<(String, Value)> {
     if let Some((name, value)) = value.as_str().and_then(|text| text.split_once('=')) {
         return Some((name.to_owned(), Value::from(value)));

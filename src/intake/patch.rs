@@ -1,5 +1,5 @@
-//! What `patch` holds: a merge patch (RFC 7396) or a list of operations (RFC 6902), neither of
-//! which may touch what only a server writes or carry a secret value.
+//! Parses the body of `patch`: a merge patch (RFC 7396) or a JSON patch (RFC 6902). Neither may set
+//! server-managed fields or contain a secret value.
 
 use serde_json::Value;
 
@@ -37,7 +37,7 @@ pub(super) fn patch(
             None
         }
         (None, None) => {
-            leaf.refuse(at, "neither `merge` nor `operations`", "say what is to be changed");
+            leaf.refuse(at, "neither `merge` nor `operations`", "specify what to change");
             None
         }
     };
@@ -84,7 +84,7 @@ fn operations(
         return None;
     };
     if items.is_empty() {
-        leaf.refuse(at, "no operations", "say what is to be changed");
+        leaf.refuse(at, "no operations", "specify what to change");
     }
     let secret = resource.is_some_and(ResourceRef::is_secret);
     let mut good = true;
@@ -95,7 +95,7 @@ fn operations(
     good.then_some(Patch::Operations(value))
 }
 
-/// Checks one operation of RFC 6902; `None` if it has not its shape.
+/// Checks one RFC 6902 operation; `None` if it is malformed.
 fn operation(item: &Value, at: &Pointer, secret: bool, leaf: &mut Leaf<'_, '_>) -> Option<()> {
     let op = item.get("op").and_then(Value::as_str).unwrap_or_default();
     let known: &[&str] = match op {
@@ -107,7 +107,7 @@ fn operation(item: &Value, at: &Pointer, secret: bool, leaf: &mut Leaf<'_, '_>) 
                 Some(near) => format!("did you mean `{near}`?"),
                 None => format!("one of {}", OPS.join(", ")),
             };
-            leaf.refuse(&at.join("op"), format!("{op:?} is no operation of RFC 6902"), &hint);
+            leaf.refuse(&at.join("op"), format!("{op:?} is not an RFC 6902 operation"), &hint);
             return None;
         }
     };
@@ -138,7 +138,7 @@ fn operation(item: &Value, at: &Pointer, secret: bool, leaf: &mut Leaf<'_, '_>) 
 
 /// Reports a patch that would make its object look like a list.
 fn items(at: &Pointer, leaf: &mut Leaf<'_, '_>) {
-    let message = "a top-level `items`, and readers take whatever has one for a list of objects";
+    let message = "a top-level `items` makes tools treat the object as a list";
     leaf.refuse_member(at, message, "no object has such a member; leave it out");
 }
 
@@ -158,7 +158,7 @@ fn pointer(members: &mut Members, name: &str, leaf: &mut Leaf<'_, '_>) -> Option
     }
 }
 
-/// Reports fields of the server that an operation would write.
+/// Reports server-managed fields that an operation would write.
 fn owned_at(
     path: &Pointer,
     value: Option<&Value>,

@@ -1,4 +1,4 @@
-//! The written form of a Proposal: its members, the texts in them, and what is missing.
+//! Parses a Proposal document, and reports unknown, invalid and missing fields.
 
 use serde_json::{Map, Value};
 
@@ -17,10 +17,10 @@ pub(super) const PROPOSAL: [&str; 7] =
 /// Members of an intent.
 pub(super) const INTENT: [&str; 2] = ["request", "summary"];
 
-/// The only version that is read.
+/// The only supported version.
 const API_VERSION: &str = "countersign/v1";
 
-/// What only a trusted configuration may say, wherever it stands.
+/// Keys that only the trusted configuration may set.
 const FIXED: [&str; 20] = [
     "context",
     "cluster",
@@ -44,15 +44,15 @@ const FIXED: [&str; 20] = [
     "notifications",
 ];
 
-/// A member that is there, is not, or is wrong (and was reported).
+/// The result of parsing an optional field.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) enum Member<T> {
-    /// Not there.
+    /// Absent.
     #[default]
     Missing,
-    /// There, and not what it should be.
+    /// Present but invalid. The problem has been reported.
     Wrong,
-    /// There.
+    /// Present and valid.
     Given(T),
 }
 
@@ -65,7 +65,7 @@ impl<T> Member<T> {
     }
 }
 
-/// A map whose members are known.
+/// A map with a fixed set of allowed keys.
 pub(super) struct Members {
     at: Pointer,
     map: Map<String, Value>,
@@ -111,7 +111,7 @@ impl Members {
         Some((value, self.at.join(name)))
     }
 
-    /// A member that must be there.
+    /// Takes a required field, and reports it if it is missing.
     pub(super) fn need(&mut self, name: &str, leaf: &mut Leaf<'_, '_>) -> Option<(Value, Pointer)> {
         let found = self.take(name);
         if found.is_none() {
@@ -163,20 +163,20 @@ impl Members {
     }
 }
 
-/// What to write in place of an unknown member.
+/// The hint for an unknown key.
 fn advice(name: &str, known: &[&str]) -> String {
     match name {
         "requestedBy" => return "`--requested-by` says who asked".to_owned(),
-        "planner" => return "the key that signs says who plans".to_owned(),
+        "planner" => return "the signing key determines the planner".to_owned(),
         "verb" | "body" => {
             return "write the verb itself: `apply:`, `patch:`, `delete:`, `stack:` or `module:`"
                 .to_owned();
         }
-        "metadata" => return "`namespace` and `name` stand here themselves".to_owned(),
+        "metadata" => return "write `namespace` and `name` without `metadata`".to_owned(),
         _ => {}
     }
     if FIXED.contains(&name) {
-        return "countersign.toml alone says this".to_owned();
+        return "only countersign.toml can set this".to_owned();
     }
     match nearest(name, known.iter().copied()) {
         Some(near) => format!("did you mean `{near}`?"),
@@ -184,7 +184,7 @@ fn advice(name: &str, known: &[&str]) -> String {
     }
 }
 
-/// What a Proposal says of itself, before the command line is asked.
+/// A Proposal's top-level fields, before defaults are applied.
 #[derive(Default)]
 pub(super) struct Header {
     name: Member<(Label, Place)>,
@@ -194,7 +194,7 @@ pub(super) struct Header {
 }
 
 impl Header {
-    /// Fills in what the command line says; `None` if something is missing or contradicts it.
+    /// Applies the defaults; `None` if a value is missing or conflicts with the command line.
     pub(super) fn settled(
         self,
         defaults: &Defaults,
@@ -258,7 +258,7 @@ pub(super) fn is_proposal(value: &Value) -> bool {
         || (text("kind") == Some("Proposal") && !api.contains('/'))
 }
 
-/// Reads a Proposal: what it says of itself, and its operations.
+/// Parses a Proposal into its header and operations.
 pub(super) fn proposal(value: Value, leaf: &mut Leaf<'_, '_>) -> (Header, Vec<Draft>) {
     let mut header = Header::default();
     let mut drafts = Vec::new();
@@ -269,7 +269,7 @@ pub(super) fn proposal(value: Value, leaf: &mut Leaf<'_, '_>) -> (Header, Vec<Dr
         let at = members.at(name);
         match members.need(name, leaf) {
             Some((value, _)) if value == wanted => {}
-            Some(_) => leaf.refuse(&at, format!("`{name}` is not {wanted}"), "no other is read"),
+            Some(_) => leaf.refuse(&at, format!("`{name}` is not {wanted}"), "no other is supported"),
             None => {}
         }
     }
@@ -285,7 +285,7 @@ pub(super) fn proposal(value: Value, leaf: &mut Leaf<'_, '_>) -> (Header, Vec<Dr
     match members.need("operations", leaf) {
         Some((Value::Array(items), at)) => {
             if items.is_empty() {
-                leaf.refuse(&at, "no operations", "say at least one thing that is to be done");
+                leaf.refuse(&at, "no operations", "add at least one operation");
             }
             for (index, item) in items.into_iter().enumerate() {
                 drafts.push(operation::draft(item, &at.join(&index.to_string()), leaf));

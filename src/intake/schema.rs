@@ -1,8 +1,8 @@
-//! JSON Schema of what is written down. That of a Proposal is the form that a model is asked to
-//! write: nothing that has to be known elsewhere, every member described.
+//! JSON Schemas of Countersign's documents. The Proposal schema is given to models, so it is
+//! self-contained and describes every field.
 //!
-//! A schema says what a document looks like; the readers stay the ones that decide. A test holds
-//! the members named here to those that `read` knows.
+//! The schemas are descriptive; the parsers decide what is valid. A test checks that the fields
+//! here match those that `read` accepts.
 
 use std::collections::BTreeMap;
 
@@ -15,8 +15,7 @@ use crate::document::operation::{Consent, Propagation};
 use crate::document::plan::PlanDocument;
 use crate::document::statement::Receipt;
 
-/// The written form of a Proposal. Everything stands in place, so that the schema can be handed to
-/// a model as it is.
+/// The Proposal schema, with subschemas inlined so that it can be given to a model directly.
 pub fn proposal() -> Value {
     let mut settings = SchemaSettings::draft2020_12();
     settings.inline_subschemas = true;
@@ -25,8 +24,8 @@ pub fn proposal() -> Value {
     schema
 }
 
-/// Takes out the `default` members: those of the types here are no defaults of the reader, which
-/// stand in the descriptions.
+/// Removes `default` keywords. They come from the placeholder types below; the real defaults are in
+/// the descriptions.
 fn without_defaults(schema: &mut Value) {
     match schema {
         Value::Object(map) => {
@@ -82,8 +81,8 @@ macro_rules! shape {
 }
 
 shape! {
-    /// What should be changed, as a person or a model asks for it. Nothing is changed by it: it
-    /// becomes a plan that people review and approve.
+    /// A change requested by a person or a model. It changes nothing by itself: it becomes a plan
+    /// that people review and approve.
     Proposal {
         /// Always `countersign/v1`.
         #[schemars(extend("const" = "countersign/v1"))]
@@ -94,23 +93,23 @@ shape! {
         /// Short name of the plan: lower-case letters, digits and `-`.
         #[schemars(default, schema_with = "label")]
         name: String,
-        /// Environment that is changed, such as `prod`.
+        /// Environment to change, such as `prod`.
         #[schemars(default, schema_with = "label")]
         environment: String,
         /// Target within that environment.
         #[schemars(default, schema_with = "label")]
         target: String,
-        /// The request, in words.
+        /// A description of the request.
         #[schemars(default)]
         intent: Intent,
-        /// What is to be done: at least one operation, each on another object.
+        /// At least one operation, each on a different object.
         #[schemars(length(min = 1))]
         operations: Vec<Operation>,
     }
 }
 
 shape! {
-    /// Two texts that are shown to the reviewers as quotations.
+    /// Descriptions shown to reviewers as quotations.
     #[derive(Default, serde::Serialize)]
     Intent {
         /// What the person asked for, in their words.
@@ -155,12 +154,11 @@ macro_rules! operation {
                 /// Ids of operations that must be done first.
                 #[schemars(default, schema_with = "labels")]
                 depends_on: Vec<String>,
-                /// Whether the object may be deleted and created anew where a field cannot be
-                /// changed. By default it is not.
+                /// Whether the object may be deleted and recreated to change an immutable field.
+                /// Default: `refused`.
                 #[schemars(default)]
                 replace: Consent,
-                /// Whether fields that somebody else manages may be taken over. By default they
-                /// are not.
+                /// Whether fields owned by another manager may be taken over. Default: `refused`.
                 #[schemars(default)]
                 force: Consent,
                 /// What to wait for afterwards.
@@ -192,7 +190,7 @@ operation! {
 operation! {
     /// Remove an existing object.
     DeleteOperation {
-        /// The object that goes.
+        /// The object to delete.
         delete: Delete
     }
 }
@@ -208,7 +206,7 @@ operation! {
 operation! {
     /// Plan the root module of an OpenTofu or Terraform target.
     ModuleOperation {
-        /// What is asked of it.
+        /// Options for planning the module.
         module: Module
     }
 }
@@ -217,7 +215,7 @@ shape! {
     /// What to wait for.
     #[derive(Default, serde::Serialize)]
     Wait {
-        /// Whether to wait until the object is ready. By default yes.
+        /// Whether to wait until the object is ready. Default: true.
         #[schemars(default)]
         ready: bool,
         /// Longest wait, in seconds. By default 600, for a stack 3600.
@@ -226,7 +224,7 @@ shape! {
     }
 }
 
-/// A change of parts: one of two forms.
+/// A merge patch or a JSON patch.
 #[derive(JsonSchema)]
 #[schemars(untagged)]
 #[expect(dead_code, reason = "describes a document; the reader builds other values")]
@@ -242,7 +240,7 @@ shape! {
     Merge {
         /// The object that is changed.
         resource: Resource,
-        /// Members to set; null removes one, and a list takes the place of the whole list.
+        /// Fields to set. Null removes a field; a list replaces the whole list.
         merge: Map<String, Value>,
     }
 }
@@ -261,28 +259,28 @@ shape! {
 shape! {
     /// One operation of RFC 6902.
     JsonPatchOperation {
-        /// What is done.
+        /// The operation.
         #[schemars(extend("enum" = ["add", "remove", "replace", "move", "copy", "test"]))]
         op: String,
-        /// Where, as a JSON pointer.
+        /// The target, as a JSON pointer.
         path: String,
-        /// From where, for `move` and `copy`.
+        /// The source pointer, for `move` and `copy`.
         #[schemars(default)]
         from: String,
-        /// What is put there or expected there, for `add`, `replace` and `test`.
+        /// The value, for `add`, `replace` and `test`.
         #[schemars(default)]
         value: Value,
     }
 }
 
 shape! {
-    /// How an object is named.
+    /// A reference to an object.
     Resource {
         /// Such as `apps/v1`.
         api_version: String,
         /// Such as `Deployment`.
         kind: String,
-        /// Its namespace; left out where the object has none.
+        /// Its namespace; omit for cluster-scoped objects.
         #[schemars(default)]
         namespace: String,
         /// Its name.
@@ -291,13 +289,13 @@ shape! {
 }
 
 shape! {
-    /// The object that goes.
+    /// The object to delete.
     Delete {
         /// Such as `apps/v1`.
         api_version: String,
         /// Such as `Deployment`.
         kind: String,
-        /// Its namespace; left out where the object has none.
+        /// Its namespace; omit for cluster-scoped objects.
         #[schemars(default)]
         namespace: String,
         /// Its name.
@@ -313,14 +311,14 @@ fn background() -> Propagation {
 }
 
 shape! {
-    /// A CloudFormation stack as it should be.
+    /// The desired state of a CloudFormation stack.
     Stack {
         /// Name of the stack.
         name: String,
         /// The template, as a map; null deletes the stack. No macro, no nested stack, no secret value:
         /// a secret is a parameter with NoEcho.
         template: Option<Map<String, Value>>,
-        /// Values of its parameters; null keeps the value that one has. One with NoEcho takes only
+        /// Parameter values; null keeps the previous value. A NoEcho parameter takes only
         /// `{"$secret": "name"}`.
         #[schemars(default)]
         parameters: BTreeMap<String, Value>,
@@ -334,18 +332,18 @@ shape! {
 }
 
 shape! {
-    /// What is asked of a root module besides what its files say.
+    /// Options for planning a root module.
     Module {
         /// Values of variables. A secret one takes only `{"$secret": "name"}`.
         #[schemars(default)]
         variables: BTreeMap<String, Value>,
-        /// Addresses of resources that are deleted and made anew.
+        /// Addresses of resources to replace.
         #[schemars(default)]
         replace: Vec<String>,
-        /// Whether everything that the module has made is deleted. By default not.
+        /// Whether to destroy everything that the module manages. Default: false.
         #[schemars(default)]
         destroy: bool,
-        /// Objects that are there already and are managed from now on: ids by address.
+        /// Ids of existing objects to import, by resource address.
         #[schemars(default)]
         import: BTreeMap<String, String>,
     }

@@ -1,6 +1,6 @@
-//! No secret value is taken in. At a sensitive pointer stands a reference to an entry of the
-//! trusted configuration, `{"$secret": "name"}`, and nowhere else does one mean anything. No
-//! message repeats a value.
+//! Rejects literal secret values. Sensitive fields must reference an entry of the trusted
+//! configuration, `{"$secret": "name"}`, and references are invalid anywhere else. Messages never
+//! include a value.
 
 use serde_json::Value;
 
@@ -24,7 +24,7 @@ pub(super) fn body(value: &Value, resource: &ResourceRef, at: &Pointer, leaf: &m
             none(value, &at, leaf);
         }
     }
-    // What kubectl leaves there is the whole object once more, values included.
+    // kubectl stores a copy of the whole object here, including its values.
     let copy = "/metadata/annotations/kubectl.kubernetes.io~1last-applied-configuration";
     if secret && value.pointer(copy).is_some() {
         let place = ["metadata", "annotations", "kubectl.kubernetes.io/last-applied-configuration"]
@@ -63,7 +63,7 @@ pub(super) fn held(value: &Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) {
     }
 }
 
-/// Reports every reference where none means anything.
+/// Reports every secret reference in a value that must not contain any.
 pub(super) fn none(value: &Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) {
     if !anywhere(value) {
         return;
@@ -89,8 +89,7 @@ pub(super) fn none(value: &Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) {
     }
 }
 
-/// Whether a reference stands anywhere in a value. Costs no pointer, unlike the search that names
-/// its place.
+/// Whether a value contains a reference. A fast check that allocates no pointers.
 fn anywhere(value: &Value) -> bool {
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => false,
@@ -99,8 +98,8 @@ fn anywhere(value: &Value) -> bool {
     }
 }
 
-/// One parameter of a stack, as the text that CloudFormation takes, or null for the value that it
-/// has; `None` if it was refused.
+/// Converts a stack parameter to the string that CloudFormation expects. Null keeps the previous
+/// value. Returns `None` if the value is invalid.
 pub(super) fn parameter(
     value: Value,
     hidden: bool,

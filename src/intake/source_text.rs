@@ -1,4 +1,4 @@
-//! A text, and where each of its problems stands in the file that it came from.
+//! Input text with source positions, and the report that collects its problems.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -12,22 +12,22 @@ use crate::manifest::diagnostic::Problem;
 use crate::manifest::span::Node;
 use crate::manifest::{self, text};
 
-/// Names of what was left out that one note has at most.
+/// Maximum number of dropped fields listed in a note.
 const MOST_NAMED: usize = 6;
 
-/// Everything that there is to say of an input so far.
+/// The problems and notes collected for an input.
 #[derive(Default)]
 pub(super) struct Report {
     problems: Vec<Problem>,
-    /// How many of them are of what would be found out only later.
+    /// How many of the problems are values that resolve only at deploy time.
     floating: usize,
-    /// Whether a target gives a namespace to objects that name none.
+    /// Whether any target has a default namespace.
     places: bool,
-    /// Names in templates that look like those of secrets and are none.
+    /// Template names that look like secrets but are not.
     not_secret: BTreeSet<String>,
-    /// What a person may want to know, although nothing is wrong.
+    /// Informational notes for the user.
     notes: Vec<String>,
-    /// What was left out of objects because only a server writes it, and of how many.
+    /// The server-managed fields that were dropped, and the number of objects affected.
     left_out: (BTreeSet<String>, usize),
 }
 
@@ -50,12 +50,12 @@ impl Report {
         self.problems.is_empty()
     }
 
-    /// Whether nothing further would be reported.
+    /// Whether the problem limit has been reached.
     pub(super) fn is_full(&self) -> bool {
         self.problems.len() >= MOST_PROBLEMS
     }
 
-    /// The notes, if nothing is wrong.
+    /// Returns the notes, or an error if there are problems.
     pub(super) fn finish(self) -> Result<Vec<String>, IntakeError> {
         let Self { problems, floating, mut notes, left_out: (names, objects), .. } = self;
         if !problems.is_empty() {
@@ -67,16 +67,16 @@ impl Report {
             let more = if names.len() > named.len() { " and more" } else { "" };
             let (named, of) = (named.join(", "), if objects == 1 { "object" } else { "objects" });
             notes.push(format!(
-                "left out of {objects} {of} what only a server writes: {named}{more}"
+                "dropped server-managed fields from {objects} {of}: {named}{more}"
             ));
         }
         Ok(notes)
     }
 }
 
-/// A text that is read as YAML: a whole file, or what stands in a fence of one.
+/// Text to parse as YAML: a whole file or one fenced block.
 pub(super) struct Page<'s> {
-    /// Its number among the pages of one input.
+    /// Its index among the input's texts.
     pub(super) index: usize,
     /// Name of the file.
     pub(super) file: Cow<'s, str>,
@@ -84,7 +84,7 @@ pub(super) struct Page<'s> {
     pub(super) text: Cow<'s, str>,
     /// Line of the file on which it begins.
     pub(super) first_line: u32,
-    /// Characters that were taken from the beginning of each line; empty for none at all.
+    /// The number of characters stripped from the start of each line; empty if none were.
     pub(super) indents: Vec<u32>,
 }
 
@@ -97,12 +97,12 @@ impl<'s> Page<'s> {
         manifest::Limits { max_bytes: limits.max_bytes, max_depth: limits.max_depth }
     }
 
-    /// The line of the file for a line of the text.
+    /// Converts a line number in the text to a line number in the file.
     pub(super) fn line(&self, line: u32) -> u32 {
         line.saturating_add(self.first_line).saturating_sub(1)
     }
 
-    /// A problem of the text as one of the file.
+    /// Converts a problem's position in the text to its position in the file.
     pub(super) fn placed(&self, mut problem: Problem) -> Problem {
         if problem.line > 0 {
             let index = usize::try_from(problem.line - 1).unwrap_or(usize::MAX);
@@ -112,13 +112,13 @@ impl<'s> Page<'s> {
         problem
     }
 
-    /// One document of the page, for problems with it.
+    /// Creates a reporter for one document in this text.
     pub(super) fn leaf<'p>(&'p self, node: Node, report: &'p mut Report) -> Leaf<'p, 's> {
         Leaf { page: self, node, report }
     }
 }
 
-/// One document, and the report that its problems go to.
+/// Reports problems in one document, with their positions.
 pub(super) struct Leaf<'p, 's> {
     page: &'p Page<'s>,
     node: Node,
@@ -147,7 +147,7 @@ impl Leaf<'_, '_> {
 
     /// Reports that the value at a pointer is wrong.
     pub(super) fn refuse(&mut self, at: &Pointer, message: impl Into<String>, hint: &str) {
-        // Finding a place costs a pass over the text: not for what nobody will see.
+        // Computing a position scans the text, so skip problems that would be dropped.
         if self.is_full() {
             return;
         }
@@ -155,7 +155,7 @@ impl Leaf<'_, '_> {
         self.add(problem);
     }
 
-    /// Reports that something else stands at a pointer than belongs there.
+    /// Reports a type mismatch at a pointer.
     pub(super) fn expected(&mut self, at: &Pointer, found: &Value, expected: &str) {
         let hint = match (expected, found) {
             ("a text", Value::Bool(_) | Value::Number(_)) => "quote it",
@@ -167,7 +167,7 @@ impl Leaf<'_, '_> {
         self.refuse(at, format!("{}, where {expected} is expected", kind_of(found)), hint);
     }
 
-    /// Reports what would be found out only when it is applied.
+    /// Reports a value that resolves only at deploy time.
     pub(super) fn float(&mut self, at: &Pointer, message: impl Into<String>, hint: &str) {
         if !self.is_full() {
             self.refuse_member(at, message, hint);
@@ -175,7 +175,7 @@ impl Leaf<'_, '_> {
         }
     }
 
-    /// Reports that the member at a pointer may not be there.
+    /// Reports a key that is not allowed.
     pub(super) fn refuse_member(&mut self, at: &Pointer, message: impl Into<String>, hint: &str) {
         if self.is_full() {
             return;
@@ -188,35 +188,35 @@ impl Leaf<'_, '_> {
         self.report.note(note);
     }
 
-    /// Takes note of what was left out of an object.
+    /// Records the fields dropped from an object.
     pub(super) fn left_out(&mut self, names: Vec<String>) {
         let (all, objects) = &mut self.report.left_out;
         *objects += usize::from(!names.is_empty());
         all.extend(names);
     }
 
-    /// Whether nothing further would be reported.
+    /// Whether the problem limit has been reached.
     pub(super) fn is_full(&self) -> bool {
         self.report.is_full()
     }
 
-    /// Whether a target gives a namespace to objects that name none.
+    /// Whether any target has a default namespace.
     pub(super) fn places(&self) -> bool {
         self.report.places
     }
 
-    /// Names in templates that look like those of secrets and are none.
+    /// Template names that look like secrets but are not.
     pub(super) fn not_secret(&self) -> BTreeSet<String> {
         self.report.not_secret.clone()
     }
 
-    /// Where something stands, for problems that show later.
+    /// The position of a value, for reporting problems later.
     pub(super) fn place(&self, at: &Pointer) -> Place {
         Place { page: self.page.index, byte: self.node.value_at(at), pointer: at.clone() }
     }
 }
 
-/// Where something stands. Its line is counted only if it is needed.
+/// A position in the input. The line number is computed on demand.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Place {
     pub(super) page: usize,
@@ -225,7 +225,7 @@ pub(super) struct Place {
 }
 
 impl Place {
-    /// File, line and problem of what stands here.
+    /// Creates a problem at this position and returns it with the file name.
     pub(super) fn problem<'p>(
         &self,
         pages: &'p [Page<'_>],
@@ -239,14 +239,14 @@ impl Place {
         (&page.file, page.placed(problem.at(line, column)))
     }
 
-    /// `file, line n`, for a message about something else.
+    /// Formats the position as `file, line n`.
     pub(super) fn said(&self, pages: &[Page<'_>]) -> String {
         let (file, problem) = self.problem(pages, "");
         format!("{file}, line {}", problem.line)
     }
 }
 
-/// What a value is, in words.
+/// Describes a value's type for messages.
 pub(super) fn kind_of(value: &Value) -> &'static str {
     match value {
         Value::Null => "nothing",

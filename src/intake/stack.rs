@@ -1,6 +1,5 @@
-//! What a stack is to be: a template as the body of an operation, or as a file that the command line
-//! names a stack for. What would be found out only when it is applied is refused by name, and so is
-//! every secret value.
+//! Parses a desired stack from a `stack` operation, or from a template file given with `--stack`.
+//! Rejects literal secrets and anything that resolves only at deploy time.
 
 use std::collections::BTreeMap;
 
@@ -23,18 +22,18 @@ pub(super) const STACK: [&str; 5] = ["name", "template", "parameters", "tags", "
 const CAPABILITIES: [&str; 3] =
     ["CAPABILITY_IAM", "CAPABILITY_NAMED_IAM", "CAPABILITY_AUTO_EXPAND"];
 
-/// What the command line says of a template that is given as a file.
+/// Command-line options for a template file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AsStack {
     /// Name of the stack.
     pub name: String,
-    /// File of parameters, and perhaps of tags.
+    /// The parameters file, which may also contain tags.
     pub parameters: Option<super::Source>,
-    /// Tags by key, besides those of the file.
+    /// Tags by key, in addition to those in the file.
     pub tags: BTreeMap<String, String>,
     /// Acknowledged capabilities.
     pub capabilities: Vec<String>,
-    /// Whether resources may be deleted and made anew.
+    /// Whether resources may be replaced.
     pub replace: Consent,
 }
 
@@ -57,8 +56,7 @@ pub(super) fn stack(
     made(name?, template?, parameters, tags, capabilities)
 }
 
-/// Makes a stack of a template that is a document of its own. `beside` is what was read of the file
-/// of parameters: they, and tags.
+/// Builds a stack from a standalone template. `beside` is the parsed parameters file.
 pub(super) fn given(
     value: Value,
     stack: &AsStack,
@@ -76,7 +74,7 @@ pub(super) fn given(
     made(name?, template, beside.parameters, tags, capabilities)
 }
 
-/// Whether a text looks like a template, and like nothing else.
+/// Whether the text unambiguously looks like a template.
 pub(super) fn is_template(text: &str) -> bool {
     let begins =
         |names: &[&str]| text.lines().any(|line| names.iter().any(|name| line.starts_with(name)));
@@ -99,7 +97,8 @@ fn made(
     Some((Action::Stack(StackBody { name, template, parameters, tags, capabilities }), about))
 }
 
-/// `expands`: macros are left to the service, which expands them while planning.
+/// Validates a template. If `expands` is set, macros are allowed; CloudFormation expands them
+/// during planning.
 fn template(value: Value, at: &Pointer, expands: bool, leaf: &mut Leaf<'_, '_>) -> Option<Value> {
     match value {
         Value::Null => return Some(value),
@@ -142,21 +141,21 @@ fn instead_of(place: &Pointer) -> String {
     let name = segments.iter().rev().find(function).map(String::as_str).unwrap_or_default();
     let name = if name == "Value" { "the name of this variable" } else { name };
     format!(
-        "declare a parameter with `NoEcho: true`, refer to it here, and give it `{{\"$secret\": \"name\"}}`; if this is no secret, list {name} in `not-secret` of the target in countersign.toml"
+        "declare a parameter with `NoEcho: true`, refer to it here, and give it `{{\"$secret\": \"name\"}}`; if this is not a secret, list {name} in `not-secret` of the target in countersign.toml"
     )
 }
 
-/// Parameters, each as the text that CloudFormation takes; null for the value that it has.
+/// Converts parameters to the strings that CloudFormation expects. Null keeps the previous value.
 pub(super) fn parameters(
     given: Vec<(String, Value, Pointer)>,
     template: Option<&Value>,
     leaf: &mut Leaf<'_, '_>,
 ) -> BTreeMap<String, Value> {
-    // One that was refused has said enough.
+    // An invalid template has already been reported.
     let Some(template) = template else { return BTreeMap::new() };
     if template.is_null() {
         for (name, _, at) in given {
-            leaf.refuse(&at, format!("parameter {name} of no template"), "leave it out");
+            leaf.refuse(&at, format!("parameter {name} without a template"), "leave it out");
         }
         return BTreeMap::new();
     }
@@ -250,7 +249,7 @@ fn capabilities(given: Option<(Value, Pointer)>, leaf: &mut Leaf<'_, '_>) -> Vec
                     continue;
                 }
                 let near = nearest(text, CAPABILITIES.into_iter()).unwrap_or("CAPABILITY_IAM");
-                let message = format!("{text:?} is not a capability, or stands twice");
+                let message = format!("{text:?} is not a capability, or appears twice");
                 let hint = format!("did you mean `{near}`?");
                 leaf.refuse(&at.join(&index.to_string()), message, &hint);
             }

@@ -1,17 +1,17 @@
-//! Undoes what chat programs and word processors do to YAML and JSON that is copied through them:
-//! typographic quotes around a value, non-breaking spaces between the parts of a line, characters that
-//! nobody sees. Texts inside of plain quotes and texts of several lines stay as they are.
+//! Undoes what chat programs and word processors do to copied YAML and JSON: typographic quotes
+//! around values, non-breaking spaces between tokens, and invisible characters. Quoted strings and
+//! block scalars are left unchanged.
 
 use std::collections::BTreeMap;
 
-/// A text as it was before.
+/// Text with typographic substitutions undone.
 #[derive(Debug, Default)]
 pub(super) struct Restored {
     pub(super) text: String,
-    /// What was undone, in words, with the line of the first, from 1.
+    /// A description of each kind of fix, with the 1-based line of its first occurrence.
     pub(super) undone: BTreeMap<&'static str, u32>,
-    /// Line of the first value in typographic quotes, if other values stand in plain ones: then
-    /// nobody can tell whether the typographic ones belong to the value.
+    /// The line of the first value in typographic quotes, if other values use plain quotes. It is
+    /// then unclear whether the typographic quotes are part of the value.
     pub(super) mixed: Option<u32>,
 }
 
@@ -19,12 +19,12 @@ const QUOTES: &str = "typographic quotes were read as plain ones";
 const SPACES: &str = "non-breaking spaces were read as spaces";
 const INVISIBLE: &str = "invisible characters were skipped";
 
-/// Whether nothing is seen of a character: white space, and what has no width.
+/// Whether a character is whitespace or has zero width.
 pub(super) fn is_blank(c: char) -> bool {
     c.is_whitespace() || is_invisible(c)
 }
 
-/// Whether a character quotes, in print or in YAML.
+/// Whether a character is a plain or typographic quote.
 pub(super) fn is_quote(c: char) -> bool {
     matches!(c, '"' | '\'') || is_double(c) || is_single(c)
 }
@@ -37,17 +37,17 @@ fn is_single(c: char) -> bool {
     matches!(c, '\u{2018}'..='\u{201b}')
 }
 
-/// Zero width space, word joiner, byte order mark, and the marks of direction.
+/// Zero-width space, word joiner, byte order mark and directional marks.
 fn is_invisible(c: char) -> bool {
     matches!(c, '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2060}' | '\u{feff}')
 }
 
-/// Spaces that YAML takes for letters.
+/// Whitespace that YAML treats as ordinary characters.
 fn is_odd_space(c: char) -> bool {
     c.is_whitespace() && !matches!(c, ' ' | '\t' | '\r' | '\n')
 }
 
-/// The value of a member that stands alone on a line that is not indented: `apiVersion: v1`.
+/// The value of a key on an unindented line of its own: `apiVersion: v1`.
 pub(super) fn member<'l>(line: &'l str, name: &str) -> Option<&'l str> {
     let edge = |c: char| is_invisible(c) || is_quote(c);
     let rest = line.trim_start_matches(edge).strip_prefix(name)?;
@@ -57,7 +57,7 @@ pub(super) fn member<'l>(line: &'l str, name: &str) -> Option<&'l str> {
     (!value.is_empty() && !value.contains(is_blank)).then_some(value)
 }
 
-/// The text without them; `None` if it has none.
+/// Undoes typographic substitutions; `None` if there are none.
 pub(super) fn restored(text: &str) -> Option<Restored> {
     if text.is_ascii() {
         return None;
@@ -72,7 +72,7 @@ pub(super) fn restored(text: &str) -> Option<Restored> {
     (!undone.is_empty()).then_some(Restored { text: out, undone, mixed })
 }
 
-/// Where the scan stands in the text.
+/// The state of the line-by-line scan.
 #[derive(Default)]
 struct Scan {
     out: String,
@@ -80,12 +80,11 @@ struct Scan {
     line: u32,
     /// Whether a value in plain quotes was seen.
     straight: bool,
-    /// The plain quote that is open.
+    /// The currently open plain quote.
     quote: Option<char>,
-    /// Braces and brackets that are open.
+    /// The nesting depth of braces and brackets.
     flow: usize,
-    /// The text of several lines that goes on: its lines are indented deeper than `0`, all by at least
-    /// `1` once that is known.
+    /// Inside a block scalar: its parent's column and, once known, its own indentation.
     several: Option<(usize, Option<usize>)>,
 }
 
@@ -103,7 +102,7 @@ impl Scan {
         if let Some((parent, indent)) = self.several {
             if empty || column > parent {
                 let known = indent.unwrap_or(column);
-                // Behind the indentation, what stands there belongs to the text.
+                // Anything after the indentation is part of the scalar.
                 let plain = before.chars().take(known).all(|c| c == ' ');
                 if plain {
                     self.out.push_str(before)
@@ -133,13 +132,13 @@ impl Scan {
         }
     }
 
-    /// A line outside of texts of several lines, behind its indentation.
+    /// Scans a line outside block scalars, starting after its indentation.
     fn structure(&mut self, line: &str, mut column: usize) {
         let chars: Vec<char> = line.chars().collect();
         let at = |index: usize| chars.get(index).copied().unwrap_or('\n');
-        // Whether a value or name may begin here; whether the line's name is still to come.
+        // `fresh`: a key or value may start here. `name`: the line's key has not ended yet.
         let (mut fresh, mut name) = (true, true);
-        // Column of the entry that a text of several lines would belong to.
+        // The column of the entry that would own a block scalar.
         let mut parent = column;
         let mut index = 0;
         while let Some(&c) = chars.get(index) {
@@ -159,7 +158,7 @@ impl Scan {
             match c {
                 ' ' | '\t' | '\r' | '\n' => self.out.push(c),
                 _ if is_invisible(c) => {
-                    // Between other scripts, it may say where a word ends.
+                    // In non-ASCII text, it may mark a word boundary.
                     if at(index.wrapping_sub(2)).is_ascii() && at(index).is_ascii() {
                         self.undo(INVISIBLE);
                     } else {
@@ -248,12 +247,12 @@ impl Scan {
     }
 }
 
-/// Whether a `:` ends a name, given the character behind it.
+/// Whether a `:` ends a key, given the next character.
 fn ends_name(next: char, flow: bool) -> bool {
     is_blank(next) || (flow && (is_quote(next) || matches!(next, ',' | '}' | ']')))
 }
 
-/// Whether what follows `|` or `>` makes it the beginning of a text of several lines.
+/// Whether the text after `|` or `>` makes it a block scalar header.
 fn is_header(chars: &[char], index: usize) -> bool {
     let rest: String = chars.iter().skip(index).collect();
     let rest = rest.trim_start_matches(|c: char| matches!(c, '+' | '-') || c.is_ascii_digit());
@@ -261,8 +260,8 @@ fn is_header(chars: &[char], index: usize) -> bool {
     rest.is_empty() || rest.starts_with('#')
 }
 
-/// A value in typographic quotes as one in plain quotes, and where it ends. The first closing quote is
-/// the one that a value can end with.
+/// Converts a value in typographic quotes to plain quotes, and returns it with its end index. It
+/// ends at the first closing quote in a position where a value can end.
 fn quoted(chars: &[char], start: usize, double: bool, flow: bool) -> Option<(String, usize)> {
     let (closes, plain): (fn(char) -> bool, char) =
         if double { (is_double, '"') } else { (is_single, '\'') };

@@ -1,5 +1,5 @@
-//! What only all operations together show: names that stand twice, objects that are changed twice,
-//! orders that cannot be kept.
+//! Checks across operations: duplicate ids, objects changed twice, and invalid or cyclic
+//! dependencies.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,8 @@ use crate::document::operation::{Action, Operation, Wait};
 use crate::manifest::diagnostic::Problem;
 use crate::manifest::nearest::nearest;
 
-/// The operations, each with its name; empty where the report has something.
+/// Validates the drafts and assigns default ids. The result is meaningful only if no problem was
+/// reported.
 pub(super) fn checked(
     drafts: Vec<Draft>,
     wait: Option<&Wait>,
@@ -63,7 +64,7 @@ impl Check<'_, '_> {
         self.report.add(file, problem.hint(hint));
     }
 
-    /// The name of each operation; `None` where it is wrong.
+    /// The id of each operation; `None` for an invalid one.
     fn ids(&mut self, drafts: &[Draft]) -> Vec<Option<Label>> {
         let mut seen: BTreeMap<Label, (usize, &Place)> = BTreeMap::new();
         let mut ids = Vec::with_capacity(drafts.len());
@@ -77,7 +78,7 @@ impl Check<'_, '_> {
                 match seen.get(id) {
                     Some((first, _)) => {
                         let message =
-                            format!("id {id} stands twice: operations {first} and {number}");
+                            format!("id {id} appears twice: operations {first} and {number}");
                         let hint = "an operation without an id is called op- and its number";
                         self.refuse(place, message, hint);
                     }
@@ -100,7 +101,7 @@ impl Check<'_, '_> {
                 Some(first) => {
                     let first = first.said(self.pages);
                     let message = format!("{about} is changed twice; the first is at {first}");
-                    self.refuse(&draft.place, message, "make one operation of the two");
+                    self.refuse(&draft.place, message, "merge the two operations");
                 }
                 None => {
                     seen.insert(about, &draft.place);
@@ -109,7 +110,7 @@ impl Check<'_, '_> {
         }
     }
 
-    /// Whether every name in `dependsOn` is another operation's.
+    /// Whether every id in `dependsOn` refers to another operation.
     fn orders(&mut self, drafts: &[Draft], ids: &[Option<Label>]) -> bool {
         let known: BTreeSet<&Label> = ids.iter().flatten().collect();
         let mut good = true;
@@ -126,7 +127,7 @@ impl Check<'_, '_> {
                     let hint = near.map(|near| format!("did you mean `{near}`?"));
                     (format!("no operation has the id {label}"), hint.unwrap_or_default())
                 } else if !named.insert(label) {
-                    (format!("{label} stands twice"), "name it once".to_owned())
+                    (format!("{label} appears twice"), "name it once".to_owned())
                 } else {
                     continue;
                 };
@@ -137,7 +138,7 @@ impl Check<'_, '_> {
         good
     }
 
-    /// Reports one circle among the orders, if there is any.
+    /// Reports the first dependency cycle, if any.
     fn circle(&mut self, drafts: &[Draft], ids: &[Option<Label>]) {
         let before: BTreeMap<&Label, &Draft> =
             ids.iter().zip(drafts).filter_map(|(id, draft)| Some((id.as_ref()?, draft))).collect();
