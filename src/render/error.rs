@@ -1,4 +1,4 @@
-//! Why manifests were not built.
+//! Errors from rendering manifests.
 
 use thiserror::Error;
 
@@ -6,42 +6,42 @@ use crate::files::FileError;
 use crate::git::GitError;
 use crate::manifest::diagnostic::Problem;
 
-/// See the module.
+/// Why manifests could not be rendered.
 #[derive(Debug, Error)]
 pub enum RenderError {
     /// The files of a commit cannot be read.
-    #[error("git does not give the files to build from")]
+    #[error("cannot read the source files from git")]
     Git(#[from] Box<GitError>),
-    /// The copies cannot be made.
-    #[error("the files to build from cannot be copied")]
+    /// The source files cannot be copied to the scratch folder.
+    #[error("cannot copy the source files")]
     File(#[from] FileError),
-    /// Nothing to build.
+    /// The folder has no `kustomization.yaml` or `Chart.yaml`.
     #[error("{0} has no {1}")]
     Nothing(String, &'static str),
-    /// Something from outside of the repository.
+    /// A reference to something outside the repository.
     #[error("{file} refers to {entry}, and nothing is downloaded")]
     Remote {
-        /// The file that says so.
+        /// The file that contains the reference.
         file: String,
-        /// As it stands there.
+        /// The reference as written.
         entry: String,
     },
-    /// Something that is not there.
+    /// A reference to a path that does not exist.
     #[error("{file} refers to {entry}, which the repository does not have")]
     Missing {
-        /// The file that says so.
+        /// The file that contains the reference.
         file: String,
-        /// As it stands there.
+        /// The reference as written.
         entry: String,
     },
-    /// A link out of the repository, or in a circle.
+    /// A symlink that is broken, cyclic or points outside the repository.
     #[error("{0} is a symlink that leaves the repository, or leads nowhere")]
     Link(String),
-    /// Files of another repository.
+    /// A source is a Git submodule.
     #[error("{0} is a submodule, whose files are in another repository")]
     Submodule(String),
-    /// Values that are not where the configuration says.
-    #[error("`values` names {0}, where no values are")]
+    /// A configured `values` entry does not exist.
+    #[error("`values` names {0}, which contains no values")]
     Values(String),
     /// The program is not installed.
     #[error("{0} is not installed")]
@@ -49,54 +49,54 @@ pub enum RenderError {
     /// The program cannot be run.
     #[error("{0} cannot be run")]
     Program(&'static str, #[source] std::io::Error),
-    /// It failed, and said why.
+    /// The program exited with an error.
     #[error("{program} failed: {said}")]
     Failed {
-        /// Its name.
+        /// The program's name.
         program: &'static str,
-        /// What it said. Untrusted text.
+        /// Its error output. Untrusted text.
         said: String,
     },
-    /// It takes too long.
-    #[error("{0} did not end within {1} s")]
+    /// The program timed out.
+    #[error("{0} timed out after {1} s")]
     Late(&'static str, u64),
-    /// It prints too much.
+    /// The output exceeds the size limit.
     #[error("{0} prints more than {1} bytes")]
     PrintsTooMuch(&'static str, u64),
-    /// Somebody asked to stop.
+    /// The run was interrupted.
     #[error("interrupted")]
     Interrupted,
-    /// What it prints are no manifests.
-    #[error("what was built is not a list of objects: {0}")]
+    /// The output cannot be parsed as manifests.
+    #[error("the rendered output is not a list of objects: {0}")]
     Manifests(Problem),
-    /// One object twice.
+    /// The output contains the same object twice.
     #[error("{0} is built twice")]
     Twice(String),
-    /// Another result for the same files.
+    /// Rendering the same files twice gave different results.
     #[error("{0} comes out differently each time it is built")]
     Random(String),
 }
 
 impl RenderError {
-    /// What to do next; empty where the error says it.
+    /// What to do next; empty if the message is enough.
     pub fn hint(&self) -> &'static str {
         match self {
             Self::Remote { .. } => "copy it into the repository, and refer to the copy",
-            Self::Missing { .. } | Self::Link(_) => "commit it, or take the entry out",
+            Self::Missing { .. } | Self::Link(_) => "commit it, or remove the entry",
             Self::Nothing(..) => "`path` or `source` of the target names the folder that is built",
             Self::NoProgram(_) => "install it, or put it on the PATH",
             Self::Failed { said, .. } if said.contains("plugins disabled") => {
-                "no plugin is run (ksops, say): keep what needs one in a folder of its own, which is no part of the target"
+                "plugins such as ksops are disabled; move files that need one to a folder outside the target"
             }
             Self::Failed { .. } => {
                 "run it by hand in that folder; a chart needs its dependencies in `charts/`"
             }
             Self::Random(_) => {
-                "give the value instead of having it generated (passwords, certificates, times)"
+                "set fixed values instead of generating them (passwords, certificates, timestamps)"
             }
             Self::Submodule(_) => "commit a copy of its files instead",
             Self::PrintsTooMuch(..) => {
-                "build less with one target, or raise `limits.max-tree-bytes` on the trusted side"
+                "split the target, or raise `limits.max-tree-bytes` on the trusted side"
             }
             Self::Values(_) => "name a file of the project, or FILE#/POINTER",
             Self::Git(_)

@@ -1,6 +1,6 @@
-//! Builds manifests from a folder of the repository with Kustomize or Helm: `kubectl kustomize` and `helm
-//! template` of the user, in a private folder with copies of the files that belong to it, without plugins, without
-//! credentials and without a way to the network.
+//! Renders manifests from a repository folder with the user's `kubectl kustomize` or
+//! `helm template`. The program runs in a private copy of the source files, without plugins or
+//! credentials, and with proxy settings that make downloads fail.
 
 mod error;
 mod objects;
@@ -21,29 +21,29 @@ use crate::document::effect::Renderer;
 use crate::files::Scratch;
 use crate::git::EntryKind;
 
-/// What is built, by paths from the top of the repository.
+/// What to render. Paths are relative to the repository root.
 #[derive(Clone, Debug)]
 pub struct Job {
     renderer: Renderer,
     folder: String,
-    /// What the paths of the configuration begin with.
+    /// The project's path, prepended to paths from the configuration.
     prefix: String,
     release: String,
     namespace: String,
     helm: HelmOptions,
 }
 
-/// What was built.
+/// The rendered output.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Manifests {
-    /// The text of each object, by the path of a file for it alone.
+    /// The text of each object by file path, one object per file.
     pub files: BTreeMap<String, String>,
-    /// The folders that it was built from.
+    /// The source paths it was rendered from.
     pub sources: BTreeSet<String>,
 }
 
 impl Job {
-    /// Builds the target of this name. `prefix`: the way from the top of the repository to the project.
+    /// Creates the job for `target`. `prefix` is the project's path within the repository.
     pub fn of(rendering: &Rendering<'_>, target: &str, prefix: &str) -> Self {
         let Rendering { renderer, folder, helm, namespace } = rendering;
         let folder = format!("{prefix}{}", folder.prefix());
@@ -57,18 +57,18 @@ impl Job {
         }
     }
 
-    /// Whether two snapshots give the same: all that the program gets to see is equal.
+    /// Whether the program would see identical input files in both snapshots.
     pub fn is_same(&self, before: &Snapshot<'_>, after: &Snapshot<'_>) -> bool {
         let (old, new) = (Sources::of(self, before), Sources::of(self, after));
         !old.are_unclear() && !new.are_unclear() && old.listing(before) == new.listing(after)
     }
 
-    /// Whether anything lies in its folder.
+    /// Whether the job's folder exists in the snapshot.
     pub fn is_there(&self, snapshot: &Snapshot<'_>) -> bool {
         snapshot.has(&self.folder)
     }
 
-    /// Copies what it needs of a snapshot to `scratch`, and runs the program there.
+    /// Copies the source files from `snapshot` to `scratch` and runs the program there.
     ///
     /// # Errors
     /// [`RenderError`].

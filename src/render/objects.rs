@@ -1,4 +1,4 @@
-//! What was built, an object in each file.
+//! Splits rendered output into one file per object.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use crate::document::operation::ResourceRef;
 use crate::manifest::diagnostic::Problem;
 use crate::manifest::{Limits, object, read, text};
 
-/// The text of each object, by the path of a file for it alone. Two builds of the same files are equal.
+/// Returns the text of each object by file path. The result is deterministic.
 pub(super) fn split(output: &[u8]) -> Result<BTreeMap<String, String>, RenderError> {
     let text = text::utf8(output).map_err(RenderError::Manifests)?;
     let first = |problems: Vec<Problem>| {
@@ -18,17 +18,17 @@ pub(super) fn split(output: &[u8]) -> Result<BTreeMap<String, String>, RenderErr
         .map_err(|problems| RenderError::Manifests(first(problems)))?;
     let mut files = BTreeMap::new();
     for document in documents {
-        // Its first object names a list. What has no namespace gets it from the target.
+        // A list is named after its first item. The target supplies missing namespaces.
         let named =
             object::list_items(&document.value).map_or(Some(&document.value), |all| all.first());
         let Some(named) = named else { continue };
         let resource = ResourceRef::of(named).ok_or_else(|| {
-            let problem = Problem::new("something without `apiVersion`, `kind` or `metadata.name`");
+            let problem = Problem::new("a document lacks `apiVersion`, `kind` or `metadata.name`");
             RenderError::Manifests(problem.at(document.line, 1))
         })?;
         let mut path = object::default_path(&resource);
         if files.contains_key(&path) {
-            // Two groups have a kind of this name.
+            // Two API groups have a kind with this name.
             let group = resource.api_version.split('/').next().unwrap_or_default();
             path = path.replace(".yaml", &format!(".{group}.yaml"));
         }
@@ -40,7 +40,7 @@ pub(super) fn split(output: &[u8]) -> Result<BTreeMap<String, String>, RenderErr
     Ok(files)
 }
 
-/// A document without its marker and without the comment with which Helm names the template.
+/// Strips the document marker and Helm's `# Source:` comment.
 fn tidy(document: &str) -> String {
     let noise = |line: &&str| {
         line.trim().is_empty() || line.trim_end() == "---" || line.starts_with("# Source: ")

@@ -1,4 +1,4 @@
-//! One run of `kubectl kustomize` or `helm template`.
+//! Runs `kubectl kustomize` or `helm template`.
 
 use std::ffi::{OsStr, OsString};
 use std::io::Read;
@@ -15,37 +15,37 @@ use super::RenderError;
 use crate::clock::Deadline;
 use crate::document::effect::Renderer;
 
-/// How long it may take.
+/// The time limit for one run.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// How often it is asked whether it has ended.
+/// How often to check whether the process has exited.
 const PAUSE: Duration = Duration::from_millis(2);
-/// How long one has to end once nothing more is read of it.
+/// How long the process has to exit after reading its output stops.
 const TO_END: Duration = Duration::from_secs(1);
-/// Bytes of an error that are kept.
+/// How much error output is kept.
 const MOST_WORDS: u64 = 4 << 10;
-/// A proxy that is none: whatever tries to download fails at once. Port 9 discards.
+/// A proxy on the discard port, so that any download fails immediately.
 const NOWHERE: &str = "http://127.0.0.1:9";
 
-/// A program that builds, and its version.
+/// The name and path of a renderer's executable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Program {
     name: &'static str,
     path: PathBuf,
 }
 
-/// What programs are run with.
+/// Runs renderers.
 #[derive(Clone, Copy)]
 pub struct Runner<'a> {
-    /// The user's environment, of which only `PATH` is looked at.
+    /// The user's environment. Only `PATH` is used.
     pub environment: &'a [(OsString, OsString)],
-    /// Bytes that a program may print.
+    /// The limit on a program's output.
     pub most: u64,
-    /// Whether somebody asked to stop.
+    /// Whether the run was interrupted.
     pub interrupted: &'a (dyn Fn() -> bool + Sync),
 }
 
 impl Runner<'_> {
-    /// Builds the folder, which lies beneath `root`.
+    /// Renders `folder`, which is relative to `root`.
     pub(super) fn run(
         &self,
         renderer: Renderer,
@@ -59,7 +59,7 @@ impl Runner<'_> {
             (Renderer::Kustomize, "kustomize") => vec!["build".into()],
             (Renderer::Kustomize, _) => vec!["kustomize".into()],
         };
-        // The name of a release comes before the chart.
+        // The release name comes before the chart.
         let mut options = options.into_iter();
         arguments.extend(options.next());
         let folder = Path::new(".").join(folder);
@@ -71,7 +71,7 @@ impl Runner<'_> {
         self.answer(&program, &arguments, root)
     }
 
-    /// The program of a renderer, and its version in words.
+    /// Returns the name and version of a renderer's program, for display.
     ///
     /// # Errors
     /// [`RenderError`].
@@ -111,7 +111,8 @@ impl Runner<'_> {
         found.ok_or_else(|| RenderError::NoProgram(names.first().copied().unwrap_or_default()))
     }
 
-    /// What a run prints. It knows no home, no credentials and no plugins, and finds no other program.
+    /// Runs the program and returns its output. It gets no `PATH`, and none of the user's home
+    /// folder, credentials or plugins.
     fn answer(
         &self,
         program: &Program,
@@ -135,7 +136,7 @@ impl Runner<'_> {
         let words = reader(child.stderr.take(), MOST_WORDS);
         let ended = self.wait(&mut child, &output, name);
         if ended.is_err() {
-            // Its group ends with it. One that is gone already needs no signal.
+            // Kill the whole process group, which may have exited already.
             let _gone = kill_process_group(Pid::from_child(&child), Signal::KILL);
             let _it_was_killed = child.wait();
         }
@@ -155,7 +156,7 @@ impl Runner<'_> {
         Err(RenderError::Failed { program: name, said: said.to_owned() })
     }
 
-    /// Waits for its end, and gives whether it succeeded.
+    /// Waits for the process to exit and returns whether it succeeded.
     fn wait(
         &self,
         child: &mut Child,
@@ -175,7 +176,7 @@ impl Runner<'_> {
             if deadline.left().is_none() {
                 return Err(RenderError::Late(name, PATIENCE.as_secs()));
             }
-            // Either it is about to end, or it has more to print than is read.
+            // The process is either about to exit or has exceeded the output limit.
             if output.is_finished()
                 && end.get_or_insert_with(|| Deadline::after(TO_END)).left().is_none()
             {
@@ -186,12 +187,12 @@ impl Runner<'_> {
     }
 }
 
-/// Reads so many bytes, and then no more.
+/// Reads up to `most` bytes on a new thread.
 fn reader(pipe: Option<impl Read + Send + 'static>, most: u64) -> JoinHandle<Vec<u8>> {
     std::thread::spawn(move || {
         let mut bytes = Vec::new();
         if let Some(pipe) = pipe {
-            // What was read until then says enough.
+            // After a read error, the partial output is enough.
             let _broken = pipe.take(most).read_to_end(&mut bytes);
         }
         bytes

@@ -1,5 +1,5 @@
-//! The files of a commit or tree. The list of files, the links and what says what belongs together are read at
-//! once; everything else when it is asked for.
+//! The files of a commit or tree. The file list, symlinks, Kustomizations and `Chart.yaml` files
+//! are loaded up front; everything else is read on demand.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,13 +8,13 @@ use crate::git::{EntryKind, ObjectId, Repository, TreeEntry};
 use crate::manifest::kustomization::{is_within, resolve, split};
 use crate::manifest::object;
 
-/// Links that are followed in a row.
+/// The maximum number of symlinks followed to resolve one path.
 const MOST_LINKS: usize = 16;
 
-/// Files by path, unread: what each is, and its object.
+/// The kind and Git object ID of each file, by path.
 pub(super) type Listing = BTreeMap<String, (EntryKind, ObjectId)>;
 
-/// See the module.
+/// A read-only view of a commit or tree.
 #[derive(Debug)]
 pub struct Snapshot<'r> {
     repository: &'r Repository,
@@ -23,14 +23,14 @@ pub struct Snapshot<'r> {
     most: u64,
 }
 
-/// Whether a file says what something is built from.
+/// Whether a file is a Kustomization or a `Chart.yaml`.
 fn is_list(path: &str) -> bool {
     let name = split(path).1;
     object::is_kustomization_name(name) || name == "Chart.yaml"
 }
 
 impl<'r> Snapshot<'r> {
-    /// The files of a commit or tree, of which so many bytes are read at once.
+    /// Opens a commit or tree. Each read is limited to `most` bytes.
     ///
     /// # Errors
     /// [`RenderError`].
@@ -49,7 +49,7 @@ impl<'r> Snapshot<'r> {
         Ok(Self { repository, entries, known, most })
     }
 
-    /// Whether there is a file at a path, or beneath it. No link is followed.
+    /// Whether a file exists at or under `path`. Does not follow symlinks.
     pub(super) fn has(&self, path: &str) -> bool {
         self.beneath(path).next().is_some()
     }
@@ -59,22 +59,22 @@ impl<'r> Snapshot<'r> {
         self.known.get(path).map(Vec::as_slice)
     }
 
-    /// Whether an entry is a link, or anything else.
+    /// The kind of the entry at `path`.
     pub(super) fn kind(&self, path: &str) -> Option<EntryKind> {
         self.entries.get(path).map(|entry| entry.kind)
     }
 
-    /// What lies at a path, or beneath it.
+    /// The entries at or under `path`.
     pub(super) fn beneath<'s>(&'s self, path: &'s str) -> impl Iterator<Item = &'s TreeEntry> {
         let from = self.entries.range(path.to_owned()..).map(|(_, entry)| entry);
         from.take_while(move |entry| entry.path.starts_with(path))
             .filter(move |entry| is_within(&entry.path, path))
     }
 
-    /// A path without links on the way; those that were followed are added to `links`.
+    /// Resolves all symlinks in `path` and adds them to `links`.
     ///
     /// # Errors
-    /// [`RenderError::Link`] for one that leaves the repository, or leads in a circle.
+    /// [`RenderError::Link`] if a symlink is cyclic or points outside the repository.
     pub(super) fn follow(
         &self,
         path: &str,
@@ -95,7 +95,7 @@ impl<'r> Snapshot<'r> {
         Err(RenderError::Link(path))
     }
 
-    /// The text of one file; `None` if there is none, or it is no text.
+    /// Reads one file; `None` if it does not exist or is not UTF-8.
     ///
     /// # Errors
     /// [`RenderError`].
@@ -106,7 +106,7 @@ impl<'r> Snapshot<'r> {
         Ok(bytes.and_then(|bytes| String::from_utf8(bytes).ok()))
     }
 
-    /// The bytes of listed files and links.
+    /// Reads the listed files and symlinks.
     pub(super) fn read(
         &self,
         listing: Listing,

@@ -1,5 +1,5 @@
-//! Which files of the repository something is built from. Whatever lies outside of it is refused: nothing is
-//! downloaded, and no path leads out.
+//! Finds the repository files that a render job depends on. References to anything outside the
+//! repository are rejected, whether they are URLs or paths.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ffi::OsString;
@@ -13,21 +13,21 @@ use crate::git::EntryKind;
 use crate::manifest::kustomization::{first_document, is_within, patches, resolve, resources};
 use crate::manifest::{Limits, object, read, text};
 
-/// See the module.
+/// The inputs of a render job.
 #[derive(Debug, Default)]
 pub(super) struct Sources {
-    /// The folders and files that something is built from, without links on the way.
+    /// Source folders and files, with symlinks resolved.
     pub(super) paths: BTreeSet<String>,
-    /// Links that lead to them.
+    /// The symlinks that lead to them.
     links: BTreeSet<String>,
-    /// The files of values, in the order of the configuration.
+    /// Helm values files, in configuration order.
     pub(super) values: Vec<String>,
-    /// Why nothing can be built: the first thing that is missing, or elsewhere.
+    /// The first problem that prevents rendering, such as a missing or remote source.
     pub(super) wrong: Option<RenderError>,
 }
 
 impl Sources {
-    /// What is built from, as far as it is in the repository.
+    /// Collects the job's sources that are in the repository.
     pub(super) fn of(job: &Job, snapshot: &Snapshot<'_>) -> Self {
         let mut sources = Self::default();
         let added = match job.renderer {
@@ -38,7 +38,7 @@ impl Sources {
         sources
     }
 
-    /// Whether they cannot be told: a change of them may be one of what is built.
+    /// Whether an error cut the search short, so that unlisted files may affect the output.
     pub(super) fn are_unclear(&self) -> bool {
         match &self.wrong {
             None
@@ -49,11 +49,11 @@ impl Sources {
         }
     }
 
-    /// The files and links, unread.
+    /// Lists the files and symlinks without reading them.
     pub(super) fn listing(&self, snapshot: &Snapshot<'_>) -> Listing {
         let beneath = self.paths.iter().flat_map(|path| snapshot.beneath(path));
         let links = self.links.iter().flat_map(|path| snapshot.beneath(path));
-        // A link that leaves the repository leads nowhere here.
+        // Symlinks that point outside the repository are omitted.
         let all = beneath.chain(links).filter(|one| match one.kind {
             EntryKind::File | EntryKind::Executable => true,
             EntryKind::Symlink => snapshot.follow(&one.path, &mut BTreeSet::new()).is_ok(),
@@ -62,7 +62,7 @@ impl Sources {
         all.map(|one| (one.path.clone(), (one.kind, one.id.clone()))).collect()
     }
 
-    /// Adds what lies at a path, and gives where that is; `None` if nothing is there.
+    /// Adds `path` and returns it with symlinks resolved; `None` if it does not exist.
     fn add(&mut self, path: &str, snapshot: &Snapshot<'_>) -> Result<Option<String>, RenderError> {
         let real = snapshot.follow(path, &mut self.links)?;
         let ends = real.match_indices('/').map(|(at, _)| at).chain([real.len()]);
@@ -79,8 +79,8 @@ impl Sources {
         Ok(Some(real))
     }
 
-    /// Adds the folder of a Kustomization, and all that it builds on. Goes on after an error, which it gives
-    /// at the end.
+    /// Adds a Kustomization's folder and everything it references. Continues past missing and
+    /// remote entries, and reports the first one at the end.
     fn add_kustomizations(
         &mut self,
         folder: &str,
@@ -135,14 +135,14 @@ impl Sources {
                 continue;
             }
             let Some(real) = self.add(&path, snapshot)? else { continue };
-            // A link may lead to a file of another name, which was not read.
+            // A symlink may point to a file with a different name, which was not preloaded.
             let bytes = snapshot.known(&real).ok_or_else(|| RenderError::Link(path.clone()))?;
             return Ok(Some((path, bytes)));
         }
         Ok(None)
     }
 
-    /// Adds a chart, its values, and the charts beside it that it names.
+    /// Adds a chart, its values files and its `file://` dependencies.
     fn add_chart(&mut self, job: &Job, snapshot: &Snapshot<'_>) -> Result<(), RenderError> {
         for named in &job.helm.values {
             let missing = || RenderError::Values(named.clone());
@@ -181,7 +181,7 @@ impl Sources {
     }
 }
 
-/// Everything that a Kustomization may load: each could be an address. Source: Kustomize,
+/// Everything a Kustomization may load. Any entry can be a URL. Source: Kustomize,
 /// `api/types/kustomization.go` and `api/internal/loader/fileloader.go`.
 fn entries(value: &Value) -> Vec<String> {
     let list = |value: &Value, name: &str| -> Vec<Value> {
@@ -210,7 +210,7 @@ fn is_remote(entry: &str) -> bool {
         || (host.contains('.') && !host.starts_with('.') && entry.matches('/').count() > 1)
 }
 
-/// What Helm is told of a chart. Values are put beside its `files`.
+/// Builds the arguments for `helm template` and adds the values files to `files`.
 pub(super) fn options(
     job: &Job,
     paths: &[String],
@@ -227,7 +227,7 @@ pub(super) fn options(
         }
         match values_at(&bytes, pointer).ok_or_else(missing)? {
             Value::String(text) => options.extend(put(number, text.into_bytes(), files)),
-            // Parameters of an Application: `name` and `value`.
+            // Parameters of an Argo CD Application: `name` and `value`.
             Value::Array(items) => options.extend(items.iter().flat_map(parameter).flatten()),
             value @ (Value::Null | Value::Bool(_) | Value::Number(_) | Value::Object(_)) => {
                 options.extend(put(number, value.to_string().into_bytes(), files))
@@ -245,13 +245,13 @@ pub(super) fn options(
     Ok(arguments.into_iter().map(OsString::from).collect())
 }
 
-/// The file of an entry of `values`.
+/// The file path of a `values` entry.
 fn value_file(job: &Job, named: &str) -> Option<String> {
     let file = named.split_once('#').map_or(named, |(file, _)| file);
     resolve(job.prefix.trim_end_matches('/'), file)
 }
 
-/// Puts values beside the chart, and tells Helm.
+/// Adds a values file to `files` and returns the Helm arguments that load it.
 fn put(
     number: usize,
     bytes: Vec<u8>,
@@ -262,7 +262,7 @@ fn put(
     ["--values".to_owned(), name]
 }
 
-/// What the first document of a file that has something there has at a place.
+/// Returns the value at `pointer` in the first document that has one.
 fn values_at(bytes: &[u8], pointer: &str) -> Option<Value> {
     let documents = read::documents(text::utf8(bytes).ok()?, &Limits::default()).ok()?;
     documents.into_iter().find_map(|document| document.value.pointer(pointer).cloned())
@@ -272,6 +272,6 @@ fn parameter(item: &Value) -> Option<[String; 2]> {
     let text = |name: &str| item.get(name).and_then(Value::as_str);
     let force = item.get("forceString").and_then(Value::as_bool).unwrap_or_default();
     let option = if force { "--set-string" } else { "--set" };
-    // Argo CD does not take a comma for the next parameter either.
+    // Like Argo CD, escape commas so that they do not start another parameter.
     Some([option.to_owned(), format!("{}={}", text("name")?, text("value")?.replace(',', "\\,"))])
 }
