@@ -1,4 +1,4 @@
-//! What an account says besides its stacks: alarms, and spent money.
+//! Account-wide queries: stacks, alarms and cost.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use super::{Failure, Why};
 use crate::clock::Instant;
 use crate::remote::aws_json::{self, At, Operation};
 
-/// Pages of a list, at most.
+/// The maximum number of pages read from a list.
 const PAGES: usize = 20;
 
 const ALARMS: Operation = Operation {
@@ -27,22 +27,22 @@ const COST: Operation = Operation {
     json: "1.1",
 };
 
-/// An alarm that is not as it should be.
+/// A CloudWatch alarm in the `ALARM` state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Alarm {
     /// Its name.
     pub name: String,
-    /// What it watches: `CPUUtilization of AWS/EC2`.
+    /// The monitored metric, such as `CPUUtilization of AWS/EC2`.
     pub watches: String,
     /// Why it is in alarm, and since when.
     pub reason: String,
 }
 
 impl Service {
-    /// Every stack of the region.
+    /// Lists all stacks in the region.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`AwsError`].
     pub fn stacks(&self) -> Result<Vec<StackNow>, Failure> {
         const CALL: &str = "DescribeStacks";
         let client = self.client();
@@ -57,10 +57,10 @@ impl Service {
         })
     }
 
-    /// Alarms of the region that are in alarm.
+    /// Lists the region's alarms in the `ALARM` state.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`AwsError`].
     pub fn alarms(&self) -> Result<Vec<Alarm>, Failure> {
         const CALL: &str = "DescribeAlarms";
         let (credentials, region, endpoint) = self.place();
@@ -85,15 +85,15 @@ impl Service {
         })
     }
 
-    /// What each service cost in the last thirty days, as AWS writes it: amount and currency. Each call costs
-    /// 0.01 USD.
+    /// Returns each service's cost over the last 30 days, as amount and currency. AWS charges
+    /// 0.01 USD per call.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`AwsError`].
     pub fn spent(&self, now: Instant) -> Result<Vec<(String, String)>, Failure> {
         const CALL: &str = "GetCostAndUsage";
         let (credentials, region, endpoint) = self.place();
-        // It has one address for all regions.
+        // Cost Explorer has one endpoint for all regions.
         let region = if region.starts_with("cn-") { "cn-northwest-1" } else { "us-east-1" };
         let at = At { credentials, region: region.to_owned(), endpoint };
         let day = |at: Instant| at.to_string().chars().take(10).collect::<String>();
@@ -125,7 +125,7 @@ fn alarm(alarm: &Value) -> Alarm {
     }
 }
 
-/// Services with what they cost: amount and currency. A time that touches two months has two amounts for each.
+/// Sums the cost of each service. A period that spans two months has two amounts per service.
 fn services(answer: &Value) -> Vec<(String, String)> {
     let mut spent: BTreeMap<(String, String), f64> = BTreeMap::new();
     let months = answer.get("ResultsByTime").and_then(Value::as_array);

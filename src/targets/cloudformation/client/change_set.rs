@@ -1,4 +1,4 @@
-//! What CloudFormation says of a change set.
+//! Change sets as CloudFormation describes them.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use aws_sdk_cloudformation::types;
 
 use super::types::{Parameter, parameters};
 
-/// A change set, all of its pages.
+/// A change set, with all response pages merged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeSet {
     /// Its ARN.
@@ -16,15 +16,15 @@ pub struct ChangeSet {
     pub stack_id: String,
     /// `CREATE_COMPLETE`, `FAILED` ...
     pub status: String,
-    /// Why; may be empty.
+    /// The status reason; may be empty.
     pub reason: String,
     /// `AVAILABLE`, `OBSOLETE` ...
     pub execution: String,
     /// `STANDARD`, or `EXPRESS`: complete once its resources are configured.
     pub mode: String,
-    /// Whether an express one keeps what was done where something fails.
+    /// Whether an express deployment skips rollback on failure.
     pub keeps: bool,
-    /// Whether it takes in resources that exist outside of any stack.
+    /// Whether it imports existing resources that belong to no stack.
     pub imports: bool,
     /// Effective parameters by name.
     pub parameters: BTreeMap<String, Parameter>,
@@ -33,7 +33,7 @@ pub struct ChangeSet {
 }
 
 impl ChangeSet {
-    /// The same with what another description has besides: a reason, and further resources.
+    /// Fills in a missing reason and missing resources from another description.
     pub(super) fn completed(mut self, other: Self) -> Self {
         let known =
             |change: &ResourceChange| self.changes.iter().any(|one| one.logical == change.logical);
@@ -46,30 +46,30 @@ impl ChangeSet {
     }
 }
 
-/// What would become of one resource.
+/// The planned change to one resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ResourceChange {
     /// `Add`, `Modify`, `Remove` ...
     pub action: String,
-    /// Name in the template.
+    /// The logical ID.
     pub logical: String,
-    /// Its own id; empty if there is none yet.
+    /// The physical ID; empty if there is none yet.
     pub physical: String,
     /// Its type.
     pub kind: String,
-    /// `True`, `False`, `Conditional`; empty where it is not said.
+    /// `True`, `False` or `Conditional`; empty if not reported.
     pub replacement: String,
-    /// `Delete`, `Retain` ...; empty where it is not said.
+    /// `Delete`, `Retain` ...; empty if not reported.
     pub policy: String,
     /// Which attributes: `Properties`, `Tags` ...
     pub scope: Vec<String>,
-    /// Why.
+    /// The causes of the change.
     pub details: Vec<Reason>,
-    /// The resource before, as JSON text; `None` where it is not said.
+    /// The resource before the change, as JSON text; `None` if not reported.
     pub before: Option<String>,
-    /// The resource after.
+    /// The resource after the change.
     pub after: Option<String>,
-    /// Of a stack in the stack: ARN of the change set that says what becomes of it; empty if there is none.
+    /// For a nested stack, the ARN of its change set; empty if there is none.
     pub change_set: String,
 }
 
@@ -80,7 +80,7 @@ pub struct Reason {
     pub attribute: String,
     /// Name of the property; may be empty.
     pub name: String,
-    /// Its JSON pointer from the resource; may be empty.
+    /// Its JSON pointer within the resource; may be empty.
     pub path: String,
     /// `Never`, `Conditionally`, `Always`; may be empty.
     pub recreation: String,
@@ -90,24 +90,24 @@ pub struct Reason {
     pub source: String,
     /// What causes it; may be empty.
     pub entity: String,
-    /// The value afterwards; may be cut off.
+    /// The new value; may be truncated.
     pub after: String,
 }
 
-/// A change set in the list of a stack.
+/// An entry in a stack's list of change sets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listed {
     /// Its ARN.
     pub id: String,
     /// Its name.
     pub name: String,
-    /// What whoever made it says of it; may be empty.
+    /// Its description; may be empty.
     pub description: String,
-    /// When it was made, in seconds since 1970.
+    /// The creation time, as a Unix timestamp.
     pub created: i64,
 }
 
-/// What one page says besides its changes; those are added to `changes`.
+/// Converts one response page. Its changes are appended to `changes` instead of being returned.
 pub(super) fn page(page: DescribeChangeSetOutput, changes: &mut Vec<ResourceChange>) -> ChangeSet {
     let deployment = page.deployment_config.as_ref();
     let mode = deployment.and_then(|deployment| deployment.mode.as_ref());

@@ -1,5 +1,5 @@
-//! Which account and region, and with which credentials. No address is taken from the environment or a
-//! profile.
+//! Connection settings: region, endpoint and credentials. Endpoint overrides in the environment or
+//! in a profile are ignored.
 
 use std::fmt;
 use std::time::Duration;
@@ -12,33 +12,32 @@ use thiserror::Error;
 
 use crate::remote::aws_credentials::{NoKeys, found};
 
-/// How often a request that is throttled, or fails for a while, is sent in all.
+/// Total attempts for a request that is throttled or fails transiently.
 const TRIES: u32 = 8;
-/// The longest pause between two of them.
+/// The longest delay between attempts.
 const LONGEST: Duration = Duration::from_secs(10);
-/// How long a connection may take to be made.
+/// The time limit for establishing a connection.
 const CONNECT: Duration = Duration::from_secs(10);
 
-/// How to reach CloudFormation.
+/// How to connect to CloudFormation.
 #[derive(Clone)]
 pub struct Access {
-    /// Profile of the AWS configuration, whose credentials are taken and no others; else those that the
-    /// ordinary chain finds.
+    /// The AWS profile to use as the only source of credentials; `None` uses the default chain.
     pub profile: Option<String>,
     /// The region.
     pub region: String,
-    /// Another address than that of AWS, for CloudFormation and STS alike.
+    /// A custom endpoint for both CloudFormation and STS.
     pub endpoint: Option<String>,
-    /// How long one answer is waited for.
+    /// The time limit for each attempt of a request.
     pub patience: Duration,
-    /// Credentials of one's own, instead of those of the chain.
+    /// Explicit credentials that replace the provider chain.
     pub credentials: Option<SharedCredentialsProvider>,
-    /// A way of one's own for requests, instead of HTTPS by the proxies of the environment.
+    /// A custom HTTP client. The default uses HTTPS and the environment's proxy settings.
     pub http: Option<SharedHttpClient>,
 }
 
 impl Access {
-    /// The way to an account, with the credentials that the `aws` program would find.
+    /// Creates settings that use the same credentials as the AWS CLI.
     pub fn of(
         profile: Option<String>,
         region: &str,
@@ -50,13 +49,13 @@ impl Access {
     }
 }
 
-/// Why there is no connection.
+/// Why connecting failed.
 #[derive(Debug, Error)]
 pub enum ConnectError {
-    /// Nothing gives credentials.
+    /// No credentials were found.
     #[error(transparent)]
     Credentials(#[from] NoKeys),
-    /// The system gives no thread, or the client breaks off.
+    /// The runtime thread could not start, or the client panicked.
     #[error("no connection to AWS can be made: {0}")]
     Broken(String),
 }
@@ -69,12 +68,13 @@ pub(super) struct Clients {
 }
 
 impl Access {
-    /// Finds credentials and makes the clients. Nothing is sent to CloudFormation yet.
+    /// Loads credentials and creates the clients. Nothing is sent to CloudFormation yet.
     pub(super) async fn clients(&self) -> Result<Clients, ConnectError> {
         let region = Region::new(self.region.clone());
         let credentials = match &self.credentials {
             Some(own) => own.clone(),
-            // Asked now, so that it has an error of its own; the client keeps what it is given.
+            // Load eagerly, so that missing credentials get their own error. The client caches
+            // them.
             None => found(self.profile.as_deref(), &self.region).await?.0,
         };
         let retry = RetryConfig::standard().with_max_attempts(TRIES).with_max_backoff(LONGEST);
@@ -82,8 +82,8 @@ impl Access {
             .connect_timeout(CONNECT)
             .operation_attempt_timeout(self.patience)
             .build();
-        // Made from nothing, and not from a loaded configuration: that would bring the addresses
-        // that the environment and the profiles name.
+        // Built from scratch, because a loaded configuration would include endpoint overrides
+        // from the environment and profiles.
         let mut cloudformation = aws_sdk_cloudformation::Config::builder()
             .behavior_version(BehaviorVersion::v2026_12_14())
             .region(region.clone())
@@ -109,9 +109,9 @@ impl Access {
 }
 
 impl fmt::Debug for Access {
-    /// Without credentials.
+    /// Omits credentials.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Access")
+        f.debug_struct("AwsConfig")
             .field("profile", &self.profile)
             .field("region", &self.region)
             .field("endpoint", &self.endpoint)

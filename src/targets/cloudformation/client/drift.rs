@@ -1,4 +1,4 @@
-//! What somebody changed in a resource outside of CloudFormation.
+//! Detects changes made to a resource outside CloudFormation.
 
 use aws_sdk_cloudformation::config::Builder;
 use aws_sdk_cloudformation::config::retry::RetryConfig;
@@ -8,14 +8,14 @@ use serde_json::Value;
 use super::error::Failure;
 use super::service::Service;
 
-/// A resource that is not as its template says.
+/// How a resource differs from its template.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Drift {
-    /// It is gone.
+    /// The resource was deleted.
     Deleted,
     /// Its properties, and pointers to those that differ.
     Modified {
-        /// As they are.
+        /// The actual properties.
         properties: Value,
         /// What differs: `/DelaySeconds`.
         paths: Vec<String>,
@@ -23,16 +23,16 @@ pub enum Drift {
 }
 
 impl Service {
-    /// Compares a resource with the template that is deployed; `None` where it is the same, or its type cannot be
-    /// compared.
+    /// Compares a resource with the deployed template. Returns `None` if it is in sync or its type
+    /// does not support drift detection.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`AwsError`].
     pub fn drift(&self, stack: &str, logical: &str) -> Result<Option<Drift>, Failure> {
         const CALL: &str = "DetectStackResourceDrift";
         let request = self.client().detect_stack_resource_drift();
         let request = request.stack_name(stack).logical_resource_id(logical);
-        // Nothing rests on the answer.
+        // The result is only informational, so do not retry.
         let once = Builder::default().retry_config(RetryConfig::disabled());
         self.run(CALL, async move {
             let answer = request.customize().config_override(once).send().await;

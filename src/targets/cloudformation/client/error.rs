@@ -1,4 +1,4 @@
-//! Why a request gave nothing, by name.
+//! Classifies failed AWS requests.
 
 use std::error::Error as StdError;
 
@@ -7,42 +7,42 @@ use thiserror::Error;
 
 use crate::error_chain;
 
-/// A request that gave nothing.
+/// A failed request.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{call}: {}", said(.why, .code, .message))]
 pub struct Failure {
-    /// The action, as IAM names it without its service: `CreateChangeSet`.
+    /// The IAM action without its service prefix, such as `CreateChangeSet`.
     pub call: &'static str,
     /// What kind of failure it is.
     pub why: Why,
-    /// The service's code; empty if it did not answer.
+    /// The AWS error code; empty if there was no response.
     pub code: String,
-    /// What the service said, or why it said nothing. May repeat what was sent.
+    /// The AWS error message or the transport error. May echo values from the request.
     pub message: String,
 }
 
 /// What kind of failure it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Why {
-    /// The stack or change set is not there.
+    /// The stack or change set does not exist.
     Absent,
-    /// The caller may not do this.
+    /// The caller lacks permission.
     Denied,
-    /// The credentials are expired, or not known there.
+    /// The credentials are expired or not recognized.
     Credentials,
-    /// Too many requests, for longer than they were repeated.
+    /// The request was still throttled after all retries.
     Throttled,
-    /// The change set cannot be executed or deleted as it is.
+    /// The change set cannot be executed or deleted in its current status.
     Outdated,
-    /// This very operation was begun before.
+    /// An operation with the same token has already started.
     Begun,
     /// The template needs capabilities that were not acknowledged.
     Capabilities,
-    /// The request is refused for what it says.
+    /// The request failed validation.
     Invalid,
-    /// No answer came: whether the request had an effect is not known.
+    /// There was no response, so the request may or may not have taken effect.
     Unanswered,
-    /// Anything else that the service said.
+    /// Any other service error.
     Other,
 }
 
@@ -55,13 +55,13 @@ fn said(why: &Why, code: &str, message: &str) -> String {
 }
 
 impl Failure {
-    /// A failure that this program found in an answer.
+    /// Creates an error for a response that lacks required data.
     pub(super) fn odd(call: &'static str, message: &str) -> Self {
         let (code, message) = ("an answer that is of no use".to_owned(), message.to_owned());
         Self { call, why: Why::Other, code, message }
     }
 
-    /// What an error of the SDK says.
+    /// Converts an SDK error.
     pub(super) fn of<E, R>(call: &'static str, error: SdkError<E, R>) -> Self
     where
         E: ProvideErrorMetadata + StdError + 'static,
@@ -77,7 +77,7 @@ impl Failure {
     }
 }
 
-/// CloudFormation tells what is not there by a text alone.
+/// Classifies an error. A missing stack can be recognized only by the message text.
 fn why(code: &str, message: &str) -> Why {
     match code {
         "ChangeSetNotFound" | "ChangeSetNotFoundException" => Why::Absent,
@@ -98,7 +98,7 @@ fn why(code: &str, message: &str) -> Why {
         "TokenAlreadyExists" | "TokenAlreadyExistsException" => Why::Begun,
         "InsufficientCapabilities" | "InsufficientCapabilitiesException" => Why::Capabilities,
         "ValidationError" | "LimitExceeded" | "LimitExceededException" => Why::Invalid,
-        // The service's own trouble: it may have done what it was asked.
+        // After a server error, the request may still have taken effect.
         "InternalFailure" | "InternalError" | "ServiceUnavailable" => Why::Unanswered,
         _ => Why::Other,
     }

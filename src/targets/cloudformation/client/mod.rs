@@ -1,9 +1,7 @@
-//! CloudFormation, and who is asked: one account, one region, over one connection. Answers and
-//! errors have names.
+//! A CloudFormation and STS client for one account and region, with typed responses and errors.
 //!
-//! What only reads is asked of a [`Service`]; what makes a change set that is never executed, of its
-//! [`PreviewClient`]; what changes a stack, of a [`Writer`], which `apply` alone names (a test reads the
-//! sources).
+//! [`AwsClient`] only reads. Its [`PreviewClient`] creates change sets but never executes them.
+//! [`Writer`] changes stacks and is used only during an apply (a test checks the source code).
 
 mod account;
 mod service;

@@ -1,5 +1,4 @@
-//! Change sets that say what would happen, and are deleted again. No stack that has resources is
-//! ever changed by what stands here.
+//! Creates and deletes change sets for previews. Nothing here changes a stack that has resources.
 
 use aws_sdk_cloudformation::types::{
     Capability, ChangeSetType, DeploymentConfig, DeploymentConfigMode, OnStackFailure, Parameter,
@@ -14,7 +13,7 @@ use super::error::{Failure, Why};
 use super::service::Service;
 use super::types::Rollback;
 
-/// What the change sets of this program say of themselves.
+/// The description of every change set that Countersign creates.
 pub const DESCRIPTION: &str = "Made by countersign to see what would change";
 /// Status of a stack that has a change set and nothing else.
 const EMPTY: &str = "REVIEW_IN_PROGRESS";
@@ -25,19 +24,19 @@ pub struct PreviewClient<'s> {
     service: &'s Service,
 }
 
-/// What a stack should be.
+/// The input of `CreateChangeSet`.
 pub struct NewChangeSet {
     /// Name of the change set.
     pub name: String,
     /// Name of a stack that does not exist yet, or ARN of one that does.
     pub stack: String,
-    /// Whether the stack is there.
+    /// Whether the stack exists.
     pub exists: bool,
-    /// The template; empty if it lies elsewhere.
+    /// The template body; empty if `template_url` is used.
     pub template: Zeroizing<String>,
-    /// Where it lies; empty if it is sent.
+    /// The URL of the uploaded template; empty if it is sent inline.
     pub template_url: String,
-    /// Parameters by name; `None` keeps the value that the stack has.
+    /// Parameters by name; `None` keeps the previous value.
     pub parameters: BTreeMap<String, Option<Zeroizing<String>>>,
     /// Acknowledged capabilities.
     pub capabilities: Vec<String>,
@@ -45,21 +44,21 @@ pub struct NewChangeSet {
     pub role: String,
     /// ARNs that are notified.
     pub notifications: Vec<String>,
-    /// What lets it be rolled back.
+    /// The rollback triggers.
     pub rollback: Rollback,
     /// Tags by key.
     pub tags: BTreeMap<String, String>,
-    /// What becomes of a stack whose creation fails; empty for one that is there.
+    /// What to do if stack creation fails; empty for an existing stack.
     pub on_failure: String,
-    /// Whether the template makes stacks, each of which gets a change set of its own.
+    /// Whether the template has nested stacks, each of which gets its own change set.
     pub nested: bool,
-    /// Of an operation that is complete once its resources are configured: whether what was done
-    /// stays where something fails. `None` for one that waits until they are ready.
+    /// For an express deployment, which completes once resources are configured: whether rollback
+    /// is disabled. `None` for a standard one, which waits until they are ready.
     pub express: Option<bool>,
 }
 
 impl fmt::Debug for NewChangeSet {
-    /// Without what may be secret.
+    /// Omits fields that may contain secrets.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("NewChangeSet")
             .field("name", &self.name)
@@ -77,11 +76,11 @@ impl<'s> PreviewClient<'s> {
         self.service
     }
 
-    /// Has a change set made, and gives its ARN and that of its stack; what it says is there a
-    /// little later. Sent again, it is the same change set.
+    /// Starts creating a change set and returns its ARN and the stack's ARN. Its contents become
+    /// available later. The request is idempotent.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`AwsError`].
     pub fn create(&self, new: NewChangeSet) -> Result<(String, String), Failure> {
         const CALL: &str = "CreateChangeSet";
         let kind = if new.exists { ChangeSetType::Update } else { ChangeSetType::Create };
@@ -126,10 +125,10 @@ impl<'s> PreviewClient<'s> {
         })
     }
 
-    /// Deletes a change set. That there is none is no error.
+    /// Deletes a change set. Succeeds if it does not exist.
     ///
     /// # Errors
-    /// [`Failure`]; [`Why::Outdated`] while it is being executed.
+    /// [`AwsError`]; [`AwsErrorKind::Outdated`] while it is being executed.
     pub fn delete(&self, id: &str) -> Result<(), Failure> {
         const CALL: &str = "DeleteChangeSet";
         let request = self.service.client().delete_change_set().change_set_name(id);
@@ -142,14 +141,14 @@ impl<'s> PreviewClient<'s> {
         })
     }
 
-    /// Deletes a stack, by its ARN, that a change set has made and that has nothing else. One that
-    /// has anything, or another change set, stays. Gives whether it was deleted.
+    /// Deletes, by ARN, the empty stack that a change set created, and returns whether it did.
+    /// A stack with resources or another change set is left alone.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`AwsError`].
     pub fn delete_empty(&self, stack_id: &str) -> Result<bool, Failure> {
         const CALL: &str = "DeleteStack";
-        // In this order: one whose change set is executed meanwhile is not empty any more.
+        // Check in this order: if a change set is executed in between, the status shows it.
         if !self.service.change_sets(stack_id)?.is_empty() {
             return Ok(false);
         }
@@ -164,7 +163,7 @@ impl<'s> PreviewClient<'s> {
     }
 }
 
-/// An express operation. Left to itself, it keeps what was done where something fails.
+/// Configures an express deployment, which by default does not roll back on failure.
 pub(super) fn express(keeps: bool) -> DeploymentConfig {
     DeploymentConfig::builder().mode(DeploymentConfigMode::Express).disable_rollback(keeps).build()
 }

@@ -1,4 +1,4 @@
-//! A connection to CloudFormation, and what can be asked without changing anything.
+//! The CloudFormation connection and its read-only requests.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,7 +16,7 @@ use super::preview_client::PreviewClient;
 use super::types::{self, Event, StackNow};
 use crate::remote::runtime::Worker;
 
-/// Who asks.
+/// The caller's identity according to STS.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
     /// `aws`, `aws-cn` ...
@@ -27,8 +27,7 @@ pub struct Identity {
     pub arn: String,
 }
 
-/// A connection. Cheap to clone. Each call waits for its answer; calls of several threads run side
-/// by side.
+/// A connection that is cheap to clone. Calls block; calls from different threads run concurrently.
 #[derive(Clone)]
 pub struct Service {
     open: Arc<Open>,
@@ -42,7 +41,7 @@ struct Open {
 }
 
 impl Service {
-    /// Finds credentials. Nothing is sent to CloudFormation yet.
+    /// Loads credentials. Nothing is sent to CloudFormation yet.
     ///
     /// # Errors
     /// [`ConnectError`].
@@ -60,13 +59,13 @@ impl Service {
         self.open.clients.cloudformation.clone()
     }
 
-    /// With which credentials it is asked, and where.
+    /// The credentials, region and custom endpoint.
     pub(super) fn place(&self) -> (SharedCredentialsProvider, String, Option<String>) {
         let Open { clients, region, endpoint, worker: _ } = &*self.open;
         (clients.credentials.clone(), region.clone(), endpoint.clone())
     }
 
-    /// Runs a request to its end.
+    /// Runs a request to completion.
     pub(super) fn run<T: Send + 'static>(
         &self,
         call: &'static str,
@@ -79,10 +78,10 @@ impl Service {
         self.open.worker.run(request).unwrap_or_else(broken)
     }
 
-    /// Who asks, and so whose stacks are seen.
+    /// Returns the caller's identity, which determines whose stacks are visible.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`AwsError`].
     pub fn identity(&self) -> Result<Identity, Failure> {
         const CALL: &str = "GetCallerIdentity";
         let client = self.open.clients.sts.clone();
@@ -98,10 +97,10 @@ impl Service {
         })
     }
 
-    /// A stack by its name, or by its ARN also after it is gone; `None` if there is none.
+    /// Looks up a stack by name or ARN; `None` if not found. An ARN also finds a deleted stack.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`AwsError`].
     pub fn stack(&self, name: &str) -> Result<Option<StackNow>, Failure> {
         const CALL: &str = "DescribeStacks";
         let request = self.client().describe_stacks().stack_name(name);
@@ -114,10 +113,10 @@ impl Service {
         })
     }
 
-    /// The template of a stack, as it was given.
+    /// Returns a stack's template as originally submitted.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`AwsError`].
     pub fn template(&self, stack: &str) -> Result<String, Failure> {
         const CALL: &str = "GetTemplate";
         let request = self.client().get_template().stack_name(stack);
@@ -128,10 +127,10 @@ impl Service {
         })
     }
 
-    /// What the macros of a template made of it: of a stack, or of a change set, by its ARN.
+    /// Returns the template after macro expansion, given the ARN of a stack or change set.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`AwsError`].
     pub fn processed(&self, arn: &str) -> Result<String, Failure> {
         const CALL: &str = "GetTemplate";
         let request = self.client().get_template().template_stage(TemplateStage::Processed);
@@ -139,7 +138,7 @@ impl Service {
             true => request.change_set_name(arn),
             false => request.stack_name(arn),
         };
-        // Who has none fails each time.
+        // Without a processed template every attempt fails, so retry only once.
         let retry = RetryConfig::standard().with_max_attempts(2);
         let once = Builder::default().retry_config(retry);
         self.run(CALL, async move {
@@ -149,14 +148,15 @@ impl Service {
         })
     }
 
-    /// A change set by its ARN, with property values, all pages; `None` if there is none. One that
-    /// is still being made is given without its changes.
+    /// Reads all pages of a change set by ARN, with property values; `None` if not found. A change
+    /// set that is still being created has no changes yet.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`AwsError`].
     pub fn change_set(&self, id: &str) -> Result<Option<ChangeSet>, Failure> {
         let found = self.described(id, true)?;
-        // With property values, the service leaves out why one failed, and resources whose values it cannot check.
+        // When property values are requested, CloudFormation omits the failure reason and any
+        // resources whose values it cannot validate.
         let lacks = |found: &ChangeSet| {
             let failed = found.status == "FAILED" && found.reason.is_empty();
             failed || found.reason.contains("incomplete")
@@ -195,7 +195,7 @@ impl Service {
     /// The change sets of a stack.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`AwsError`].
     pub fn change_sets(&self, stack: &str) -> Result<Vec<Listed>, Failure> {
         const CALL: &str = "ListChangeSets";
         let mut pages = self.client().list_change_sets().stack_name(stack).into_paginator().send();
@@ -213,7 +213,7 @@ impl Service {
     /// Names of the stacks that import an export.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`AwsError`].
     pub fn importers(&self, export: &str) -> Result<Vec<String>, Failure> {
         const CALL: &str = "ListImports";
         let mut pages = self.client().list_imports().export_name(export).into_paginator().send();
@@ -222,7 +222,7 @@ impl Service {
             while let Some(page) = pages.next().await {
                 match page.map_err(|error| Failure::of(CALL, error)) {
                     Ok(page) => found.extend(page.imports.unwrap_or_default()),
-                    // That nobody imports it is an error there.
+                    // CloudFormation reports an unused export as an error.
                     Err(failure) if failure.message.contains("is not imported by") => break,
                     Err(failure) => return Err(failure),
                 }
@@ -231,10 +231,10 @@ impl Service {
         })
     }
 
-    /// Resources of a stack that were made, and are still its own: by logical id, their own ids.
+    /// Maps logical to physical IDs for resources that were created and still belong to the stack.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`AwsError`].
     pub fn resources(&self, stack: &str) -> Result<BTreeMap<String, String>, Failure> {
         const CALL: &str = "ListStackResources";
         let request = self.client().list_stack_resources().stack_name(stack);
@@ -263,7 +263,7 @@ impl Service {
     /// Id of the newest event of a stack; empty if there is none.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`AwsError`].
     pub fn newest_event(&self, stack: &str) -> Result<String, Failure> {
         const CALL: &str = "DescribeStackEvents";
         let request = self.client().describe_stack_events().stack_name(stack);
@@ -274,11 +274,11 @@ impl Service {
         })
     }
 
-    /// What happened to a stack after the event with this id, newest first; all of it, if that event
-    /// is not there.
+    /// Returns the stack's events after the one with ID `after`, newest first. Returns all events
+    /// if that ID is not found.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`AwsError`].
     pub fn events(&self, stack: &str, after: &str) -> Result<Vec<Event>, Failure> {
         const CALL: &str = "DescribeStackEvents";
         let request = self.client().describe_stack_events().stack_name(stack);
@@ -298,15 +298,15 @@ impl Service {
         })
     }
 
-    /// The way to preview.
+    /// Returns a client for creating and deleting change sets.
     pub fn preview(&self) -> PreviewClient<'_> {
         PreviewClient::of(self)
     }
 }
 
 impl fmt::Debug for Service {
-    /// Without credentials.
+    /// Omits credentials.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Service").field("region", &self.open.region).finish_non_exhaustive()
+        f.debug_struct("AwsClient").field("region", &self.open.region).finish_non_exhaustive()
     }
 }

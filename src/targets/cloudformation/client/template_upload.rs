@@ -1,4 +1,4 @@
-//! Templates that are too large for a request lie in a bucket, where the service reads them.
+//! Uploads templates that are too large to send inline to S3, where CloudFormation reads them.
 
 use aws_sdk_cloudformation::config::ProvideCredentials as _;
 use object_store::aws::AmazonS3Builder;
@@ -14,11 +14,10 @@ use crate::targets::cloudformation::template::partition::domain_of_region;
 const CALL: &str = "PutObject";
 
 impl PreviewClient<'_> {
-    /// Puts a template into a bucket, by the name of its digest, and gives the address of this very
-    /// version of it, which nobody can replace.
+    /// Uploads a template under its digest and returns the URL of that immutable object version.
     ///
     /// # Errors
-    /// [`Failure`]; also if the bucket keeps no versions.
+    /// [`AwsError`], including when the bucket is not versioned.
     pub fn upload(&self, bucket: &str, template: &str) -> Result<String, Failure> {
         let (credentials, region, endpoint) = self.service().place();
         let name = format!("countersign/{}.json", Digest::of(template.as_bytes()));
@@ -55,8 +54,8 @@ impl PreviewClient<'_> {
                 None => Err(Failure {
                     call: CALL,
                     why: Why::Other,
-                    code: "the bucket keeps no versions".to_owned(),
-                    message: "whoever may write there could replace the template".to_owned(),
+                    code: "the bucket is not versioned".to_owned(),
+                    message: "anyone with write access could replace the template".to_owned(),
                 }),
             }
         })

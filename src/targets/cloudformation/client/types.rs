@@ -1,13 +1,13 @@
-//! What CloudFormation says of a stack and of what happens to it, without what nobody here needs.
+//! Stacks and stack events, reduced to the fields that Countersign uses.
 
 use std::collections::BTreeMap;
 
 use aws_sdk_cloudformation::types;
 
-/// A stack as it is.
+/// The current state of a stack.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StackNow {
-    /// Its ARN: another one for a stack that is created again under its name.
+    /// Its ARN, which changes if the stack is recreated under the same name.
     pub id: String,
     /// Its name.
     pub name: String,
@@ -21,7 +21,7 @@ pub struct StackNow {
     pub role: String,
     /// ARNs that are notified.
     pub notifications: Vec<String>,
-    /// What lets an operation be rolled back.
+    /// Its rollback triggers.
     pub rollback: Rollback,
     /// Its tags by key.
     pub tags: BTreeMap<String, String>,
@@ -33,9 +33,9 @@ pub struct StackNow {
     pub protected: bool,
     /// ARN of the change set that was executed last; empty if none was.
     pub change_set: String,
-    /// When it was changed last, or made.
+    /// When it was last updated, or else created.
     pub changed: String,
-    /// ARN of the stack that this one is a part of; empty if none.
+    /// ARN of the parent of a nested stack; empty otherwise.
     pub parent: String,
 }
 
@@ -44,7 +44,7 @@ pub struct StackNow {
 pub struct Parameter {
     /// Its value; `****` where the template marks it as secret.
     pub value: String,
-    /// What a name in the parameter store stands for; empty for others.
+    /// The value resolved from Parameter Store; empty for other parameter types.
     pub resolved: String,
 }
 
@@ -55,16 +55,16 @@ pub struct Output {
     pub key: String,
     /// Its value.
     pub value: String,
-    /// The name that it is exported by; empty if it is not.
+    /// The export name; empty if it is not exported.
     pub export: String,
 }
 
-/// What lets an operation be rolled back besides its own failure.
+/// Alarms that roll back an operation even if it has not failed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rollback {
     /// Alarms.
     pub triggers: Vec<Trigger>,
-    /// For how long they are watched after the operation.
+    /// How long they are monitored after the operation.
     pub minutes: i32,
 }
 
@@ -80,19 +80,19 @@ pub struct Trigger {
 /// Something that happened to a stack or one of its resources.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// Names it.
+    /// The event ID.
     pub id: String,
-    /// The resource; the stack's name for the stack itself.
+    /// The resource's logical ID, or the stack's name for the stack itself.
     pub logical: String,
-    /// Its own id; that of the stack for the stack itself.
+    /// The resource's physical ID, or the stack's ARN for the stack itself.
     pub physical: String,
     /// Its type.
     pub kind: String,
     /// `CREATE_IN_PROGRESS`, `UPDATE_FAILED` ...
     pub status: String,
-    /// Why; may be empty. Text of whoever provides the resource.
+    /// The status reason, written by the resource provider; may be empty.
     pub reason: String,
-    /// The token of the request that began this; empty if it had none.
+    /// The token of the request that started the operation; empty if it had none.
     pub token: String,
 }
 

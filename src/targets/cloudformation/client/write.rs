@@ -1,5 +1,4 @@
-//! Requests that change a stack. Each has a token: sent again with the same one, it begins nothing
-//! anew.
+//! Requests that change a stack. Each carries a token that makes it idempotent.
 
 use aws_sdk_cloudformation::config::Builder;
 use aws_sdk_cloudformation::config::retry::RetryConfig;
@@ -8,24 +7,24 @@ use super::error::Failure;
 use super::preview_client::express;
 use super::service::Service;
 
-/// The way to change a stack. Only `apply` names it. Each request is sent once: whoever sends it again
-/// has to know that an answer was lost.
+/// Changes stacks; used only during an apply. It never retries, because the caller needs to know
+/// when a response was lost.
 #[derive(Clone, Debug)]
 pub struct Writer {
     service: Service,
 }
 
 impl Writer {
-    /// Writes over this connection.
+    /// Creates a writer that uses this connection.
     pub fn of(service: &Service) -> Self {
         Self { service: service.clone() }
     }
 
-    /// Has a change set executed, by its ARN. `keeps` says of a stack that is there already that
-    /// what was made stays where something fails; `None` where the change set says it.
+    /// Executes a change set by ARN. `keeps` disables rollback for an existing stack; pass `None`
+    /// if the change set already specifies that.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`AwsError`].
     pub fn execute(&self, id: &str, token: &str, keeps: Option<bool>) -> Result<(), Failure> {
         const CALL: &str = "ExecuteChangeSet";
         let request = self.service.client().execute_change_set().change_set_name(id);
@@ -36,10 +35,10 @@ impl Writer {
         })
     }
 
-    /// Has a stack deleted, by its ARN. `waits`: it is gone only once all that it had is.
+    /// Deletes a stack by ARN. With `waits`, deletion completes only when all resources are gone.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`AwsError`].
     pub fn delete(
         &self,
         stack_id: &str,

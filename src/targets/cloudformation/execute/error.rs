@@ -1,5 +1,4 @@
-//! Why a stack is not as planned. Every text of the service has gone through the filter of secret
-//! values.
+//! Errors from applying a plan to a stack. Secrets are redacted from all AWS messages.
 
 use std::time::Duration;
 
@@ -8,42 +7,42 @@ use thiserror::Error;
 use crate::targets::cloudformation::client::Failure;
 use crate::targets::cloudformation::preview::ObserveError;
 
-/// Why a stack is not as planned.
+/// Why a stack did not reach the planned state.
 #[derive(Debug, Error)]
 pub enum StackError {
-    /// The account is not reached, or is another one than the one that is pinned.
+    /// The account is unreachable or is not the pinned one.
     #[error(transparent)]
     Unreached(Box<ObserveError>),
-    /// The service gives no answer that is of use.
+    /// A request to CloudFormation failed.
     #[error("the service cannot be asked")]
     Unanswered(#[source] Failure),
     /// No change set was kept when the target was observed again.
     #[error("nothing was sent: there is no change set")]
     Forgotten,
-    /// The record is of another change set.
+    /// The ledger recorded a different change set.
     #[error("nothing was sent: the change set is not the one that was recorded")]
     Unrecorded,
-    /// The service said no.
+    /// CloudFormation rejected the request.
     #[error("the service refused, and nothing was changed")]
     Refused(#[source] Failure),
-    /// Whether it was begun is not known.
-    #[error("whether it was begun is not known")]
+    /// The operation may or may not have started.
+    #[error("the operation may or may not have started")]
     Unknown(#[source] Failure),
-    /// It runs for longer than the plan waits.
+    /// The operation is still running after the plan's timeout.
     #[error("it is {status} after {} seconds, and goes on", .after.as_secs())]
     Slow {
         /// Its status.
         status: String,
-        /// How long it was followed.
+        /// How long it was watched.
         after: Duration,
     },
-    /// Somebody asked to stop, which does not stop the service.
+    /// Countersign stopped watching, for example after an interrupt. The operation continues.
     #[error("it is {0}, and goes on without being followed")]
     Left(String),
-    /// A resource failed, and the service took everything back.
+    /// A resource failed, and CloudFormation rolled everything back.
     #[error("{0}; the service rolled everything back")]
     RolledBack(String),
-    /// A resource failed, and not everything was taken back.
+    /// A resource failed, and not everything was rolled back.
     #[error("{reason}; the stack is {status}")]
     Failed {
         /// The resource that failed first, and why.
@@ -54,7 +53,7 @@ pub enum StackError {
 }
 
 impl StackError {
-    /// Whether an operation may have been begun.
+    /// Whether an operation may have started.
     pub(super) fn is_unknown(&self) -> bool {
         match self {
             Self::Unknown(_)

@@ -1,11 +1,10 @@
-//! Has CloudFormation carry out a plan: the very change set that said the same as the plan when the
-//! target was observed again is executed, by its ARN, after the ledger recorded that ARN; then its
-//! events are followed to the end.
+//! Applies a plan through CloudFormation. The drift check leaves a change set that matches the
+//! plan. Its ARN is recorded in the ledger, exactly that change set is executed, and the stack's
+//! events are followed until the operation ends.
 //!
-//! Done again after a crash, from whatever machine, it finds the operation that was begun, by its
-//! token and by that ARN, and follows it: it never begins a second one. Before another change set is
-//! executed, the one that was recorded is deleted, so that a request that is still on its way finds
-//! nothing.
+//! After a crash, a resumed apply on any machine finds the operation by its token and that ARN, and
+//! follows it instead of starting a second one. The recorded change set is deleted before another
+//! is executed, so a request that is still in flight has no effect.
 
 mod send;
 mod recovery;
@@ -33,14 +32,14 @@ use stack_events::{Ended, Follow, Mark};
 pub use error::StackError;
 pub use send::{Order, Sent, send};
 
-/// How long what is waited for.
+/// Timeout and polling intervals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Patience {
-    /// How long a service that does not answer is asked what became of a request.
+    /// How long to keep asking for a request's outcome while CloudFormation does not respond.
     pub silence: Duration,
-    /// The shortest pause between two looks at the events.
+    /// The shortest interval between polls for events.
     pub shortest: Duration,
-    /// The longest.
+    /// The longest interval.
     pub longest: Duration,
 }
 
@@ -54,12 +53,12 @@ impl Default for Patience {
     }
 }
 
-/// Where a plan is carried out.
+/// The target and timing of an apply.
 #[derive(Clone, Copy)]
 pub struct Place<'a> {
     /// The target.
     pub target: &'a StackTarget<'a>,
-    /// How long what is waited for.
+    /// Timeout and polling intervals.
     pub patience: Patience,
 }
 
@@ -73,7 +72,7 @@ impl Execute for StackTarget<'_> {
     }
 }
 
-/// Carries out a plan. Whether it resumes, the spend says.
+/// Applies a plan, or resumes it if `run` continues earlier attempts.
 pub fn execute(plan: &Plan, run: &Run<'_>, place: Place<'_>) -> Report {
     let mut report = outcome::untouched(plan);
     match Work::of(plan, run, place).and_then(|work| work.go(&mut report)) {
@@ -85,8 +84,8 @@ pub fn execute(plan: &Plan, run: &Run<'_>, place: Place<'_>) -> Report {
     }
 }
 
-/// What rounds that are given up left behind. An operation that runs goes on; a change set that was
-/// never executed is deleted.
+/// Reports what abandoned attempts left behind. A running operation continues; a change set that
+/// was never executed is deleted.
 pub fn given_up(plan: &Plan, ids: &[ApprovalId], ledger: &Ledger, place: Place<'_>) -> Report {
     let mut report = outcome::untouched(plan);
     let found = begun_by(ids, ledger).and_then(|items| {
@@ -113,7 +112,7 @@ pub fn given_up(plan: &Plan, ids: &[ApprovalId], ledger: &Ledger, place: Place<'
     }
 }
 
-/// What the journals of some rounds say was begun.
+/// The items that these attempts' journals record as started.
 fn begun_by(ids: &[ApprovalId], ledger: &Ledger) -> Result<BTreeSet<String>, Stop> {
     let mut items = BTreeSet::new();
     for id in ids {
@@ -143,13 +142,13 @@ fn service(place: Place<'_>, failure: Failure) -> Stop {
     stack(StackError::Unanswered(place.target.reach.filtered(failure)))
 }
 
-/// A plan that is carried out.
+/// One attempt to apply a plan.
 struct Work<'w> {
     plan: &'w Plan,
     run: &'w Run<'w>,
     place: Place<'w>,
     here: &'w Here,
-    /// ARN of the stack; empty if the plan makes it.
+    /// ARN of the stack; empty if the plan creates it.
     stack_id: &'w str,
 }
 
@@ -174,7 +173,8 @@ impl<'w> Work<'w> {
         }
     }
 
-    /// The operation that an earlier round began; else the target is observed again, and ready.
+    /// Finds the operation that an earlier attempt started. If there is none, observes the target
+    /// again to prepare a new one.
     fn resumed(&self, report: &mut Report) -> Result<Option<(String, Mark)>, Stop> {
         let begun = Begun::of(self.plan, self.run.spent.resumes(), self.run.spent.begun_before());
         let since = Instant::now();
@@ -183,12 +183,12 @@ impl<'w> Work<'w> {
             if found.is_some() || self.again(self.patient(since))? {
                 return Ok(found);
             }
-            // Something runs: it may be what was begun, and not be told of yet.
+            // The running operation may be ours, with its events not yet visible.
             std::thread::sleep(self.place.patience.shortest);
         }
     }
 
-    /// The operation that an earlier round began. Where there is none, there will be none.
+    /// Finds an earlier attempt's operation. If there is none, ensures that it cannot start later.
     fn earlier(&self, begun: &Begun<'_>) -> Result<Option<(String, Mark)>, Stop> {
         let failed = |failure| service(self.place, failure);
         let since = Instant::now();
@@ -197,9 +197,9 @@ impl<'w> Work<'w> {
                 return Ok(Some(found));
             }
             match begun.clear(self.here) {
-                // Its request may have come in between; a change set that was executed is gone, too.
+                // The request may have arrived in between, and an executed change set is gone too.
                 Ok(()) => return begun.find(self.here).map_err(failed),
-                // It is being executed: it will be seen in a moment.
+                // The change set is being executed, so its events will appear shortly.
                 Err(failure) if failure.why == Why::Outdated && self.patient(since) => {
                     std::thread::sleep(self.place.patience.shortest);
                 }
@@ -212,8 +212,8 @@ impl<'w> Work<'w> {
         since.elapsed() < self.place.patience.silence
     }
 
-    /// Whoever goes on has not observed the target yet: it must still give the same plan. `false`:
-    /// an operation is under way, and there is time to wait for it.
+    /// Checks that the target still yields the same plan, which a resumed apply has not done yet.
+    /// Returns `false` if an operation is in progress and there is time to wait for it.
     fn again(&self, patient: bool) -> Result<bool, Stop> {
         let proposal = self.plan.document().proposal.clone();
         let stale = |found: String| Stop::Stale { item: self.item(), found };
@@ -256,7 +256,7 @@ impl<'w> Work<'w> {
         self.follow(&stack_id, &mark, report)
     }
 
-    /// A change set that was not executed goes; one that may have been stays.
+    /// Deletes the change set unless it may have been executed.
     fn settle(&self, made: Made, sent: &Result<(), Stop>) {
         let untouched = match sent {
             Err(Stop::Stack(error)) => !error.downcast_ref().is_some_and(StackError::is_unknown),
@@ -264,7 +264,7 @@ impl<'w> Work<'w> {
             Ok(()) => false,
         };
         if untouched {
-            // What went wrong is on its way already; the next plan deletes what is left.
+            // An error is already being returned, and the next plan cleans up leftovers.
             let _left = made.delete();
         } else {
             made.spent();
@@ -275,7 +275,7 @@ impl<'w> Work<'w> {
         let stale = |found: &str| Stop::Stale { item: self.item(), found: found.to_owned() };
         let now = self.here.service.stack(self.stack_id);
         let now = now.map_err(|failure| service(self.place, failure))?;
-        // By its ARN, a stack is found also after it is gone.
+        // A lookup by ARN also finds a deleted stack.
         let there = now.filter(|now| now.status != "DELETE_COMPLETE");
         let now = there.ok_or_else(|| stale("it is gone"))?;
         if is_busy(&now.status) || now.changed != self.place.target.reach.seen() {
@@ -290,7 +290,7 @@ impl<'w> Work<'w> {
         self.follow(self.stack_id, &mark, report)
     }
 
-    /// Records what is about to be done, and has it done, once.
+    /// Records the intent in the ledger, then starts the operation at most once.
     fn send<'o>(
         &self,
         items: &[&str],
@@ -308,13 +308,13 @@ impl<'w> Work<'w> {
         let patience = self.place.patience;
         let (writer, since, mut pause) =
             (Writer::of(&self.here.service), Instant::now(), patience.shortest);
-        // An answer that is lost may have been that it has begun: what comes later is the answer to
-        // another attempt, and says nothing of the first.
+        // If a response is lost, the operation may have started. Responses to retries say
+        // nothing about that first request.
         let mut lost = None;
         loop {
             let failure = match send(&writer, order, &token) {
                 Sent::Begun(written) => {
-                    // It runs, whatever becomes of the note.
+                    // The operation is running even if this journal write fails.
                     let _noted = self.run.ledger.done(self.run.spent, written);
                     return Ok(());
                 }
@@ -336,7 +336,7 @@ impl<'w> Work<'w> {
             if seen == Ok(true) {
                 return Ok(());
             }
-            // What has begun is seen a moment later.
+            // A started operation takes a moment to become visible.
             let settled = seen == Ok(false)
                 && lost.is_none_or(|lost| lost.elapsed() >= patience.longest.saturating_mul(2));
             if settled {
@@ -377,7 +377,7 @@ impl<'w> Work<'w> {
         let most = self.plan.document().proposal.operations.first();
         let most = most.map(|operation| operation.wait.timeout_seconds.into());
         let most = Duration::from_secs(most.unwrap_or_default());
-        // Until its end is seen, nobody knows how it ends.
+        // If watching stops early, the outcome is unknown.
         follow.until_the_end(mark, most, self.run.interrupted).inspect_err(|_| report.lost_sight())
     }
 }

@@ -1,4 +1,4 @@
-//! What became of each resource, as the events of the operation say.
+//! Derives each resource's outcome from the operation's events.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ use crate::targets::cloudformation::client::{Event, StackNow};
 use crate::targets::cloudformation::template::nested;
 use crate::targets::cloudformation::template::secrets::Secrets;
 
-/// What the service says of a resource that did not fail by itself.
+/// Status reasons of resources that failed only because another one did.
 const DRAGGED: [&str; 3] = [
     "Resource creation cancelled",
     "Resource update cancelled",
@@ -47,7 +47,7 @@ fn end(status: &str, deletes: bool) -> End {
     }
 }
 
-/// The resource that failed first goes first, with its reason.
+/// Builds the report, listing failed resources first, in order of failure.
 pub(super) fn report(plan: &Plan, ended: &Ended, vault: &Vault) -> Report {
     let effect = &plan.document().effect;
     let deletes = effect.stack.as_ref().is_some_and(|stack| stack.template.is_null());
@@ -95,18 +95,18 @@ pub(super) fn report(plan: &Plan, ended: &Ended, vault: &Vault) -> Report {
     report
 }
 
-/// The resource of the stack whose events say what became of a change: of one in a stack within it, that stack.
+/// The logical ID whose events report on a change. Within a nested stack, that is the stack's.
 fn place(change: &Change) -> &str {
     nested::outermost(nested::home(&change.resource)).unwrap_or(&change.resource.name)
 }
 
-/// Whether an event says that a change failed. That of a stack within the stack names what failed in it.
+/// Whether a failure event belongs to a change. A nested stack's event names the failed resource.
 fn is_of(event: &Event, change: &Change) -> bool {
     let ResourceRef { namespace, name, .. } = &change.resource;
     event.logical == place(change) && (!nested::is_within(namespace) || event.reason.contains(name))
 }
 
-/// Why an operation was rolled back in which no resource failed: somebody cancelled it, or an alarm did.
+/// The reason for a rollback without a failed resource, such as a cancellation or an alarm.
 fn undone(ended: &Ended, vault: &Vault) -> String {
     let rollbacks =
         ended.events.iter().filter(|event| event.status.ends_with("ROLLBACK_IN_PROGRESS"));
@@ -115,7 +115,7 @@ fn undone(ended: &Ended, vault: &Vault) -> String {
     said.map_or_else(|| "the service does not say why".to_owned(), |reason| vault.filter(reason))
 }
 
-/// Whether a resource failed by itself.
+/// Whether a resource failed for its own reason and not because another one did.
 fn failed(event: &Event) -> bool {
     let dragged = DRAGGED.iter().any(|text| event.reason.starts_with(text));
     event.status.ends_with("_FAILED") && !dragged
@@ -129,13 +129,13 @@ fn told(event: &Event, vault: &Vault) -> String {
     format!("{} {}: {reason}", event.kind, event.logical)
 }
 
-/// What the change set that was executed makes of it.
+/// The digest of the resource as the executed change set leaves it.
 fn digest(change: &Change) -> Option<Digest> {
     let there = !change.after.is_null();
     there.then(|| canonical::to_jcs(&change.after).ok()).flatten().map(|bytes| Digest::of(&bytes))
 }
 
-/// The outputs of the stack, without what is made of secrets.
+/// The stack's outputs, with values derived from secrets hidden.
 fn outputs(plan: &Plan, now: &StackNow, vault: &Vault) -> BTreeMap<String, String> {
     let Some(stack) = &plan.document().effect.stack else { return BTreeMap::new() };
     let none = serde_json::Value::Null;

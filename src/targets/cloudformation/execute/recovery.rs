@@ -1,4 +1,4 @@
-//! What earlier rounds of a plan began, as the ledger knows it, and whether it runs or ran.
+//! Finds out whether an operation that an earlier attempt recorded in the ledger actually started.
 
 use std::collections::BTreeSet;
 
@@ -9,13 +9,13 @@ use crate::plan::Plan;
 use crate::targets::cloudformation::client::{Event, Failure};
 use crate::targets::cloudformation::preview::Here;
 
-/// The token of an operation: of this plan, and of this round of its apply.
+/// The idempotency token for one attempt to apply a plan.
 pub(super) fn token(plan: &Plan, apply_id: &ApprovalId) -> String {
     let both = format!("{}\n{apply_id}\n", plan.digest());
     format!("countersign-{}", Digest::of(both.as_bytes()))
 }
 
-/// See the module.
+/// The operations that apply attempts recorded before sending them.
 pub(super) struct Begun<'b> {
     /// ARNs of change sets that were to be executed.
     change_sets: BTreeSet<&'b str>,
@@ -25,7 +25,7 @@ pub(super) struct Begun<'b> {
 }
 
 impl<'b> Begun<'b> {
-    /// `items` are what the rounds `ids` recorded.
+    /// `items` are what the attempts `ids` recorded.
     pub(super) fn of(plan: &Plan, ids: &[ApprovalId], items: &'b BTreeSet<String>) -> Self {
         let tokens = ids.iter().map(|id| token(plan, id)).collect();
         Self::by(tokens, items.iter().map(String::as_str))
@@ -44,24 +44,24 @@ impl<'b> Begun<'b> {
         Self { change_sets, stacks, tokens }
     }
 
-    /// The stack and the beginning of the operation that was begun; `None` if none was. An operation
-    /// of somebody else is none.
+    /// Returns the stack and first event of the recorded operation; `None` if it never started.
+    /// Operations started by others are ignored.
     pub(super) fn find(&self, here: &Here) -> Result<Option<(String, Mark)>, Failure> {
         for stack in &self.stacks {
             let Some(now) = here.service.stack(stack)? else { continue };
             let events = here.service.events(stack, "")?;
             let own = |event: &&Event| event.physical == **stack;
             let ours = |event: &&Event| self.tokens.contains(&event.token);
-            // The oldest event of its own with the token is the one that began it.
+            // The oldest stack-level event with our token marks the start.
             let marked = events.iter().rev().filter(own).find(ours);
             if let Some(first) = marked {
                 return Ok(Some(((*stack).to_owned(), Mark::From(first.id.clone()))));
             }
-            // One that had failed to be deleted before says nothing of this deletion.
+            // `DELETE_FAILED` may come from an earlier deletion, so it does not count.
             let gone = ["DELETE_IN_PROGRESS", "DELETE_COMPLETE"].contains(&&*now.status);
             let deleted = self.change_sets.is_empty() && gone;
             if deleted || self.change_sets.contains(&*now.change_set) {
-                // Not every event has its token. What began last is what was executed last.
+                // Not every event has a token. The latest start belongs to the latest execution.
                 let unnamed = |event: &&Event| begins(&event.status) && event.token.is_empty();
                 let first = events.iter().filter(own).find(unnamed);
                 if let Some(first) = first {
@@ -72,7 +72,7 @@ impl<'b> Begun<'b> {
         Ok(None)
     }
 
-    /// Deletes the stacks that have nothing but what was recorded, and had none of it executed.
+    /// Deletes the empty stacks left by recorded change sets that were never executed.
     pub(super) fn clear_stacks(&self, here: &Here) -> Result<(), Failure> {
         for stack in &self.stacks {
             here.service.preview().delete_empty(stack)?;
@@ -80,7 +80,7 @@ impl<'b> Begun<'b> {
         Ok(())
     }
 
-    /// Deletes the change sets that were recorded, so that none of them is executed any more.
+    /// Deletes the recorded change sets so that they can no longer be executed.
     pub(super) fn clear(&self, here: &Here) -> Result<(), Failure> {
         for change_set in &self.change_sets {
             here.service.preview().delete(change_set)?;
@@ -89,7 +89,7 @@ impl<'b> Begun<'b> {
     }
 }
 
-/// Whether an operation begins with this status of a stack.
+/// Whether this stack status marks the start of an operation.
 pub(super) fn begins(status: &str) -> bool {
     ["CREATE_IN_PROGRESS", "UPDATE_IN_PROGRESS", "DELETE_IN_PROGRESS"].contains(&status)
 }

@@ -1,9 +1,9 @@
-//! The one place from which a stack is changed: an order is sent only for what the ledger recorded.
+//! The only code that changes a stack. Every request requires a matching ledger record.
 
 use crate::ledger::{Recorded, Written};
 use crate::targets::cloudformation::client::{Failure, Writer};
 
-/// What is to be done, and the record that permits it.
+/// A write request and the ledger record that permits it.
 #[derive(Debug)]
 pub struct Order<'o> {
     recorded: Recorded,
@@ -17,8 +17,8 @@ enum What<'o> {
 }
 
 impl<'o> Order<'o> {
-    /// Executes the change set that was recorded; `None` if it is another one. `keeps`: what was
-    /// done stays where something fails.
+    /// Creates an order to execute change set `id`; `None` if a different one was recorded.
+    /// `keeps` disables rollback.
     ///
     /// ```compile_fail,E0061
     /// fn unrecorded() {
@@ -35,8 +35,8 @@ impl<'o> Order<'o> {
         (recorded.item() == id).then_some(Self { recorded, what: What::Execute { keeps } })
     }
 
-    /// Deletes the stack that was recorded; `None` if it is another one. `waits`: it is gone only
-    /// once all that it had is.
+    /// Creates an order to delete the stack; `None` if a different one was recorded. With `waits`,
+    /// deletion completes only when all resources are gone.
     pub fn delete(
         recorded: Recorded,
         stack_id: &str,
@@ -47,12 +47,12 @@ impl<'o> Order<'o> {
     }
 }
 
-/// What came of an order.
+/// The result of sending an order.
 #[derive(Debug)]
 pub enum Sent<'o> {
-    /// The service has begun.
+    /// CloudFormation started the operation.
     Begun(Written),
-    /// It has not said so. With the same token, the order begins nothing twice.
+    /// The start was not confirmed. Resending the order with the same token is safe.
     Failed(Order<'o>, Failure),
 }
 

@@ -1,4 +1,4 @@
-//! Follows an operation of a stack by its events, until the stack rests.
+//! Polls a stack's events until the operation ends.
 
 use std::time::{Duration, Instant};
 
@@ -11,19 +11,19 @@ use crate::targets::cloudformation::preview::{Here, is_busy};
 /// Where the events of an operation begin.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Mark {
-    /// Right after this one, which is the last before it; empty: with the first of all.
+    /// After the event with this ID; if empty, at the stack's first event.
     After(String),
-    /// With this one.
+    /// At the event with this ID.
     From(String),
 }
 
-/// How an operation ended, or stands.
+/// The final or current state of an operation.
 pub(super) struct Ended {
-    /// The stack; by now it may be deleted.
+    /// The stack, which may have been deleted since.
     pub(super) now: StackNow,
     /// The events of the operation, oldest first.
     pub(super) events: Vec<Event>,
-    /// The status that it left the stack in, whatever became of that since.
+    /// The status the operation left the stack in, regardless of later operations.
     pub(super) status: String,
 }
 
@@ -39,7 +39,7 @@ impl Ended {
     }
 }
 
-/// Where the events of somebody's next operation begin.
+/// The index of the first event of a later operation.
 fn later(events: &[Event], stack: &str) -> Option<usize> {
     let mut ended = false;
     for (at, event) in events.iter().enumerate().filter(|(_, event)| event.physical == stack) {
@@ -51,7 +51,7 @@ fn later(events: &[Event], stack: &str) -> Option<usize> {
     None
 }
 
-/// What is followed.
+/// Watches an operation on one stack.
 #[derive(Clone, Copy)]
 pub(super) struct Follow<'f> {
     pub(super) here: &'f Here,
@@ -62,7 +62,7 @@ pub(super) struct Follow<'f> {
 }
 
 impl Follow<'_> {
-    /// How it stands, without waiting.
+    /// Returns the current state without waiting.
     pub(super) fn now(&self, mark: &Mark) -> Result<Ended, Stop> {
         let failed = |failure| service(self.place, failure);
         let events = events(self.here, self.stack, mark).map_err(failed)?;
@@ -73,7 +73,7 @@ impl Follow<'_> {
         }
     }
 
-    /// Waits until the stack rests, and tells what happens meanwhile.
+    /// Waits for the operation to end, reporting progress.
     pub(super) fn until_the_end(
         &self,
         mark: &Mark,
@@ -85,7 +85,7 @@ impl Follow<'_> {
         let (mut status, mut pause) = ("under way".to_owned(), patience.shortest);
         let (mut mark, mut all) = (mark.clone(), Vec::new());
         if matches!(mark, Mark::After(_)) {
-            // It was begun this moment: nothing has happened yet.
+            // The operation has just started, so there are no events yet.
             std::thread::sleep(pause);
         }
         loop {
@@ -104,7 +104,7 @@ impl Follow<'_> {
                     }
                     all.extend(new);
                 }
-                // It goes on, whether or not it can be watched.
+                // The operation continues even while polling fails.
                 Err(failure) if heard.elapsed() < patience.silence && passes(&failure) => {}
                 Err(failure) => return Err(service(self.place, failure)),
             }
@@ -139,7 +139,7 @@ impl Follow<'_> {
     }
 }
 
-/// Whether asking again may help.
+/// Whether a retry may succeed.
 fn passes(failure: &Failure) -> bool {
     match failure.why {
         Why::Throttled | Why::Unanswered | Why::Credentials => true,
@@ -153,12 +153,12 @@ fn passes(failure: &Failure) -> bool {
     }
 }
 
-/// Whether nothing more happens to a stack of this status.
+/// Whether this stack status marks the end of an operation.
 fn rests(status: &str) -> bool {
     !is_busy(status) && (status.ends_with("_COMPLETE") || status.ends_with("_FAILED"))
 }
 
-/// The events from a mark on, oldest first.
+/// Fetches the events starting at `mark`, oldest first.
 fn events(here: &Here, stack: &str, mark: &Mark) -> Result<Vec<Event>, Failure> {
     let mut events = match mark {
         Mark::After(id) => here.service.events(stack, id)?,

@@ -1,4 +1,4 @@
-//! What became of a stack since its plan was made, in words.
+//! Describes how a stack has changed since it was planned.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::document::effect::{Effect, TargetIdentity};
 use crate::document::stack::{Deployed, Stack};
 
-/// What differs of the stack itself, and of the list of its changes. Nothing for other targets.
+/// Adds the differences in the stack itself and in its list of changes. Ignores other targets.
 pub(crate) fn differences(planned: &Effect, now: &Effect, found: &mut Vec<String>) {
     let (Some(was), Some(is)) = (&planned.stack, &now.stack) else { return };
     let TargetIdentity::Cloudformation { stack: name, stack_id: then, .. } = &planned.target else {
@@ -44,7 +44,7 @@ pub(crate) fn differences(planned: &Effect, now: &Effect, found: &mut Vec<String
     }
 }
 
-/// What is sent besides the template, and who imports from the stack.
+/// Compares the stack's settings, parameters and importers.
 fn settings(name: &str, was: &Stack, is: &Stack, found: &mut Vec<String>) {
     let mut differ = |what: &str, was: &Value, is: &Value| {
         if was != is {

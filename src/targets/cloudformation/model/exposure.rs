@@ -1,4 +1,4 @@
-//! Whether a resource can be reached from more places, or by more, than before.
+//! Flags changes that expose a resource to more networks or principals.
 
 use std::collections::BTreeSet;
 
@@ -11,10 +11,10 @@ use crate::objects::class::rule_context::Findings;
 use crate::objects::object_fields::text;
 use crate::targets::cloudformation::template::diff::STACK_TYPE;
 
-/// Everybody, as an address range.
+/// CIDR ranges that match every address.
 const EVERYWHERE: [&str; 2] = ["0.0.0.0/0", "::/0"];
 
-/// Switches that open while they are on.
+/// Properties that allow public access when true.
 const OPENS: [&str; 6] = [
     "AllowUnauthenticatedIdentities",
     "EndpointPublicAccess",
@@ -24,11 +24,11 @@ const OPENS: [&str; 6] = [
     "AssociatePublicIpAddress",
 ];
 
-/// Switches that keep closed while they are on.
+/// Properties that block public access when true.
 const CLOSES: [&str; 4] =
     ["BlockPublicAcls", "BlockPublicPolicy", "IgnorePublicAcls", "RestrictPublicBuckets"];
 
-/// Members with a value that opens.
+/// Property values that allow public access.
 const VALUES: [(&str, &str); 4] = [
     ("AccessControl", "PublicRead"),
     ("AccessControl", "PublicReadWrite"),
@@ -39,7 +39,7 @@ const VALUES: [(&str, &str); 4] = [
 pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
     let (before, after) = (look.before(), look.after());
     let kind = look.kind();
-    // What a stack's parameters are for, its resources say.
+    // A stack's parameters are assessed through the resources that use them.
     if after.is_null() || kind == STACK_TYPE {
         return;
     }
@@ -59,7 +59,7 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// What opens a resource: each way with the text that says so.
+/// The settings that expose a resource, as name and value.
 fn openings(kind: &str, object: &Value) -> BTreeSet<(String, String)> {
     let mut found = BTreeSet::new();
     if object.is_null() {
@@ -89,7 +89,7 @@ fn openings(kind: &str, object: &Value) -> BTreeSet<(String, String)> {
     if open {
         found.insert((kind.to_owned(), "NONE".to_owned()));
     }
-    // The policy of an endpoint limits what identities may do through it.
+    // An endpoint policy only limits what identities may do through the endpoint.
     let out_only = matches!(kind, "AWS::EC2::SecurityGroupEgress" | "AWS::EC2::VPCEndpoint")
         || (kind == "AWS::EC2::NetworkAclEntry"
             && (object.pointer("/Properties/Egress").is_some_and(is_true)
@@ -101,7 +101,7 @@ fn openings(kind: &str, object: &Value) -> BTreeSet<(String, String)> {
 }
 
 fn walk(value: &Value, found: &mut BTreeSet<(String, String)>) {
-    // Whom a statement of a policy lets in is a question of its own, with its effect and its condition.
+    // `iam_policies` handles policy statements, taking effect and condition into account.
     if value.get("Effect").is_some() {
         return;
     }
@@ -120,7 +120,7 @@ fn walk(value: &Value, found: &mut BTreeSet<(String, String)>) {
                 .flatten()
                 .any(|one| EVERYWHERE.iter().any(|all| one == all));
         if everywhere {
-            // With its neighbours: the port that is open is part of what is open.
+            // Include sibling properties, so that opening a different port counts as new exposure.
             found.insert((name.clone(), value.to_string()));
         }
         let opens = OPENS.contains(&name.as_str()) && is_true(inner);

@@ -1,5 +1,5 @@
-//! Who depends on whom in a stack, from its templates before and after, and which other stacks import
-//! what it exports.
+//! Builds a stack's dependency graph from its old and new templates and the importers of its
+//! exports.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,19 +13,19 @@ use crate::targets::cloudformation::template::Filled;
 use crate::targets::cloudformation::template::diff;
 use crate::targets::cloudformation::template::references::references;
 
-/// The edge of a stack that imports; behind the colon the name of the export.
+/// The edge type for an importing stack, followed by a colon and the export name.
 const IMPORT: &str = "import";
-/// The edge of a reference; behind the colon the attribute.
+/// The edge type for a reference, followed by a colon and the attribute, if any.
 const REFERENCE: &str = "reference";
 
-/// The dependences of a stack.
+/// The dependencies within a stack.
 pub(super) struct Graph {
-    /// Sorted; in both graphs at once.
+    /// The edges before and after the change, sorted.
     pub(super) edges: BTreeSet<Edge>,
 }
 
 impl Graph {
-    /// `filled`: the template, and the deployed one, with their values.
+    /// `filled` holds the new and the deployed template, with their parameter values.
     pub(super) fn of(name: &str, stack: &Stack, filled: &[Option<Filled<'_>>; 2]) -> Self {
         let mut found: BTreeMap<(ResourceId, ResourceId, String), [bool; 2]> = BTreeMap::new();
         let deployed = stack.deployed.as_ref().map_or(&Value::Null, |deployed| &deployed.template);
@@ -77,7 +77,7 @@ impl Graph {
                 }
             }
         }
-        // What the change set names as a cause and no template shows.
+        // Add causes that the change set reports but neither template shows.
         let known: BTreeSet<(ResourceId, ResourceId)> =
             found.keys().map(|(from, to, _)| (from.clone(), to.clone())).collect();
         for said in &stack.said {
@@ -106,13 +106,13 @@ impl Graph {
         Self { edges: edges.collect() }
     }
 
-    /// Whether another stack imports something of a resource.
+    /// Whether another stack imports a value from this resource.
     pub(super) fn is_imported(&self, id: &ResourceId) -> bool {
         self.edges.iter().any(|edge| edge.to == *id && edge.by.starts_with(IMPORT))
     }
 
-    /// Whether a resource with code of its own refers to a resource, as those do that empty a bucket
-    /// before it goes.
+    /// Whether a custom resource refers to this resource, as those that empty a bucket before its
+    /// deletion do.
     pub(super) fn is_emptied(&self, id: &ResourceId) -> bool {
         let custom = |kind: &str| {
             kind == "AWS::CloudFormation::CustomResource" || (kind.starts_with("Custom::"))
@@ -125,12 +125,12 @@ fn named(row: &str, part: &str) -> String {
     if part.is_empty() { row.to_owned() } else { format!("{row}:{part}") }
 }
 
-/// Whether an output has this export. Its name may be made of the stack's own.
+/// Whether an output may define this export. The export name can include the stack name.
 pub(super) fn is_named(output: &Value, export: &str, stack: &str) -> bool {
     let Some(name) = output.pointer("/Export/Name") else { return false };
     let written = match name.as_str().or_else(|| name.get("Fn::Sub")?.as_str()) {
         Some(text) => text.replace("${AWS::StackName}", stack),
-        // Made of what is known only to the service: taken for one that may be it.
+        // Only CloudFormation can resolve the name, so assume that it matches.
         None => return true,
     };
     written == export || written.contains("${")

@@ -1,5 +1,5 @@
-//! What policy documents allow that they did not allow before. Any value that reads as one counts,
-//! wherever it stands: there are more properties for them than a table could name.
+//! Finds permissions that IAM policy documents newly grant. Any value shaped like a policy counts,
+//! wherever it appears, because too many properties accept one to list them all.
 //!
 //! Source: IAM User Guide, "IAM JSON policy elements" and the evaluation logic.
 
@@ -13,11 +13,11 @@ use crate::document::effect::{Flag, Step};
 use crate::objects::class::rule_context::Findings;
 use crate::targets::cloudformation::template::diff::STACK_TYPE;
 
-/// Grants that are compared one by one; a document with more counts as the widest there is.
+/// The limit on grants compared individually. A larger policy is treated as allowing everything.
 const MOST: usize = 20_000;
 
-/// One thing that is allowed or denied, of all that a statement says. What cannot be resolved yet
-/// stands as its text: equal only to itself.
+/// One combination that a statement allows or denies. Unresolved values are kept as text and
+/// match only themselves.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Grant {
     principal: String,
@@ -26,20 +26,20 @@ struct Grant {
     condition: String,
 }
 
-/// The grants of all documents of a resource.
+/// The grants from all of a resource's policy documents.
 #[derive(Debug, Default)]
 struct Grants {
     allow: BTreeSet<Grant>,
     deny: BTreeSet<Grant>,
-    /// Statements that allow all but what they name.
+    /// Allow statements that use `NotAction`, `NotResource` or `NotPrincipal`.
     inverse: BTreeSet<String>,
-    /// Policies that the account or AWS keeps.
+    /// Attached customer managed and AWS managed policies.
     managed: BTreeSet<String>,
     many: bool,
 }
 
 pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
-    // What its parameters are for, the resources say.
+    // A stack's parameters are assessed through the resources that use them.
     if look.kind() == STACK_TYPE {
         return;
     }
@@ -54,7 +54,7 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
     let inverse = after.inverse.difference(&before.inverse).next().is_some();
     let managed: Vec<&String> = after.managed.difference(&before.managed).collect();
     let stays = !look.after().is_null();
-    // A policy that goes takes its denials along; what it was attached to stays.
+    // Deleting a policy lifts its denials from whatever it was attached to.
     let lost = before.denies_more_than(&after);
     let detached = look.case.actions == [Step::Delete] && look.kind().contains("Policy");
     if lost && (stays || detached) {
@@ -68,7 +68,7 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
     if !new.is_empty() || inverse || !managed.is_empty() || after.many || unbound {
         flag(Flag::Privilege, "allows what it did not allow");
     }
-    // The policy of a key is about that key alone, and a new one has locked nothing yet.
+    // A key policy applies only to its key, and a new key has not encrypted anything yet.
     let of_new_key = look.kind() == "AWS::KMS::Key" && look.before().is_null();
     let takes_over = inverse
         || after.many
@@ -83,8 +83,8 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
     special(look, out);
 }
 
-/// The resource as it will be. Where a condition names another resource of the stack that has no ARN yet, it has
-/// the reference of the template, so that it still binds.
+/// The resource after the change. If a condition refers to a stack resource that has no ARN yet,
+/// the template's reference is restored so that the condition still restricts the grant.
 fn with_references<'a>(look: &Look<'a>) -> Cow<'a, Value> {
     let resources = look.stack.template.get("Resources");
     let own = resources.and_then(|all| all.get(&look.case.resource.name));
@@ -105,8 +105,8 @@ fn with_references<'a>(look: &Look<'a>) -> Cow<'a, Value> {
     after
 }
 
-/// The policy of an endpoint gives nobody authority: it limits what identities have. The one that AWS
-/// gives it by default allows everything.
+/// Checks a VPC endpoint policy, which grants nothing and only limits existing permissions. The
+/// default policy allows everything.
 ///
 /// Source: AWS PrivateLink Guide, "Control access to VPC endpoints using endpoint policies".
 fn endpoint(before: &Grants, after: &Grants, look: &Look<'_>, out: &mut Findings) {
@@ -119,7 +119,7 @@ fn endpoint(before: &Grants, after: &Grants, look: &Look<'_>, out: &mut Findings
     }
 }
 
-/// Authority that is no policy document.
+/// Flags administrative access that is granted without a policy document.
 fn special(look: &Look<'_>, out: &mut Findings) {
     if look.after().is_null() || look.before() == look.after() {
         return;
@@ -231,7 +231,7 @@ impl Grants {
 }
 
 impl Grant {
-    /// Whether it holds for everything that another one holds for.
+    /// Whether this grant applies to everything that `other` applies to.
     fn covers(&self, other: &Self) -> bool {
         let Self { principal, action, resource, condition } = self;
         (principal == &other.principal || principal == ANYBODY)
@@ -240,8 +240,8 @@ impl Grant {
             && fits(resource, &other.resource)
     }
 
-    /// Whether it suffices to take over: to write what says who may do what, to run code as somebody
-    /// else, or to read what opens the rest.
+    /// Whether it allows privilege escalation: editing permissions, running code as another
+    /// identity, or reading credentials.
     fn escalates(&self) -> bool {
         let every_key = self.resource == "*" || self.resource.ends_with(":key/*");
         if self.action.starts_with("kms:") && !every_key {
@@ -255,7 +255,7 @@ impl Grant {
             || (everywhere && becomes.iter().any(|action| fits(&self.action, action)))
     }
 
-    /// Whether its condition lets in nothing but what is the account's own, or in a network of its own.
+    /// Whether its condition restricts access to this account or one of its networks.
     fn is_bounded(&self, own: &str) -> bool {
         let Ok(Value::Object(condition)) = serde_json::from_str(&self.condition) else {
             return false;
@@ -280,8 +280,8 @@ impl Grant {
         })
     }
 
-    /// Whether it lets the account itself decide, as the policy does that AWS gives a key or a queue by
-    /// default: without another policy, nobody may do anything by it.
+    /// Whether it only delegates to the account, like the default policy of a key or queue. Such a
+    /// grant allows nothing without another policy.
     ///
     /// Source: AWS KMS Developer Guide, "Default key policy".
     fn is_default(&self, own: &str) -> bool {
@@ -291,7 +291,7 @@ impl Grant {
         (name == own || is_root) && !self.action.starts_with("sts:") && self.action != "*"
     }
 
-    /// Whether it is for everybody, or for another account.
+    /// Whether it grants public or cross-account access.
     fn is_foreign(&self, own: &str) -> bool {
         let Some(name) = self.principal.strip_prefix("AWS:") else { return false };
         if name == "*" && self.is_bounded(own) {
@@ -305,7 +305,7 @@ impl Grant {
 
 const ANYBODY: &str = "AWS:*";
 
-/// Keys of a condition that let in one account or one network, in small letters.
+/// Condition keys, in lowercase, that restrict access to one account or network.
 ///
 /// Source: Amazon S3 User Guide, "The meaning of public".
 const BOUNDS: [&str; 9] = [
@@ -320,7 +320,7 @@ const BOUNDS: [&str; 9] = [
     "s3:dataaccesspointaccount",
 ];
 
-/// Services of which everything is enough.
+/// Services for which full access allows privilege escalation.
 const MIGHTY: [&str; 10] = [
     "cloudformation",
     "ec2",
@@ -334,7 +334,7 @@ const MIGHTY: [&str; 10] = [
     "sts",
 ];
 
-/// Actions of which one is enough, in small letters.
+/// Actions, in lowercase, that each allow privilege escalation.
 const TAKES_OVER: [&str; 22] = [
     "iam:addusertogroup",
     "iam:attachgrouppolicy",
@@ -360,7 +360,7 @@ const TAKES_OVER: [&str; 22] = [
     "ssm:startsession",
 ];
 
-/// Whether a policy that AWS keeps suffices to take over.
+/// Whether an AWS managed policy allows privilege escalation.
 fn is_mighty(name: &str) -> bool {
     let name = name.rsplit('/').next().unwrap_or_default().trim_end_matches('"');
     let services =
@@ -371,7 +371,7 @@ fn is_mighty(name: &str) -> bool {
             && services.into_iter().any(|service| name.contains(service)))
 }
 
-/// A value that reads as a policy document, written as an object or as its text.
+/// Parses a policy document given as an object or as a JSON string.
 fn document(value: &Value) -> Option<Cow<'_, Value>> {
     let is = |value: &Value| {
         let statements = value.get("Statement").map(many).unwrap_or_default();
@@ -384,12 +384,12 @@ fn document(value: &Value) -> Option<Cow<'_, Value>> {
     serde_json::from_str(text).ok().filter(is).map(Cow::Owned)
 }
 
-/// The items of a list, or the one value that stands for a list of it.
+/// The items of a list. Any other value is treated as a list of one.
 fn many(value: &Value) -> Vec<&Value> {
     value.as_array().map_or_else(|| vec![value], |items| items.iter().collect())
 }
 
-/// Whether principals are written by their kinds, and not as a function of the template.
+/// Whether an object maps principal types to principals, as opposed to being an intrinsic function.
 fn is_kinds(map: &Map<String, Value>) -> bool {
     let kinds = ["AWS", "Service", "Federated", "CanonicalUser"];
     map.keys().all(|kind| kinds.contains(&kind.as_str()))
@@ -399,8 +399,8 @@ fn atom(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
-/// Whether a pattern with `*` and `?` stands for everything that a text, or another pattern, does.
-/// A function of the template is equal to itself alone.
+/// Whether a pattern with `*` and `?` matches everything that `text`, itself possibly a pattern,
+/// does. An intrinsic function matches only itself.
 fn fits(pattern: &str, text: &str) -> bool {
     if pattern == text || pattern == "*" {
         return true;

@@ -1,4 +1,4 @@
-//! As whom something runs, which secrets it reads, and what decides over what the service accepts.
+//! Flags changes to identities, secret access, and the hooks and macros that control deployments.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use crate::document::effect::{Flag, Step};
 use crate::objects::class::rule_context::Findings;
 use crate::targets::cloudformation::template::unpinned::{dynamic_references, unversioned};
 
-/// Properties that say as whom something runs, or who may become it.
+/// Properties that set the role something runs as, or who may assume it.
 const ROLES: [&str; 8] = [
     "AssumeRolePolicyDocument",
     "ExecutionRoleArn",
@@ -21,7 +21,7 @@ const ROLES: [&str; 8] = [
     "TaskRoleArn",
 ];
 
-/// Types that are an identity, or give one.
+/// Resource types that create or assign an identity.
 const IDENTITIES: [&str; 8] = [
     "AWS::EKS::PodIdentityAssociation",
     "AWS::IAM::AccessKey",
@@ -56,7 +56,7 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
     if admits || rewrites {
         out.flag(Flag::Admission, "stack.admission", "changes what the service accepts or may do");
     }
-    // The service may show what it found there in place of the reference.
+    // The change set may show the resolved value instead of the dynamic reference.
     let [asked, deployed] = look.filled.each_ref().map(|template| {
         let resource = template.as_ref()?.resource(&look.case.resource.name);
         resource.filter(|_| !look.case.resource.namespace.is_empty())
@@ -78,14 +78,14 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// Dynamic references of a text to secrets, without what they take of one.
+/// The dynamic references to secrets in a string.
 fn secrets(text: &str) -> Vec<String> {
     let secret =
         |name: &&str| name.starts_with("secretsmanager:") || name.starts_with("ssm-secure:");
     dynamic_references(text).filter(secret).map(str::to_owned).collect()
 }
 
-/// Every text in a value.
+/// Calls `each` for every string in a value.
 pub(super) fn texts(value: &Value, each: &mut impl FnMut(&str)) {
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) => {}

@@ -1,5 +1,5 @@
-//! What becomes of a resource as a whole: made, removed, replaced, and what the policies of the
-//! templates leave of it.
+//! Classifies the creation, deletion and replacement of resources, taking retention policies into
+//! account.
 //!
 //! Sources: AWS CloudFormation Template Reference, `DeletionPolicy` and `UpdateReplacePolicy` with
 //! their defaults; API Reference, `ResourceChange`.
@@ -17,10 +17,10 @@ use crate::targets::cloudformation::resource_types::{
 };
 use crate::targets::cloudformation::template::diff::STACK_TYPE;
 
-/// What is left of a resource that goes.
+/// What remains after a resource is removed or replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Left {
-    /// All of it, outside of any stack.
+    /// The whole resource, outside any stack.
     All,
     /// A snapshot.
     Snapshot,
@@ -35,7 +35,7 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
     let replaces = look.replacement();
     let action = look.said.map_or("", |said| said.action.as_str());
     if is_nested(look) && look.stack.nested.contains_key(&look.case.resource.name) {
-        // Its resources are changes of their own.
+        // Its resources are listed as separate changes.
         let class = if look.creates() { Class::Additive } else { Class::Mutating };
         return out.add(class, Certainty::Certain, "stack.nested", "has its changes listed");
     }
@@ -56,7 +56,7 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// The stack besides its resources.
+/// Classifies a change to the stack itself.
 fn itself(look: &Look<'_>, out: &mut Findings) {
     let (class, rule, says) = match (look.creates(), look.deletes()) {
         (true, _) => (Class::Additive, "stack.made", ""),
@@ -71,8 +71,8 @@ fn itself(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// Exports that others import, and that a stack has before a change of itself, and not after it. An output can
-/// stay, and its export go or get another name.
+/// Returns the imported exports that a change to the stack removes. This includes outputs that
+/// remain while their export is dropped or renamed.
 pub fn lost_exports<'e>(
     before: &Value,
     after: &Value,
@@ -87,7 +87,7 @@ pub fn lost_exports<'e>(
     exports.iter().filter(|one| has(before, &one.name) && !has(after, &one.name)).collect()
 }
 
-/// What the deployed template leaves of a resource that it drops.
+/// What remains of a removed resource under the deployed `DeletionPolicy`.
 fn left_on_removal(look: &Look<'_>) -> Left {
     let kind = look.kind();
     let said = look.said.map(|said| said.policy.as_str()).unwrap_or_default();
@@ -101,8 +101,8 @@ fn left_on_removal(look: &Look<'_>) -> Left {
     left(if asked.is_empty() { own } else { asked }, kind)
 }
 
-/// What is left of the old one when a resource is replaced: by the new template, which only counts
-/// where the deployed one agrees.
+/// What remains of the old resource after a replacement. The new template's policy counts only if
+/// the deployed template agrees.
 fn left_on_replacement(look: &Look<'_>) -> Left {
     let said = look.said.map(|said| said.policy.as_str()).unwrap_or_default();
     if let Some(policy) = said.strip_prefix("ReplaceAnd") {
@@ -113,7 +113,7 @@ fn left_on_replacement(look: &Look<'_>) -> Left {
     before.max(after)
 }
 
-/// Whether nothing is left of what a resource stores when it is replaced.
+/// Whether replacing the resource destroys its data.
 pub(super) fn is_lost_on_replacement(look: &Look<'_>) -> bool {
     left_on_replacement(look) == Left::Nothing
 }
@@ -278,8 +278,8 @@ fn replaced(look: &Look<'_>, replaces: Replacement, out: &mut Findings) {
     }
 }
 
-/// Whether a replacement that is announced will come: without details the change set is taken at
-/// its word, and with them one must say so of a value that is known.
+/// Whether a reported replacement is certain. A change set without details is trusted; otherwise
+/// some detail must require recreation because of a known value.
 fn is_certain(said: &Said) -> bool {
     said.details.is_empty()
         || said.details.iter().any(|detail| {
@@ -287,7 +287,7 @@ fn is_certain(said: &Said) -> bool {
         })
 }
 
-/// Whether a change is of a stack in the template: what it does is in a change set of its own.
+/// Whether the resource is a nested stack, which has its own change set.
 pub(super) fn is_nested(look: &Look<'_>) -> bool {
     look.kind() == STACK_TYPE && !look.case.resource.namespace.is_empty()
 }

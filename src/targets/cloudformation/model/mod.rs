@@ -1,5 +1,5 @@
-//! Class, certainty and flags of every change of a stack, and who depends on it: from what the
-//! change set says, the two templates, and tables of types. All rules run and the worst counts.
+//! Derives the class, certainty, flags and dependents of each stack change from the change set,
+//! both templates and the resource type tables. All rules run, and the most severe result wins.
 
 mod unpinned_code;
 mod exposure;
@@ -37,7 +37,7 @@ use crate::objects::observed::ObservedChange;
 use crate::objects::validate::{DeriveError, ValidatedChange};
 use crate::target::{self, Basis, Part};
 
-/// See the module.
+/// The target model for CloudFormation stacks.
 #[derive(Debug)]
 pub struct Model;
 
@@ -54,7 +54,7 @@ impl target::Model for Model {
         }
     }
 
-    /// Everything that its rules rest on stands in the stack.
+    /// The rules need nothing but the plan's stack data.
     fn assess(
         &self,
         basis: Basis<'_>,
@@ -67,7 +67,7 @@ impl target::Model for Model {
         }
     }
 
-    /// All at once: the service orders by itself.
+    /// Returns a single wave, because CloudFormation orders the changes itself.
     fn order(&self, changes: &[ValidatedChange<'_>]) -> Result<Vec<Vec<ResourceId>>, DeriveError> {
         Ok(ValidatedChange::at_once(changes))
     }
@@ -103,18 +103,19 @@ impl target::Model for Model {
     }
 }
 
-/// What a change set says of the replacement of a resource.
+/// Whether a change set replaces a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Replacement {
-    /// It is deleted and made anew.
+    /// It is deleted and recreated.
     Yes,
-    /// It depends on a value that is known only later.
+    /// It depends on a value that is known only at deploy time.
     Maybe,
     /// It changes in place.
     No,
 }
 
-/// See [`Replacement`]. A word that is not known counts as not known. `after`: the resource as it will be.
+/// Determines whether a resource is replaced. Unrecognized values give [`Replacement::Maybe`].
+/// `after` is the resource after the change.
 pub(crate) fn replacement(said: &Said, after: &Value) -> Replacement {
     match (said.action.as_str(), said.replacement.as_str()) {
         ("Add" | "Remove", _) | (_, "False" | "") => Replacement::No,
@@ -124,18 +125,18 @@ pub(crate) fn replacement(said: &Said, after: &Value) -> Replacement {
     }
 }
 
-/// One change and what may be known about it.
+/// The input to the rules for one change.
 struct Look<'a> {
     case: &'a Case<'a>,
-    /// What the change set says; `None` for what it does not have.
+    /// The change set's entry; `None` if it omits the resource.
     said: Option<&'a Said>,
-    /// What differs, where both sides are there.
+    /// The changed fields, if the resource exists both before and after.
     changed: &'a [Changed<'a>],
     stack: &'a Stack,
     /// The account that the stack is in.
     account: &'a str,
     graph: &'a Graph,
-    /// The template, and the deployed one, with their values.
+    /// The new and the deployed template, with their parameter values.
     filled: &'a [Option<Filled<'a>>; 2],
 }
 
@@ -152,12 +153,12 @@ impl<'a> Look<'a> {
         self.case.after
     }
 
-    /// The side that is there: as it is, unless it is new.
+    /// The current resource, or the planned one if it is new.
     fn object(&self) -> &'a Value {
         if self.case.before.is_null() { self.case.after } else { self.case.before }
     }
 
-    /// What the change set says of its replacement.
+    /// Whether the change set replaces the resource.
     fn replacement(&self) -> Replacement {
         self.said.map_or(Replacement::No, |said| replacement(said, self.after()))
     }
@@ -171,7 +172,7 @@ impl<'a> Look<'a> {
     }
 }
 
-/// What the rules read of one stack: that of the plan, or one within it.
+/// Rule inputs shared by all changes in one root or nested stack.
 struct Home<'s> {
     stack: &'s Stack,
     graph: Graph,
@@ -192,12 +193,12 @@ impl<'s> Home<'s> {
     }
 }
 
-/// A stack within another one is as bad as the worst that happens in it, so that whoever uses its outputs is
-/// reached.
+/// Raises each nested stack to the most severe class among its changes, so that the blast radius
+/// includes the users of its outputs.
 fn around(cases: &[Case<'_>], judgements: &mut [Assessment]) {
     let mut worst: BTreeMap<String, (Class, Certainty)> = BTreeMap::new();
     for (case, judged) in cases.iter().zip(judgements.iter()) {
-        // Every stack around it.
+        // Visit every enclosing stack.
         let mut home = nested::home(case.resource);
         while nested::is_within(home) {
             let of = worst.entry(home.to_owned()).or_insert((judged.class, judged.certainty));
@@ -224,7 +225,7 @@ fn around(cases: &[Case<'_>], judgements: &mut [Assessment]) {
     }
 }
 
-/// The facts of a stack, and what is thought of each of its changes, in the order of `cases`.
+/// Returns the stack's facts and an assessment of each change, in the order of `cases`.
 fn judge(cases: &[Case<'_>], target: &TargetIdentity, stack: &Stack) -> (Facts, Vec<Assessment>) {
     let account = match target {
         TargetIdentity::Cloudformation { account, .. } => account.as_str(),

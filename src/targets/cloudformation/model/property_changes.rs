@@ -1,5 +1,5 @@
-//! What a resource that stays where it is goes through: the properties that change, each by the
-//! tables, and those whose value matters by what it was and will be.
+//! Classifies in-place updates by looking up each changed property in the tables and, where it
+//! matters, comparing its old and new values.
 
 use std::collections::BTreeSet;
 
@@ -31,7 +31,7 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
         [DataRetention::Unknown] => Some("its type is not known"),
         _ => None,
     };
-    // What a replacement would do is said already, and is no less than this.
+    // `lifecycle` already reports a possible replacement, which is at least as severe.
     let may_be_replaced = look.replacement() == Replacement::Maybe;
     for (at, property) in touched(look) {
         let Some(property) = property else {
@@ -62,12 +62,12 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
     firewall(look, out);
 }
 
-/// What changes, and the property that it belongs to; `None` for what interrupts nothing: tags,
-/// metadata, descriptions, policies, order.
+/// The changed paths, each with its top-level property. The property is `None` for changes that
+/// interrupt nothing: tags, metadata, descriptions, policies and `DependsOn`.
 fn touched(look: &Look<'_>) -> BTreeSet<(Pointer, Option<String>)> {
     let seen = look.changed.iter().map(|changed| changed.pointer.clone());
     let mut places: BTreeSet<Pointer> = seen.collect();
-    // What the change set reports without a difference has an effect that only the service knows.
+    // Include reported paths without a visible difference; only CloudFormation knows their effect.
     for detail in look.said.into_iter().flat_map(|said| &said.details) {
         let known = places.iter().any(|at| at.is_within(&detail.path) || detail.path.is_within(at));
         if !known {
@@ -87,17 +87,17 @@ fn touched(look: &Look<'_>) -> BTreeSet<(Pointer, Option<String>)> {
     places.into_iter().map(|at| (at.clone(), property(&at))).collect()
 }
 
-/// Whether a change of a property interrupts what runs.
+/// Whether changing a property interrupts the running resource.
 fn is_interrupted(look: &Look<'_>, property: &str) -> bool {
     let after = look.after();
     match (look.kind(), property) {
-        // Only where backups begin or end.
+        // Only when backups are turned on or off.
         ("AWS::RDS::DBInstance", "BackupRetentionPeriod") => {
             let none =
                 |side: &Value| number(side.pointer("/Properties/BackupRetentionPeriod")) == Some(0);
             none(look.before()) != none(after)
         }
-        // New instances are started as the update policy says, or when the next one is needed.
+        // Without such an update policy, only instances launched later are affected.
         (
             "AWS::AutoScaling::AutoScalingGroup",
             "LaunchConfigurationName" | "LaunchTemplate" | "MixedInstancesPolicy",
@@ -108,7 +108,7 @@ fn is_interrupted(look: &Look<'_>, property: &str) -> bool {
     }
 }
 
-/// Properties that replace the whole store, which no change set says.
+/// Checks for properties that replace the whole data store, which change sets do not report.
 fn anew(look: &Look<'_>, at: &Pointer, property: &str, out: &mut Findings) {
     let rule = |one: &&Replaces| one.kind == look.kind() && one.property == property;
     let Some(rule) = PROPERTIES.replaces.iter().find(rule) else { return };
@@ -124,7 +124,7 @@ fn anew(look: &Look<'_>, at: &Pointer, property: &str, out: &mut Findings) {
     out.at(at, class, Certainty::Possible, "stack.anew", says);
 }
 
-/// Counts that fall, and switches that are turned.
+/// Checks for reduced counts and disabled settings.
 fn off(look: &Look<'_>, out: &mut Findings) {
     for Switch { kind, property, value: word, effect } in &PROPERTIES.off {
         if *kind != look.kind() {
@@ -164,13 +164,13 @@ fn is_off(value: &Value, word: &str) -> bool {
         || (!word.is_empty() && text == word)
 }
 
-/// A whole number, which templates also write as a text.
+/// Parses an integer, which templates may also write as a string.
 pub(super) fn number(value: Option<&Value>) -> Option<i64> {
     let value = value?;
     value.as_i64().or_else(|| value.as_str()?.parse().ok())
 }
 
-/// Rules of a security group that go: somebody may have come in by them.
+/// Checks for removed security group rules, which clients may rely on.
 fn fewer_rules(look: &Look<'_>, out: &mut Findings) {
     for name in ["SecurityGroupIngress", "SecurityGroupEgress"] {
         let at = Pointer::default().join("Properties").join(name);
@@ -185,7 +185,7 @@ fn fewer_rules(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// A web firewall that blocks what it let through.
+/// Checks for a web ACL that blocks requests it used to allow.
 fn firewall(look: &Look<'_>, out: &mut Findings) {
     if look.kind() != "AWS::WAFv2::WebACL" {
         return;
@@ -197,7 +197,7 @@ fn firewall(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// Where a web firewall blocks.
+/// The paths of a web ACL's blocking actions.
 pub(super) fn blocks(acl: &Value) -> BTreeSet<Pointer> {
     let root = Pointer::default().join("Properties");
     let mut found = BTreeSet::new();
@@ -206,7 +206,7 @@ pub(super) fn blocks(acl: &Value) -> BTreeSet<Pointer> {
     }
     let rules = acl.pointer("/Properties/Rules").and_then(Value::as_array);
     for rule in rules.into_iter().flatten().filter(|rule| rule.pointer("/Action/Block").is_some()) {
-        // By name: the place of a rule in the list is only its order.
+        // Identify rules by name, since their position only sets the order.
         let name = rule.get("Name").and_then(Value::as_str).unwrap_or_default();
         found.insert(root.join("Rules").join(name));
     }

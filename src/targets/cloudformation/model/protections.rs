@@ -1,4 +1,4 @@
-//! Protections that a change takes away or loosens.
+//! Flags changes that remove or weaken a protection.
 //!
 //! Source: the resource schemas of CloudFormation.
 
@@ -11,7 +11,7 @@ use crate::document::ids::Pointer;
 use crate::objects::class::rule_context::Findings;
 use crate::targets::cloudformation::resource_types::is_protected_balancer;
 
-/// Switches that protect while they are on, at any depth.
+/// Properties, at any depth, that protect a resource when enabled.
 const SWITCHES: [&str; 22] = [
     "AtRestEncryptionEnabled",
     "CacheDataEncrypted",
@@ -40,8 +40,8 @@ const SWITCHES: [&str; 22] = [
 /// Longer than any number of days.
 const FOREVER: i64 = i64::MAX;
 
-/// Times and numbers of copies that protect by their size, with what holds where none is given; and whether
-/// what is older goes at once.
+/// Retention periods and counts: the property, its default, and whether lowering it deletes older
+/// data immediately.
 ///
 /// Source: the resource schemas of CloudFormation, the API references of the services.
 const SIZES: [(&str, i64, bool); 15] = [
@@ -62,15 +62,15 @@ const SIZES: [(&str, i64, bool); 15] = [
     ("SnapshotRetentionPeriod", 0, false),
 ];
 
-/// Of these, those that keep everything at this value.
+/// Retention values that mean "keep forever".
 const ENDLESS: [(&str, i64); 2] = [("ManualSnapshotRetentionPeriod", -1), ("RetentionDays", 0)];
 
-/// Of these, those that delete the automatic backups at 0.
+/// Retention properties that delete automated backups when set to 0.
 ///
 /// Source: Amazon RDS User Guide, "Disabling automated backups"; Amazon Redshift likewise.
 const BACKUPS: [&str; 2] = ["AutomatedSnapshotRetentionPeriod", "BackupRetentionPeriod"];
 
-/// Properties that protect by being there.
+/// Properties that protect a resource whenever they are set.
 const PRESENT: [&str; 8] = [
     "BackupPolicy",
     "BucketEncryption",
@@ -82,7 +82,7 @@ const PRESENT: [&str; 8] = [
     "SSESpecification",
 ];
 
-/// Types that watch or protect others.
+/// Resource types that monitor or protect other resources.
 const WATCHERS: [&str; 14] = [
     "AWS::AccessAnalyzer::Analyzer",
     "AWS::Backup::BackupPlan",
@@ -136,7 +136,7 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
             out.flag(Flag::GuardRemoved, RULE, "a protection is taken away or changed");
         }
         for (size, default, expires) in SIZES.into_iter().filter(|(size, ..)| size == name) {
-            // Lustre makes none by itself.
+            // Lustre has no automatic backups by default.
             let none = changed.segments.iter().any(|part| part == "LustreConfiguration");
             let kept = |side: Option<&Value>| match number(side) {
                 Some(given) if ENDLESS.contains(&(size, given)) => FOREVER,
@@ -189,7 +189,7 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// Days until the first object of a bucket expires by its rules.
+/// The shortest expiration, in days, among a bucket's enabled lifecycle rules.
 fn expiry(bucket: &Value) -> i64 {
     let rules =
         bucket.pointer("/Properties/LifecycleConfiguration/Rules").and_then(Value::as_array);

@@ -1,4 +1,4 @@
-//! Start scripts that download code and run it: what runs then is what lies there at that moment.
+//! Detects startup scripts that download and run code, which can change after approval.
 
 use serde_json::Value;
 
@@ -21,7 +21,7 @@ const DOWNLOADS: [&str; 13] = [
     "start-bitstransfer",
 ];
 
-/// Programs that run a file, or what they are given.
+/// Programs that run a file or their input.
 const RUNS: [&str; 17] = [
     "bash",
     "sh",
@@ -42,7 +42,7 @@ const RUNS: [&str; 17] = [
     "start-process",
 ];
 
-/// Whether a script, in whichever pieces the template has it, does both.
+/// Whether a script both downloads and runs code, even if the template splits it into pieces.
 pub(super) fn downloads_and_runs(value: &Value) -> bool {
     let mut script = String::new();
     texts(value, &mut |text| script.push_str(text));

@@ -1,5 +1,5 @@
-//! Which code runs: images, and objects in buckets. What is named without a digest or a version can be
-//! another thing by the time that it is fetched.
+//! Flags images and S3 objects referenced without a digest or version, whose content can change
+//! before it is fetched.
 //!
 //! Source: AWS CloudFormation Template Reference, the properties below.
 
@@ -12,11 +12,11 @@ use crate::document::effect::{Flag, Step};
 use crate::objects::class::rule_context::Findings;
 use crate::targets::cloudformation::template::function;
 
-/// Members that name an image.
+/// Properties that name an image.
 const IMAGES: [&str; 3] = ["Image", "ImageUri", "ImageIdentifier"];
 
-/// Members that say where in a bucket code or a definition lies, each with the members of it that hold
-/// that to one version or content; none where the service has no such member.
+/// Properties that locate code or a definition in S3, each with the fields that can pin its
+/// version or content, if the service has any.
 const PLACES: [(&str, &[&str]); 8] = [
     ("BodyS3Location", &["Version", "ETag", "Etag"]),
     ("Code", &["S3ObjectVersion"]),
@@ -27,10 +27,10 @@ const PLACES: [(&str, &[&str]); 8] = [
     ("SourceBundle", &[]),
     ("StorageLocation", &["ObjectVersion"]),
 ];
-/// Members of such a place that name the object.
+/// The fields of such a location that hold the object key.
 const KEYS: [&str; 3] = ["FileKey", "Key", "S3Key"];
 
-/// Members that are the address of such an object, which has no room for a version.
+/// Properties that hold an S3 URL, which cannot include a version.
 const ADDRESSES: [&str; 5] = [
     "CodeS3Location",
     "DefinitionS3Location",
@@ -39,7 +39,7 @@ const ADDRESSES: [&str; 5] = [
     "ScriptLocation",
 ];
 
-/// What is named so that it can become another thing.
+/// The kind of code that is not pinned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Loose {
     Image,
@@ -56,7 +56,7 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
         let is_known = known.contains(&one);
         match one.0 {
             Loose::Image if !is_known => out.flag(Flag::UnpinnedImage, "stack.image", ""),
-            // Whatever is recreated reads its code again, from where it read it before.
+            // A recreated resource fetches its code again, even if the location is unchanged.
             Loose::Object if !is_known || anew => {
                 let says = "runs what lies in a bucket, without a version";
                 out.flag(Flag::UnpinnedImage, "stack.code", says);
@@ -70,7 +70,7 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-/// Everything loose in a value, each with its text.
+/// Collects all unpinned references in a value, each with its text.
 fn visit(value: &Value, found: &mut BTreeSet<(Loose, String)>) {
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
@@ -88,7 +88,7 @@ fn visit(value: &Value, found: &mut BTreeSet<(Loose, String)>) {
     }
 }
 
-/// What a value may be, where only the service knows which condition holds.
+/// The possible values of an `Fn::If` that only CloudFormation can resolve.
 fn branches(value: &Value) -> Vec<&Value> {
     match function(value) {
         Some(("Fn::If", Value::Array(parts))) => parts.iter().skip(1).flat_map(branches).collect(),
@@ -96,7 +96,7 @@ fn branches(value: &Value) -> Vec<&Value> {
     }
 }
 
-/// Whether a member names something loose.
+/// Classifies a property that refers to unpinned code.
 fn named(name: &str, value: &Value) -> Option<Loose> {
     if name.starts_with("UserData") {
         return script::downloads_and_runs(value).then_some(Loose::Script);
@@ -112,14 +112,14 @@ fn named(name: &str, value: &Value) -> Option<Loose> {
     }
     let (_, versions) = PLACES.iter().find(|(place, _)| *place == name)?;
     let is_place = KEYS.iter().any(|key| value.get(key).is_some());
-    // An object of a bucket without versions has the version "null", and is overwritten.
+    // Objects in an unversioned bucket have the version "null" and can be overwritten.
     let holds = |version: &Value| !version.is_null() && *version != "" && *version != "null";
     let pinned = versions.iter().any(|version| value.get(version).is_some_and(holds));
     let by_hash = || KEYS.iter().filter_map(|key| value.get(key)).any(is_named_by_hash);
     (is_place && !pinned && !by_hash()).then_some(Loose::Object)
 }
 
-/// Whether an object is named by the hash of what it holds, as CDK and `sam package` name it.
+/// Whether an object is named after its content hash, as with CDK and `sam package`.
 fn is_named_by_hash(value: &Value) -> bool {
     let text = value.to_string();
     let mut words = text.split(|c: char| !c.is_ascii_alphanumeric());

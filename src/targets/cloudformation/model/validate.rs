@@ -1,6 +1,5 @@
-//! Of a stack the changes are what its change set says, and what the templates say beyond it. What
-//! can be held against both is: nothing is left out, nothing is made up, what is sent is what the
-//! operation asks for, and no secret stands in it.
+//! Validates a stack's changes against its change set and templates: no change is missing or
+//! invented, the request matches the operation, and all secrets are masked.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +24,7 @@ use crate::targets::cloudformation::template::secrets::Secrets;
 use crate::targets::cloudformation::template::unpinned;
 use crate::targets::cloudformation::template::unpinned::Unpinned;
 
-/// Pairs the changes of a stack with its one operation and settles what follows.
+/// Validates a stack's changes against its single operation and computes the derived fields.
 pub(super) fn settle<'s>(
     proposal: &Proposal,
     target: &TargetIdentity,
@@ -37,7 +36,7 @@ pub(super) fn settle<'s>(
     };
     let refuse = |message: String| Err(wrong(operation, &message));
     let Action::Stack(body) = &operation.action else {
-        return refuse("a target of stacks takes `stack` alone".to_owned());
+        return refuse("a CloudFormation target accepts only `stack` operations".to_owned());
     };
     let TargetIdentity::Cloudformation { stack: name, .. } = target else {
         return Err(DeriveError::Target);
@@ -48,7 +47,7 @@ pub(super) fn settle<'s>(
         let home = Home::of(operation, place)?;
         shown(operation, place.stack, &home.secrets)?;
         if homes.insert(place.name(), home).is_some() {
-            return refuse(format!("{} stands twice in it", place.name()));
+            return refuse(format!("{} appears twice", place.name()));
         }
     }
     asked(operation, body, name, stack)?;
@@ -75,18 +74,18 @@ pub(super) fn settle<'s>(
     }
     let missing = |home: Home<'_>| home.left.into_iter().chain(home.unsaid.into_keys()).next();
     match homes.into_values().find_map(missing) {
-        Some(id) => Err(DeriveError::Stack(format!("{id} changes, and the plan does not say it"))),
+        Some(id) => Err(DeriveError::Stack(format!("{id} changes, but the plan omits it"))),
         None => Ok(settled),
     }
 }
 
-/// A stack that changes, or one within it, and what is still to be found among the changes.
+/// The changes that the plan must contain for one root or nested stack.
 struct Home<'s> {
     name: &'s str,
     stack: &'s Stack,
     secrets: Secrets<'s>,
     said: BTreeMap<ResourceId, &'s Said>,
-    /// What the change set says, and no change was yet.
+    /// Change set entries not yet matched to a change.
     left: BTreeSet<ResourceId>,
     unsaid: BTreeMap<ResourceId, TemplateChange>,
 }
@@ -98,16 +97,16 @@ impl<'s> Home<'s> {
         let in_order = stack.said.is_sorted_by(|a, b| a.resource < b.resource)
             && stack.exports.is_sorted_by(|a, b| a.name < b.name);
         if !in_order {
-            return refuse("what is said of it is not in order, or stands twice");
+            return refuse("its change set entries or exports are unsorted or duplicated");
         }
-        // Of the outermost, the operation is asked.
+        // The root template is checked together with the operation.
         let inner = Some(&stack.template).filter(|_| nested::is_within(name));
         if let Some(floating) = inner.and_then(|inner| unpinned::floating(inner).into_iter().next())
         {
             return Err(later(operation, floating));
         }
         if !stack.said.iter().all(|said| is_listed(stack, said)) {
-            return refuse("the plan does not say what becomes of a stack within it");
+            return refuse("the plan omits the changes to a nested stack");
         }
         let known = |logical: &String| {
             let plain = logical.bytes().all(|letter| letter.is_ascii_alphanumeric());
@@ -116,7 +115,7 @@ impl<'s> Home<'s> {
             plain && sides.any(|side| nested::declared(side).any(|one| one == logical))
         };
         if !stack.nested.keys().all(known) {
-            return refuse("a stack within it is in no template of it");
+            return refuse("a nested stack is not declared in either template");
         }
         let said: BTreeMap<ResourceId, &Said> =
             stack.said.iter().map(|said| (said.resource.clone(), said)).collect();
@@ -132,7 +131,7 @@ impl<'s> Home<'s> {
     }
 }
 
-/// Whether a plan has both sides of a stack within another one, as far as the change set has them.
+/// Whether the plan has a nested stack's old and new templates, as its action requires.
 fn is_listed(stack: &Stack, said: &Said) -> bool {
     if said.resource.kind != STACK_TYPE {
         return true;
@@ -143,13 +142,13 @@ fn is_listed(stack: &Stack, said: &Said) -> bool {
         .map(|inner| (inner.deployed.is_some(), !inner.template.is_null()));
     match said.action.as_str() {
         "Add" => sides == Some((false, true)),
-        // One that is retained does not change.
+        // A retained stack does not change.
         "Remove" => sides.is_none_or(|sides| sides == (true, false)),
         _ => sides == Some((true, true)),
     }
 }
 
-/// Whether the stack that is sent is the one that the operation asks for.
+/// Checks that the stack to be deployed matches the operation.
 fn asked(
     operation: &Operation,
     body: &StackBody,
@@ -181,7 +180,7 @@ fn asked(
                 let named = given.and_then(|given| given.pointer("/$secret/name")?.as_str());
                 name.is_ok_and(|name| named == Some(name.as_str()))
             }
-            // Null keeps what is there.
+            // Null keeps the previous value.
             None => given == Some(value) || (value.is_null() && given.is_some()),
         };
         if !same {
@@ -196,7 +195,7 @@ fn later(operation: &Operation, floating: Unpinned) -> DeriveError {
     DeriveError::Unpinned { operation, message, instead: floating.instead }
 }
 
-/// Whether no secret stands in what is sent, nor in what is deployed.
+/// Checks that secrets are masked in the new and deployed templates and parameters.
 fn shown(operation: &Operation, stack: &Stack, secrets: &Secrets<'_>) -> Result<(), DeriveError> {
     let sides = [
         Some((&stack.template, &stack.parameters)),
@@ -221,7 +220,7 @@ fn unmasked(operation: &Operation, what: &str) -> DeriveError {
     wrong(operation, &format!("{what} holds a secret value, and a plan holds masks only"))
 }
 
-/// The places of a change that hold secrets, each of them masked.
+/// Returns the paths of a change's secrets, checking that each is masked.
 fn hidden(
     operation: &Operation,
     seen: &ObservedChange,
@@ -239,31 +238,31 @@ fn hidden(
     Ok(found.into_iter().collect())
 }
 
-/// What no change of a stack has, and what each has to keep.
+/// Checks the invariants that hold for every stack change.
 fn plain(operation: &Operation, seen: &ObservedChange) -> Result<(), DeriveError> {
     let id = seen.resource.id();
     let refuse = |message: &str| Err(wrong(operation, &format!("{id}: {message}")));
     if !seen.force.is_empty() || !seen.without_effect.is_empty() {
-        return refuse("a stack has no fields that others hold");
+        return refuse("a stack has no field managers");
     }
     let physical = seen.guard.get("physicalId").is_some_and(|id| !id.is_empty());
     let guarded = seen.guard.is_empty() || (physical && seen.guard.len() == 1);
     if !guarded || (seen.before.is_null() && physical) {
-        return refuse("`guard` names another thing than the resource that is there");
+        return refuse("`guard` does not match the existing resource");
     }
     if let Some(path) = seen.unknown.iter().find(|at| seen.after.pointer(at.as_str()).is_some()) {
-        return refuse(&format!("{path} is set, and `unknown` says that it is left open"));
+        return refuse(&format!("{path} is set, but is listed in `unknown`"));
     }
     for object in [&seen.before, &seen.after] {
         let kind = object.get("Type").and_then(Value::as_str);
         if !object.is_null() && kind != Some(&seen.resource.kind) {
-            return refuse("its type is another one than that of the change");
+            return refuse("its type does not match the change");
         }
     }
     Ok(())
 }
 
-/// One resource of the change set.
+/// Validates a change that the change set reports.
 fn of_change_set<'s>(
     operation: &Operation,
     seen: &'s ObservedChange,
@@ -281,10 +280,10 @@ fn of_change_set<'s>(
         "Add" => !there && stays,
         "Remove" => there && !stays,
         "Modify" | "Dynamic" => there && stays,
-        _ => return refuse("no plan can show its action"),
+        _ => return refuse("its action is not supported"),
     };
     if !fits {
-        return refuse("`before` and `after` are not what its action makes of it");
+        return refuse("`before` and `after` do not match its action");
     }
     let replaces = replacement(said, &seen.after);
     let actions = match said.action.as_str() {
@@ -297,9 +296,9 @@ fn of_change_set<'s>(
     let paths = paths.filter(|detail| !detail.recreation.is_empty());
     let paths: BTreeSet<Pointer> = paths.map(|detail| detail.path.clone()).collect();
     let consent = match replaces {
-        // The old revision stays as it is for whoever runs it.
+        // The old revision remains available to anything that still runs it.
         Replacement::Yes => !resource_types::is_revision(&seen.resource.kind),
-        // Nothing is lost with such a type, and many a deployment may replace one.
+        // Stateless types lose nothing, and many routine deployments may replace one.
         Replacement::Maybe => !resource_types::is_stateless(&seen.resource.kind),
         Replacement::No => false,
     };
@@ -322,7 +321,7 @@ fn of_change_set<'s>(
             held()
         }
         true => seen.preview.clone(),
-        // Nothing can be applied of a plan with one, whatever the reason was.
+        // A blocked change makes the whole plan unappliable, so its reason needs no check.
         false if shown == PreviewState::Blocked => seen.preview.clone(),
         false => return refuse("`preview` does not fit what the change set says"),
     };
@@ -331,7 +330,7 @@ fn of_change_set<'s>(
     Ok(ValidatedChange { preview, replace_paths, ..of(operation, seen, actions) })
 }
 
-/// One difference that is in no change set.
+/// Validates a template difference that the change set omits.
 fn of_templates<'s>(
     operation: &Operation,
     seen: &'s ObservedChange,
@@ -349,12 +348,12 @@ fn of_templates<'s>(
     };
     let fits = match seen.preview.state {
         PreviewState::Local => seen.preview.because == because,
-        // The service sees nothing to do, and so will not do it.
+        // CloudFormation sees no difference, so it will not make the change.
         PreviewState::Blocked => true,
         PreviewState::Server | PreviewState::Deferred | PreviewState::Unpreviewable => false,
     };
     if !fits {
-        let message = format!("{id}: `preview` does not fit what the change set does not say");
+        let message = format!("{id}: `preview` is invalid for a change that the change set omits");
         return Err(wrong(operation, &message));
     }
     told(operation, &seen.preview)?;
@@ -365,19 +364,19 @@ fn of_templates<'s>(
     })
 }
 
-/// The preview of a deletion that the service refuses.
+/// The preview of a deletion blocked by deletion protection.
 fn held() -> Preview {
     let because = "it is protected from deletion; first turn that off in a plan of its own";
     Preview { state: PreviewState::Blocked, because: because.into(), by: String::new() }
 }
 
-/// Whether a preview says why where it must, and only there.
+/// Checks that a preview has a reason if and only if it needs one.
 fn told(operation: &Operation, preview: &Preview) -> Result<(), DeriveError> {
     let Preview { state, because, by } = preview;
     let server = *state == PreviewState::Server;
     match because.is_empty() == server && by.is_empty() {
         true => Ok(()),
-        false => Err(wrong(operation, "`preview` does not say why, or says it without need")),
+        false => Err(wrong(operation, "`preview` has a missing or unexpected reason")),
     }
 }
 

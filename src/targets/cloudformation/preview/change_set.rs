@@ -1,15 +1,14 @@
-//! A change set that was made here: it is executed or deleted, and with it the empty stack that it
-//! has made. Whoever forgets it deletes it.
+//! Ensures that every change set Countersign creates is either executed or deleted.
 
 use std::time::{Duration, Instant};
 
 use crate::targets::cloudformation::client::{Failure, Service};
 
-/// How long the service may take to delete change sets within one, and the pause between two looks.
+/// How long to wait for nested change sets to be deleted.
 const SLOW: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// See the module.
+/// Deletes a change set on drop, along with the empty stack that it created.
 #[derive(Debug)]
 pub struct Made {
     service: Service,
@@ -17,7 +16,7 @@ pub struct Made {
     stack_id: String,
     /// Whether there was no stack before.
     new: bool,
-    /// Whether it has change sets within it, which the service deletes after it has answered.
+    /// Whether it has nested change sets, which CloudFormation deletes asynchronously.
     nests: bool,
     open: bool,
 }
@@ -42,20 +41,20 @@ impl Made {
         &self.stack_id
     }
 
-    /// Whether the stack is made with it.
+    /// Whether the change set creates the stack.
     pub fn is_new(&self) -> bool {
         self.new
     }
 
-    /// It was executed, or nobody knows: it is left alone.
+    /// Leaves the change set in place, because it was or may have been executed.
     pub fn spent(mut self) {
         self.open = false;
     }
 
-    /// Deletes it.
+    /// Deletes the change set.
     ///
     /// # Errors
-    /// [`Failure`]: it may still be there.
+    /// [`AwsError`]. The change set may still exist.
     pub fn delete(mut self) -> Result<(), Failure> {
         self.open = false;
         self.clear()
@@ -78,7 +77,7 @@ impl Made {
 impl Drop for Made {
     fn drop(&mut self) {
         if self.open {
-            // An error is on its way already; the next plan of this stack deletes what is left.
+            // An error is already being returned, and the stack's next plan cleans up leftovers.
             let _left = self.clear();
         }
     }

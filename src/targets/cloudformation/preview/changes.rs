@@ -1,4 +1,4 @@
-//! What a change set says, as a plan holds it: each resource before and after, and why it changes.
+//! Converts a change set to observed changes: each resource before and after, and why it changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,20 +18,20 @@ use crate::targets::cloudformation::client::{Reason, ResourceChange};
 use crate::targets::cloudformation::template::Filled;
 use crate::targets::cloudformation::template::diff;
 
-/// What the service writes for a value that it will know only later.
+/// CloudFormation's placeholder for a value that is known only at deploy time.
 pub(super) const LATER: &str = "{{changeSet:KNOWN_AFTER_APPLY}}";
 
-/// A change set in the terms of a plan.
+/// A change set converted for a plan.
 #[derive(Default)]
 pub(super) struct Told {
     pub(super) said: Vec<Said>,
     pub(super) changes: Vec<ObservedChange>,
     pub(super) unresolved: BTreeSet<String>,
-    /// Stacks in the stack that come, stay or go.
+    /// Nested stacks that are created, updated or deleted.
     pub(super) inner: Vec<Inner>,
 }
 
-/// What a change set says of a stack: those in `identity`, `stack` with everything but the changes.
+/// Converts the change set of the stack `identity`. `stack` is complete except for its changes.
 pub(super) fn told(
     identity: &TargetIdentity,
     mask: &Mask<'_>,
@@ -89,8 +89,8 @@ pub(super) fn told(
     Ok(told)
 }
 
-/// A resource as the change set shows it, with those attributes of the template that it leaves out;
-/// and whether the service showed all that it meant to.
+/// Returns the change set's view of a resource, with omitted attributes filled in from the
+/// template. The flag is `false` if CloudFormation truncated the resource.
 fn object(resource: &ResourceRef, text: Option<&str>, asked: Option<Value>) -> (Value, bool) {
     let asked = match asked {
         Some(Value::Object(asked)) => asked,
@@ -107,8 +107,8 @@ fn object(resource: &ResourceRef, text: Option<&str>, asked: Option<Value>) -> (
     (Value::Object(object), whole)
 }
 
-/// Takes out what the service will know only later, and names it. An item of a list takes the list
-/// with it: the others would stand elsewhere without it.
+/// Removes values that are known only at deploy time and adds their paths to `unknown`. A list with
+/// an unknown item is removed whole, because the other items' indices would shift.
 fn without_later(value: &mut Value, at: &Pointer, unknown: &mut BTreeSet<Pointer>) -> bool {
     match value {
         Value::String(text) => text.contains(LATER),

@@ -1,5 +1,5 @@
-//! The way to the account of one target, walked at the first need and never to another account; and
-//! the change set that an apply is going to execute.
+//! Connects lazily to a target's pinned account, and holds the change set that an apply will
+//! execute.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -13,10 +13,10 @@ use crate::custody::vault::Vault;
 use crate::document::ids::Label;
 use crate::targets::cloudformation::client::{Access, Failure, Identity, Service, StackNow};
 
-/// Age of a change set of this program that nobody can be reading any more.
+/// The age at which one of Countersign's change sets can no longer be in use.
 const LEFT_OVER: Duration = Duration::from_secs(15 * 60);
 
-/// How to reach the stacks of a target, and what may be said of their secrets.
+/// A lazy connection to a target's stacks, with the vault that redacts their secrets.
 #[derive(Debug)]
 pub struct Reach {
     access: Access,
@@ -31,7 +31,7 @@ pub struct Reach {
     seen: Mutex<String>,
 }
 
-/// A connection whose account is the one that is pinned.
+/// A connection verified to belong to the pinned account.
 #[derive(Debug)]
 pub struct Here {
     /// The connection.
@@ -41,8 +41,8 @@ pub struct Here {
 }
 
 impl Reach {
-    /// The way by `access` to the target of this name. Nothing is sent yet. Whoever waits asks
-    /// `interrupted` whether to stop.
+    /// Creates the connector for `target` without sending anything. Setting `interrupted` cancels
+    /// any wait.
     pub fn new(access: Access, target: Label, vault: Vault, interrupted: Arc<AtomicBool>) -> Self {
         Self {
             access,
@@ -58,22 +58,20 @@ impl Reach {
         }
     }
 
-    /// The same way; change sets of this program that are older than this are deleted (else: a
-    /// quarter of an hour).
+    /// Sets the age at which Countersign's leftover change sets are deleted (default: 15 minutes).
     #[must_use]
     pub fn cleaning_after(self, left_over: Duration) -> Self {
         Self { left_over, ..self }
     }
 
-    /// The same way, walked at this time: by it a look that makes no change set knows which ones are
-    /// left over. Without it, such a look deletes none.
+    /// Sets the current time. A preview that creates no change set needs it to recognize leftover
+    /// ones, and otherwise deletes none.
     #[must_use]
     pub fn at(self, now: Instant) -> Self {
         Self { now: Some(now), ..self }
     }
 
-    /// The same way; the change set of an observation is kept, to be executed. It is deleted with
-    /// this value if it is not.
+    /// Keeps each observation's change set for execution. An unused one is deleted on drop.
     #[must_use]
     pub fn keeping(self) -> Self {
         Self { keeps: true, ..self }
@@ -89,7 +87,7 @@ impl Reach {
         &self.vault
     }
 
-    /// The connection to the account of this target: made at the first call.
+    /// Returns the connection to the target's account, connecting on first use.
     ///
     /// # Errors
     /// [`ObserveError`].
@@ -100,8 +98,8 @@ impl Reach {
         }
     }
 
-    /// The same, and the stack of this name, `None` if there is none. Whose account it is, the ARN of
-    /// the stack says; who asks is asked only where there is no stack.
+    /// Connects and looks up a stack; `None` if it does not exist. STS is called only if the
+    /// stack's ARN does not already confirm the account.
     pub(super) fn stack(
         &self,
         target: &CloudformationTarget,
@@ -129,7 +127,7 @@ impl Reach {
         service.map_err(|error| ObserveError::Connect(Box::new(error)))
     }
 
-    /// A connection whose account is known by asking who asks.
+    /// Checks through STS that the credentials belong to the pinned account.
     fn asked(
         &self,
         service: Service,
@@ -149,22 +147,22 @@ impl Reach {
         Ok(self.here.get_or_init(|| Here { service, partition }))
     }
 
-    /// The change set of the last observation, to be executed; `None` if none was kept.
+    /// Takes the last observation's change set for execution; `None` if none was kept.
     pub fn take(&self) -> Option<Made> {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
-    /// When the stack had changed last as it was observed last; empty if there was none.
+    /// The stack's update time at the last observation; empty if there was no stack.
     pub fn seen(&self) -> String {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Remembers that.
+    /// Records the stack's update time.
     pub(super) fn saw(&self, changed: &str) {
         changed.clone_into(&mut self.seen.lock().unwrap_or_else(PoisonError::into_inner));
     }
 
-    /// Keeps a change set, or deletes it and says how that went. One that was kept before goes.
+    /// Keeps a change set in place of the previous one, or deletes it if it will not be executed.
     pub(super) fn keep(&self, made: Made) -> Result<(), ObserveError> {
         if !self.keeps {
             return made.delete().map_err(|failure| self.failed(failure));
@@ -173,13 +171,13 @@ impl Reach {
         Ok(())
     }
 
-    /// How old a change set is that is deleted as left over; `None`: this look deletes none.
+    /// The age at which leftover change sets are deleted; `None` disables cleanup.
     pub(super) fn left_over(&self) -> Option<Duration> {
-        // Whoever applies has planned before, and is waited for.
+        // Planning has already cleaned up, so do not slow down the apply.
         (!self.keeps).then_some(self.left_over)
     }
 
-    /// What time it is, where that is known.
+    /// The current time, if set.
     pub(super) fn now(&self) -> Option<Instant> {
         self.now
     }
@@ -188,12 +186,12 @@ impl Reach {
         self.interrupted.load(Ordering::SeqCst)
     }
 
-    /// The error for a request that gave nothing, without what may not be shown.
+    /// Wraps a request error, redacting secrets.
     pub(super) fn failed(&self, failure: Failure) -> ObserveError {
         ObserveError::Failure(Box::new(self.filtered(failure)))
     }
 
-    /// A failure without what may not be shown.
+    /// Redacts secrets from a request error.
     pub fn filtered(&self, failure: Failure) -> Failure {
         let message = self.vault.filter(&failure.message);
         Failure { message, ..failure }

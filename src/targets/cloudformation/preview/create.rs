@@ -1,4 +1,4 @@
-//! The change set that says what would happen: made, waited for, and deleted again or kept.
+//! Creates the change set for a preview, waits for it, and cleans up leftover change sets.
 
 use std::time::{Duration, Instant};
 
@@ -19,23 +19,22 @@ use crate::targets::cloudformation::client::{
 };
 use crate::targets::cloudformation::template::nested;
 
-/// How the names of all change sets of this program begin.
+/// The name prefix of all change sets that Countersign creates.
 pub(super) const PREFIX: &str = "countersign-";
-/// How long a change set is waited for.
+/// How long to wait for a change set.
 const SLOW: Duration = Duration::from_secs(10 * 60);
-/// The first pause between two looks at it, and the longest.
+/// The initial and maximum polling intervals.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(3));
-/// Bytes of a template that a request takes, and that the service reads from a bucket.
+/// CloudFormation's size limits for inline templates and for templates in S3.
 const MOST: usize = 51_200;
 const MOST_IN_A_BUCKET: usize = 1 << 20;
-/// What the service says where there is nothing to do: it has no code for that.
+/// Messages that mean "no changes". CloudFormation has no error code for this.
 const NOTHING: [&str; 2] = ["didn't contain changes", "No updates are to be performed"];
 
-/// What the service says; `None` where it sees nothing to do.
+/// The change set; `None` if CloudFormation finds no changes.
 pub(super) type Answer = Option<ChangeSet>;
 
-/// Has the service say what it would do. The change set is there until it is let go: those of stacks within the
-/// stack go with it.
+/// Previews an operation. The change set and its nested ones exist until the guard is dropped.
 pub(super) fn preview(
     operation: &Operation,
     body: &StackBody,
@@ -61,7 +60,7 @@ pub(super) fn preview(
     Ok((Some(found), Some(made)))
 }
 
-/// Why a change set failed: where that of a stack within the stack did, what that one says.
+/// Returns why a change set failed, following references to failed nested change sets.
 fn cause(service: &Service, failed: &ChangeSet) -> String {
     let (mut reason, mut seen) = (failed.reason.clone(), vec![failed.id.clone()]);
     loop {
@@ -76,7 +75,7 @@ fn cause(service: &Service, failed: &ChangeSet) -> String {
     }
 }
 
-/// Has the service run the macros of a template, and gives what they make of it.
+/// Asks CloudFormation to run a template's macros and returns the expanded template.
 pub(super) fn expand(
     operation: &Operation,
     body: &StackBody,
@@ -98,18 +97,18 @@ pub(super) fn expand(
         Ok(text) => parsed(&text),
         Err(failure) if failure.why == Why::Denied => Err(reach.failed(failure)),
         Err(_) => refuse(
-            "the service does not give back what the macros make of the template: write the resources that they make, without `Transform`"
+            "CloudFormation did not return the expanded template; declare the resources directly, without `Transform`"
                 .to_owned(),
         ),
     }
 }
 
-/// That the service refuses something, with what to do where its own words do not say it.
+/// Formats a rejection by CloudFormation, adding a hint if its message lacks one.
 pub(super) fn refusal(reason: &str) -> String {
     let first = if reason.contains("No export named") {
         "; apply the stack that exports it first"
     } else if reason.contains("is not a valid S3 Uri") {
-        "; upload the code first, and plan what that gives: `aws cloudformation package`"
+        "; upload the code first, then plan the resulting template: `aws cloudformation package`"
     } else {
         ""
     };
@@ -121,7 +120,7 @@ pub(super) fn is_nothing(found: &ChangeSet) -> bool {
     found.status == "FAILED" && NOTHING.iter().any(|text| found.reason.contains(text))
 }
 
-/// Makes a change set, and waits for what it says.
+/// Creates a change set and waits until it is ready.
 fn make(
     operation: &Operation,
     body: &StackBody,
@@ -133,17 +132,17 @@ fn make(
         |message: String| Err(ObserveError::Operation { operation: operation.id.clone(), message });
     let template = canonical::to_jcs(&body.template).ok().map(String::from_utf8);
     let Some(Ok(template)) = template else {
-        return refuse("the template has no canonical text".to_owned());
+        return refuse("the template cannot be encoded as canonical JSON".to_owned());
     };
     let (size, mut url) = (template.len(), String::new());
     if size > MOST {
         let said = format!("the template has {size} bytes as compact JSON");
         if size > MOST_IN_A_BUCKET {
-            return refuse(format!("{said}, and the service takes {MOST_IN_A_BUCKET}; split it"));
+            return refuse(format!("{said}, but CloudFormation accepts at most {MOST_IN_A_BUCKET}; split it"));
         }
         let Some(bucket) = &wanted.bucket else {
             return refuse(format!(
-                "{said}, and a request takes {MOST}; name a `bucket` for it in countersign.toml"
+                "{said}, but the inline limit is {MOST}; name a `bucket` for it in countersign.toml"
             ));
         };
         let uploaded = here.service.preview().upload(bucket, &template);
@@ -171,7 +170,7 @@ fn make(
         rollback: wanted.rollback.clone(),
         tags: wanted.tags.clone(),
         nested: nests,
-        // Of an update it is said when it is executed.
+        // For an update, this is set at execution time.
         on_failure: match (now, express) {
             (None, None) => wanted.on_failure.to_owned(),
             _ => String::new(),
@@ -183,7 +182,7 @@ fn make(
         Ok(created) => created,
         Err(failure) => {
             if now.is_none() || failure.why == Why::Unanswered {
-                // It may have been made all the same. What went wrong says more than what is left.
+                // It may have been created anyway. The original error matters more than cleanup.
                 let _left = clear(&here.service, &body.name, &name);
             }
             return refused(failure, reach, refuse);
@@ -200,18 +199,18 @@ fn make(
     Ok((made, found))
 }
 
-/// Of an express operation: whether what was done stays where something fails.
+/// For an express deployment, whether rollback is disabled.
 fn express(wanted: &Wanted) -> Option<bool> {
     (wanted.deployment_mode == "EXPRESS").then_some(wanted.on_failure == "DO_NOTHING")
 }
 
-/// Why a change set is not what was asked for, or nothing that a plan can show.
+/// Explains how a change set differs from the request or cannot be represented in a plan.
 fn other(found: &ChangeSet, wanted: &Wanted) -> Option<String> {
     let express = express(wanted);
     if found.mode != wanted.deployment_mode || express.is_some_and(|keeps| found.keeps != keeps) {
         let (mode, keeps) = (&found.mode, if found.keeps { "without a" } else { "with" });
         return Some(format!(
-            "the service would deploy in mode {mode}, {keeps} rollback, and was asked for another"
+            "the service would deploy in mode {mode}, {keeps} rollback, which is not what was requested"
         ));
     }
     if found.imports {
@@ -220,11 +219,11 @@ fn other(found: &ChangeSet, wanted: &Wanted) -> Option<String> {
     unsupported(found)
 }
 
-/// What a change set would do that no plan can show.
+/// Describes the first action in a change set that a plan cannot represent.
 pub(super) fn unsupported(found: &ChangeSet) -> Option<String> {
     let what = |action: &str| match action {
         "Import" => Some("import it into the stack"),
-        "SyncWithActual" => Some("set back what has drifted"),
+        "SyncWithActual" => Some("revert its drift"),
         _ => None,
     };
     found.changes.iter().find_map(|change| {
@@ -233,7 +232,7 @@ pub(super) fn unsupported(found: &ChangeSet) -> Option<String> {
     })
 }
 
-/// Why no change set was made.
+/// Converts a failed `CreateChangeSet` request to an error.
 fn refused(
     failure: Failure,
     reach: &Reach,
@@ -258,7 +257,7 @@ fn refused(
     }
 }
 
-/// Deletes a change set of which nobody said that it was made, and the empty stack of it.
+/// Deletes a change set whose creation was never confirmed, and its empty stack.
 fn clear(service: &Service, stack: &str, name: &str) -> Result<(), Failure> {
     let Some(stack) = service.stack(stack)? else { return Ok(()) };
     for one in service.change_sets(&stack.id)? {
@@ -269,7 +268,7 @@ fn clear(service: &Service, stack: &str, name: &str) -> Result<(), Failure> {
     service.preview().delete_empty(&stack.id).map(|_| ())
 }
 
-/// The change set once it is there.
+/// Polls until the change set is ready or has failed.
 pub(super) fn wait(service: &Service, id: &str, reach: &Reach) -> Result<ChangeSet, ObserveError> {
     let (since, (mut pause, longest)) = (Instant::now(), PAUSES);
     loop {
@@ -289,8 +288,7 @@ pub(super) fn wait(service: &Service, id: &str, reach: &Reach) -> Result<ChangeS
     }
 }
 
-/// Deletes what earlier runs were killed before they could delete it. How old it is, the service's
-/// own clock says.
+/// Deletes change sets left by runs that were killed. Age is measured by CloudFormation's clock.
 fn clean(service: &Service, (stack, own): (&str, &str), left_over: Duration) {
     let Ok(mut listed) = service.change_sets(stack) else { return };
     let Some(now) = listed.iter().find(|one| one.name == own).map(|one| one.created) else {
@@ -300,8 +298,8 @@ fn clean(service: &Service, (stack, own): (&str, &str), left_over: Duration) {
     delete_old(service, &listed, now, left_over);
 }
 
-/// The same for a look that makes no change set, by the clock of this machine: the service answers
-/// nobody whose clock is off by minutes. An empty stack that was made with what is deleted goes, too.
+/// Deletes leftover change sets, and their empty stack, when the preview creates no change set.
+/// The local clock is accurate enough, because AWS rejects requests that are off by minutes.
 pub(super) fn clean_before_deletion(service: &Service, stack: &StackNow, reach: &Reach) {
     let (Some(now), Some(left_over)) = (reach.now(), reach.left_over()) else { return };
     let Ok(listed) = service.change_sets(&stack.id) else { return };
@@ -310,21 +308,20 @@ pub(super) fn clean_before_deletion(service: &Service, stack: &StackNow, reach: 
     }
 }
 
-/// Deletes those of this program that are old. Gives whether there were any.
+/// Deletes Countersign's old change sets and returns whether there were any.
 fn delete_old(service: &Service, listed: &[Listed], now: i64, left_over: Duration) -> bool {
     let most = i64::try_from(left_over.as_secs()).unwrap_or(i64::MAX);
     let old = |one: &&Listed| is_ours(one) && now.saturating_sub(one.created) >= most;
     let mut found = false;
     for one in listed.iter().filter(old) {
-        // Somebody else may be deleting it as well.
+        // Another process may be deleting it too.
         let _deleted = service.preview().delete(&one.id);
         found = true;
     }
     found
 }
 
-/// Whether this program made a change set, by its name and by what it says of itself, where the list
-/// of the service tells that.
+/// Whether Countersign created a change set, based on its name and, if listed, its description.
 fn is_ours(one: &Listed) -> bool {
     let digit = |letter| matches!(letter, b'0'..=b'9' | b'a'..=b'f');
     let digits = one.name.strip_prefix(PREFIX).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! The stack as it is: its template, its parameters, and who imports its exports.
+//! Reads the deployed stack: its template, parameters and the importers of its exports.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,17 +18,17 @@ use crate::targets::cloudformation::client::StackNow;
 use crate::targets::cloudformation::template::secrets::Secrets;
 use crate::targets::cloudformation::template::unpinned;
 
-/// What was read of a stack besides its description.
+/// Stack data that `DescribeStacks` does not return.
 pub(super) struct Read {
-    /// Its template, with whatever stands in it.
+    /// The template, unmasked.
     pub(super) template: Value,
-    /// Where a creation or a deletion failed: names of the resources that there are.
+    /// For a stack in a failed state, the resources that still exist.
     left: Option<BTreeMap<String, String>>,
     /// Exports that others import.
     pub(super) exports: Vec<Export>,
 }
 
-/// Reads template and importers, side by side; of a stack that is stuck also what is left of it.
+/// Reads the template, the importers and a stuck stack's remaining resources concurrently.
 pub(super) fn read(now: &StackNow, reach: &Reach, here: &Here) -> Result<Read, ObserveError> {
     let service = &here.service;
     let (template, importers, left) = std::thread::scope(|scope| {
@@ -61,7 +61,7 @@ pub(super) fn read(now: &StackNow, reach: &Reach, here: &Here) -> Result<Read, O
     Ok(Read { template: template?, left, exports })
 }
 
-/// A template as it was sent once, by whatever program: JSON, or YAML with short forms.
+/// Parses a deployed template, which any tool may have written: JSON, or YAML with short forms.
 pub(super) fn parsed(text: &str) -> Result<Value, ObserveError> {
     let read::Reading { documents, problems } =
         read::reading_as(text, &Limits::default(), Dialect::Deployed);
@@ -73,7 +73,7 @@ pub(super) fn parsed(text: &str) -> Result<Value, ObserveError> {
 }
 
 impl Read {
-    /// The stack as it is, as a plan may hold it.
+    /// Returns the deployed stack with secrets masked.
     pub(super) fn deployed(
         &self,
         now: &StackNow,
@@ -84,7 +84,7 @@ impl Read {
         for (name, parameter) in &now.parameters {
             let secret = mask.secrets.parameters().contains(name);
             let value = match secret && parameter.value == STARS {
-                // What it is, nobody is told.
+                // CloudFormation never reveals the value.
                 true => Value::from(""),
                 false => mask.parameter(stack, name, &parameter.value)?,
             };
@@ -102,11 +102,12 @@ impl Read {
         })
     }
 
-    /// A template, masked by all that it says, without what there is nothing of.
+    /// Removes resources and outputs that do not exist. Masking must run first, on the full
+    /// template.
     fn there(&self, now: &StackNow, mut template: Value) -> Value {
         let declared = template.get("Resources").and_then(Value::as_object);
         let known = |name: &String| declared.is_some_and(|all| all.contains_key(name));
-        // Where a macro or a module made others of them, it cannot be told which are there.
+        // If a macro or module generated other resources, there is no way to match them up.
         let Some(left) = self.left.as_ref().filter(|left| left.keys().all(known)) else {
             return template;
         };
@@ -121,7 +122,8 @@ impl Read {
     }
 }
 
-/// A secret parameter that keeps its value is the same on both sides; that of a stack that goes is unknown.
+/// Sets unreadable secret parameters to null if they keep their value or the stack is being
+/// deleted.
 pub(super) fn keep_secrets(stack: &mut Stack, secrets: &Secrets<'_>) {
     let Some(deployed) = &mut stack.deployed else { return };
     if stack.template.is_null() {
@@ -136,9 +138,8 @@ pub(super) fn keep_secrets(stack: &mut Stack, secrets: &Secrets<'_>) {
     }
 }
 
-/// A secret parameter cannot be read back. Where nothing that the change set says comes of one, the
-/// service has found it unchanged; and where it sees nothing to do at all, what was acknowledged is
-/// no difference either.
+/// Treats a secret parameter, which cannot be read back, as unchanged if it causes nothing in the
+/// change set. If CloudFormation finds no changes at all, capabilities count as unchanged too.
 pub(super) fn settle_secrets(
     stack: &mut Stack,
     secrets: &Secrets<'_>,

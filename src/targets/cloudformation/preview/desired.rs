@@ -1,5 +1,5 @@
-//! What a stack is asked to be, everything explicit: what the operation says, what the trusted
-//! configuration fixes, and what sticks to the stack that is there.
+//! Computes the complete desired state of a stack from the operation, the trusted configuration
+//! and the settings carried over from the existing stack.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,18 +28,18 @@ pub const STUCK: [&str; 7] = [
     "UPDATE_ROLLBACK_FAILED",
     "IMPORT_ROLLBACK_FAILED",
 ];
-/// What the service shows of a value that is marked as secret.
+/// What CloudFormation returns for a `NoEcho` value.
 pub(super) const STARS: &str = "****";
-/// Types of parameters whose value is a name in the parameter store.
+/// The type prefix of parameters whose value is a Parameter Store name.
 const BY_NAME: &str = "AWS::SSM::Parameter::Value<";
 
-/// Whether something is being done to a stack. One that has a change set and nothing else is not
-/// busy, and is not there either.
+/// Whether an operation is in progress. A stack that has only a change set counts as absent, not
+/// busy.
 pub fn is_busy(status: &str) -> bool {
     status.ends_with("_IN_PROGRESS") && status != "REVIEW_IN_PROGRESS"
 }
 
-/// The stack as it can be worked on; `None` if there is none.
+/// Checks that the stack's state allows the operation. Returns `None` if it does not exist.
 pub(super) fn usable(
     now: Option<StackNow>,
     body: &StackBody,
@@ -65,11 +65,11 @@ pub(super) fn usable(
     Ok(Some(now))
 }
 
-/// What is sent to the service. Not to be shown.
+/// The settings sent to CloudFormation. Contains secrets and must not be displayed.
 pub(super) struct Wanted {
-    /// Parameters by name, as they are sent; `None` keeps the value that the stack has.
+    /// Parameters by name, as sent; `None` keeps the previous value.
     pub(super) parameters: BTreeMap<String, Option<Zeroizing<String>>>,
-    /// The same, as the operation gives them; null for what sticks or is a default.
+    /// Parameters as given in the operation; null for previous and default values.
     given: BTreeMap<String, Value>,
     pub(super) role: String,
     pub(super) notifications: Vec<String>,
@@ -77,14 +77,14 @@ pub(super) struct Wanted {
     pub(super) on_failure: &'static str,
     pub(super) deployment_mode: &'static str,
     pub(super) tags: BTreeMap<String, String>,
-    /// Where templates lie that are too large to be sent.
+    /// The bucket for templates that are too large to send inline.
     pub(super) bucket: Option<String>,
-    /// Names that look like those of secrets and are none.
+    /// Names that look like secrets but are not.
     pub(super) not_secret: BTreeSet<String>,
 }
 
 impl Wanted {
-    /// What is sent to delete a stack.
+    /// The settings for deleting a stack.
     pub(super) fn nothing(target: &CloudformationTarget, now: Option<&StackNow>) -> Self {
         let role = target.role.clone().or_else(|| now.map(|now| now.role.clone()));
         Self {
@@ -146,7 +146,7 @@ impl Wanted {
                 (None, Some(before)) if before.value == STARS || secret => None,
                 (None, Some(before)) => Some(Zeroizing::new(before.value.clone())),
                 (None, None) if kept => {
-                    return refuse(format!("parameter {name} has no value that it could keep"));
+                    return refuse(format!("parameter {name} has no previous value to keep"));
                 }
                 (None, None) => match about.get("Default") {
                     Some(default) => Some(Zeroizing::new(text(default))),
@@ -201,7 +201,7 @@ impl Wanted {
         })
     }
 
-    /// The parameters as a plan may hold them.
+    /// Returns the parameters with secrets masked.
     pub(super) fn shown(
         &self,
         mask: &Mask<'_>,
@@ -263,7 +263,7 @@ impl Wanted {
     }
 }
 
-/// As the service names it. It sticks to no stack: an operation that does not say it is standard.
+/// The API name of the deployment mode. Stacks do not remember it; the default is standard.
 fn mode(target: &CloudformationTarget) -> &'static str {
     match target.deployment_mode {
         DeploymentMode::Standard => "STANDARD",
@@ -271,7 +271,7 @@ fn mode(target: &CloudformationTarget) -> &'static str {
     }
 }
 
-/// A scalar as the service takes it.
+/// Formats a parameter value for the API.
 fn text(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
@@ -280,7 +280,7 @@ fn text(value: &Value) -> String {
     }
 }
 
-/// A rollback configuration as the service takes it; empty if there is none.
+/// A rollback configuration in API format; empty if there is none.
 pub(super) fn rollback(rollback: &Rollback) -> Value {
     let Rollback { triggers, minutes } = rollback;
     if triggers.is_empty() && *minutes == 0 {
@@ -291,7 +291,7 @@ pub(super) fn rollback(rollback: &Rollback) -> Value {
     json!({"RollbackTriggers": triggers, "MonitoringTimeInMinutes": minutes})
 }
 
-/// What those parameters stand for whose value is a name in the parameter store.
+/// The resolved values of Parameter Store parameters.
 pub(super) fn resolved(
     template: &Value,
     parameters: &BTreeMap<String, Parameter>,

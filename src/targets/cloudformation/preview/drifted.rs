@@ -1,5 +1,5 @@
-//! Resources that somebody changed outside of CloudFormation: a change set compares templates, so that what a
-//! plan shows as `before` is not what is there.
+//! Reports resources that were changed outside CloudFormation. A change set only compares
+//! templates, so the plan's `before` does not show their actual state.
 
 use std::thread;
 
@@ -12,12 +12,11 @@ use crate::document::ids::Pointer;
 use crate::targets::cloudformation::client::{Drift, Why};
 use crate::targets::cloudformation::template::secrets::Secrets;
 
-/// Resources that are looked at, at most, and at the same time.
+/// How many resources are checked in total, and how many concurrently.
 const MOST: usize = 40;
 const AT_ONCE: usize = 8;
 
-/// What of the resources that a plan changes is not as their template says, in words. Who may not ask is told
-/// so.
+/// Describes drift in the resources that a plan changes, or notes that drift detection was denied.
 pub fn drifted(effect: &Effect, target: &CloudformationTarget, reach: &Reach) -> Vec<String> {
     let (Some(stack), TargetIdentity::Cloudformation { stack: name, stack_id, .. }) =
         (&effect.stack, &effect.target)
@@ -53,7 +52,7 @@ pub fn drifted(effect: &Effect, target: &CloudformationTarget, reach: &Reach) ->
         if denied {
             let right = "`cloudformation:DetectStackResourceDrift`";
             notes.push(format!(
-                "Whether anybody changed these resources by hand is not known: {right} is denied."
+                "Cannot check these resources for manual changes: {right} is denied."
             ));
             break;
         }

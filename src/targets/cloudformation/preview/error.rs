@@ -1,5 +1,4 @@
-//! Why a stack could not be observed. Every text of the service has gone through the filter of
-//! secret values.
+//! Errors from observing a stack. Secrets are redacted from all AWS messages.
 
 use std::time::Duration;
 
@@ -17,16 +16,16 @@ pub enum ObserveError {
     /// There are no credentials, or no connection.
     #[error("AWS cannot be asked")]
     Connect(#[source] Box<ConnectError>),
-    /// The credentials are those of another account than the one that is pinned.
+    /// The credentials do not belong to the pinned account.
     #[error(transparent)]
     OtherAccount(Box<OtherAccount>),
-    /// A request gave nothing.
+    /// A request failed.
     #[error("the stack cannot be observed")]
     Failure(#[source] Box<Failure>),
-    /// Nothing is asked for.
+    /// The proposal is empty.
     #[error("the proposal has no operation")]
     Nothing,
-    /// An operation that cannot be carried out on what is there.
+    /// The operation cannot be applied to the current state.
     #[error("operation {operation}: {message}")]
     Operation {
         /// The operation.
@@ -44,7 +43,7 @@ pub enum ObserveError {
         /// The target.
         target: Label,
     },
-    /// Something is being done to the stack.
+    /// Another operation is in progress.
     #[error("stack {stack} is {status}: another operation is under way")]
     Busy {
         /// The stack.
@@ -52,43 +51,43 @@ pub enum ObserveError {
         /// Its status.
         status: String,
     },
-    /// The stack takes no update as it is.
-    #[error("stack {stack} is {status}, and the service updates no such stack")]
+    /// The stack cannot be updated in its current status.
+    #[error("stack {stack} is {status} and cannot be updated")]
     Stuck {
         /// The stack.
         stack: String,
         /// Its status.
         status: String,
     },
-    /// A stack that should go, and is not there.
+    /// The stack to delete does not exist.
     #[error("stack {0} is not there, so there is nothing to delete")]
     Absent(String),
-    /// A stack that should go, and is protected.
+    /// The stack to delete has termination protection.
     #[error("stack {0} is protected from deletion")]
     Protected(String),
-    /// A stack that another one manages.
-    #[error("stack {stack} is a part of {parent}, which changes it")]
+    /// The stack is managed by a parent stack.
+    #[error("stack {stack} is a nested stack managed by {parent}")]
     Nested {
         /// The stack.
         stack: String,
-        /// ARN of the other.
+        /// ARN of the parent.
         parent: String,
     },
-    /// A template that is deployed, and cannot be read.
-    #[error("the template that is deployed cannot be read: {0}")]
+    /// The deployed template cannot be parsed.
+    #[error("the deployed template cannot be read: {0}")]
     Deployed(String),
     /// The change set vanished.
-    #[error("the change set is gone before it could be read: somebody else changes this stack")]
+    #[error("the change set was deleted before it could be read: someone else is changing this stack")]
     Vanished,
-    /// The change set takes too long.
-    #[error("the change set is not there after {} seconds", .0.as_secs())]
+    /// Creating the change set timed out.
+    #[error("the change set is not ready after {} seconds", .0.as_secs())]
     Slow(Duration),
-    /// Somebody asked to stop.
+    /// The run was interrupted.
     #[error("interrupted")]
     Interrupted,
 }
 
-/// Two accounts that should be one.
+/// The credentials do not belong to the pinned account.
 #[derive(Debug, Error)]
 #[error(
     "the credentials{} are of account {found} ({arn}), and target {target} is pinned to {pinned}",
@@ -99,7 +98,7 @@ pub struct OtherAccount {
     pub profile: Option<String>,
     /// Account of the credentials.
     pub found: String,
-    /// Who they are.
+    /// The caller's ARN.
     pub arn: String,
     /// The target.
     pub target: Label,
@@ -143,7 +142,7 @@ impl TargetError for ObserveError {
     fn hint(&self) -> &'static str {
         match self {
             Self::Connect(_) => {
-                "sign in as for the `aws` program (`aws sso login`, AWS_PROFILE, a role of the runner)"
+                "sign in as you would for the AWS CLI (`aws sso login`, AWS_PROFILE or the runner's role)"
             }
             Self::OtherAccount(_) => {
                 "use credentials of the pinned account, or change `account` on the trusted side"
@@ -152,7 +151,7 @@ impl TargetError for ObserveError {
                 Why::Denied => {
                     "docs/cloudformation.md#iam-actions lists what planning and applying need"
                 }
-                Why::Credentials => "sign in again as for the `aws` program",
+                Why::Credentials => "sign in again as you would for the AWS CLI",
                 Why::Throttled | Why::Unanswered => "try again",
                 Why::Capabilities => "acknowledge them: `--capabilities CAPABILITY_IAM`",
                 Why::Absent | Why::Outdated | Why::Begun | Why::Invalid | Why::Other => "",
@@ -160,18 +159,18 @@ impl TargetError for ObserveError {
             Self::Busy { .. } => "wait until it has ended, then plan again",
             Self::Stuck { status, .. } => match status.as_str() {
                 "UPDATE_ROLLBACK_FAILED" => {
-                    "fix what its events name, then `aws cloudformation continue-update-rollback`"
+                    "fix the errors in the stack's events, then run `aws cloudformation continue-update-rollback`"
                 }
                 "CREATE_FAILED" | "UPDATE_FAILED" => {
                     "`aws cloudformation rollback-stack --stack-name NAME`, then plan again; or plan its deletion"
                 }
                 _ => {
-                    "it can only be deleted: `countersign plan --stack NAME --delete`, then this again"
+                    "it can only be deleted: `countersign plan --stack NAME --delete`, then plan again"
                 }
             },
             Self::Vanished | Self::Slow(_) => "try again",
             Self::Protected(_) => {
-                "whoever protected it takes that away first: `aws cloudformation update-termination-protection`"
+                "turn off termination protection first: `aws cloudformation update-termination-protection`"
             }
             Self::Nested { .. } => "change the template of that stack instead",
             Self::Nothing

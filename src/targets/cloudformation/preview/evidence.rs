@@ -1,4 +1,4 @@
-//! What an account says of the stacks of a target: their states, what failed in them, alarms, and cost.
+//! Gathers evidence about a target's stacks: status, failures, alarms and cost.
 
 use super::Reach;
 use super::error::ObserveError;
@@ -7,11 +7,11 @@ use crate::config::CloudformationTarget;
 use crate::evidence::{Fact, Gathered, Question, Source, Topic};
 use crate::targets::cloudformation::client::{Event, Service, StackNow};
 
-/// Events of a stack that are told.
+/// How many events are reported per stack.
 const EVENTS: usize = 30;
-/// Stacks whose events are read: those that failed, that the question names, and that changed last.
+/// How many stacks' events are read: those in the question first, then failed, then most recent.
 const STACKS: usize = 20;
-/// Services that a cost is told of.
+/// How many services the cost report lists.
 const SERVICES: usize = 20;
 
 /// Gathers facts within the scope of the target.
@@ -61,7 +61,7 @@ pub(super) fn gather(
     Ok(gathered)
 }
 
-/// What failed in a stack last, or else what changed.
+/// Adds a stack's latest failures, or its latest events if nothing failed.
 fn events(stack: &StackNow, service: &Service, gathered: &mut Gathered) {
     let events = match service.events(&stack.id, "") {
         Ok(events) => events,

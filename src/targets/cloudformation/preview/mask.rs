@@ -1,4 +1,4 @@
-//! What stands in a plan for a secret value of a stack.
+//! Replaces a stack's secret values with masks.
 
 use serde_json::Value;
 
@@ -10,10 +10,10 @@ use crate::document::operation::{Operation, ResourceRef};
 use crate::error_chain;
 use crate::targets::cloudformation::template::secrets::Secrets;
 
-/// How every mask begins.
+/// The prefix of every mask.
 pub(super) const MARK: &str = "hmac-sha256:";
 
-/// Where secrets stand, and the key that masks them.
+/// The locations of secrets, and the vault that masks them.
 #[derive(Clone, Copy)]
 pub(super) struct Mask<'m> {
     pub(super) secrets: &'m Secrets<'m>,
@@ -22,7 +22,7 @@ pub(super) struct Mask<'m> {
 }
 
 impl Mask<'_> {
-    /// The mask of one value. The value is known to the vault from then on.
+    /// Masks one value and registers it with the vault for redaction.
     pub(super) fn of(
         &self,
         resource: &ResourceId,
@@ -42,7 +42,7 @@ impl Mask<'_> {
         masked.map(Value::from).map_err(|error| failed(error_chain::line(&error)))
     }
 
-    /// The value of a parameter, masked if its name or the text itself says that it is secret.
+    /// Returns a parameter's value, masked if its name or content marks it as secret.
     pub(super) fn parameter(
         &self,
         stack: &ResourceId,
@@ -56,7 +56,7 @@ impl Mask<'_> {
         }
     }
 
-    /// Every text in a value counts as secret, so that no message repeats it.
+    /// Registers every string in a value as secret, so that messages never repeat it.
     fn learn(&self, value: &Value) {
         match value {
             Value::String(text) if !text.chars().all(|c| c == '*') => {
@@ -68,7 +68,7 @@ impl Mask<'_> {
         }
     }
 
-    /// A resource without its secret values.
+    /// Masks the secrets in a resource.
     pub(super) fn resource(
         &self,
         resource: &ResourceRef,
@@ -81,7 +81,7 @@ impl Mask<'_> {
         Ok(object)
     }
 
-    /// A template without its secret values.
+    /// Masks the secrets in a template.
     pub(super) fn template(
         &self,
         stack: &ResourceId,

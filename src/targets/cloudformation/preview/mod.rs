@@ -1,8 +1,7 @@
-//! Asks CloudFormation what a template would make of a stack: a change set is made, read and deleted
-//! again. No resource is ever changed there.
+//! Previews a template by creating, reading and deleting a change set. No resource is changed.
 //!
-//! The same proposal on the same stack gives the same observation. What a change set leaves out is
-//! found by the two templates; what the service finds out only later is named and left out.
+//! The same proposal on the same stack gives the same observation. Changes that the change set
+//! omits are found by comparing templates. Values known only at deploy time are listed as unknown.
 
 mod create;
 mod deployed;
@@ -105,8 +104,8 @@ pub fn observe(
     })
 }
 
-/// The proposal with what the macros of its template make of it, if whoever asks lets them run. What is
-/// planned and sent has none: they run once, while planning.
+/// Expands the template's macros if the proposal allows it. Macros run once, during planning; the
+/// template that is planned and deployed contains none.
 fn expanded(
     mut proposal: Proposal,
     target: &CloudformationTarget,
@@ -129,7 +128,7 @@ fn expanded(
     Ok(proposal)
 }
 
-/// What is to be sent, and what the service says of it; nothing for a stack that goes.
+/// Computes the desired stack and previews it. A deletion has no change set.
 fn ask(
     operation: &Operation,
     body: &StackBody,
@@ -145,12 +144,12 @@ fn ask(
     Ok((wanted, Some(answer), made))
 }
 
-/// What a thread gives. A fault in it is one of the whole program.
+/// Joins a thread, propagating any panic.
 fn joined<T>(thread: std::thread::ScopedJoinHandle<'_, T>) -> T {
     thread.join().unwrap_or_else(|fault| std::panic::resume_unwind(fault))
 }
 
-/// A plan has one stack, which the service changes as one.
+/// Returns the proposal's only operation. A plan covers one stack, which changes as a unit.
 fn only(proposal: &Proposal) -> Result<(&Operation, &StackBody), ObserveError> {
     let refuse = |operation: &Operation, message: &str| {
         let (operation, message) = (operation.id.clone(), message.to_owned());
@@ -165,11 +164,11 @@ fn only(proposal: &Proposal) -> Result<(&Operation, &StackBody), ObserveError> {
             | Action::Delete(_)
             | Action::Module(_)
             | Action::Edit(_) => {
-                refuse(operation, "a target of stacks takes `stack` operations only")
+                refuse(operation, "a CloudFormation target accepts only `stack` operations")
             }
         },
         [_, second, ..] => {
-            refuse(second, "a plan has one stack, which changes as a whole: make a plan of each")
+            refuse(second, "a plan has one stack, which changes as a whole: plan each stack separately")
         }
     }
 }
@@ -196,7 +195,7 @@ fn masks(stack: &Stack, changes: &[ObservedChange]) -> bool {
     in_stack || changes.iter().any(|change| held(&change.before) || held(&change.after))
 }
 
-/// What one look is about.
+/// The context of one observation.
 struct Seen<'o> {
     operation: &'o Operation,
     body: &'o StackBody,
@@ -209,7 +208,7 @@ struct Seen<'o> {
 type All = (Stack, Vec<ObservedChange>, BTreeSet<String>);
 
 impl Seen<'_> {
-    /// The stack and its changes, as a plan may hold them.
+    /// Returns the stack and its changes with secrets masked.
     fn all(
         &self,
         known: Option<Read>,
@@ -240,7 +239,8 @@ impl Seen<'_> {
         Ok((stack, changes, unresolved))
     }
 
-    /// How a stack changes, and what it has to say of that: `answer` is its change set, if it has one.
+    /// Returns a stack's changes and what could not be resolved. `answer` is its change set, if
+    /// any.
     fn changes(
         &self,
         identity: &TargetIdentity,
@@ -257,7 +257,7 @@ impl Seen<'_> {
         for one in inner {
             let (nested, more, open) = self.nested((identity, stack, mask.secrets), &one)?;
             if one.stays && more.is_empty() {
-                // The change set names every stack that is there, also one that nothing changes.
+                // The change set lists every existing nested stack, even an unchanged one.
                 let own = |seen: &ObservedChange| seen.resource == one.resource;
                 if changes.iter().any(|seen| own(seen) && seen.before == seen.after) {
                     changes.retain(|seen| !own(seen));
@@ -274,14 +274,14 @@ impl Seen<'_> {
         deployed::settle_secrets(stack, mask.secrets, &changes, unseen);
         let rest = unsaid(identity, stack);
         let goes = stack.template.is_null();
-        // That of a stack within the stack is executed with the others, whatever it has.
+        // A nested change set is executed with the others, even if it is empty.
         let unseen = unseen && identity == self.identity;
         changes.extend(rest.into_iter().map(|one| self.unsaid(one, goes, unseen)));
         Ok((changes, unresolved))
     }
 
-    /// Whether the service can leave what was done where this operation fails: not if it replaces
-    /// something (AWS CloudFormation User Guide, "Choose how to handle failures").
+    /// Rejects replacements when rollback is disabled, which CloudFormation does not support
+    /// (AWS CloudFormation User Guide, "Choose how to handle failures").
     fn can_be_kept(&self, stack: &Stack) -> Result<(), ObserveError> {
         let replaced = stack.said.iter().find(|said| said.replacement == "True");
         match (replaced, &stack.deployed) {
@@ -296,7 +296,7 @@ impl Seen<'_> {
         }
     }
 
-    /// A change that is in no change set.
+    /// Converts a template difference that the change set omits.
     fn unsaid(&self, one: TemplateChange, goes: bool, unseen: bool) -> ObservedChange {
         let TemplateChange { resource, before, after } = one;
         let (state, because) = match (goes, unseen) {

@@ -1,5 +1,5 @@
-//! Stacks that a stack makes of templates that lie elsewhere. The service reads those templates and makes a
-//! change set of each; a plan holds both, so that what is approved is what they say.
+//! Observes nested stacks. CloudFormation fetches their templates and creates a change set for
+//! each. The plan includes both, so that the approval covers their content.
 
 use std::collections::BTreeMap;
 
@@ -24,20 +24,20 @@ use crate::targets::cloudformation::template::nested;
 use crate::targets::cloudformation::template::references::references;
 use crate::targets::cloudformation::template::secrets::Secrets;
 
-/// A stack in a stack, as the change set around it has it.
+/// A nested stack as listed in its parent's change set.
 pub(super) struct Inner {
-    /// The resource that it is in the stack around it.
+    /// Its resource in the parent stack.
     pub(super) resource: ResourceRef,
     /// Its ARN; empty if there is none yet.
     physical: String,
     /// ARN of its own change set; empty if there is none.
     change_set: String,
-    /// Whether it is there, before and afterwards.
+    /// Whether it exists both before and after the change.
     pub(super) stays: bool,
 }
 
 impl Inner {
-    /// `None` for any other resource, and for a stack that is let go and stays.
+    /// Returns `None` for other resource types and for a stack that is removed but retained.
     pub(super) fn of(resource: &ResourceRef, change: &ResourceChange) -> Option<Self> {
         let goes = change.action == "Remove";
         let kept = goes && change.policy.starts_with("Retain");
@@ -54,11 +54,11 @@ impl Inner {
     }
 }
 
-/// The stack around one: its target, what it is, and its secrets.
+/// The parent stack's identity, contents and secrets.
 pub(super) type Around<'a> = (&'a TargetIdentity, &'a Stack, &'a Secrets<'a>);
 
 impl Seen<'_> {
-    /// The stacks that go along with the stack around them: all but those that are retained.
+    /// The nested stacks that are deleted with their parent: all except retained ones.
     pub(super) fn goes_along(
         &self,
         identity: &TargetIdentity,
@@ -87,7 +87,7 @@ impl Seen<'_> {
         Ok(declared.into_iter().filter_map(inner).collect())
     }
 
-    /// One of these stacks with its changes, and all that are in it.
+    /// Observes a nested stack and its changes, recursively.
     pub(super) fn nested(&self, around: Around<'_>, inner: &Inner) -> Result<All, ObserveError> {
         let service = &self.here.service;
         let failed = |failure| self.reach.failed(failure);
@@ -148,7 +148,7 @@ impl Seen<'_> {
             template: mask.template(&id, template.clone())?,
             parameters: parameters(&given, around.1, logical, &mask, &id)?,
             resolved: desired::resolved(&template, &given, &mask, &id)?,
-            // All of these are those of the stack around it.
+            // These settings are inherited from the parent.
             role: String::new(),
             notifications: Vec::new(),
             rollback: json!({}),
@@ -177,13 +177,13 @@ impl Seen<'_> {
     }
 }
 
-/// The value that a template gives to a parameter of a stack within its own.
+/// The value that a template passes to a nested stack's parameter.
 fn given<'t>(template: &'t Value, logical: &str, parameter: &str) -> Option<&'t Value> {
     let at = ["Resources", logical, "Properties", "Parameters", parameter];
     at.iter().try_fold(template, |value, name| value.get(name))
 }
 
-/// What is secret on one side of the border between two stacks, and stands in clear text on the other.
+/// Finds a value passed between parent and nested stack that is secret in only one of them.
 fn crossing(
     (_, around, marks): Around<'_>,
     logical: &str,
@@ -215,11 +215,11 @@ fn crossing(
     };
     let name = hidden.find(used)?;
     Some(format!(
-        "its output {name} is made of a secret, which would stand in clear text where the template uses it; keep it in Secrets Manager, and hand on its ARN"
+        "its output {name} contains a secret, which would appear in clear text where the template uses it; store it in Secrets Manager and pass its ARN"
     ))
 }
 
-/// Parameters as the stack around it gives them. Null: nobody is told, or it is known only later.
+/// The parameters passed by the parent. Null means hidden, or unknown until deploy time.
 fn parameters(
     all: &BTreeMap<String, Parameter>,
     around: &Stack,
@@ -227,7 +227,7 @@ fn parameters(
     mask: &Mask<'_>,
     stack: &ResourceId,
 ) -> Result<BTreeMap<String, Value>, ObserveError> {
-    // Each look at a new stack gives it another id.
+    // A new stack gets a different ID in every preview.
     let is_new = |name: &str| {
         let words = given(&around.template, logical, name).map(references).unwrap_or_default();
         around.deployed.is_none()

@@ -1,4 +1,4 @@
-//! What there is to say of a plan that is no part of it: it can be another thing in a moment.
+//! Notes shown with a plan. They are not part of it, because they can change at any time.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ pub(super) fn notes(effect: &Effect, target: &CloudformationTarget, reach: &Reac
     told.chain(drifted(effect, target, reach)).collect()
 }
 
-/// Outputs by which a secret value is told; those that are there already are no news.
+/// Warns about new or changed outputs that reveal a secret.
 fn told_by_outputs(effect: &Effect) -> Vec<String> {
     let Some(stack) = &effect.stack else { return Vec::new() };
     let mut notes = Vec::new();
@@ -29,7 +29,7 @@ fn told_by_outputs(effect: &Effect) -> Vec<String> {
             let tells = output.get("Value").is_some_and(|value| secrets.is_in(value));
             if tells && known.get(&name) != Some(&output) {
                 notes.push(format!(
-                    "Output {name} tells a secret value to everybody who may describe the stack."
+                    "Output {name} reveals a secret value to anyone who can describe the stack."
                 ));
             }
         }
@@ -37,7 +37,7 @@ fn told_by_outputs(effect: &Effect) -> Vec<String> {
     notes
 }
 
-/// In which order stacks are applied of which one loses an export that others import.
+/// Names the stacks that must be applied first because they import an export that is being removed.
 fn importers(effect: &Effect) -> Option<String> {
     let stack = effect.stack.as_ref()?;
     let places = Place::all(&effect.target, stack);
@@ -59,7 +59,7 @@ fn importers(effect: &Effect) -> Option<String> {
     let importers = importers.into_iter().collect::<Vec<_>>().join(", ");
     (!importers.is_empty()).then(|| {
         format!(
-            "First apply, without their import: {importers}. Until then, CloudFormation keeps the export."
+            "First remove the import from these stacks and apply them: {importers}. Until then, CloudFormation keeps the export."
         )
     })
 }

@@ -1,6 +1,5 @@
-//! What a change set shows, so that a person can read it and the next look at it gives the same:
-//! start scripts as their text, and the id that a new stack will have as the template's own words.
-//! Each preview of a new stack makes another id.
+//! Makes change set values readable and reproducible. Startup scripts are decoded, and a new
+//! stack's ID, which differs in every preview, is replaced with the template's expression.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,22 +15,22 @@ use crate::targets::cloudformation::template::Filled;
 use crate::targets::cloudformation::template::place::{landed, settled};
 use crate::targets::cloudformation::template::references::{function, references};
 
-/// The stack's own id, and its name, which the service makes up for a stack in another one.
+/// Pseudo parameters that CloudFormation generates: the stack ID, and a nested stack's name.
 pub(super) const OWN: [&str; 2] = ["AWS::StackId", "AWS::StackName"];
-/// How the names of properties begin that are sent in base64.
+/// The name prefix of base64-encoded properties.
 const ENCODED: &str = "UserData";
 
-/// A resource of a change set.
+/// Normalizes one resource of a change set.
 pub(super) struct Readable<'s> {
     pub(super) logical: &'s str,
-    /// Whether the stack is made with it.
+    /// Whether the change set creates the stack.
     pub(super) new: bool,
     pub(super) stack: &'s Stack,
     /// Parameters whose values are secret.
     pub(super) secret: &'s BTreeSet<String>,
 }
 
-/// The resource as the service shows it, its template as it is written, and filled in.
+/// The resource from the change set, its raw template, and its resolved template.
 type Side<'a> = (&'a mut Value, Option<&'a Value>, &'a Filled<'a>);
 
 impl Readable<'_> {
@@ -45,12 +44,12 @@ impl Readable<'_> {
         ) else {
             return;
         };
-        // Where a secret that is given again stands in a text, with its mask.
+        // The paths to rewrite, each with the masks of the supplied secrets that it uses.
         let mut places: BTreeMap<Pointer, Map<String, Value>> = BTreeMap::new();
         for one in references(declared) {
             let Some(at) = landed(object, &settled(declared, &one.at)) else { continue };
             let script = at.segments().any(|name| name.starts_with(ENCODED));
-            // What a secret is, nobody is shown; where it does not change, its name says all, and else its mask.
+            // An unchanged secret is represented by its name alone, any other by its mask.
             let kept = self
                 .stack
                 .parameters
@@ -58,10 +57,10 @@ impl Readable<'_> {
                 .is_some_and(|value| value.is_null() || (self.new && !value.is_string()));
             let later =
                 object.pointer(at.as_str()).is_some_and(|value| value.to_string().contains(LATER));
-            // A stack within a new one gets such an id by a parameter, too.
+            // A stack nested in a new one can also receive such an ID as a parameter.
             let unknown = self.stack.parameters.get(&one.name).is_some_and(Value::is_null);
             let own = self.new && (unknown || OWN.contains(&one.name.as_str()));
-            // A mask would hide the rest of a text, such as code, with the secret in it.
+            // Masking the whole string would also hide the text around the secret, such as code.
             let text = self.secret.contains(&one.name)
                 && asked
                     .pointer(at.as_str())
@@ -76,7 +75,7 @@ impl Readable<'_> {
         let old = before.2.resource(self.logical);
         for (at, masks) in places {
             let Some(words) = asked.pointer(at.as_str()) else { continue };
-            // A condition may have taken the reference out.
+            // A condition may have removed the reference.
             if references(words).is_empty() {
                 continue;
             }
@@ -93,7 +92,7 @@ impl Readable<'_> {
     }
 }
 
-/// Makes texts of what is sent in base64, as a template writes them: `{"Fn::Base64": text}`.
+/// Decodes base64 properties to their template form, `{"Fn::Base64": text}`.
 fn decode(value: &mut Value) {
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
@@ -109,20 +108,20 @@ fn decode(value: &mut Value) {
     }
 }
 
-/// The text that was encoded; `None` for what is none, or would be encoded otherwise.
+/// Decodes base64 text; `None` if it is binary or not canonically encoded.
 fn text_of(encoded: &str) -> Option<String> {
     let text = String::from_utf8(STANDARD.decode(encoded).ok()?).ok()?;
     let odd = |c: char| c.is_control() && !matches!(c, '\n' | '\r' | '\t');
     (!text.is_empty() && !text.contains(odd)).then_some(text)
 }
 
-/// What stands for a secret parameter that is given.
+/// The mask of a supplied secret parameter.
 fn mask(value: &Value) -> Option<Value> {
     let mask = value.pointer("/$secret/value").unwrap_or(value);
     vault::is_masked(mask).then(|| mask.clone())
 }
 
-/// A text with what stands for the secrets in it.
+/// Adds masks as the variables of an `Fn::Sub`.
 fn with(text: Value, masks: Map<String, Value>) -> Value {
     match function(&text) {
         _ if masks.is_empty() => text,
@@ -132,7 +131,7 @@ fn with(text: Value, masks: Map<String, Value>) -> Value {
     }
 }
 
-/// The same value; a text that is joined of parts as one text, in which `${Name}` stands for them.
+/// Rewrites an `Fn::Join` as an equivalent `Fn::Sub` with `${Name}` placeholders.
 fn joined(value: &Value) -> Value {
     let Some((name, argument)) = function(value) else {
         return value.clone();

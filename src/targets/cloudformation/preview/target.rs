@@ -1,4 +1,4 @@
-//! Stacks of an account as a target.
+//! Implements `Preview` for CloudFormation.
 
 use super::{Reach, evidence, notes, observe};
 use crate::config::CloudformationTarget;
@@ -7,12 +7,12 @@ use crate::document::proposal::Proposal;
 use crate::evidence::{Gathered, Question};
 use crate::target::{ObserveError, Observed, Preview};
 
-/// See the module.
+/// A set of stacks in one account and region.
 #[derive(Debug)]
 pub struct StackTarget<'a> {
-    /// What the trusted configuration says of it.
+    /// The target's trusted configuration.
     pub target: &'a CloudformationTarget,
-    /// The way to its account.
+    /// The connection to its account.
     pub reach: Reach,
 }
 

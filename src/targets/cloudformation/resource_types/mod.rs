@@ -1,5 +1,5 @@
-//! What the type of a resource tells: whether it holds data, whether it serves others, and what the service
-//! refuses to do with it.
+//! Knowledge about resource types: whether they store data, whether others depend on them, and
+//! which operations AWS refuses.
 
 pub(crate) mod tables;
 
@@ -9,29 +9,29 @@ use crate::document::json::{is_on, list, text, yes};
 use crate::document::stack::Said;
 use crate::targets::cloudformation::resource_types::tables::{Names, PROPERTIES, TYPES, has};
 
-/// What a type is. One may be several; the worst counts.
+/// What deleting a resource puts at risk. A type can have several; the most severe wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DataRetention {
-    /// Holds data that goes with it.
+    /// Stores data that is deleted with it.
     Data,
-    /// Holds data, and the service refuses to delete it while it does.
+    /// Stores data, and AWS refuses to delete it unless it is empty.
     Guarded,
-    /// May hold data: storage that is attached to it.
+    /// May store data in attached storage.
     Maybe,
-    /// Others reach it by a name or address that a new one would not have.
+    /// Clients use a name or address that a replacement would not have.
     Endpoint,
-    /// Others stop working without it; a new one in its place serves them as well.
+    /// Others depend on it, but a replacement works just as well.
     Needed,
-    /// Neither.
+    /// Stores no data and serves nothing else.
     Stateless,
-    /// Code of somebody decides.
+    /// The behavior depends on custom code.
     Custom,
-    /// In no table.
+    /// Not listed in any table.
     Unknown,
 }
 
-/// Everything that a type is. `object` is the resource as it is: an instance of a database cluster
-/// holds no data of its own.
+/// Returns all categories of a type. They can depend on the resource, `object`: an instance in a
+/// database cluster stores no data of its own.
 pub(crate) fn sorts(kind: &str, object: &Value) -> Vec<DataRetention> {
     let Some(name) = kind.strip_prefix("AWS::") else { return vec![DataRetention::Custom] };
     let Some((service, name)) = name.split_once("::") else { return vec![DataRetention::Unknown] };
@@ -72,28 +72,28 @@ fn is_among(table: &Names, service: &str, name: &str) -> bool {
     rows.flat_map(|(_, names)| names).any(|known| fits(known, name))
 }
 
-/// The same, for a type that is written out.
+/// Whether a table lists a fully qualified type.
 fn is_in(table: &Names, kind: &str) -> bool {
     let parts = kind.strip_prefix("AWS::").and_then(|name| name.split_once("::"));
     parts.is_some_and(|(service, name)| is_among(table, service, name))
 }
 
-/// Whether the service deletes a resource only while nothing uses it.
+/// Whether AWS deletes a resource only if nothing uses it.
 pub(crate) fn is_unused(kind: &str, object: &Value) -> bool {
-    // One that made a stage of its own may take it along.
+    // A deployment that created its own stage may delete the stage too.
     is_in(&TYPES.unused, kind) && object.pointer("/Properties/StageName").is_none()
 }
 
-/// Whether a new one of a type stands beside the old one, and whoever runs the old one goes on.
+/// Whether a replacement adds a revision while users of the old one keep running.
 pub(crate) fn is_revision(kind: &str) -> bool {
     is_in(&TYPES.revisions, kind)
 }
 
-/// Whether a resource stays, although the change set says that it may be replaced: so it says of some
-/// properties that the service always changes in place.
+/// Whether a resource is updated in place although the change set reports a conditional
+/// replacement, as it does for some properties that never cause one.
 pub(crate) fn stays(said: &Said, after: &Value) -> bool {
     let replaces = after.pointer("/UpdatePolicy/AutoScalingReplacingUpdate/WillReplace");
-    // What only the service knows may be a yes.
+    // An unresolved value may turn out to be true.
     if replaces.is_some_and(|value| *value != Value::Bool(false) && *value != "false") {
         return false;
     }
@@ -107,7 +107,7 @@ pub(crate) fn stays(said: &Said, after: &Value) -> bool {
         })
 }
 
-/// Whether replacing one of a type loses and interrupts nothing of others.
+/// Whether replacing this type loses no data and interrupts nothing else.
 pub(crate) fn is_stateless(kind: &str) -> bool {
     matches!(
         sorts(kind, &Value::Null).as_slice(),
@@ -115,8 +115,8 @@ pub(crate) fn is_stateless(kind: &str) -> bool {
     )
 }
 
-/// Whether the service refuses to delete a resource because it is protected. What the stack lets go of
-/// is not deleted.
+/// Whether deletion protection would make a removal fail. Retained resources are not deleted, so
+/// they are unaffected.
 ///
 /// Source: AWS CloudFormation Template Reference, the properties below.
 pub(crate) fn is_held(object: &Value) -> bool {
@@ -126,7 +126,7 @@ pub(crate) fn is_held(object: &Value) -> bool {
         is_on(object, &at) || ["ACTIVE", "ENABLED"].contains(&word)
     };
     let held = match text(object, "/Type") {
-        // That of the cluster counts.
+        // The cluster's setting applies instead.
         "AWS::RDS::DBInstance" if object.pointer("/Properties/DBClusterIdentifier").is_some() => {
             false
         }
@@ -159,20 +159,20 @@ pub(crate) fn is_held(object: &Value) -> bool {
     held && !text(object, "/DeletionPolicy").starts_with("Retain")
 }
 
-/// Whether a load balancer has its protection from deletion on.
+/// Whether a load balancer has deletion protection enabled.
 pub(crate) fn is_protected_balancer(object: &Value) -> bool {
     list(object, "/Properties/LoadBalancerAttributes")
         .iter()
         .any(|one| text(one, "/Key") == "deletion_protection.enabled" && is_on(one, "/Value"))
 }
 
-/// Whether a resource holds data, or may.
+/// Whether a resource stores or may store data.
 pub(crate) fn is_stateful(kind: &str, object: &Value) -> bool {
     let held = [DataRetention::Data, DataRetention::Guarded, DataRetention::Maybe];
     sorts(kind, object).iter().any(|sort| held.contains(sort))
 }
 
-/// Whether the service was told to delete a guarded resource with all that it holds.
+/// Whether a guarded resource is configured to be deleted along with its contents.
 pub(crate) fn is_emptied(kind: &str, object: &Value) -> bool {
     kind == "AWS::ECR::Repository" && yes(object, "/Properties/EmptyOnDelete")
 }
@@ -194,7 +194,7 @@ pub(crate) fn can_snapshot(kind: &str) -> bool {
     )
 }
 
-/// Whether a resource is one of its kind, so that what interrupts it interrupts the service.
+/// Whether a resource has no redundancy, so that interrupting it causes an outage.
 pub(crate) fn is_single(kind: &str, after: &Value) -> bool {
     match kind {
         "AWS::EC2::Instance" | "AWS::Redshift::Cluster" => true,
@@ -204,7 +204,7 @@ pub(crate) fn is_single(kind: &str, after: &Value) -> bool {
     }
 }
 
-/// Whether a name fits a pattern, in which one `*` stands for any text.
+/// Whether a name matches a pattern with at most one `*` wildcard.
 pub(crate) fn fits(pattern: &str, name: &str) -> bool {
     match pattern.split_once('*') {
         None => pattern == name,

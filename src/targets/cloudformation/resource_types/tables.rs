@@ -1,4 +1,4 @@
-//! The data files beside this one: what is known of resource types and of their properties.
+//! Loads the embedded tables of resource types and properties.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -8,7 +8,7 @@ use serde::Deserialize;
 /// Names by service, or properties by type.
 pub(crate) type Names = BTreeMap<String, Vec<String>>;
 
-/// `types.toml`, which says what each table means.
+/// The contents of `types.toml`, which documents each table.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Types {
@@ -22,7 +22,7 @@ pub(crate) struct Types {
     pub(crate) stateless: Names,
 }
 
-/// `properties.toml`, which says what each table means.
+/// The contents of `properties.toml`, which documents each table.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct Properties {
@@ -33,7 +33,7 @@ pub(crate) struct Properties {
     pub(crate) in_place: Names,
 }
 
-/// A count or switch that stops something.
+/// A count or setting that can turn a resource off.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Switch {
@@ -41,7 +41,7 @@ pub(crate) struct Switch {
     pub(crate) kind: String,
     /// The property, with `/` between its parts.
     pub(crate) property: String,
-    /// What it is set to where it is off, besides 0 and false.
+    /// The value that means "off", in addition to 0 and false.
     #[serde(default)]
     pub(crate) value: String,
     pub(crate) effect: Off,
@@ -55,11 +55,11 @@ pub(crate) enum Off {
     Stops,
     /// It can stop.
     MayStop,
-    /// Whoever reads what it encrypts fails.
+    /// The data it encrypts becomes unreadable.
     Locks,
 }
 
-/// A property whose change replaces the whole store, unless the update policy has a switch on.
+/// A property whose change replaces the data store, unless the update policy enables `unless`.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Replaces {
@@ -69,13 +69,13 @@ pub(crate) struct Replaces {
     pub(crate) unless: String,
 }
 
-// A type that no table has is unknown, so a file that cannot be read permits nothing.
+// Unlisted types count as unknown, so a file that fails to parse permits nothing.
 pub(crate) static TYPES: LazyLock<Types> =
     LazyLock::new(|| toml::from_str(include_str!("types.toml")).unwrap_or_default());
 pub(crate) static PROPERTIES: LazyLock<Properties> =
     LazyLock::new(|| toml::from_str(include_str!("properties.toml")).unwrap_or_default());
 
-/// Whether a table has a property of a type.
+/// Whether a table lists a property for a type.
 pub(crate) fn has(table: &Names, kind: &str, property: &str) -> bool {
     table.get(kind).is_some_and(|names| names.iter().any(|name| name == property || name == "*"))
 }

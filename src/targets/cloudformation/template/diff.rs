@@ -1,6 +1,5 @@
-//! What the step from one template to the next changes without the change set saying so: a policy,
-//! an order, an output, a value that the service compares as equal. Whoever makes a plan and whoever
-//! reads one find the same.
+//! Finds template differences that a change set omits: policies, ordering, outputs, and values that
+//! CloudFormation considers equal. Planning and verification compute the same result.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,21 +10,21 @@ use crate::document::effect::TargetIdentity;
 use crate::document::operation::ResourceRef;
 use crate::document::stack::{Deployed, STACK_API, Stack};
 
-/// Type of a stack, be it in a template or by itself.
+/// The resource type of both nested and root stacks.
 pub const STACK_TYPE: &str = "AWS::CloudFormation::Stack";
 
-/// A resource that differs, and is not in the change set.
+/// A changed resource that the change set omits.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TemplateChange {
     /// The resource; without a namespace, the stack itself.
     pub resource: ResourceRef,
-    /// As the deployed template has it; null if absent.
+    /// Its definition in the deployed template; null if absent.
     pub before: Value,
-    /// As the new template has it; null if it goes.
+    /// Its definition in the new template; null if it is deleted.
     pub after: Value,
 }
 
-/// A resource of a stack, as documents name it.
+/// The reference that identifies a stack's resource in a plan.
 pub fn resource(stack: &str, kind: &str, logical: &str) -> ResourceRef {
     ResourceRef {
         api_version: STACK_API.to_owned(),
@@ -35,13 +34,13 @@ pub fn resource(stack: &str, kind: &str, logical: &str) -> ResourceRef {
     }
 }
 
-/// A stack, as documents name it.
+/// The reference that identifies a stack in a plan.
 pub fn stack(name: &str) -> ResourceRef {
     resource("", STACK_TYPE, name)
 }
 
-/// Every difference that the change set does not report, the stack itself included: what it has
-/// besides its resources is in no change set. Sorted by id. Of a stack that goes, everything.
+/// Returns every difference that the change set omits, sorted by ID. This includes the stack's own
+/// settings, which change sets never report, and every resource of a stack that is being deleted.
 pub fn unsaid(target: &TargetIdentity, stack: &Stack) -> Vec<TemplateChange> {
     let TargetIdentity::Cloudformation { stack: name, .. } = target else { return Vec::new() };
     let nothing = BTreeMap::new();
@@ -55,7 +54,7 @@ pub fn unsaid(target: &TargetIdentity, stack: &Stack) -> Vec<TemplateChange> {
     let goes = stack.template.is_null();
     let mut found = Vec::new();
     for logical in old.declared().filter(|logical| !said.contains(logical.as_str())) {
-        // What comes into being or goes is always said, unless everything goes.
+        // Creations and deletions are always reported, unless the whole stack is deleted.
         let (before, after) = match (old.resource(logical), new.resource(logical)) {
             (Some(before), Some(after)) if !same(&before, &after) => (before, after),
             (Some(before), _) if goes => (before, Value::Null),
@@ -108,7 +107,7 @@ pub fn unsaid(target: &TargetIdentity, stack: &Stack) -> Vec<TemplateChange> {
     found
 }
 
-/// What a stack has besides its resources, as far as there is any of it.
+/// Represents the stack's own non-empty settings as a resource.
 fn itself(
     filled: &Filled<'_>,
     parameters: &BTreeMap<String, Value>,

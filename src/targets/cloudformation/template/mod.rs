@@ -1,5 +1,5 @@
-//! CloudFormation templates, as far as they can be read without the service: what refers to what,
-//! where secrets stand, and what each resource is asked to be. Pure.
+//! Offline analysis of CloudFormation templates: references, secrets and the desired state of each
+//! resource. Performs no I/O.
 
 pub mod resolve;
 pub mod unpinned;

@@ -1,5 +1,5 @@
-//! Stacks that another one makes of templates that lie elsewhere. Their resources have ids in a stack of
-//! their own, named by its place: `shop-edge.Network` is the resource `Network` of `shop-edge`.
+//! Names and traverses nested stacks. Each is named by its path: `shop-edge.Network` is the nested
+//! stack with logical ID `Network` in `shop-edge`. The IDs of its resources use that name.
 
 use std::collections::BTreeSet;
 
@@ -11,22 +11,22 @@ use crate::document::effect::TargetIdentity;
 use crate::document::operation::ResourceRef;
 use crate::document::stack::Stack;
 
-/// Between the name of a stack and that of one within it. No name of a stack has it.
+/// Separates a parent's name from a nested stack's. Real stack names cannot contain it.
 const WITHIN: char = '.';
 
-/// A stack, or one within it.
+/// A root or nested stack.
 #[derive(Debug)]
 pub struct Place<'s> {
-    /// The target that it is.
+    /// Its identity.
     pub target: TargetIdentity,
-    /// See [`Stack`].
+    /// Its contents.
     pub stack: &'s Stack,
-    /// Its parameters to which the stack around it gives secret values.
+    /// The parameters that receive secret values from the parent.
     pub handed: BTreeSet<String>,
 }
 
 impl<'s> Place<'s> {
-    /// A stack and all that are within it; the outermost first.
+    /// Returns a stack and all its nested stacks, parents first.
     pub fn all(target: &TargetIdentity, stack: &'s Stack) -> Vec<Self> {
         let mut found = Vec::new();
         Self { target: target.clone(), stack, handed: BTreeSet::new() }.collect(&mut found);
@@ -56,7 +56,7 @@ impl<'s> Place<'s> {
         }
     }
 
-    /// What is secret in it.
+    /// The stack's secrets.
     pub fn secrets(&self) -> Secrets<'s> {
         let deployed = self.stack.deployed.as_ref();
         let deployed = deployed.map_or(&Value::Null, |deployed| &deployed.template);
@@ -64,12 +64,12 @@ impl<'s> Place<'s> {
     }
 }
 
-/// The stack that a change is in, by its name; of a stack itself, that stack.
+/// The name of the stack that contains a resource; for a stack itself, its own name.
 pub fn home(resource: &ResourceRef) -> &str {
     if resource.namespace.is_empty() { &resource.name } else { &resource.namespace }
 }
 
-/// The target that a stack within another one is.
+/// The identity of a stack nested in `target`.
 pub fn inside(target: &TargetIdentity, logical: &str) -> TargetIdentity {
     let mut inner = target.clone();
     if let TargetIdentity::Cloudformation { stack, stack_id, .. } = &mut inner {
@@ -80,17 +80,17 @@ pub fn inside(target: &TargetIdentity, logical: &str) -> TargetIdentity {
     inner
 }
 
-/// Whether a stack is within another one, by its name here. The service gives it a name of its own.
+/// Whether a name in a plan denotes a nested stack. CloudFormation generates its real name.
 pub fn is_within(stack: &str) -> bool {
     stack.contains(WITHIN)
 }
 
-/// The resource of the outermost stack that a stack is within; `None` if it is that one.
+/// The logical ID of the root stack's resource that contains this stack; `None` for the root.
 pub fn outermost(stack: &str) -> Option<&str> {
     stack.split(WITHIN).nth(1)
 }
 
-/// Logical ids of the stacks that a template makes.
+/// Logical IDs of a template's nested stacks.
 pub fn declared(template: &Value) -> impl Iterator<Item = &String> {
     let resources = template.get("Resources").and_then(Value::as_object).into_iter().flatten();
     let nested = |resource: &Value| resource.get("Type").is_some_and(|kind| kind == STACK_TYPE);

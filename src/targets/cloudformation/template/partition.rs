@@ -1,8 +1,8 @@
-//! The domains of AWS: each partition has its own.
+//! The DNS suffix of each AWS partition.
 //!
-//! Source: the partitions that the SDKs of AWS list.
+//! Source: the partition list in the AWS SDKs.
 
-/// Beginnings of the names of regions that are not in the partition `aws`, with partition and domain.
+/// Region prefix, name and domain of each partition other than `aws`.
 const OTHERS: [(&str, &str, &str); 7] = [
     ("cn-", "aws-cn", "amazonaws.com.cn"),
     ("eu-isoe-", "aws-iso-e", "cloud.adc-e.uk"),
@@ -14,13 +14,13 @@ const OTHERS: [(&str, &str, &str); 7] = [
 ];
 const DOMAIN: &str = "amazonaws.com";
 
-/// The domain of the services of a region.
+/// The service domain for a region.
 pub fn domain_of_region(region: &str) -> &'static str {
     let found = OTHERS.iter().find(|(begins, ..)| region.starts_with(begins));
     found.map_or(DOMAIN, |(.., domain)| domain)
 }
 
-/// The same, by the name of the partition: `aws-cn`.
+/// The service domain for a partition, such as `aws-cn`.
 pub fn domain(partition: &str) -> &'static str {
     let found = OTHERS.iter().find(|(_, name, _)| *name == partition);
     found.map_or(DOMAIN, |(.., domain)| domain)

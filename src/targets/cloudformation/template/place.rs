@@ -1,12 +1,12 @@
-//! Where a place of a template is in the resource that comes of it.
+//! Maps pointers into a template to pointers into the resolved resource.
 
 use serde_json::Value;
 
 use super::references::function;
 use crate::document::ids::Pointer;
 
-/// The outermost function around a reference: its whole value holds what is referred to. In a list
-/// from which a condition may take items, places are not what they were, and the list counts whole.
+/// Returns the outermost function around a reference, whose result contains the referenced value.
+/// If a condition may remove items from a list, indices can shift, so the whole list is returned.
 pub fn settled(resource: &Value, at: &Pointer) -> Pointer {
     let (mut value, mut place) = (resource, Pointer::default());
     for segment in at.segments() {
@@ -26,8 +26,8 @@ pub fn settled(resource: &Value, at: &Pointer) -> Pointer {
     place
 }
 
-/// Where a place of the template is in an object: the text or list that took it in, if it does not
-/// go as deep there; `None` if there is nothing.
+/// Follows a template pointer into a resolved object, stopping at the string or list that absorbed
+/// the value. Returns `None` if the value is absent.
 pub fn landed(object: &Value, place: &Pointer) -> Option<Pointer> {
     let (mut value, mut at) = (object, Pointer::default());
     for segment in place.segments() {

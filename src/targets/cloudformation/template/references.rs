@@ -1,4 +1,4 @@
-//! What a value of a template refers to: by `Ref`, `Fn::GetAtt` and `Fn::Sub`.
+//! Finds the references in a template: `Ref`, `Fn::GetAtt` and `Fn::Sub`.
 //!
 //! Source: AWS CloudFormation Template Reference, intrinsic functions.
 
@@ -6,27 +6,27 @@ use serde_json::Value;
 
 use crate::document::ids::Pointer;
 
-/// A name in a template that stands for something else.
+/// A reference to a resource or parameter.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Reference {
-    /// Where its function stands.
+    /// The location of the function call.
     pub at: Pointer,
     /// `Ref`, `GetAtt` or `Sub`.
     pub by: &'static str,
-    /// A resource, a parameter, or `AWS::Region` and its like.
+    /// A resource, a parameter, or a pseudo parameter such as `AWS::Region`.
     pub name: String,
-    /// The attribute; empty for the thing itself.
+    /// The attribute; empty for a plain reference.
     pub attribute: String,
 }
 
-/// The function that a value is, such as `Ref` or `Fn::Sub`, and its argument.
+/// If a value calls an intrinsic function such as `Ref`, returns its name and argument.
 pub fn function(value: &Value) -> Option<(&str, &Value)> {
     let map = value.as_object().filter(|map| map.len() == 1)?;
     let (name, argument) = map.iter().next()?;
     (name == "Ref" || name.starts_with("Fn::")).then_some((name.as_str(), argument))
 }
 
-/// Every reference in a value, in the order in which they stand there.
+/// Returns every reference in a value, in traversal order.
 pub fn references(value: &Value) -> Vec<Reference> {
     let mut found = Vec::new();
     visit(value, &Pointer::default(), &mut found);
@@ -76,7 +76,7 @@ fn visit(value: &Value, at: &Pointer, found: &mut Vec<Reference>) {
     }
 }
 
-/// The names in `${...}` of a text; `${!this}` is no name.
+/// The names in a string's `${...}` placeholders, skipping escapes such as `${!this}`.
 pub fn placeholders(text: &str) -> Vec<&str> {
     let after = text.split("${").skip(1);
     let inner = after.filter_map(|rest| rest.split_once('}').map(|(name, _)| name.trim()));

@@ -1,5 +1,5 @@
-//! A template with its parameter values: what each resource is asked to be, as far as that can be
-//! said without the service. What only the service knows stays as the function that it is.
+//! Resolves a template against its parameter values as far as possible offline. Functions that
+//! only CloudFormation can evaluate are left in place.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use super::references::function;
 use super::{nested, partition};
 use crate::document::effect::TargetIdentity;
 
-/// Conditions that refer to conditions, at most.
+/// The maximum nesting depth of conditions.
 const DEEP: usize = 32;
 
 /// A template with values for its parameters.
@@ -17,7 +17,7 @@ const DEEP: usize = 32;
 pub struct Filled<'t> {
     template: &'t Value,
     parameters: &'t BTreeMap<String, Value>,
-    /// `AWS::Region` and its like.
+    /// Pseudo parameters such as `AWS::Region`.
     pseudo: BTreeMap<&'static str, Value>,
 }
 
@@ -51,14 +51,14 @@ impl<'t> Filled<'t> {
         self.template.get("Resources").and_then(Value::as_object).into_iter().flat_map(Map::keys)
     }
 
-    /// Whether the condition of a resource does not hold.
+    /// Whether a resource's condition is known to be false.
     pub fn is_left_out(&self, resource: &Value) -> bool {
         let condition = resource.get("Condition").and_then(Value::as_str);
         condition.is_some_and(|name| self.holds(name, 0) == Some(false))
     }
 
-    /// What a resource is asked to be: `{"Type", "Properties", "DeletionPolicy", ...}`. `None` if it
-    /// is not declared, or its condition does not hold.
+    /// Resolves a resource to `{"Type", "Properties", "DeletionPolicy", ...}`. Returns `None` if it
+    /// is not declared or its condition is false.
     pub fn resource(&self, logical: &str) -> Option<Value> {
         let declared = self.template.get("Resources")?.get(logical)?;
         if self.is_left_out(declared) {
@@ -69,7 +69,7 @@ impl<'t> Filled<'t> {
         Some(Value::Object(filled.collect()))
     }
 
-    /// The outputs whose conditions hold, or may.
+    /// The outputs whose conditions are true or unknown.
     pub fn outputs(&self) -> BTreeMap<&'t String, Value> {
         let declared = self.template.get("Outputs").and_then(Value::as_object);
         let stand = declared.into_iter().flatten().filter(|(_, output)| {
@@ -79,12 +79,12 @@ impl<'t> Filled<'t> {
         stand.filter_map(|(name, output)| Some((name, self.value(output)?))).collect()
     }
 
-    /// A part of the template beside its resources, as it is written; null if there is none.
+    /// A top-level section of the template, unresolved; null if absent.
     pub fn part(&self, name: &str) -> Value {
         self.template.get(name).cloned().unwrap_or_default()
     }
 
-    /// A value with everything in it that can be said; `None` for `AWS::NoValue`.
+    /// Resolves a value as far as possible; `None` for `AWS::NoValue`.
     pub fn value(&self, value: &Value) -> Option<Value> {
         if let Some((name, argument)) = function(value) {
             return self.called(name, argument, value);
@@ -117,7 +117,7 @@ impl<'t> Filled<'t> {
             }
             _ => {}
         }
-        // A text is no value of its own here, but what the function makes of it.
+        // The argument is a format string, not a value to resolve.
         if let ("Fn::Sub", Value::String(text)) = (name, argument) {
             return Some(self.substituted(text, &Map::new()));
         }
@@ -151,12 +151,12 @@ impl<'t> Filled<'t> {
         Some(said.unwrap_or_else(again))
     }
 
-    /// The value that a name stands for; `None` for a resource, and for what only the service knows.
+    /// Resolves a parameter name; `None` for resources and values that only CloudFormation knows.
     fn named(&self, name: &str) -> Option<Value> {
         if let Some(value) = self.pseudo.get(name) {
             return Some(value.clone());
         }
-        // Null keeps what is there, which nobody is told.
+        // Null keeps the previous value, which cannot be read.
         let value = self.parameters.get(name).filter(|value| !value.is_null())?;
         let kind = self.template.get("Parameters").and_then(|all| all.get(name)?.get("Type"));
         let listed = kind
@@ -168,7 +168,7 @@ impl<'t> Filled<'t> {
         })
     }
 
-    /// `${Name}` of what is known becomes its text; the rest stays a `Fn::Sub`.
+    /// Substitutes the known `${Name}` placeholders. If any remain, the result is an `Fn::Sub`.
     fn substituted(&self, text: &str, own: &Map<String, Value>) -> Value {
         let (mut out, mut rest, mut open) = (String::new(), text, false);
         while let Some((before, after)) = rest.split_once("${") {
@@ -196,7 +196,7 @@ impl<'t> Filled<'t> {
         }
     }
 
-    /// Whether a condition holds, where that can be said.
+    /// Evaluates a named condition; `None` if its value is unknown.
     fn holds(&self, name: &str, depth: usize) -> Option<bool> {
         let condition = self.template.get("Conditions")?.get(name)?;
         self.true_of(condition, depth)
@@ -232,7 +232,7 @@ impl<'t> Filled<'t> {
     }
 }
 
-/// A scalar as CloudFormation takes it: a text. `None` for what is none, or not known.
+/// Converts a scalar to a string, as CloudFormation does; `None` for other or unresolved values.
 fn text_of(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(text.clone()),
@@ -241,17 +241,17 @@ fn text_of(value: &Value) -> Option<String> {
     }
 }
 
-/// Whether a value stands for one that is not shown.
+/// Whether a value is masked or unresolved.
 fn is_hidden(value: &Value) -> bool {
     is_mask(value) || value.is_object()
 }
 
-/// Whether a value is what a plan has in the place of a secret one.
+/// Whether a value is the mask of a secret.
 pub(super) fn is_mask(value: &Value) -> bool {
     value.as_str().is_some_and(|text| text.starts_with("hmac-sha256:"))
 }
 
-/// Whether two values are the same to CloudFormation, which takes every scalar as a text.
+/// Whether two values are equal to CloudFormation, which treats every scalar as a string.
 pub fn same(a: &Value, b: &Value) -> bool {
     match (a, b) {
         (Value::Array(a), Value::Array(b)) => {

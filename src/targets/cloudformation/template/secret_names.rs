@@ -1,10 +1,10 @@
-//! Whether a name is that of a secret value: of a property, a parameter or an environment variable.
+//! Recognizes secrets by the name of their property, parameter or environment variable.
 //!
 //! Source: the resource schemas of CloudFormation, all properties whose names end like a secret.
 
 use serde_json::Value;
 
-/// Ends of names, in small letters without separators, that hold a secret whatever their value.
+/// Suffixes, in lowercase without separators, that indicate a secret regardless of the value.
 const ENDS: [&str; 18] = [
     "password",
     "passwords",
@@ -26,19 +26,19 @@ const ENDS: [&str; 18] = [
     "sharedaccesskey",
 ];
 
-/// Ends of names that hold a secret, or a number or a word that configures something.
+/// Suffixes that indicate either a secret or a numeric or keyword setting.
 const GUESSES: [&str; 6] = ["token", "tokens", "credential", "credentials", "secret", "secrets"];
 
-/// Ends of names of environment variables (`SIGNING_KEY`). As properties they name a key.
+/// Suffixes that are secret in environment variables (`SIGNING_KEY`). In properties they name a
+/// key.
 const VARIABLES: [&str; 6] =
     ["accountkey", "authkey", "encryptionkey", "hmackey", "licensekey", "signingkey"];
 
-/// Words that end in "pass" and are none.
+/// Words that end in "pass" but are not passwords.
 const NO_PASS: [&str; 7] =
     ["bypass", "compass", "encompass", "overpass", "surpass", "trespass", "underpass"];
 
-/// Names that end like a secret and hold none: names of objects, switches, and tokens that keep a
-/// request from being carried out twice.
+/// Names that only look like secrets: object names, flags and idempotency tokens.
 const SETTINGS: [&str; 20] = [
     "addprivatekey",
     "authorizercredentials",
@@ -62,32 +62,32 @@ const SETTINGS: [&str; 20] = [
     "versiontoken",
 ];
 
-/// Words that make a name one of a switch or a number: `UseCallerCredentials`, `MAX_TOKENS`.
+/// Words that mark a name as a flag or count: `UseCallerCredentials`, `MAX_TOKENS`.
 const SWITCHES: [&str; 16] = [
     "allow", "disable", "enable", "encrypt", "generate", "has", "is", "manage", "max", "min",
     "num", "overlap", "require", "rotate", "use", "validate",
 ];
 
-/// Values that switch or count something.
+/// Common keyword values of settings.
 const WORDS: [&str; 17] = [
     "always", "days", "disabled", "enabled", "false", "hours", "minutes", "never", "no", "none",
     "off", "on", "optional", "required", "seconds", "true", "yes",
 ];
 
-/// What a name says of its value.
+/// What a name implies about its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Says {
     /// It is secret.
     Secret,
-    /// It is secret unless it is a word or a number that configures something.
+    /// It is secret unless it is a keyword or a number.
     Likely,
-    /// It is secret only if it is a text of another sort.
+    /// It is secret only if it is a string other than a keyword or a number.
     Switch,
-    /// It is not.
+    /// It is not secret.
     Plain,
 }
 
-/// Whether a value is secret by the name that it has.
+/// Whether a value is secret, given its name.
 pub(crate) fn is_secret(name: &str, value: &Value) -> bool {
     let text = value.as_str();
     let word = matches!(value, Value::Bool(_)) || text.is_some_and(is_word);
@@ -100,7 +100,7 @@ pub(crate) fn is_secret(name: &str, value: &Value) -> bool {
     }
 }
 
-/// Whether an attribute or a variable of this name holds a secret, whatever it is.
+/// Whether the name of an attribute or variable alone indicates a secret.
 pub(super) fn is_name(name: &str) -> bool {
     matches!(says(name), Says::Secret | Says::Likely)
 }
@@ -128,7 +128,7 @@ fn says(name: &str) -> Says {
     }
 }
 
-/// The words of `HttpTokens` or `MAX_TOKENS`, in small letters.
+/// Splits a name such as `HttpTokens` or `MAX_TOKENS` into lowercase words.
 fn words(name: &str) -> Vec<String> {
     let mut found: Vec<String> = Vec::new();
     let (mut open, mut small) = (false, false);

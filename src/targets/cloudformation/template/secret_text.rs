@@ -1,9 +1,9 @@
-//! Texts that hold a secret whatever their name is: an address with a password, a private key, a
-//! token of a known form, a password that is set in a connection string or a script.
+//! Recognizes secrets by content: URLs with a password, private keys, tokens in known formats, and
+//! passwords assigned in connection strings or scripts.
 
 use super::secret_names::is_secret;
 
-/// How tokens begin that others give out.
+/// Prefixes of well-known access tokens.
 const TOKENS: [&str; 14] = [
     "AIza",
     "ghp_",
@@ -20,16 +20,16 @@ const TOKENS: [&str; 14] = [
     "xoxb-",
     "xoxp-",
 ];
-/// Characters of a token at least.
+/// The minimum length of a token.
 const TOKEN: usize = 20;
 
-/// Whether a text holds one.
+/// Whether a string contains a secret.
 pub(crate) fn is_in(text: &str) -> bool {
     let key = text.contains("-----BEGIN ") && text.contains("PRIVATE KEY-----");
     key || has_token(text) || passwords(text).any(is_literal) || assigns(text)
 }
 
-/// Names of parameters that `${...}` puts into an address as its password.
+/// The names of `${...}` placeholders used as the password of a URL.
 pub(super) fn placed_passwords(text: &str) -> impl Iterator<Item = &str> {
     passwords(text).filter_map(|part| part.strip_prefix("${")?.strip_suffix('}'))
 }
@@ -43,7 +43,7 @@ fn has_token(text: &str) -> bool {
     })
 }
 
-/// The password of each address: `scheme://user:password@host`.
+/// The password of each URL: `scheme://user:password@host`.
 fn passwords(text: &str) -> impl Iterator<Item = &str> {
     text.split("://").skip(1).filter_map(|rest| {
         let end = |c: char| c.is_whitespace() || matches!(c, '/' | '?' | '#' | '"' | '\'' | '`');
@@ -58,7 +58,7 @@ fn passwords(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// Whether a password stands there, and not what is put in later.
+/// Whether a password is a literal and not a placeholder.
 fn is_literal(value: &str) -> bool {
     let later = value.starts_with(['$', '{', '<', '*', '[', '(', '`', '\\'])
         || ["%s", "%(", "%{", "xxx", "..."].iter().any(|start| value.starts_with(start));
@@ -88,7 +88,7 @@ fn assigns(text: &str) -> bool {
                 (value, after.get(value.len()..).and_then(|rest| rest.chars().next()))
             }
         };
-        // In code, what stands there without quotes is a name.
+        // In code, an unquoted value is an identifier.
         let variable = !name.contains(|c: char| c.is_ascii_lowercase());
         let plain = quote.is_some()
             || ((variable || matches!(front, Some(';' | '?' | '&')))

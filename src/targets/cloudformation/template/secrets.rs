@@ -1,6 +1,5 @@
-//! Where secret values stand in a stack: at properties that are made for them, and wherever the
-//! template puts a parameter that it marks, and in texts that hold one by what they are. One answer for
-//! whoever refuses, masks or shows them.
+//! Locates a stack's secrets: properties meant for them, uses of `NoEcho` parameters, and strings
+//! that look like secrets. Validation, masking and display all share this logic.
 //!
 //! Sources: the resource schemas of CloudFormation (names of the properties that take passwords,
 //! keys and tokens); the Template Reference (`NoEcho`).
@@ -17,36 +16,35 @@ use super::secret_text;
 use crate::document::ids::Pointer;
 use crate::document::operation::{MEMBER, ResourceRef};
 
-/// Members whose own members are settings, whatever their names are.
+/// Properties whose fields are never secret, regardless of their names.
 const SETTINGS: [&str; 1] = ["TokenValidityUnits"];
 
-/// What the templates of one stack say of their secrets. What either marks is secret in both: the
-/// value is the same.
+/// Locates secrets using both templates of a stack. A value marked in either is secret in both.
 #[derive(Clone, Debug)]
 pub struct Secrets<'t> {
     templates: [&'t Value; 2],
     parameters: BTreeSet<String>,
-    /// Names whose values are none, as the trusted configuration says.
+    /// Names that the trusted configuration declares not secret.
     plain: &'t BTreeSet<String>,
 }
 
 impl<'t> Secrets<'t> {
-    /// Reads the marks of the template that is deployed and of the one that will be; null has none. What
-    /// is found by the names in `plain`, of properties or variables, is no secret.
+    /// Reads the deployed and the new template, either of which may be null. Properties and
+    /// variables named in `plain` are not treated as secrets.
     pub fn of(deployed: &'t Value, template: &'t Value, plain: &'t BTreeSet<String>) -> Self {
         let templates = [deployed, template];
         let parameters = templates.into_iter().flat_map(|one| secret_parameters(one, plain));
         Self { templates, parameters: parameters.collect(), plain }
     }
 
-    /// The same, where these parameters are secret as well: those that another stack gives secret values to.
+    /// Also treats these parameters as secret, because a parent stack passes secrets to them.
     #[must_use]
     pub fn and(mut self, parameters: &BTreeSet<String>) -> Self {
         self.parameters.extend(parameters.iter().cloned());
         self
     }
 
-    /// Parameters of a stack within this one that get their values from secret ones.
+    /// The parameters of a nested stack that receive secret values from this one.
     pub fn handed_to(&self, logical: &str) -> BTreeSet<String> {
         let at = ["Resources", logical, "Properties", "Parameters"];
         let given =
@@ -61,9 +59,8 @@ impl<'t> Secrets<'t> {
         &self.parameters
     }
 
-    /// Where an object of a resource (`Type`, `Properties` ...: as a change set shows it, or as the
-    /// template has it) holds secret values: at what is named like one, and at what the template
-    /// makes of a secret parameter. Every value at these places is to be masked whole.
+    /// Returns the paths of secrets in a resource from a change set or template: properties named
+    /// like secrets, and values derived from secret parameters. Each must be masked in full.
     pub fn in_resource(&self, logical: &str, object: &Value) -> BTreeSet<Pointer> {
         let mut found: BTreeSet<Pointer> = BTreeSet::new();
         for (at, value) in named(object, self.plain) {
@@ -83,7 +80,7 @@ impl<'t> Secrets<'t> {
         outermost(found)
     }
 
-    /// The same for a change, be it of a resource or of the stack itself.
+    /// Returns the paths of secrets in a change to a resource or to the stack itself.
     pub fn in_change(&self, resource: &ResourceRef, object: &Value) -> BTreeSet<Pointer> {
         if !resource.namespace.is_empty() {
             return self.in_resource(&resource.name, object);
@@ -96,12 +93,12 @@ impl<'t> Secrets<'t> {
         outermost(found)
     }
 
-    /// Whether a text holds a secret by what it is, at a member of this name.
+    /// Whether the content of field `name` looks like a secret.
     pub fn is_exposed(&self, name: &str, text: &str) -> bool {
         !self.plain.contains(name) && secret_text::is_in(text)
     }
 
-    /// Texts that hold a secret by what they are.
+    /// Collects the paths of strings whose content looks like a secret.
     fn exposed(&self, object: &Value, found: &mut BTreeSet<Pointer>) {
         let mut add = |at: &Pointer, name: &str, text: &str| {
             if self.is_exposed(name, text) {
@@ -111,8 +108,8 @@ impl<'t> Secrets<'t> {
         texts(object, &Pointer::default(), "", &mut add);
     }
 
-    /// Where one of the templates itself holds secret values: literals at such properties, and
-    /// defaults of secret parameters.
+    /// Returns the paths of secrets in a template: literals in secret properties, and defaults of
+    /// secret parameters.
     pub fn in_template(&self, template: &Value) -> BTreeSet<Pointer> {
         let mut found = BTreeSet::new();
         self.exposed(template, &mut found);
@@ -143,17 +140,17 @@ impl<'t> Secrets<'t> {
         outermost(found)
     }
 
-    /// Whether a value of the template, such as that of an output, is made of a secret one.
+    /// Whether a template value, such as an output, is derived from a secret.
     pub fn is_in(&self, value: &Value) -> bool {
         references(value).iter().any(|one| self.is_secret(one))
     }
 
-    /// A secret parameter, or an attribute such as the `SecretAccessKey` of a key that is made.
+    /// Whether it refers to a secret parameter or an attribute such as `SecretAccessKey`.
     fn is_secret(&self, one: &Reference) -> bool {
         self.parameters.contains(&one.name) || is_name(&one.attribute)
     }
 
-    /// Places of a resource that get their value from a secret one.
+    /// The paths in a resource whose values are derived from a secret.
     fn marked(&self, resource: &Value) -> Vec<Pointer> {
         let uses = references(resource).into_iter();
         let secret = uses.filter(|one| self.is_secret(one));
@@ -166,13 +163,13 @@ fn secret_parameters(template: &Value, plain: &BTreeSet<String>) -> BTreeSet<Str
     let marked = declared.into_iter().flatten().filter(|(_, one)| no_echo(one));
     let marked: BTreeSet<String> = marked.map(|(name, _)| name.clone()).collect();
     let mut found = marked.clone();
-    // A parameter whose value becomes a password is one, whatever it is marked as.
+    // A parameter used as a password is secret even without `NoEcho`.
     let is_parameter = |name: &String| declared.is_some_and(|known| known.contains_key(name));
     for (_, resource) in resources(template) {
         for (_, value) in named(resource, plain) {
             let used = references(value).into_iter().map(|one| one.name);
             let used: Vec<String> = used.filter(is_parameter).collect();
-            // Beside a marked one, the others are a user's name or an address.
+            // If one of them is `NoEcho`, the others are assumed to be a user name or an address.
             if !used.iter().any(|name| marked.contains(name)) {
                 found.extend(used.into_iter().filter(|name| !plain.contains(name)));
             }
@@ -198,7 +195,7 @@ fn resources(template: &Value) -> impl Iterator<Item = (&String, &Value)> {
     template.get("Resources").and_then(Value::as_object).into_iter().flatten()
 }
 
-/// Every text in a value, with its place and the name that it has: that of the member, or `DB_URL` in
+/// Visits every string in a value with its path and name. The name is the field's, or `DB_URL` in
 /// `{Name: DB_URL, Value: ...}`.
 fn texts<'v>(
     value: &'v Value,
@@ -218,7 +215,7 @@ fn texts<'v>(
             for (member, inner) in map {
                 let own = match member.as_str() {
                     "Value" | "value" => label(map).unwrap_or(member),
-                    // A function has no name, but what it is the value of.
+                    // A function's argument inherits the name of the enclosing field.
                     _ if function(value).is_some() => name,
                     _ => member,
                 };
@@ -233,8 +230,8 @@ fn label(map: &Map<String, Value>) -> Option<&str> {
     ["Name", "Key", "OptionName", "name", "key"].iter().find_map(|key| map.get(*key)?.as_str())
 }
 
-/// Everything beneath a name of a secret value, with its place: members of that name, and the
-/// values of `{Name: DB_PASSWORD, Value: ...}`.
+/// Returns the path and value of everything named like a secret: fields with such a name, and the
+/// values of pairs such as `{Name: DB_PASSWORD, Value: ...}`.
 fn named<'v>(object: &'v Value, plain: &BTreeSet<String>) -> Vec<(Pointer, &'v Value)> {
     fn walk<'v>(
         value: &'v Value,
@@ -244,7 +241,7 @@ fn named<'v>(object: &'v Value, plain: &BTreeSet<String>) -> Vec<(Pointer, &'v V
     ) {
         if let Some(map) = value.as_object() {
             let label = label(map);
-            // Such a variable holds the name of a secret, and the service reads it there.
+            // Other variable types hold only the name of a secret, which AWS looks up.
             let read = map.get("Type").is_none_or(|kind| kind == "PLAINTEXT");
             for (name, inner) in map.iter().filter(|(name, _)| !SETTINGS.contains(&name.as_str())) {
                 let at = at.join(name);
@@ -281,8 +278,8 @@ fn named<'v>(object: &'v Value, plain: &BTreeSet<String>) -> Vec<(Pointer, &'v V
     found
 }
 
-/// Values that stand by themselves in what is named like a secret. A function that refers to
-/// something holds none.
+/// Collects the literals in a value that is named like a secret. Functions that refer to something
+/// else are skipped.
 fn literals(value: &Value, at: &Pointer, add: &mut impl FnMut(Pointer)) {
     match (function(value), value) {
         (Some(("Fn::If", branches)), _) => {
@@ -290,7 +287,7 @@ fn literals(value: &Value, at: &Pointer, add: &mut impl FnMut(Pointer)) {
                 literals(branch, &at.join("Fn::If").join(&index.to_string()), add);
             }
         }
-        // What this program shows of a text with a secret in it.
+        // This is how a plan represents a string with masked secrets in it.
         (Some(("Fn::Sub", Value::Array(parts))), _) if parts.get(1).is_some_and(has_masks) => {}
         (Some(("Ref" | "Fn::GetAtt" | "Fn::ImportValue" | "Fn::FindInMap", _)), _) => {}
         (Some(_), _) => {
@@ -322,8 +319,8 @@ fn has_masks(values: &Value) -> bool {
     values.is_some_and(|values| values.values().all(is_mask))
 }
 
-/// Whether something stands there that could be a secret: not nothing, not a function, and not the
-/// name of a secret that is kept elsewhere.
+/// Whether a value could be a secret: it is not empty, a function, or a reference to a secret
+/// stored elsewhere.
 fn is_value(value: &Value) -> bool {
     match value {
         Value::Null | Value::Bool(_) => false,
@@ -335,14 +332,14 @@ fn is_value(value: &Value) -> bool {
         }
         Value::Number(_) | Value::Array(_) => true,
         Value::Object(_) => match function(value) {
-            // What this program shows of a text that is sent encoded.
+            // This is how a plan represents decoded base64 text.
             Some(("Fn::Base64", inner)) => inner.is_string(),
             function => function.is_none(),
         },
     }
 }
 
-/// Without places that lie beneath others.
+/// Drops paths that are nested under other paths.
 fn outermost(found: BTreeSet<Pointer>) -> BTreeSet<Pointer> {
     let covered = |at: &Pointer| found.iter().any(|other| other != at && at.is_within(other));
     found.iter().filter(|at| !covered(at)).cloned().collect()

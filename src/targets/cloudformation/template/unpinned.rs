@@ -1,6 +1,6 @@
-//! What a template leaves to the moment in which it is applied. Code of others that rewrites it, and
-//! texts that lie elsewhere, are refused by name: whoever approved them would not know what runs. Values
-//! that are looked up without a version are found for whoever flags them.
+//! Finds template parts that resolve only at deploy time. Macros and external templates are
+//! rejected, because an approver could not know what would run. Unversioned dynamic references are
+//! returned so that they can be flagged.
 //!
 //! Sources: AWS CloudFormation User Guide, macros, modules, dynamic references.
 
@@ -13,13 +13,13 @@ use crate::document::ids::Pointer;
 
 /// The capability that lets a macro run while a stack is planned.
 pub const EXPANDS: &str = "CAPABILITY_AUTO_EXPAND";
-/// What to do about a macro.
-const EXPANDED: &str = "acknowledge CAPABILITY_AUTO_EXPAND (`--capabilities`): the macro runs while planning, and the plan holds what it makes";
+/// The hint for a template that uses a macro.
+const EXPANDED: &str = "acknowledge CAPABILITY_AUTO_EXPAND (`--capabilities`): the macro runs while planning, and the plan contains its output";
 
-/// One thing that is found out only later.
+/// A template part that resolves only at deploy time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unpinned {
-    /// Where it stands in the template.
+    /// Its location in the template.
     pub at: Pointer,
     /// What it is.
     pub what: String,
@@ -28,7 +28,7 @@ pub struct Unpinned {
 }
 
 impl Unpinned {
-    /// Whether the service can expand it while planning.
+    /// Whether CloudFormation can expand it during planning.
     pub fn is_macro(&self) -> bool {
         self.instead == EXPANDED
     }
@@ -40,7 +40,7 @@ impl fmt::Display for Unpinned {
     }
 }
 
-/// Everything of a template that would be found out only when it is applied, in its order.
+/// Returns all parts of a template that resolve only at deploy time, in traversal order.
 pub fn floating(template: &Value) -> Vec<Unpinned> {
     let mut found = Vec::new();
     let root = Pointer::default();
@@ -60,15 +60,15 @@ pub fn has_macros(template: &Value) -> bool {
     floating(template).iter().any(Unpinned::is_macro)
 }
 
-/// Dynamic references of a value that name no version: `ssm:/shop/size` gives what stands there when it
-/// is applied.
+/// Returns the dynamic references without a version, such as `ssm:/shop/size`, which resolve to
+/// whatever is current at deploy time.
 pub fn unversioned(value: &Value) -> BTreeSet<&str> {
     let mut found = BTreeSet::new();
     look_up(value, &mut found);
     found
 }
 
-/// What stands in the dynamic references of a text: `ssm:/shop/size`.
+/// The contents of a string's dynamic references, such as `ssm:/shop/size`.
 pub fn dynamic_references(text: &str) -> impl Iterator<Item = &str> {
     text.split("{{resolve:").skip(1).filter_map(|rest| rest.split("}}").next())
 }
@@ -104,7 +104,7 @@ fn visit(value: &Value, at: &Pointer, found: &mut Vec<Unpinned>) {
     }
 }
 
-/// A member that floats by its name or type.
+/// Returns a description and a hint if a field's name or type makes it unpinned.
 fn named(name: &str, value: &Value) -> Option<(String, &'static str)> {
     if name == "Fn::Transform" {
         let what = "a macro rewrites this part when it is applied".to_owned();
@@ -117,12 +117,12 @@ fn named(name: &str, value: &Value) -> Option<(String, &'static str)> {
     let kind = value.get("Type").and_then(Value::as_str)?;
     let elsewhere = value.pointer("/Properties/TemplateURL").is_some();
     if kind == "AWS::CloudFormation::StackSet" && elsewhere {
-        let what = "a set of stacks, whose template lies elsewhere".to_owned();
+        let what = "a StackSet with an external template".to_owned();
         return Some((what, "write it as `TemplateBody`"));
     }
     if kind.ends_with("::MODULE") {
-        let what = format!("{kind} is a module, whose text the account keeps");
-        return Some((what, "write the resources that it holds"));
+        let what = format!("{kind} is a module whose definition is stored in the account");
+        return Some((what, "declare its resources directly"));
     }
     None
 }
@@ -140,7 +140,7 @@ fn is_pinned(reference: &str) -> bool {
             let version = parts.get(name).copied().unwrap_or_default();
             !version.is_empty() && version.bytes().all(|c| c.is_ascii_digit())
         }
-        // SecretString, key, stage, version: a stage moves on to the next version.
+        // The parts are SecretString, key, stage and version. A stage can move to a new version.
         "secretsmanager" => after.get(3).is_some_and(|version| !version.is_empty()),
         _ => false,
     }
