@@ -1,6 +1,6 @@
-//! What the type of a resource tells: whether deleting it loses data.
+//! Knowledge about resource types, mainly whether deleting one loses data.
 //!
-//! The tables stand in `resource_types.json`, with the page that describes each type.
+//! The tables are in `resource_types.json`, with links to each type's documentation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -8,14 +8,14 @@ use std::sync::LazyLock;
 use serde::Deserialize;
 use serde_json::Value;
 
-/// What a type is.
+/// What a resource type stores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Holds {
-    /// Data that goes with it.
+    /// Data that is deleted with the resource.
     Data,
     /// Nothing.
     Nothing,
-    /// No table has it.
+    /// Not listed in any table.
     Unknown,
 }
 
@@ -43,7 +43,7 @@ struct Provider {
 static TABLES: LazyLock<Option<Tables>> =
     LazyLock::new(|| serde_json::from_str(include_str!("resource_types.json")).ok());
 
-/// What the tables say of a type.
+/// Looks up what a type stores.
 pub(crate) fn holds(kind: &str) -> Holds {
     let known = kind.split_once('_').and_then(|(provider, name)| {
         let provider = TABLES.as_ref()?.providers.get(provider)?;
@@ -53,40 +53,40 @@ pub(crate) fn holds(kind: &str) -> Holds {
     known.unwrap_or(Holds::Unknown)
 }
 
-/// Whether a resource holds data, as far as that is known.
+/// Whether a type is known to store data.
 pub(crate) fn is_stateful(kind: &str) -> bool {
     holds(kind) == Holds::Data
 }
 
-/// Why data is not lost with a resource as it is; `None` if nothing says so.
+/// Explains why deleting this resource may not lose its data; `None` if no setting indicates that.
 pub(crate) fn kept(object: &Value) -> Option<&'static str> {
     let tables = TABLES.as_ref()?;
     let off = |at: &str| object.pointer(at) == Some(&Value::Bool(false));
     tables.kept.iter().find(|(at, _)| off(at)).map(|(_, says)| says.as_str())
 }
 
-/// Whether an attribute protects its resource while it is on.
+/// Whether an attribute protects its resource when enabled.
 pub(crate) fn protects(name: &str) -> bool {
     TABLES.as_ref().is_some_and(|tables| tables.protections.contains(name))
 }
 
-/// Whether an attribute lets data be lost while it is on.
+/// Whether an attribute permits data loss when enabled.
 pub(crate) fn gives_up(name: &str) -> bool {
     TABLES.as_ref().is_some_and(|tables| tables.kept.contains_key(&format!("/{name}")))
 }
 
-/// Whether a resource of this type stops for a while where this attribute changes.
+/// Whether changing this attribute temporarily stops the resource.
 pub(crate) fn restarts(kind: &str, name: &str) -> bool {
     let names = TABLES.as_ref().and_then(|tables| tables.restarts.get(kind));
     names.is_some_and(|names| names.contains(name))
 }
 
-/// Whether there is such an attribute of a type.
+/// Whether a type has any attribute that causes a restart.
 pub(crate) fn may_restart(kind: &str) -> bool {
     TABLES.as_ref().is_some_and(|tables| tables.restarts.contains_key(kind))
 }
 
-/// Whether only types that hold data have an attribute of this name.
+/// Whether this attribute occurs only in types that store data.
 pub(crate) fn tells(name: &str) -> bool {
     TABLES.as_ref().is_some_and(|tables| tables.holds.contains(name))
 }

@@ -5,13 +5,13 @@ use serde_json::Value;
 
 use super::failure::Diagnostic;
 
-/// One line. What is of no use here is not read.
+/// One output line. Unused fields are ignored.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Event {
     /// What happened: `apply_start`, `diagnostic` ...
     #[serde(default, rename = "type")]
     pub kind: String,
-    /// The object that it is about.
+    /// The resource operation that the event is about.
     #[serde(default)]
     pub hook: Option<Hook>,
     /// An error or a warning.
@@ -19,7 +19,7 @@ pub struct Event {
     pub diagnostic: Option<Diagnostic>,
 }
 
-/// What is done to which object.
+/// An action on one resource.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Hook {
     /// The object.
@@ -28,10 +28,10 @@ pub struct Hook {
     /// `create`, `update`, `delete` ...
     #[serde(default)]
     pub action: String,
-    /// Id of the object, as the provider says it; empty if it says none.
+    /// The ID reported by the provider, if any.
     #[serde(default)]
     id_value: Value,
-    /// For how long it has been going on.
+    /// How long the action has been running.
     #[serde(default)]
     pub elapsed_seconds: f64,
 }
@@ -39,7 +39,7 @@ pub struct Hook {
 /// The address of an object.
 #[derive(Clone, Debug, Default, Deserialize)]
 pub struct Address {
-    /// With the modules around it and its instance key.
+    /// The full address, including module path and instance key.
     #[serde(default)]
     pub addr: String,
     /// Its type.
@@ -48,14 +48,14 @@ pub struct Address {
 }
 
 impl Event {
-    /// Reads a line; `None` for one that is none of the program's.
+    /// Parses a line; `None` if it is not an event.
     pub(super) fn read(line: &[u8]) -> Option<Self> {
         serde_json::from_slice(line).ok()
     }
 }
 
 impl Hook {
-    /// Id of the object; `None` if the provider says none.
+    /// The object's ID; `None` if the provider reports none.
     pub fn id(&self) -> Option<&str> {
         self.id_value.as_str().filter(|id| !id.is_empty())
     }

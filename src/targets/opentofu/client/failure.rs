@@ -1,28 +1,28 @@
-//! Why the program gave no answer. Its words can hold secret values: they are shown only after they went
-//! through the filter.
+//! Errors from OpenTofu and Terraform. Their messages can contain secrets and must be redacted
+//! before display.
 
 use serde::Deserialize;
 use serde_json::Value;
 use thiserror::Error;
 
-/// What a failure means for whoever asked.
+/// The category of a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Why {
-    /// The module, or what it is given, is wrong.
+    /// The module or its inputs are invalid.
     Configuration,
-    /// A provider has no entry in the lock file, or another one.
+    /// A provider is missing from the lock file or does not match it.
     Unlocked,
     /// The state is locked.
     Locked,
-    /// The state is not the one that the plan was made on.
+    /// The state changed after the plan file was created.
     Outdated,
     /// The state could not be stored.
     Unsaved,
-    /// Something that the module protects, or demands, stands against it.
+    /// `prevent_destroy`, a precondition or a postcondition blocks the change.
     Blocked,
-    /// Somebody asked to stop.
+    /// The run was interrupted.
     Interrupted,
-    /// It was ended from outside.
+    /// The process was killed by a signal.
     Killed,
     /// It cannot be started.
     Start,
@@ -30,21 +30,21 @@ pub enum Why {
     Sandbox,
 }
 
-/// See the module.
+/// A failed OpenTofu or Terraform command.
 #[derive(Clone, Debug, Error)]
 #[error("{program} {command} failed{}", told(.problems))]
 pub struct Failure {
     /// The program.
     pub program: &'static str,
-    /// What it was asked.
+    /// The subcommand.
     pub command: &'static str,
-    /// What that means.
+    /// The category of the failure.
     pub why: Why,
-    /// What it said, the first error first.
+    /// The error messages, in order.
     pub problems: Vec<String>,
-    /// Whether it ran in a sandbox, which has less than the machine.
+    /// Whether it ran in a sandbox, which hides most of the machine.
     pub sandboxed: bool,
-    /// Values that it quotes, each behind what it is the value of. Never shown.
+    /// Expressions and their values, as quoted in the diagnostics. Never displayed.
     pub(in crate::targets::opentofu) quoted: Vec<(String, String)>,
 }
 
@@ -56,25 +56,25 @@ fn told(problems: &[String]) -> String {
     }
 }
 
-/// An error or a warning of the program.
+/// An error or warning from the program.
 #[derive(Clone, Debug, Default, Deserialize)]
 pub struct Diagnostic {
     /// `error` or `warning`.
     #[serde(default)]
     pub severity: String,
-    /// In a few words.
+    /// A short description.
     #[serde(default)]
     pub summary: String,
-    /// In many.
+    /// The full explanation.
     #[serde(default)]
     pub detail: String,
     /// The object that it is about; empty if none.
     #[serde(default)]
     pub address: String,
-    /// Where the cause stands.
+    /// The source location.
     #[serde(default)]
     range: Value,
-    /// The lines there, with the values of what they name.
+    /// The source excerpt, with the values of its expressions.
     #[serde(default)]
     snippet: Value,
 }
@@ -85,7 +85,7 @@ impl Diagnostic {
         self.severity == "error"
     }
 
-    /// It in one line, with its place.
+    /// Formats the diagnostic on one line, with its location.
     pub fn line(&self) -> String {
         let at = self.range.get("filename").and_then(Value::as_str).map(|file| {
             let line = self.range.pointer("/start/line").and_then(Value::as_u64);
@@ -101,7 +101,7 @@ impl Diagnostic {
         format!("{}{of}{}{detail}", at.unwrap_or_default(), self.summary.trim_end_matches('.'))
     }
 
-    /// Values that it quotes, each with what it is the value of.
+    /// The quoted expressions and their values.
     pub fn values(&self) -> impl Iterator<Item = (&str, &str)> {
         let all = self.snippet.get("values").and_then(Value::as_array);
         all.into_iter().flatten().filter_map(|one| {
@@ -112,7 +112,7 @@ impl Diagnostic {
     }
 }
 
-/// The errors of a command that prints text: each begins with `Error: `.
+/// Parses plain-text output, in which each error starts with `Error: `.
 pub(super) fn of_text(text: &str) -> Vec<Diagnostic> {
     let mut found: Vec<Diagnostic> = Vec::new();
     for line in text.lines() {
@@ -132,7 +132,7 @@ pub(super) fn of_text(text: &str) -> Vec<Diagnostic> {
     found
 }
 
-/// What errors mean, by the words that both programs use.
+/// Classifies errors by phrases that OpenTofu and Terraform both use.
 pub(super) fn why(errors: &[Diagnostic]) -> Why {
     const WORDS: [(&str, Why); 15] = [
         ("Error acquiring the state lock", Why::Locked),

@@ -1,8 +1,7 @@
-//! Runs OpenTofu and Terraform: in a folder of its own, with an environment that is made and not inherited, and
-//! with names for its answers and errors.
+//! Runs OpenTofu or Terraform in a private folder with an explicitly constructed environment, and
+//! parses its output and errors.
 //!
-//! What only reads is asked of a [`Program`]; what changes the objects or the state of a module, of its
-//! [`Writer`], which `apply` alone names.
+//! [`Program`] only reads. [`Writer`] changes resources or state and is used only during an apply.
 
 mod event;
 mod failure;

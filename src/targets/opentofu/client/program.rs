@@ -1,4 +1,4 @@
-//! What is asked of the program without changing anything.
+//! OpenTofu and Terraform commands that change neither resources nor state.
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -14,23 +14,23 @@ use super::failure::{self, Diagnostic, Failure, Why};
 use super::run::{Ended, Runner};
 use super::sandbox::Sandbox;
 
-/// The program in one folder.
+/// An OpenTofu or Terraform executable, bound to a working directory.
 #[derive(Clone, Debug)]
 pub struct Program {
     pub(super) name: &'static str,
     pub(super) runner: Runner,
 }
 
-/// What a plan is made of besides the module.
+/// Options for the `plan` command.
 #[derive(Clone, Debug, Default)]
 pub struct PlanOptions {
-    /// Where it is written.
+    /// Where to write the plan file.
     pub out: PathBuf,
-    /// For how many seconds the lock of the state is waited for; `None`: it is not locked.
+    /// Seconds to wait for the state lock; `None` disables locking.
     pub lock: Option<u32>,
-    /// Files of variables, the last one first in rank.
+    /// Variable files. Later ones take precedence.
     pub variables: Vec<PathBuf>,
-    /// Resources that are made anew.
+    /// Resources to replace.
     pub replace: Vec<String>,
     /// Whether everything is destroyed.
     pub destroy: bool,
@@ -49,10 +49,10 @@ impl Program {
         Some(Self { name, runner: Runner { path, environment, folder, interrupted, sandbox } })
     }
 
-    /// The same program in a sandbox, which has nothing of the folder with the keys.
+    /// Makes the program run in a sandbox that cannot see the keys folder.
     ///
     /// # Errors
-    /// [`Failure`]: it cannot be run there.
+    /// [`TofuError`] if the program does not run in the sandbox.
     pub fn within(
         mut self,
         mut sandbox: Sandbox,
@@ -74,7 +74,7 @@ impl Program {
     /// Installs modules and providers, and connects the backend.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`TofuError`].
     pub fn init(&self, backend: &BTreeMap<String, String>) -> Result<(), Failure> {
         let mut arguments =
             words(&["init", "-input=false", "-no-color", "-lockfile=readonly", "-reconfigure"]);
@@ -86,10 +86,10 @@ impl Program {
         self.text("init", &arguments).map(drop)
     }
 
-    /// Makes a plan file, and gives what the program warned of.
+    /// Creates a plan file and returns the warnings.
     ///
     /// # Errors
-    /// [`Failure`]. A file may be there all the same.
+    /// [`TofuError`]. The file may exist anyway.
     pub fn plan(&self, options: &PlanOptions) -> Result<Vec<Diagnostic>, Failure> {
         let mut arguments = words(&["plan", "-input=false", "-no-color", "-json"]);
         arguments.push(match options.lock {
@@ -111,20 +111,20 @@ impl Program {
         }
     }
 
-    /// What a plan file says. It holds secret values.
+    /// Returns a plan file as JSON. The result contains secrets.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`TofuError`].
     pub fn show_plan(&self, file: &Path) -> Result<Value, Failure> {
         let mut arguments = words(&["show", "-no-color", "-json"]);
         arguments.push(file.into());
         self.document("show", &arguments)
     }
 
-    /// What the state says, by the schemas of the providers. It holds secret values.
+    /// Returns the state as JSON, decoded with the provider schemas. The result contains secrets.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`TofuError`].
     pub fn show_state(&self) -> Result<Value, Failure> {
         self.document("show", &words(&["show", "-no-color", "-json"]))
     }
@@ -132,7 +132,7 @@ impl Program {
     /// Lineage of the state; empty if there is none.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`TofuError`].
     pub fn lineage(&self) -> Result<String, Failure> {
         let state = self.text("state pull", &words(&["state", "pull"]))?;
         let state: Value = serde_json::from_slice(&state).unwrap_or_default();
@@ -142,7 +142,7 @@ impl Program {
     /// The schemas of the providers that are installed.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`TofuError`].
     pub fn schemas(&self) -> Result<Value, Failure> {
         self.document("providers schema", &words(&["providers", "schema", "-json"]))
     }
@@ -159,7 +159,7 @@ impl Program {
         })
     }
 
-    /// Everything that a command prints.
+    /// Runs a command and returns its standard output.
     pub(super) fn text(
         &self,
         command: &'static str,
@@ -189,7 +189,7 @@ impl Program {
         })
     }
 
-    /// Why a run failed, by what it said.
+    /// Builds the error for a failed run from its diagnostics.
     pub(super) fn failure(
         &self,
         command: &'static str,
@@ -213,7 +213,7 @@ impl Program {
     }
 }
 
-/// Where a program is, by the `PATH` of an environment.
+/// Looks up a program in the `PATH` of `environment`.
 pub fn in_path(name: &str, environment: &[(OsString, OsString)]) -> Option<PathBuf> {
     let path = environment.iter().find(|(name, _)| name == "PATH");
     let path = path.map_or(OsStr::new(""), |(_, value)| value);

@@ -1,30 +1,30 @@
-//! The private folder in which the program runs: copies of the files that a plan names, and whatever the program
-//! writes. It goes with the command. Its path is the same each time, as modules can put it into values.
+//! The private working directory, which holds copies of the plan's source files and everything the
+//! program writes. Its path is the same on every run, because modules can embed it in values.
 
 use std::path::{Path, PathBuf};
 
 use crate::files::{FileError, Hold, Mode, Scratch, open_folder, open_private_folder_made};
 
-/// The state that the program leaves where it could not store it.
+/// The file that the program writes when it cannot save the state.
 const ERRORED: &str = "errored.tfstate";
-/// Runs of one target at the same time.
+/// The limit on concurrent runs for one target.
 const MOST: usize = 64;
 
-/// See the module.
+/// A locked working directory that is deleted on drop.
 #[derive(Debug)]
 pub struct Room {
     files: Scratch,
-    /// Folder of the module beneath the copies.
+    /// The module's folder within the copied tree.
     module: String,
     errored: PathBuf,
-    /// Whether programs of somebody else can write into it: no state of theirs is kept.
+    /// Whether untrusted code can write here, in which case no state file is preserved.
     sandboxed: bool,
     _hold: Hold,
 }
 
 impl Room {
-    /// The folder of a target among those of this user; `module` is where its module lies in the repository.
-    /// What a run left there that was killed is deleted.
+    /// Creates a target's working directory under `private`, clearing leftovers from a killed run.
+    /// `module` is the module's path in the repository.
     ///
     /// # Errors
     /// [`FileError`].
@@ -40,7 +40,7 @@ impl Room {
             let Some(hold) = folder.try_hold(&format!("{name}.lock"))? else { continue };
             let errored = private.join(format!("{target}.{ERRORED}"));
             let left = Scratch::made(private, &name)?;
-            // Says whose programs were in it last.
+            // This marker records whether the last run was sandboxed.
             let mark = format!("{name}.sandbox");
             let was_sandboxed = folder.kind(&mark)?.is_some();
             if !was_sandboxed {
@@ -59,7 +59,7 @@ impl Room {
         Err(FileError::Surprise { path: private.join(target), what })
     }
 
-    /// Writes the copy of a file of the repository.
+    /// Writes a copy of a repository file.
     ///
     /// # Errors
     /// [`FileError`].
@@ -69,7 +69,7 @@ impl Room {
         if executable { self.files.let_run(&path) } else { Ok(()) }
     }
 
-    /// Writes a file into the folder of the module.
+    /// Writes a file into the module's folder.
     ///
     /// # Errors
     /// [`FileError`].
@@ -77,13 +77,13 @@ impl Room {
         self.write(&format!("tree/{}", self.module), name, text)
     }
 
-    /// Writes a file, and follows no link on the way: the program may have run, and made some.
+    /// Writes a file without following symlinks, which the program may have created.
     fn write(&self, folder: &str, name: &str, text: &str) -> Result<(), FileError> {
         let folder = open_folder(self.files.path())?.folder_made(folder)?;
         folder.replace(name, text.as_bytes(), Mode::Private)
     }
 
-    /// Writes a file outside of the copies, and gives its path.
+    /// Writes a file outside the copied tree and returns its path.
     ///
     /// # Errors
     /// [`FileError`].
@@ -93,23 +93,22 @@ impl Room {
         Ok(self.place(name))
     }
 
-    /// A place outside of the copies.
+    /// Returns a path relative to the working directory's root.
     pub fn place(&self, name: &str) -> PathBuf {
         self.files.path().join(name)
     }
 
-    /// Where the copies are.
+    /// The root of the copied tree.
     pub fn tree(&self) -> PathBuf {
         self.place("tree")
     }
 
-    /// Folder of the module, in which the program runs.
+    /// The module's folder, where the program runs.
     pub fn folder(&self) -> PathBuf {
         self.tree().join(&self.module)
     }
 
-    /// Keeps the state that the program could not store, where the next run of this target finds it; whether
-    /// there was one.
+    /// Preserves `errored.tfstate` for the target's next run and returns whether there was one.
     pub fn keep_errored(&self) -> bool {
         if self.sandboxed {
             return false;
@@ -118,12 +117,12 @@ impl Room {
         self.files.save(&left, &self.errored).unwrap_or_default()
     }
 
-    /// A state that an earlier run of this target could not store, if there is one.
+    /// The state file that an earlier run of this target could not save, if any.
     pub fn errored(&self) -> Option<&Path> {
         self.errored.is_file().then_some(self.errored.as_path())
     }
 
-    /// Deletes that state: it is stored now.
+    /// Deletes the preserved state file once it has been pushed.
     ///
     /// # Errors
     /// [`FileError`].

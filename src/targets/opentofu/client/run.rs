@@ -1,4 +1,4 @@
-//! One run of the program: its lines as they come, one request to stop at most, and its end.
+//! Runs the program, streams its output, and forwards at most one interrupt.
 
 use std::ffi::OsString;
 use std::io::{BufRead as _, BufReader, Read};
@@ -15,9 +15,9 @@ use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 
 use super::sandbox::Sandbox;
 
-/// How often it is asked whether to stop.
+/// How often to check for an interrupt.
 const ASK: Duration = Duration::from_millis(20);
-/// Bytes of what it writes to its standard error that are kept.
+/// How much of standard error is kept.
 const MOST_WORDS: u64 = 256 << 10;
 
 /// What every run has in common.
@@ -27,7 +27,7 @@ pub(super) struct Runner {
     pub(super) environment: Vec<(OsString, OsString)>,
     pub(super) folder: PathBuf,
     pub(super) interrupted: Arc<AtomicBool>,
-    /// Where it runs, if not among everything else.
+    /// The sandbox to run in, if any.
     pub(super) sandbox: Option<Sandbox>,
 }
 
@@ -42,8 +42,8 @@ pub(super) struct Ended {
 }
 
 impl Runner {
-    /// Runs the program and hands on each line that it prints, and `None` where it prints none for a moment.
-    /// Whoever reads them may take their time.
+    /// Runs the program and calls `line` for each output line, or with `None` while it is idle.
+    /// A slow callback does not block the program.
     pub(super) fn run(
         &self,
         arguments: &[OsString],
@@ -55,8 +55,8 @@ impl Runner {
         };
         command.args(arguments).current_dir(&self.folder).env_clear();
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
-        // A group of its own: an interrupt at the terminal reaches it once, from here. A second one would have
-        // it end without storing the state.
+        // Use a separate process group, so that Ctrl-C reaches the program only once, through us.
+        // A second interrupt would make it exit without saving the state.
         command.process_group(0);
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn()?;
@@ -78,7 +78,7 @@ impl Runner {
             let Some(mut from) = words else { return String::new() };
             let mut said = Vec::new();
             let _as_far_as_it_came = from.by_ref().take(MOST_WORDS).read_to_end(&mut said);
-            // It would wait forever where nobody takes the rest.
+            // Drain the rest, or the program would block on a full pipe.
             let _dropped = std::io::copy(&mut from, &mut std::io::sink());
             String::from_utf8_lossy(&said).into_owned()
         });
@@ -99,13 +99,13 @@ impl Runner {
             thread::sleep(Duration::from_millis(2));
         };
         if status.code().is_none() {
-            // Its providers are left then. A group that is gone already needs no signal.
+            // A killed program leaves its providers running. The group may already be gone.
             let _gone = kill_process_group(Pid::from_child(&child), Signal::KILL);
         }
         Ok(Ended { status, words: words.join().unwrap_or_default(), stopped })
     }
 
-    /// Once: then it ends what it has begun, and stores the state.
+    /// Sends SIGINT once, so that the program finishes running operations and saves the state.
     fn ask_to_stop(&self, child: &Child, stopped: &mut bool) {
         if !*stopped && self.interrupted.load(Ordering::SeqCst) {
             *stopped = true;

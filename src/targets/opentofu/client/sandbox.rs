@@ -1,15 +1,15 @@
-//! Runs the program where what a request brings can do no harm: modules and providers are programs of whoever
-//! opened it. There they see the files of the system, those of the module and those that the target names, and no
-//! process from outside. They reach the network, as planning needs it.
+//! Isolates the program when planning a pull request, whose modules and providers are untrusted
+//! code. They see only system files, the module's files and paths that the target names, and no
+//! outside processes. They keep network access, because planning needs it.
 
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// What makes the namespaces.
+/// The program that creates the namespaces.
 pub const BUBBLEWRAP: &str = "bwrap";
 
-/// Files of the system that programs need. None of them holds a secret.
+/// System files that programs need. None contains secrets.
 const SYSTEM: [&str; 23] = [
     "/usr",
     "/bin",
@@ -36,37 +36,37 @@ const SYSTEM: [&str; 23] = [
     "/etc/static/ssl",
 ];
 
-/// Variables that name folders of the user. They would lead to whatever lies there.
+/// Variables that name the user's folders. Passing them on would expose those folders.
 const FOLDERS: [&str; 4] = ["HOME", "TMPDIR", "TMP", "TEMP"];
 
-/// See the module.
+/// The configuration of a bubblewrap sandbox.
 #[derive(Clone, Debug)]
 pub struct Sandbox {
     bubblewrap: PathBuf,
-    /// The one folder that can be written.
+    /// The only writable host folder.
     room: PathBuf,
-    /// What can be read besides the files of the system.
+    /// Paths that are readable in addition to the system files.
     readable: Vec<PathBuf>,
 }
 
 impl Sandbox {
-    /// One whose programs write into `room` alone.
+    /// Creates a sandbox in which only `room` is writable.
     pub fn new(bubblewrap: PathBuf, room: PathBuf) -> Self {
         Self { bubblewrap, room, readable: Vec::new() }
     }
 
-    /// Whether programs in it get a variable of the environment.
+    /// Whether an environment variable may be passed into the sandbox.
     pub fn takes(name: &str) -> bool {
         !FOLDERS.contains(&name) && !name.starts_with("XDG_")
     }
 
-    /// Lets programs read a file or a folder, if it is there.
+    /// Makes a file or folder readable, if it exists.
     pub fn let_read(&mut self, path: &Path) {
-        // No socket: an agent behind it would sign whatever it is asked to.
+        // Exclude sockets: an agent listening on one would sign anything.
         if !path.is_absolute() || !(path.is_file() || path.is_dir()) {
             return;
         }
-        // Where it is a link, or is reached by one, both ends are needed. Nothing is mounted in the place of a link.
+        // A path through a symlink needs both ends mounted. Never mount over a symlink.
         for path in [path.to_owned(), path.canonicalize().unwrap_or_default()] {
             let system = SYSTEM.iter().map(Path::new);
             let mut there = system.chain(self.readable.iter().map(PathBuf::as_path));
@@ -76,9 +76,9 @@ impl Sandbox {
         }
     }
 
-    /// Lets programs read the files and folders that the variables of their environment name, such as credentials
-    /// and the folders of `PATH`. What is in the folder with the keys, or has that folder or the project in it, stays
-    /// hidden, and so do Git's own files.
+    /// Makes the paths named in environment variables readable, such as credential files and `PATH`
+    /// entries. Skips paths inside the keys folder or `.git`, and paths that contain the keys
+    /// folder or the project.
     pub fn let_read_named(
         &mut self,
         environment: &[(OsString, OsString)],
@@ -94,7 +94,7 @@ impl Sandbox {
                 || keys.starts_with(&path)
                 || project.starts_with(&path)
         };
-        // Those of OpenTofu itself hold what somebody proposed.
+        // `TF_*` variables hold values from the untrusted proposal.
         let others = environment.iter().filter(|(name, _)| {
             let name = name.to_string_lossy();
             Self::takes(&name) && !name.starts_with("TF_")
@@ -106,10 +106,10 @@ impl Sandbox {
         }
     }
 
-    /// A command that runs a program in it.
+    /// Builds a command that runs `program` in the sandbox.
     pub(super) fn command(&self, program: &Path, folder: &Path) -> Command {
         let mut command = Command::new(&self.bubblewrap);
-        // No rights of an administrator, no terminal, nobody else's processes; all of its own end with it.
+        // No capabilities, terminal or view of other processes. All children exit with the sandbox.
         command.args([
             "--unshare-user",
             "--unshare-pid",

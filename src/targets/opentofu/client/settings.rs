@@ -1,4 +1,4 @@
-//! The files that the program is given besides the module: its own settings, a local backend, objects to import.
+//! Generates supporting files: the CLI configuration, a local backend override and import blocks.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -8,14 +8,14 @@ use std::path::Path;
 pub enum Installation {
     /// Their registries.
     Registry,
-    /// A folder or an address that has copies.
+    /// A filesystem or network mirror.
     Mirror(String),
 }
 
-/// The settings of the program. Having any rule for the installation of providers switches off those folders
-/// that it would look into by itself, `terraform.d/plugins` in the module among them.
+/// Generates the CLI configuration. An explicit `provider_installation` block disables the
+/// implicit search paths, including the module's `terraform.d/plugins`.
 ///
-/// `cache`: a folder in which installed providers are kept for the next run.
+/// `cache` is the folder where providers are cached between runs.
 pub fn command_line_settings(from: &Installation, cache: Option<&Path>) -> String {
     let (cache, inner) = match from {
         Installation::Registry => {
@@ -33,7 +33,7 @@ pub fn command_line_settings(from: &Installation, cache: Option<&Path>) -> Strin
     format!("disable_checkpoint = true\n{cache}provider_installation {{\n  {inner}\n}}\n")
 }
 
-/// A state that lies in the folder of the module, for a copy of it.
+/// Generates a backend block that points a copied module at its local state.
 pub fn local_backend(state: &Path, workspaces: &Path) -> String {
     let [state, workspaces] = [state, workspaces].map(|path| quoted(&path.display().to_string()));
     format!(
@@ -41,7 +41,7 @@ pub fn local_backend(state: &Path, workspaces: &Path) -> String {
     )
 }
 
-/// Objects that are taken over, by the address that each gets.
+/// Generates `import` blocks from a map of addresses to IDs.
 pub fn imports(all: &BTreeMap<String, String>) -> String {
     let one = |(address, id): (&String, &String)| {
         format!("import {{\n  to = {address}\n  id = {}\n}}\n", quoted(id))
@@ -49,7 +49,7 @@ pub fn imports(all: &BTreeMap<String, String>) -> String {
     all.iter().map(one).collect()
 }
 
-/// A text as the language of the program writes it.
+/// Quotes a string as an HCL literal.
 pub fn quoted(text: &str) -> String {
     let json = serde_json::Value::from(text).to_string();
     json.replace("${", "$${").replace("%{", "%%{")

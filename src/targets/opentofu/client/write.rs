@@ -1,4 +1,4 @@
-//! What changes the objects of a module, or its state.
+//! Commands that change resources or state.
 
 use std::ffi::OsString;
 use std::os::unix::process::ExitStatusExt as _;
@@ -8,23 +8,23 @@ use super::event::Event;
 use super::failure::{Diagnostic, Failure};
 use super::program::{Program, words};
 
-/// See the module.
+/// Runs `apply` and `state push`.
 #[derive(Debug)]
 pub struct Writer<'p> {
     program: &'p Program,
 }
 
 impl<'p> Writer<'p> {
-    /// The same program, to write with.
+    /// Creates a writer that uses this program.
     pub fn of(program: &'p Program) -> Self {
         Self { program }
     }
 
-    /// Applies a plan file, and hands on each event; `None` where there is none for a moment. `lock`: for how many seconds the lock of the state is
-    /// waited for.
+    /// Applies a plan file and calls `each` for every event, or with `None` while idle. `lock` is
+    /// the number of seconds to wait for the state lock.
     ///
     /// # Errors
-    /// [`Failure`]. What was done before, the events said.
+    /// [`TofuError`]. The events show what was done before the failure.
     pub fn apply(
         &self,
         plan: &Path,
@@ -43,17 +43,17 @@ impl<'p> Writer<'p> {
             }
         });
         let ended = self.program.ended("apply", ended)?;
-        // One that ends well after it was asked to stop had nothing left to do.
+        // A successful exit after an interrupt means that nothing was left to do.
         match ended.status.success() && ended.status.signal().is_none() {
             true => Ok(()),
             false => Err(self.program.failure("apply", &ended, said)),
         }
     }
 
-    /// Stores a state that an apply could not store.
+    /// Pushes a state file that an apply failed to save.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`TofuError`].
     pub fn push_state(&self, file: &Path) -> Result<(), Failure> {
         let mut arguments: Vec<OsString> = words(&["state", "push"]);
         arguments.push(file.into());

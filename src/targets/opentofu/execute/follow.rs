@@ -1,4 +1,4 @@
-//! What becomes of each change, as the program says it while it works.
+//! Tracks each change's outcome from the events of a running apply.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -12,35 +12,35 @@ use crate::ledger::{Ledger, Spent};
 use crate::targets::opentofu::client::Event;
 use crate::targets::opentofu::model::remaining::DEPOSED;
 
-/// Objects whose ids wait for the ledger at most.
+/// How many created IDs are buffered before they are written to the ledger.
 const MOST: usize = 64;
 
-/// What became of a change.
+/// The outcome of a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Fate {
-    /// It was begun and done.
+    /// It completed.
     Done,
-    /// It was not begun.
+    /// It never started.
     Untouched,
-    /// It was begun and failed: why.
+    /// It failed for this reason.
     Failed(String),
-    /// It was begun, and nobody says how it ended.
+    /// It started, but no result was reported.
     Unknown,
 }
 
-/// An apply that goes on.
+/// The progress of a running apply.
 pub(super) struct Followed<'f> {
     ledger: &'f Ledger,
     spent: &'f Spent,
     tell: &'f dyn Fn(&str),
     work: &'f Work<'f>,
-    /// The plan file: it goes once the program has read it.
+    /// The plan file, which is deleted once the program has read it.
     plan: Option<PathBuf>,
     all: usize,
     begun: BTreeSet<(String, String)>,
     done: BTreeSet<(String, String)>,
     failed: BTreeMap<String, String>,
-    /// Ids of objects that were made, and that the ledger does not have yet.
+    /// IDs of created objects that are not in the ledger yet.
     made: Vec<(String, String)>,
 }
 
@@ -60,7 +60,7 @@ impl<'f> Followed<'f> {
         }
     }
 
-    /// Hears what happens; `None`: nothing for a moment.
+    /// Handles an event. `None` means that the program is idle.
     pub(super) fn event(&mut self, event: Option<Event>) {
         let Some(event) = event else { return self.note() };
         if let Some(diagnostic) = event.diagnostic.filter(|one| one.is_error()) {
@@ -74,7 +74,7 @@ impl<'f> Followed<'f> {
         match event.kind.as_str() {
             "apply_start" => {
                 if let Some(plan) = self.plan.take() {
-                    // It is read by now, and holds secrets.
+                    // The file contains secrets, and the program has read it by now.
                     let _gone = std::fs::remove_file(plan);
                 }
                 let at = self.begun.len() + 1;
@@ -102,7 +102,7 @@ impl<'f> Followed<'f> {
         }
     }
 
-    /// Has the ledger note what was made. Where it cannot, the program is asked to stop.
+    /// Writes the buffered IDs to the ledger. Interrupts the program if that fails.
     fn note(&mut self) {
         if self.made.is_empty() {
             return;
@@ -113,22 +113,23 @@ impl<'f> Followed<'f> {
         }
     }
 
-    /// The program has ended.
+    /// Flushes the remaining IDs after the program exits.
     pub(super) fn end(&mut self) {
         self.note();
     }
 
-    /// Whether anything was begun.
+    /// Whether any action started.
     pub(super) fn has_begun(&self) -> bool {
         !self.begun.is_empty()
     }
 
-    /// Whether anything was done.
+    /// Whether any action completed.
     pub(super) fn has_done(&self) -> bool {
         !self.done.is_empty()
     }
 
-    /// What became of a change. One that concerns the state alone counts as not begun: the state is stored last.
+    /// Returns a change's outcome. State-only changes count as not started: the state is saved
+    /// last.
     pub(super) fn fate(&self, change: &Change) -> Fate {
         let address = address_of(&change.id).unwrap_or_default();
         let address = address.split(DEPOSED).next().unwrap_or_default().to_owned();

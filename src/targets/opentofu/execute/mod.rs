@@ -1,9 +1,8 @@
-//! Has OpenTofu or Terraform carry out a plan: the very plan file that said the same as the approved plan when
-//! the module was planned again. What the program makes is noted in the ledger with its id while it is made, as a
-//! program that is killed forgets it.
+//! Applies a plan through OpenTofu or Terraform, using the exact plan file that matched the
+//! approved plan in the drift check. The IDs of new objects are written to the ledger as they are
+//! created, because a killed program loses them.
 //!
-//! Whoever goes on after an apply that stopped plans once more. That plan may say the rest of what was approved,
-//! and nothing else.
+//! A resumed apply plans again. The new plan may contain only the rest of what was approved.
 
 mod error;
 mod follow;
@@ -76,12 +75,12 @@ impl Execute for ModuleTarget<'_> {
     }
 }
 
-/// The changes that do something, in the order of the report.
+/// The changes that have actions, in report order.
 fn acting(plan: &Plan) -> impl Iterator<Item = &Change> {
     plan.document().effect.changes.iter().filter(|change| !change.actions.is_empty())
 }
 
-/// Whether a change is no object's, but is noted in the state alone.
+/// Whether a change affects only the state and no real object.
 fn is_noted(change: &Change) -> bool {
     [OUTPUT, CHECK, EXTERNAL].contains(&change.resource.kind.as_str())
 }
@@ -90,7 +89,7 @@ fn untouched(plan: &Plan) -> Report {
     Report::new(acting(plan).map(|change| change.id.to_string()))
 }
 
-/// What a change makes of its object, without what nobody knows before.
+/// The digest of the object after the change, excluding values that are unknown until apply.
 fn digest(change: &Change) -> Option<Digest> {
     let there = !change.after.is_null();
     there.then(|| canonical::to_jcs(&change.after).ok()).flatten().map(|bytes| Digest::of(&bytes))
@@ -100,7 +99,7 @@ fn module(error: ModuleError) -> Stop {
     Stop::Stack(Box::new(error))
 }
 
-/// A plan that is carried out.
+/// One attempt to apply a plan.
 struct Work<'w> {
     plan: &'w Plan,
     run: &'w Run<'w>,
@@ -140,7 +139,7 @@ impl Work<'_> {
         }
     }
 
-    /// Applies the plan file, after the ledger took note of everything that it changes.
+    /// Records every change in the ledger, then applies the plan file.
     fn apply(
         &self,
         prepared: &Prepared,
@@ -172,7 +171,7 @@ impl Work<'_> {
         let ended = match sent {
             Ok(written) => {
                 for one in written {
-                    // It is done, whatever becomes of the note.
+                    // The change is complete even if this journal write fails.
                     let _noted = self.run.ledger.done(self.run.spent, one);
                 }
                 Ok(())
@@ -186,7 +185,7 @@ impl Work<'_> {
         super::preview::filtered(failure, &self.target.vault, &self.target.target.not_secret)
     }
 
-    /// Says what became of each change where the program did not come to its end.
+    /// Reports each change's outcome after the program failed.
     fn failed(
         &self,
         failure: Failure,
@@ -206,7 +205,7 @@ impl Work<'_> {
                     report.failed(*at, None, "whether it was changed is not known".to_owned());
                     report.lost_sight();
                 }
-                // The program came to its end, and stored what it knows.
+                // The program exited on its own and saved what it knows.
                 follow::Fate::Unknown => {
                     report.failed(*at, None, "it was begun, and failed".to_owned());
                     report.took_effect();
@@ -222,22 +221,22 @@ impl Work<'_> {
         if failure.why == Why::Interrupted {
             return Err(Stop::Interrupted);
         }
-        // Only one program at a time works in the private folder.
+        // Release the working directory, which only one run can use at a time.
         drop(prepared);
         if followed.has_begun() && !followed.has_done() && self.is_as_before() {
-            // What failed left nothing behind: the approved plan still says all of it.
+            // The failure changed nothing, so the whole approved plan still applies.
             *report = untouched(self.plan);
         }
         Err(module(ModuleError::Failed(failure)))
     }
 
-    /// Whether the module gives the approved plan again.
+    /// Whether planning again yields the approved plan.
     fn is_as_before(&self) -> bool {
         let proposal = self.plan.document().proposal.clone();
         plan::plan(proposal, self.target).is_ok_and(|again| again.digest() == self.plan.digest())
     }
 
-    /// A state that could not be stored is stored now, or kept.
+    /// Pushes the state that the program failed to save, or preserves it if that fails too.
     fn unsaved(
         &self,
         failure: Failure,

@@ -1,4 +1,4 @@
-//! Goes on with an apply that stopped: what is left of the approved plan, or why nobody can say.
+//! Resumes an incomplete apply by working out what remains of the approved plan.
 
 use std::collections::BTreeMap;
 
@@ -17,10 +17,10 @@ use crate::targets::opentofu::model::changed_code;
 use crate::targets::opentofu::model::remaining::{Now, Progress, remaining};
 use crate::targets::opentofu::preview::{self, ModuleTarget};
 
-/// How far each approved change has come.
+/// The progress of each approved change.
 type Approved = BTreeMap<ResourceId, Progress>;
 
-/// Ids of the objects that earlier attempts made, as their journals say.
+/// The IDs of objects created by earlier attempts, according to their journals.
 pub(super) fn made(
     attempts: &[ApprovalId],
     ledger: &Ledger,
@@ -70,10 +70,10 @@ pub(super) fn progress(
     Ok((found.into_iter().collect(), prepared))
 }
 
-/// The plan file of the rest, and how far each change has come.
+/// Returns the plan file for the remaining changes, and each change's progress.
 pub(super) fn rest(work: &Work<'_>, report: &mut Report) -> Result<(Prepared, Approved), Stop> {
     let Work { plan, run, target } = work;
-    // Whatever the earlier attempts did is not known before it is looked at.
+    // The effect of earlier attempts is unknown until it has been checked.
     report.lost_sight();
     let made = made(run.spent.resumes(), run.ledger)?;
     store_state(work)?;
@@ -97,7 +97,7 @@ pub(super) fn rest(work: &Work<'_>, report: &mut Report) -> Result<(Prepared, Ap
     Ok((prepared, found))
 }
 
-/// Stores the state that an earlier attempt of this machine could not store.
+/// Pushes the state that an earlier attempt on this machine failed to save.
 fn store_state(work: &Work<'_>) -> Result<(), Stop> {
     let Work { run, target, .. } = work;
     let Some(kept) = target.take() else { return Ok(()) };
@@ -115,7 +115,7 @@ fn store_state(work: &Work<'_>) -> Result<(), Stop> {
     })?;
     let _noted = run.ledger.done(run.spent, written);
     let removed = kept.room.forget_errored();
-    // What was planned before says nothing of it.
+    // This plan predates the pushed state, so discard it.
     drop(kept);
     removed.map_err(|source| Stop::File { path: state.display().to_string(), source })
 }

@@ -1,16 +1,16 @@
-//! The one place from which objects and states of a module are changed: only for what the ledger recorded.
+//! The only code that changes a module's resources or state. Every call requires a ledger record.
 
 use std::path::Path;
 
 use crate::ledger::{Recorded, Written};
 use crate::targets::opentofu::client::{Event, Failure, Writer};
 
-/// A plan file that is to be applied, and the records that permit it.
+/// The ledger records that permit applying a plan file.
 #[derive(Debug)]
 pub struct Order(Vec<Recorded>);
 
 impl Order {
-    /// Applies what was recorded; `None` if that is nothing.
+    /// Creates an order to apply the recorded changes; `None` if there are none.
     ///
     /// ```compile_fail,E0061
     /// fn unrecorded() {
@@ -28,7 +28,7 @@ impl Order {
     }
 }
 
-/// Applies a plan file, and hands on what happens; `None` where nothing does for a moment.
+/// Applies a plan file and calls `each` for every event, or with `None` while idle.
 pub(super) fn apply(
     order: Order,
     writer: &Writer<'_>,
@@ -39,7 +39,7 @@ pub(super) fn apply(
     Ok(order.0.into_iter().map(Recorded::written).collect())
 }
 
-/// Stores a state that an apply could not store.
+/// Pushes a state file that an apply failed to save.
 pub(super) fn push(
     recorded: Recorded,
     writer: &Writer<'_>,

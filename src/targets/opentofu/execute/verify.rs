@@ -1,4 +1,4 @@
-//! After an apply the state must have what was approved: the program's word alone does not count.
+//! Checks the state against the approved plan after an apply, instead of trusting the exit status.
 
 use super::{ModuleError, Prepared, Work, is_noted, module};
 use crate::apply::report::{Report, Stop};
@@ -7,7 +7,7 @@ use crate::document::root_module::PlannedChange;
 use crate::targets::opentofu::model::remaining::difference;
 use crate::targets::opentofu::preview;
 
-/// Compares the state with the changes, and takes its outputs.
+/// Compares the state with the changes and adds its outputs to the report.
 pub(super) fn compare(
     work: &Work<'_>,
     prepared: &Prepared,
@@ -30,7 +30,7 @@ pub(super) fn compare(
         match live.get(&change.id) {
             None if goes => {}
             Some(live) if !goes => {
-                // The program accepts that from providers, and reports it where it does not.
+                // Only a note: the program tolerates this from some providers and fails otherwise.
                 if let Some(place) = difference(&change.after, live, &change.unknown) {
                     report.adds(
                         *at,

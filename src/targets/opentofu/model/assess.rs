@@ -1,4 +1,4 @@
-//! Class, certainty and flags of each change of a module, and who depends on what stops or goes.
+//! Derives the class, certainty and flags of each module change, and the dependents it disrupts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,16 +14,16 @@ use crate::objects::assessment::{Assessment, Case};
 use crate::objects::class::rule_context::Findings;
 use crate::targets::opentofu::resource_types::{self, Holds};
 
-/// Attributes by which an object is known outside of the state.
+/// Attributes that identify an object outside the state.
 const NAMES: [&str; 7] = ["arn", "bucket", "fqdn", "id", "identifier", "name", "self_link"];
 
-/// Whether a change may stop something, so that it matters who depends on it.
+/// Whether a change may interrupt a resource, which makes its dependents relevant.
 pub(crate) fn may_interrupt(kind: &str, planned: &PlannedChange) -> bool {
     planned.actions.iter().any(|action| action == "delete")
         || (planned.actions == ["update"] && resource_types::may_restart(kind))
 }
 
-/// What the rules read besides a change.
+/// Rule inputs shared by all changes.
 struct Around<'m> {
     module: &'m RootModule,
     planned: BTreeMap<&'m ResourceId, &'m PlannedChange>,
@@ -32,7 +32,7 @@ struct Around<'m> {
     renamed: BTreeSet<ResourceId>,
 }
 
-/// The facts of a module, and what is thought of each of its changes, in the order of `cases`.
+/// Returns the module's facts and an assessment of each change, in the order of `cases`.
 pub(super) fn judge(
     cases: &[Case<'_>],
     module: &RootModule,
@@ -94,7 +94,7 @@ fn judge_one(case: &Case<'_>, around: &Around<'_>) -> Assessment {
     Assessment { class, certainty, flags, reasons }
 }
 
-/// What becomes of the object.
+/// Classifies a change by its actions.
 fn lifecycle(case: &Case<'_>, planned: &PlannedChange, module: &RootModule, out: &mut Findings) {
     let sure = Certainty::Certain;
     if planned.forgets() {
@@ -143,7 +143,7 @@ fn lifecycle(case: &Case<'_>, planned: &PlannedChange, module: &RootModule, out:
     }
 }
 
-/// An object that is deleted, be it to be made anew.
+/// Classifies a deletion or replacement.
 fn gone(case: &Case<'_>, planned: &PlannedChange, module: &RootModule, out: &mut Findings) {
     let replaced = case.actions.len() > 1;
     let kind = &case.resource.kind;
@@ -172,7 +172,7 @@ fn gone(case: &Case<'_>, planned: &PlannedChange, module: &RootModule, out: &mut
     }
 }
 
-/// What runs for it, and whose code that is.
+/// Flags the code that runs for a change, and where it comes from.
 fn code(case: &Case<'_>, planned: &PlannedChange, around: &Around<'_>, out: &mut Findings) {
     if case.actions.is_empty() {
         return;
@@ -209,7 +209,7 @@ fn code(case: &Case<'_>, planned: &PlannedChange, around: &Around<'_>, out: &mut
     }
 }
 
-/// Objects of one type and name that go under one address and come under another.
+/// Finds objects of the same type and name that are deleted at one address and created at another.
 fn renamed(cases: &[Case<'_>]) -> BTreeSet<ResourceId> {
     let named = |case: &Case<'_>, object: &Value| -> Vec<(String, &'static str, String)> {
         let of = |name: &'static str| {

@@ -1,4 +1,4 @@
-//! What became of a module since its plan was made, in words.
+//! Describes how a module has changed since it was planned.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -8,7 +8,7 @@ use crate::document::ids::ResourceId;
 use crate::document::root_module::RootModule;
 use crate::manifest::object;
 
-/// What differs of the module itself, its state, and the list of its changes.
+/// Lists the differences in the module, its state and its list of changes.
 pub(super) fn differences(planned: &Effect, now: &Effect) -> Vec<String> {
     let mut found = Vec::new();
     let (Some(was), Some(is)) = (&planned.module, &now.module) else { return found };
@@ -50,7 +50,7 @@ fn state(then: &TargetIdentity, now: &TargetIdentity, found: &mut Vec<String>) {
     }
 }
 
-/// What differs of the code that runs, and of what it is given.
+/// Lists the differences in the code that runs and in its inputs.
 pub(crate) fn changed_code(planned: &Effect, now: &Effect) -> Vec<String> {
     let mut found = Vec::new();
     if let (Some(was), Some(is)) = (&planned.module, &now.module) {
@@ -75,7 +75,7 @@ fn of_code(was: &RootModule, is: &RootModule, found: &mut Vec<String>) {
     }
 }
 
-/// Names every entry that came, went or changed.
+/// Reports every entry that was added, removed or changed.
 fn each<K: Ord + Display, V: PartialEq>(
     was: &BTreeMap<K, V>,
     is: &BTreeMap<K, V>,

@@ -1,10 +1,10 @@
-//! What the files of a module tell about its resources.
+//! Parses resource addresses, and finds unpinned and overridden modules.
 
 use std::collections::BTreeSet;
 
 use crate::document::root_module::{ModuleSource, RootModule};
 
-/// Names of the modules that an address leads through, outermost first: of
+/// The names of the modules in an address, outermost first. For
 /// `module.web["a"].module.db.aws_instance.x` they are `web` and `web.db`.
 pub(super) fn modules_of(address: &str) -> Vec<String> {
     let mut found: Vec<String> = Vec::new();
@@ -21,7 +21,7 @@ pub(super) fn modules_of(address: &str) -> Vec<String> {
     found
 }
 
-/// What follows an instance key, which may hold any character in quotes.
+/// Skips a leading instance key, which may contain any character in quotes.
 fn after_key(text: &str) -> &str {
     let Some(inner) = text.strip_prefix('[') else { return text };
     let (mut quoted, mut escaped) = (false, false);
@@ -37,7 +37,7 @@ fn after_key(text: &str) -> &str {
     ""
 }
 
-/// An address without instance keys, as the configuration names it.
+/// Strips instance keys, giving the address as written in the configuration.
 pub(crate) fn without_keys(address: &str) -> String {
     let (mut out, mut rest) = (String::new(), address);
     while let Some(start) = rest.find('[') {
@@ -57,13 +57,13 @@ fn is_pinned(module: &ModuleSource) -> bool {
     })
 }
 
-/// Modules from elsewhere that can become others under the same name.
+/// External modules whose source is not pinned to a commit.
 pub(super) fn unpinned(module: &RootModule) -> BTreeSet<&str> {
     let all = module.modules.iter().filter(|(_, source)| !is_pinned(source));
     all.map(|(name, _)| name.as_str()).collect()
 }
 
-/// Modules of which one file changes what another one says; the root module is the empty name.
+/// Modules in which one file overrides another. The root module has the empty name.
 pub(super) fn overridden<'m>(module: &'m RootModule, program: &str) -> BTreeSet<&'m str> {
     let own = module.folders.iter().filter(|(_, folder)| has_override(module, folder, program));
     own.map(|(name, _)| name.as_str()).collect()

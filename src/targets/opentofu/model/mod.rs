@@ -1,5 +1,5 @@
-//! What follows from the plan of a root module: class, certainty and flags of every change, and who depends on
-//! it. The program's own words are taken for what it would do, and tables of types for what that means.
+//! Derives the class, certainty, flags and dependents of each change to a root module. The actions
+//! come from the program's plan, and their impact from the resource type tables.
 
 mod assess;
 mod drift;
@@ -22,7 +22,7 @@ pub(crate) use drift::changed_code;
 #[cfg(feature = "opentofu")]
 pub(crate) use files::without_keys;
 
-/// See the module.
+/// The target model for OpenTofu and Terraform root modules.
 #[derive(Debug)]
 pub struct Model;
 
@@ -38,7 +38,7 @@ impl target::Model for Model {
         }
     }
 
-    /// Everything that its rules rest on stands in the module.
+    /// The rules need nothing but the plan's module data.
     fn assess(
         &self,
         basis: Basis<'_>,
@@ -53,7 +53,7 @@ impl target::Model for Model {
         }
     }
 
-    /// All at once: the program orders by itself.
+    /// Returns a single wave, because the program orders the changes itself.
     fn order(&self, changes: &[ValidatedChange<'_>]) -> Result<Vec<Vec<ResourceId>>, DeriveError> {
         Ok(ValidatedChange::at_once(changes))
     }

@@ -1,5 +1,5 @@
-//! What is left of an approved plan after an apply that stopped half-way: a new plan may say the rest of it, and
-//! nothing else.
+//! Works out what remains of an approved plan after a partial apply. A new plan may contain only
+//! those changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,30 +10,30 @@ use crate::document::ids::{Pointer, ResourceId};
 use crate::document::root_module::{OUTPUT, PlannedChange, RootModule, address_of, resource};
 use crate::manifest::object;
 
-/// How far one approved change has come.
+/// The progress of one approved change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Progress {
-    /// It is as approved.
+    /// The change is complete.
     Done,
-    /// It is to be made as approved, as a whole or from where it stopped.
+    /// All or part of the change remains to be applied.
     ToDo,
-    /// The object was made under this id, and the state does not know it.
+    /// The object was created with this ID but is missing from the state.
     Forgotten(String),
-    /// It is neither as it was nor as approved, or something else would be done.
+    /// The object matches neither its old nor its approved state, or the new plan differs.
     Other(String),
 }
 
-/// What is there now.
+/// The current state of the module.
 pub(crate) struct Now<'n> {
     /// What a new plan would do.
     pub(crate) effect: &'n Effect,
-    /// Every object of the state as it is, masked.
+    /// The objects in the state, masked.
     pub(crate) live: &'n BTreeMap<ResourceId, Value>,
-    /// Ids of objects that earlier attempts made, as the journal says.
+    /// The IDs of objects created by earlier attempts, according to the journal.
     pub(crate) made: &'n BTreeMap<ResourceId, String>,
 }
 
-/// Compares the approved changes with a new plan. What it would do beyond them comes last.
+/// Compares the approved changes with a new plan. Unapproved changes are listed last.
 pub(crate) fn remaining(approved: &Effect, now: &Now<'_>) -> Vec<(ResourceId, Progress)> {
     let planned = |module: &Option<RootModule>| -> BTreeMap<ResourceId, PlannedChange> {
         let all = module.iter().flat_map(|module| &module.planned);
@@ -46,7 +46,7 @@ pub(crate) fn remaining(approved: &Effect, now: &Now<'_>) -> Vec<(ResourceId, Pr
     for change in &approved.changes {
         let other = left.remove(&change.id);
         let progress = match (other, was.get(&change.id), is.get(&change.id)) {
-            // Outputs follow from the rest, and are known when that is done.
+            // Outputs derive from the other changes and are known once those are done.
             _ if change.id.kind == OUTPUT => match other {
                 Some(_) => Progress::ToDo,
                 None => Progress::Done,
@@ -73,8 +73,8 @@ pub(crate) fn remaining(approved: &Effect, now: &Now<'_>) -> Vec<(ResourceId, Pr
     found
 }
 
-/// A change that no plan has any more: the module is the approved one, and the program finds nothing to do for it.
-/// Some providers store other values than those that were planned, so these are not compared.
+/// Checks a change that the new plan omits: the module is unchanged and needs nothing more for it.
+/// Values are not compared, because some providers store different values than they planned.
 fn settled(change: &Change, live: Option<&Value>) -> Progress {
     match live.is_some() != change.after.is_null() || change.actions.is_empty() {
         true => Progress::Done,
@@ -82,7 +82,7 @@ fn settled(change: &Change, live: Option<&Value>) -> Progress {
     }
 }
 
-/// A change that a new plan has, too.
+/// Checks a change that the new plan still contains.
 fn open(
     change: &Change,
     now: &Change,
@@ -95,7 +95,7 @@ fn open(
         );
     }
     let same = is_within(&change.after, &now.after, &change.unknown);
-    // Of a replacement that deletes first, the old object may be gone already.
+    // In a delete-then-create replacement, the old object may already be gone.
     let half = was.actions == ["delete", "create"] && is.actions == ["create"];
     let creates = is.actions == ["create"];
     if creates
@@ -113,7 +113,7 @@ fn open(
     })
 }
 
-/// Of the old object of an approved replacement, the new one, which is there already.
+/// For the deposed object of an approved replacement, returns its already created successor.
 fn replaced_by(
     id: &ResourceId,
     change: &Change,
@@ -127,15 +127,15 @@ fn replaced_by(
     is_rest.then_some(new)
 }
 
-/// What stands between an address and the key of an old object that is still to be deleted.
+/// Separates an address from the key of a deposed object, which is still to be deleted.
 pub(crate) const DEPOSED: &str = " deposed ";
 
-/// Whether an object is as approved, except that what was unknown may have become known.
+/// Whether an object matches the approved one. Unknown paths may have any value.
 pub(crate) fn is_within(approved: &Value, now: &Value, unknown: &[Pointer]) -> bool {
     difference(approved, now, unknown).is_none()
 }
 
-/// Where an object is not as approved; what was unknown may have become known.
+/// Returns the first path at which an object differs from the approved one, ignoring unknown paths.
 pub(crate) fn difference(approved: &Value, now: &Value, unknown: &[Pointer]) -> Option<Pointer> {
     let open: BTreeSet<&str> = unknown.iter().map(Pointer::as_str).collect();
     differs(Some(approved), Some(now), &Pointer::default(), &open)
@@ -168,7 +168,7 @@ fn differs(
     }
 }
 
-/// Whether an attribute is not set. Most providers store that as the empty value of its type, whatever was planned.
+/// Whether an attribute is unset. Most providers store a zero value for that, whatever was planned.
 fn is_unset(value: Option<&Value>) -> bool {
     match value {
         None | Some(Value::Null | Value::Bool(false)) => true,

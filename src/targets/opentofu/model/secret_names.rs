@@ -1,4 +1,4 @@
-//! Which texts are secret by the name that they have, whatever the provider marks.
+//! Recognizes secrets by name or content, even if the provider does not mark them as sensitive.
 
 use std::collections::BTreeSet;
 
@@ -8,17 +8,17 @@ use crate::custody::vault::is_masked;
 use crate::document::ids::Pointer;
 use crate::targets::cloudformation::template::{secret_names, secret_text};
 
-/// Whether the value of an attribute is secret. What is beneath such a name is, too.
+/// Whether an attribute's value is secret. If so, everything nested in it is too.
 pub(crate) fn is_secret(name: &str, value: &Value, plain: &BTreeSet<String>) -> bool {
     !plain.contains(name) && secret_names::is_secret(name, value)
 }
 
-/// Whether a text holds a secret whatever its name is: a private key, an address with a password.
+/// Whether a string's content looks like a secret, such as a private key or a URL with a password.
 pub(crate) fn holds_secret(text: &str) -> bool {
     secret_text::is_in(text)
 }
 
-/// The first text that is secret by its name, and stands there as it is.
+/// Returns the path of the first secret string that is not masked.
 pub(crate) fn unmasked(value: &Value, plain: &BTreeSet<String>) -> Option<Pointer> {
     search((value, &Pointer::default()), "", false, plain)
 }

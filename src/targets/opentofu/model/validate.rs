@@ -1,5 +1,5 @@
-//! The changes of a module are what the program says of them: nothing is left out, nothing is made up, and no
-//! secret stands in them.
+//! Validates a module's changes against the program's plan: no change is missing or invented, and
+//! all secrets are masked.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use crate::objects::class::Difference;
 use crate::objects::observed::ObservedChange;
 use crate::objects::validate::{DeriveError, ValidatedChange, wrong};
 
-/// Pairs the changes of a module with what the program says of each.
+/// Validates each change against its entry in the program's plan.
 pub(super) fn pairs<'s>(
     proposal: &Proposal,
     module: &RootModule,
@@ -93,7 +93,7 @@ fn one<'s>(
     Ok(ValidatedChange { sensitive: sensitive.into_iter().collect(), replace_paths, ..plain })
 }
 
-/// Where masks stand.
+/// Collects the paths of all masks.
 fn masks(value: &Value, at: &Pointer, found: &mut BTreeSet<Pointer>) {
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) => {}

@@ -1,5 +1,5 @@
-//! Where the state is. A state that lies in the folder of the module stays there, though the program runs in a
-//! copy of it.
+//! Locates the state. Local state stays in the original module folder, although the program runs
+//! in a copy.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 use crate::document::root_module::Backend;
 use crate::files;
 
-/// Settings that are shown. Any other one may hold a credential, and is left out.
+/// Settings that appear in a plan. All others are omitted, because they may contain credentials.
 const SHOWN: [&str; 22] = [
     "address",
     "bucket",
@@ -35,10 +35,10 @@ const SHOWN: [&str; 22] = [
     "hostname",
 ];
 
-/// Backends whose programs run elsewhere.
+/// Backends that run operations remotely.
 pub(super) const REMOTE: [&str; 2] = ["cloud", "remote"];
 
-/// What the program noted of its backend; `None` where the module names none.
+/// Reads the backend type and settings that `init` saved; `None` if the module has no backend.
 pub(super) fn noted(data: &Path) -> Option<(String, Map<String, Value>)> {
     let bytes = files::read_path(&data.join("terraform.tfstate"), 16 << 20).ok()?;
     let noted: Value = serde_json::from_slice(&bytes).ok()?;
@@ -48,8 +48,8 @@ pub(super) fn noted(data: &Path) -> Option<(String, Map<String, Value>)> {
     Some((kind, settings.unwrap_or_default()))
 }
 
-/// Paths of a local state and of those of other workspaces, for a module in `folder`; `None` if the state is
-/// elsewhere.
+/// Returns the local state file and workspace folder of the module in `folder`; `None` if the
+/// backend is not local.
 pub(super) fn local(
     noted: Option<&(String, Map<String, Value>)>,
     folder: &Path,
@@ -67,7 +67,7 @@ pub(super) fn local(
     Some((path("path", "terraform.tfstate"), path("workspace_dir", "terraform.tfstate.d")))
 }
 
-/// It as a plan has it. Of a local state nothing is said but that it is one: its path is that of a machine.
+/// Describes the backend for a plan. A local state's path is machine-specific, so it is omitted.
 pub(super) fn shown(noted: Option<&(String, Map<String, Value>)>) -> Backend {
     let Some((kind, settings)) = noted.filter(|(kind, _)| kind != "local") else {
         return Backend { kind: "local".to_owned(), settings: BTreeMap::new() };
@@ -82,7 +82,7 @@ pub(super) fn shown(noted: Option<&(String, Map<String, Value>)>) -> Backend {
     Backend { kind: kind.clone(), settings }
 }
 
-/// An address without a user, a password and a query.
+/// Removes the user, password and query from a URL.
 fn address(text: &str) -> String {
     let Some((scheme, rest)) = text.split_once("://") else { return text.to_owned() };
     let rest = rest.split(['?', '#']).next().unwrap_or_default();

@@ -1,14 +1,14 @@
-//! What only the configuration in the program's document tells: variables that are secret or passing, and
-//! resources for which programs are run.
+//! Reads the `configuration` section of the JSON plan, the only source for sensitive and ephemeral
+//! variables and for resources that run commands.
 
 use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-/// See the module.
+/// The relevant parts of a module's configuration.
 #[derive(Debug, Default)]
 pub(super) struct Configuration {
-    /// Variables of the root module that are marked as secret.
+    /// Root module variables marked `sensitive`.
     pub(super) sensitive: BTreeSet<String>,
     /// Variables whose values are neither in the plan nor in the state.
     pub(super) ephemeral: BTreeSet<String>,
@@ -65,7 +65,7 @@ impl Configuration {
     }
 }
 
-/// Values that stand in the configuration itself, each with the name that it is given to.
+/// Visits every constant in the configuration, with the name it is assigned to.
 pub(super) fn constants<'v>(
     value: &'v Value,
     name: &'v str,

@@ -1,5 +1,5 @@
-//! The program's own document for rules that are written for `show -json`: the same members without secrets, and
-//! without what differs between two runs that do the same.
+//! Prepares the JSON plan for policies written against `show -json`. It keeps the same structure,
+//! with secrets masked and fields that vary between equivalent runs removed.
 
 use std::collections::BTreeMap;
 
@@ -13,10 +13,10 @@ use crate::custody::vault;
 use crate::document::ids::Pointer;
 use crate::document::root_module::{OUTPUT, resource};
 
-/// Members that hold no value of a resource, and are taken as they are.
+/// Fields without resource values, which are copied unchanged.
 const PLAIN: [&str; 5] =
     ["format_version", "terraform_version", "applyable", "complete", "errored"];
-/// Members of the configuration that name things.
+/// Configuration fields that hold identifiers.
 const NAMES: [&str; 12] = [
     "address",
     "full_name",
@@ -32,7 +32,7 @@ const NAMES: [&str; 12] = [
     "version_constraint",
 ];
 
-/// The document as a plan has it.
+/// Returns the masked document to store in a plan.
 pub(super) fn masked(
     document: &Value,
     configuration: &Configuration,
@@ -84,7 +84,7 @@ pub(super) fn masked(
         variables.insert(name.clone(), Map::from_iter([("value".to_owned(), value)]).into());
     }
     out.insert("variables".to_owned(), variables.into());
-    // Its own marks are wrong where a resource is replaced: it is made anew from the changes.
+    // `planned_values` has wrong sensitivity marks for replaced resources, so rebuild it.
     let root = document.pointer("/planned_values/root_module").unwrap_or(&none);
     let later = rebuilt(root, &mut |one| {
         let change = planned.get(text(one, "address"))?;
@@ -158,7 +158,7 @@ impl View<'_> {
         Ok(shown.into())
     }
 
-    /// The configuration, whose constants can be secret by the names that they are given to.
+    /// Masks the configuration's constants that are assigned to secret names.
     fn constants(&self, value: &Value, place: &Place<'_>) -> Result<Value, ObserveError> {
         match value {
             Value::Object(members) => {
@@ -193,7 +193,7 @@ impl View<'_> {
     }
 }
 
-/// A tree of modules with other resources; `None` leaves one out.
+/// Maps the resources in a module tree, dropping those for which `each` returns `None`.
 fn rebuilt(
     module: &Value,
     each: &mut dyn FnMut(&Value) -> Option<Result<Value, ObserveError>>,

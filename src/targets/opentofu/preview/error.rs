@@ -1,4 +1,4 @@
-//! Why a module could not be planned. Every text of the program has gone through the filter of secret values.
+//! Errors from planning a module. Secrets are redacted from all program output.
 
 use std::path::PathBuf;
 
@@ -13,30 +13,30 @@ use crate::git::GitError;
 use crate::target::TargetError;
 use crate::targets::opentofu::client::{BUBBLEWRAP, Failure, Why};
 
-/// Why no plan of a module can be applied.
+/// Why a module cannot produce a plan that could be applied.
 #[derive(Debug, Error)]
 pub enum Refused {
-    /// A provider without an entry in the lock file, or another one than it names.
+    /// A provider is missing from the lock file or does not match it.
     #[error("unlocked-provider: the lock file does not have what the module needs")]
     Unlocked(#[source] Failure),
-    /// Something that the module protects, or demands, stands against it.
+    /// `prevent_destroy`, a precondition or a postcondition blocks the change.
     #[error("blocked: the module itself refuses")]
     Blocked(#[source] Failure),
-    /// A plan of a part of the module.
+    /// The plan covers only part of the module.
     #[error("targeted: the plan would have a part of the module only")]
     Targeted,
-    /// A part would be planned once another one is applied.
+    /// Part of the module can be planned only after another part is applied.
     #[error("deferred: a part of the module can be planned only once another one is applied")]
     Deferred,
-    /// Two plans in a row say something else.
+    /// Two consecutive plans differ.
     #[error("unstable: {what} is another one each time it is planned{}", at(.path))]
     Unstable {
         /// The part of the module.
         what: String,
-        /// Where in it.
+        /// The path of the differing value.
         path: Pointer,
     },
-    /// What a request brings cannot be kept apart from everything else.
+    /// A pull request's code cannot be isolated, because bubblewrap is missing.
     #[error(
         "no-sandbox: {BUBBLEWRAP} (bubblewrap), which keeps the module apart, is not installed"
     )]
@@ -44,18 +44,18 @@ pub enum Refused {
     /// The program does not run in the sandbox.
     #[error("no-sandbox: the program cannot be run apart from everything else")]
     Sandbox(#[source] Failure),
-    /// Something that the module names, or the project has in its place, leads elsewhere.
+    /// A path for the sandbox resolves outside the project, or is not a state file.
     #[error("no-sandbox: {path} does not lie in the project, or is no state", path = .0.display())]
     Outside(PathBuf),
-    /// Providers that lie in the repository, where the program looks for them by itself.
+    /// The repository has providers in a folder that the program searches implicitly.
     #[error(
         "bundled-provider: {0} has providers, which are programs that no lock file has to name"
     )]
     Bundled(String),
-    /// The program would run elsewhere.
+    /// The backend runs operations remotely.
     #[error("remote: backend {0:?} runs the module elsewhere, where nobody sees what runs")]
     Remote(String),
-    /// The program's document is of a version that nobody here knows.
+    /// The JSON plan has an unsupported format version.
     #[error("format: the program writes plans of format {0:?}, which this version does not read")]
     Format(String),
 }
@@ -73,13 +73,13 @@ pub enum ObserveError {
     /// A folder without a module.
     #[error("{0} has no file of a module")]
     NoModule(String),
-    /// A file that the configuration names.
+    /// A file named in the configuration does not exist.
     #[error("{0} is named in countersign.toml, and is not there")]
     NoFile(String),
-    /// Nothing is asked for, or something else than a module.
+    /// The proposal does not consist of exactly one `module` operation.
     #[error("a root module takes one operation, `module`")]
     NoOperation,
-    /// An operation that cannot be carried out on what is there.
+    /// The operation cannot be applied to the current state.
     #[error("operation {operation}: {message}")]
     Operation {
         /// The operation.
@@ -87,43 +87,43 @@ pub enum ObserveError {
         /// Why.
         message: String,
     },
-    /// The files of the module, or copies of them, cannot be used.
+    /// The module's files cannot be read or copied.
     #[error("the files of the module cannot be used")]
     File(#[from] FileError),
-    /// Git does not say which files there are.
+    /// Git failed to list the files.
     #[error("git does not say which files the module has")]
     Git(#[source] Box<GitError>),
-    /// A secret value cannot be used or hidden.
+    /// A secret value cannot be read or masked.
     #[error("a secret value cannot be used")]
     Vault(#[source] Box<VaultError>),
-    /// Something that the program writes cannot be read.
+    /// The program's output cannot be parsed.
     #[error("{0}")]
     Answer(String),
     /// The program failed.
     #[error("the module cannot be planned")]
     Failure(#[source] Failure),
-    /// No plan of it can be applied.
+    /// The module cannot produce a plan that could be applied.
     #[error(transparent)]
     Refused(Box<Refused>),
-    /// The credentials are those of another account than the one that is pinned.
+    /// The credentials do not belong to the pinned account.
     #[error("{entry} is {}, and the target is pinned to {pinned:?}", said(.found))]
     OtherAccount {
         /// The entry of `identity`.
         entry: String,
-        /// What the module says; `None` if nothing.
+        /// The value that the module reports, if any.
         found: Option<String>,
-        /// What it must say.
+        /// The expected value.
         pinned: String,
     },
-    /// The state is another one than the one that is pinned.
+    /// The state does not have the pinned lineage.
     #[error("the state has lineage {found:?}, and the target is pinned to {pinned:?}")]
     OtherState {
         /// Its lineage; empty if there is none.
         found: String,
-        /// That of the target.
+        /// The pinned lineage.
         pinned: String,
     },
-    /// The trusted configuration gives a variable another value by now.
+    /// A variable has changed in the trusted configuration since planning.
     #[error("countersign.toml gives variable {0} another value than when planned")]
     OtherVariable(String),
 }
@@ -151,7 +151,7 @@ impl From<Refused> for ObserveError {
 }
 
 impl ObserveError {
-    /// The error for a failure, whose words hold no secret any more.
+    /// Converts a program error that has already been redacted.
     pub(super) fn of(failure: Failure) -> Self {
         match failure.why {
             Why::Unlocked => Refused::Unlocked(failure).into(),
@@ -167,7 +167,7 @@ impl ObserveError {
         }
     }
 
-    /// The failure of the program, if that is why.
+    /// The underlying program error, if any.
     pub(crate) fn failure(&self) -> Option<&Failure> {
         match self {
             Self::Failure(failure) => Some(failure),
@@ -250,7 +250,7 @@ impl TargetError for ObserveError {
             Self::NoProgram(_) => "install it, or set `program` of the target in countersign.toml",
             Self::NoModule(_) => "`path` of the target names the folder with its `.tf` files",
             Self::NoFile(_) => {
-                "take it out of `files` or `variable-files`, or add it to the repository"
+                "remove it from `files` or `variable-files`, or add it to the repository"
             }
             Self::Vault(_) => {
                 "`countersign init` makes a masking key; a pipeline sets COUNTERSIGN_MASKING_KEY"
@@ -260,24 +260,24 @@ impl TargetError for ObserveError {
                     "run the program's own `init` in the folder, and commit .terraform.lock.hcl; `providers lock -platform=...` adds other machines"
                 }
                 Refused::Blocked(_) => {
-                    "take `prevent_destroy` or the condition out in a plan of its own first"
+                    "first remove `prevent_destroy` or the condition in a separate plan"
                 }
                 Refused::Outside(_) => {
-                    "a sandbox gets what lies in the project; keep the state in a backend that others reach, too"
+                    "the sandbox can read only files in the project; keep the state in a shared backend"
                 }
                 Refused::NoSandbox => "install it: `apt-get install bubblewrap`",
                 Refused::Sandbox(_) => {
-                    "bubblewrap needs user namespaces: on Ubuntu, `sysctl kernel.apparmor_restrict_unprivileged_userns=0` allows them; the program must be the real one and no script of a version manager"
+                    "bubblewrap needs user namespaces: on Ubuntu, `sysctl kernel.apparmor_restrict_unprivileged_userns=0` allows them; the program must be the real executable, not a version manager's shim"
                 }
                 Refused::Targeted => {
-                    "take the target out; to destroy a part, remove it from the module"
+                    "remove resource targeting; to destroy a part, remove it from the module"
                 }
-                Refused::Deferred => "apply the first part by a plan of its own",
+                Refused::Deferred => "apply the first part in a separate plan",
                 Refused::Unstable { .. } => {
-                    "give the value instead of `plantimestamp()` or the data source, or name the attribute in `ignore`"
+                    "use a fixed value instead of `plantimestamp()` or the data source, or name the attribute in `ignore`"
                 }
                 Refused::Bundled(_) => {
-                    "name their folder as `providers` of the target, so that the lock file counts"
+                    "name their folder as `providers` of the target, so that the lock file is enforced"
                 }
                 Refused::Remote(_) => {
                     "keep the state in another backend, or use the service's own approvals"
@@ -286,7 +286,7 @@ impl TargetError for ObserveError {
             },
             Self::Failure(failure) => match failure.why {
                 Why::Locked => {
-                    "wait until the other run has ended; if it is dead, `force-unlock ID` of the program frees the state"
+                    "wait until the other run has ended; if it crashed, release the lock with the program's `force-unlock ID`"
                 }
                 Why::Configuration if says("No value for required variable") => {
                     "set it in `variables` of the target, or in a Proposal; files that git ignores are not read"
@@ -297,10 +297,10 @@ impl TargetError for ObserveError {
                     "name the file or folder in `files` of the target: the program sees only what the module names"
                 }
                 Why::Configuration if failure.sandboxed => {
-                    "a sandbox has the committed files of the module, the network and what `environment` of the target names, and nothing else of this machine"
+                    "the sandbox has only the module's committed files, the network and the variables in the target's `environment`"
                 }
                 Why::Configuration if says("workspace") && says("does not exist") => {
-                    "make it first: `workspace new NAME` of the program"
+                    "create it first with the program's `workspace new NAME`"
                 }
                 Why::Configuration
                 | Why::Unlocked

@@ -1,10 +1,10 @@
-//! Whether the credentials are those of the account that is pinned: data sources of the module say whose they are.
+//! Checks that the credentials belong to the pinned account, using the module's data sources.
 
 use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-/// The first entry that says something else, or nothing; with what it says.
+/// Returns the first pinned entry whose value is different or missing, with the actual value.
 pub(super) fn other(
     pinned: &BTreeMap<String, String>,
     prior: &Value,

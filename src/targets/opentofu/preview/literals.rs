@@ -1,15 +1,15 @@
-//! Texts in quotes of a file of a module, with what they are given to. Enough to find the files that it reads,
-//! and secrets that stand in it; what the program makes of them, it says itself.
+//! Extracts string literals, and the names they are assigned to, from module files. This is enough
+//! to find referenced files and hard-coded secrets; evaluation is left to the program.
 
 use std::iter::Peekable;
 use std::str::Chars;
 
 use serde_json::Value;
 
-/// What a text that names a file begins with.
+/// The folder that a path literal is relative to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Base {
-    /// The folder of the module or the one in which the program runs.
+    /// Either the module's folder or the working directory.
     Any,
     /// `path.module`.
     Module,
@@ -17,19 +17,19 @@ pub(super) enum Base {
     Root,
 }
 
-/// One text.
+/// A string literal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Literal {
-    /// The attribute, variable or function that it is given to; empty if none is near.
+    /// The attribute, variable or function that receives it; empty if there is none on its line.
     pub(super) name: String,
     pub(super) base: Base,
-    /// As far as it is known.
+    /// The text up to the first unresolved interpolation.
     pub(super) text: String,
-    /// Whether something follows that only the program knows.
+    /// Whether an unresolved interpolation follows.
     pub(super) open: bool,
 }
 
-/// The texts of a file, in its order.
+/// Returns a file's string literals in order.
 pub(super) fn of(name: &str, text: &str) -> Vec<Literal> {
     if name.ends_with(".json") {
         let mut found = Vec::new();
@@ -80,7 +80,7 @@ fn of_value(name: &str, value: &Value, found: &mut Vec<Literal>) {
     }
 }
 
-/// The rest of a text after its first quote.
+/// Parses a string after its opening quote.
 fn template(name: &str, letters: &mut Peekable<Chars<'_>>) -> Literal {
     let mut found =
         Literal { name: name.to_owned(), base: Base::Any, text: String::new(), open: false };
@@ -113,7 +113,7 @@ fn template(name: &str, letters: &mut Peekable<Chars<'_>>) -> Literal {
     found
 }
 
-/// What stands in the braces that were just opened.
+/// Reads an interpolation after its opening brace.
 fn expression(letters: &mut Peekable<Chars<'_>>) -> String {
     let (mut depth, mut text) = (1_u32, String::new());
     while let Some(letter) = letters.next() {
@@ -150,7 +150,7 @@ fn skip_comment(letters: &mut Peekable<Chars<'_>>) {
     }
 }
 
-/// Passes over a text of many lines.
+/// Skips a heredoc.
 fn skip_heredoc(letters: &mut Peekable<Chars<'_>>) {
     letters.next();
     letters.next_if_eq(&'-');

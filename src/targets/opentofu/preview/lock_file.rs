@@ -1,10 +1,10 @@
-//! The file that names the providers of a module, with their versions and digests.
+//! Parses `.terraform.lock.hcl`, which lists provider versions and checksums.
 
 use std::collections::BTreeMap;
 
 use crate::document::root_module::Provider;
 
-/// The providers in it, by address. `bundled`: they are installed from a folder of the project.
+/// Returns the providers by address. `bundled` means they are installed from a project folder.
 pub(super) fn providers(text: &str, bundled: bool) -> BTreeMap<String, Provider> {
     let mut found: BTreeMap<String, Provider> = BTreeMap::new();
     let mut open: Option<String> = None;

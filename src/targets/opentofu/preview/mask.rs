@@ -1,5 +1,5 @@
-//! Takes secret values out of what the program says: by its marks, by telling names, and by value, wherever a
-//! secret that is known stands in another text.
+//! Masks secrets in the program's output. They are recognized by sensitivity marks, by name, and
+//! by value wherever a known secret occurs in another string.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,14 +13,14 @@ use crate::document::canonical;
 use crate::document::ids::{Pointer, ResourceId};
 use crate::targets::opentofu::model::secret_names::{holds_secret, is_secret};
 
-/// Characters of a value at least that is looked for in other texts.
+/// Shorter secrets are not searched for in other strings.
 const SHORTEST: usize = 8;
 
-/// Values that are secret, and what stands for them.
+/// Replaces secret values with masks.
 #[derive(Debug)]
 pub(crate) struct Mask {
     vault: Arc<Vault>,
-    /// Names that look like those of secrets and are none.
+    /// Names that look like secrets but are not.
     plain: BTreeSet<String>,
     known: Option<AhoCorasick>,
 }
@@ -36,7 +36,7 @@ impl<'m> Learned<'m> {
         Self { plain, texts: BTreeSet::new() }
     }
 
-    /// Takes note of a text that is secret.
+    /// Adds a secret string.
     pub(super) fn text(&mut self, text: &str) {
         let text = text.trim();
         let masked = text.starts_with("hmac-sha256:");
@@ -45,8 +45,8 @@ impl<'m> Learned<'m> {
         }
     }
 
-    /// Takes note of every text that has a mark or a telling name. A mark mirrors its value: `true` stands for
-    /// all that is beneath.
+    /// Adds every string that is marked sensitive or named like a secret. `mark` mirrors the
+    /// structure of `value`, and `true` covers everything below it.
     pub(super) fn value(&mut self, value: &Value, mark: &Value, name: &str, within: bool) {
         let within = within || *mark == Value::Bool(true);
         match value {
@@ -72,7 +72,7 @@ impl<'m> Learned<'m> {
         }
     }
 
-    /// From now on none of them is shown, by this vault either.
+    /// Builds the masker and registers the secrets with `vault` for redaction.
     pub(super) fn mask(self, vault: &Arc<Vault>) -> Result<Mask, ObserveError> {
         let Self { plain, texts } = self;
         texts.iter().for_each(|text| vault.seen(text.as_bytes()));
@@ -82,23 +82,23 @@ impl<'m> Learned<'m> {
     }
 }
 
-/// Where a value stands.
+/// The location and context of a value being masked.
 #[derive(Clone)]
 pub(crate) struct Place<'p> {
     /// The part of the module.
     pub(crate) id: &'p ResourceId,
-    /// The way to the value in it.
+    /// The path of the value within it.
     pub(crate) at: Pointer,
-    /// Name of the attribute; of an item, that of its list.
+    /// The attribute's name; for a list item, the list's name.
     pub(crate) name: String,
-    /// Whether something around it is secret.
+    /// Whether an enclosing value is secret.
     pub(crate) within: bool,
-    /// Whether attributes that are not set are kept, as null.
+    /// Whether unset attributes are kept as null.
     pub(crate) whole: bool,
 }
 
 impl<'p> Place<'p> {
-    /// A part of the module as a whole.
+    /// The top-level location in `id`.
     pub(crate) fn of(id: &'p ResourceId) -> Self {
         Self { id, at: Pointer::default(), name: String::new(), within: false, whole: false }
     }
@@ -109,7 +109,7 @@ impl<'p> Place<'p> {
 }
 
 impl Mask {
-    /// A value without its secrets, and without attributes that are not set.
+    /// Masks a value's secrets and drops unset attributes, unless `place` keeps them.
     pub(crate) fn object(
         &self,
         value: &Value,
@@ -128,7 +128,7 @@ impl Mask {
                 if place.within || is_secret(&place.name, value, &self.plain) {
                     return self.seal(value, place);
                 }
-                // A document holds no number that another reader would round.
+                // Integers that another JSON parser would round are stored as strings.
                 let exact = number.as_i64().is_some_and(|n| n.unsigned_abs() < 1 << 53);
                 match exact || number.is_f64() {
                     true => Ok(value.clone()),
@@ -148,7 +148,7 @@ impl Mask {
                 items.iter().enumerate().map(item).collect::<Result<Vec<_>, _>>().map(Value::Array)
             }
             Value::Object(members) => {
-                // A secret may be the name of a member, too.
+                // A secret can also appear in an object key.
                 if members.keys().any(|name| self.is_known(name)) {
                     return self.seal(value, place);
                 }
@@ -167,7 +167,7 @@ impl Mask {
         }
     }
 
-    /// Whether a text has to be hidden that nobody marked.
+    /// Whether an unmarked string must be masked.
     fn hides(&self, text: &str, value: &Value, place: &Place<'_>) -> bool {
         place.within
             || is_secret(&place.name, value, &self.plain)
@@ -175,12 +175,12 @@ impl Mask {
             || self.is_known(text)
     }
 
-    /// Whether a secret stands in a text.
+    /// Whether a string contains a known secret.
     pub(crate) fn is_known(&self, text: &str) -> bool {
         text.len() >= SHORTEST && self.known.as_ref().is_some_and(|known| known.is_match(text))
     }
 
-    /// What stands for a value: another one for each place and value.
+    /// Returns a value's mask, which depends on both the value and its location.
     fn seal(&self, value: &Value, place: &Place<'_>) -> Result<Value, VaultError> {
         let bytes = match value.as_str() {
             Some(text) => text.as_bytes().to_vec(),
@@ -190,13 +190,13 @@ impl Mask {
     }
 }
 
-/// The mark of an item. A mirror that is made of pointers has a member for each.
+/// The mark of a list item. Marks built from pointers use the index as an object key.
 fn item_of(mark: &Value, index: usize) -> &Value {
     let named = || mark.get(index.to_string());
     mark.get(index).or_else(named).unwrap_or(&Value::Null)
 }
 
-/// The marks that these places have.
+/// Builds sensitivity marks from a list of paths.
 pub(crate) fn mirror(places: &[Pointer]) -> Value {
     let mut root = Value::Null;
     for place in places {
@@ -216,7 +216,7 @@ pub(crate) fn mirror(places: &[Pointer]) -> Value {
     root
 }
 
-/// Both marks in one: a value is secret where either says so.
+/// Merges two sets of marks. A value is secret if either marks it.
 pub(crate) fn union(a: &Value, b: &Value) -> Value {
     match (a, b) {
         (Value::Bool(true), _) | (_, Value::Bool(true)) => Value::Bool(true),
@@ -241,7 +241,7 @@ pub(crate) fn union(a: &Value, b: &Value) -> Value {
     }
 }
 
-/// Every place that a mirror of marks names.
+/// Collects every marked path.
 pub(crate) fn pointers(mark: &Value, at: &Pointer, found: &mut BTreeSet<Pointer>) {
     match mark {
         Value::Bool(true) => {

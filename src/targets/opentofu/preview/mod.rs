@@ -1,5 +1,5 @@
-//! Asks OpenTofu or Terraform what it would do with a root module. It runs in a private copy of the files that
-//! the module reads, each of which stands in the plan with its digest; no object is changed.
+//! Plans a root module with OpenTofu or Terraform, without changing any object. The program runs in
+//! a private copy of the files that the module reads, and the plan lists each file's digest.
 //!
 //! The same module on the same state gives the same observation.
 

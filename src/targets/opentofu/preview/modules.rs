@@ -1,5 +1,4 @@
-//! The modules that the program installed: those of the repository by their folders, others by the digest of all
-//! of their files.
+//! Lists the installed modules: local ones by folder, external ones by a digest of all their files.
 
 use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
@@ -12,10 +11,10 @@ use crate::document::ids::Digest;
 use crate::document::root_module::ModuleSource;
 use crate::files::{self, Folder, FoundKind};
 
-/// Bytes of one file at most.
+/// The size limit for one file.
 const MOST: u64 = 256 << 20;
 
-/// The program's own list.
+/// The contents of `modules.json`.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct List {
@@ -33,10 +32,11 @@ struct Installed {
     dir: PathBuf,
 }
 
-/// Folders of own modules, and the others, both by name.
+/// The folders of local modules and the sources of external ones, by name.
 pub(super) type Modules = (BTreeMap<String, String>, BTreeMap<String, ModuleSource>);
 
-/// What was installed: `data` is the program's own folder, `folder` the one it runs in, `tree` the copies.
+/// Lists the installed modules. `data` is `TF_DATA_DIR`, `folder` the root module's folder, and
+/// `tree` the root of the copied files.
 pub(super) fn installed(data: &Path, folder: &Path, tree: &Path) -> Result<Modules, ObserveError> {
     let (mut own, mut others) = Modules::default();
     let root = folder.strip_prefix(tree).unwrap_or(Path::new(""));
@@ -56,12 +56,12 @@ pub(super) fn installed(data: &Path, folder: &Path, tree: &Path) -> Result<Modul
             }
             continue;
         }
-        // A module within one that was downloaded lies in its folder.
+        // A submodule of a downloaded module is covered by that module's folder.
         if source.starts_with('.') {
             continue;
         }
         let mut list = Vec::new();
-        // By no link: whoever wrote this list may have made some.
+        // Do not follow symlinks: code that could write this list could also have created them.
         let package = files::open_folder(data)?.folder("modules")?.folder(&key)?;
         digests(&package, "", &mut list)?;
         list.sort();
@@ -71,7 +71,7 @@ pub(super) fn installed(data: &Path, folder: &Path, tree: &Path) -> Result<Modul
     Ok((own, others))
 }
 
-/// A path without `..`, whatever is there.
+/// Resolves `.` and `..` without accessing the file system.
 fn normal(path: &Path) -> PathBuf {
     let mut found = PathBuf::new();
     for part in path.components() {
@@ -86,7 +86,7 @@ fn normal(path: &Path) -> PathBuf {
     found
 }
 
-/// Path and digest of every file, but for those of version control, which differ from clone to clone.
+/// Collects the path and digest of every file outside `.git`, which differs between clones.
 fn digests(folder: &Folder, prefix: &str, list: &mut Vec<[String; 2]>) -> Result<(), ObserveError> {
     for found in folder.everything()? {
         let path = format!("{prefix}{}", found.name);

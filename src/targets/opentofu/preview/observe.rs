@@ -1,4 +1,4 @@
-//! One plan of the program, from the files of the module to what a plan of this project says.
+//! Runs `plan` on a module's files and converts the result to an observation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -35,9 +35,9 @@ use crate::targets::opentofu::resource_types::{self, Holds};
 
 /// How long git may take to list the files.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// `plantimestamp()` counts seconds: two plans must not fall into one.
+/// `plantimestamp()` has one-second resolution, so two plans must be further apart than that.
 const SECOND: Duration = Duration::from_millis(1100);
-/// Bytes of a plan file at most.
+/// The size limit for a plan file.
 const MOST_PLAN: u64 = 2 << 30;
 
 /// Plans the module of a proposal.
@@ -94,7 +94,7 @@ pub(super) fn observe(
     Ok((observed, prepared))
 }
 
-/// Whether any of these files is one that the program gets to see, or was one until it was deleted.
+/// Whether any of these files is a source of the module, or was one before it was deleted.
 pub(super) fn reads(of: &ModuleTarget<'_>, files: &BTreeSet<String>) -> Result<bool, Error> {
     let (operation, body) = (the_operation()?, ModuleBody::default());
     let sources = Run { of, operation: &operation, body: &body }.sources()?;
@@ -109,7 +109,7 @@ pub(super) fn reads(of: &ModuleTarget<'_>, files: &BTreeSet<String>) -> Result<b
     Ok(files.iter().any(|path| sources.files.contains_key(path) || was_read(path)))
 }
 
-/// Files of a module that are not as a plan has them.
+/// Returns the module's files that have changed since planning.
 pub(super) fn edited_since(
     of: &ModuleTarget<'_>,
     planned: &BTreeMap<String, Digest>,
@@ -123,7 +123,7 @@ pub(super) fn edited_since(
     Ok(differs.cloned().collect())
 }
 
-/// Where the state of a module is, and its lineage.
+/// Returns a module's backend and state lineage.
 ///
 /// # Errors
 /// [`Error`].
@@ -149,7 +149,7 @@ fn has_mask(module: &RootModule, changes: &[ObservedChange]) -> bool {
         || changes.iter().any(|change| held(&change.before) || held(&change.after))
 }
 
-/// What one look is about.
+/// The context of one observation.
 pub(super) struct Run<'r> {
     pub(super) of: &'r ModuleTarget<'r>,
     operation: &'r Label,
@@ -174,7 +174,7 @@ impl Run<'_> {
         Error::Operation { operation: self.operation.clone(), message }
     }
 
-    /// The files that the program gets to see. Secrets that stand in them are known from then on.
+    /// Finds the module's source files and registers their hard-coded secrets for redaction.
     fn sources(&self) -> Result<Sources, Error> {
         let interrupted = Arc::clone(&self.of.interrupted);
         let surroundings = Surroundings {
@@ -238,7 +238,7 @@ impl Run<'_> {
         Ok(planned)
     }
 
-    /// One plan file, and what it says.
+    /// Creates one plan file and reads it.
     fn once(&self, program: &Program, options: &PlanOptions) -> Result<Planned, Error> {
         let failed = |failure| self.failed(failure, program, Some(&options.out));
         let warnings = program.plan(options).map_err(failed)?;
@@ -278,7 +278,7 @@ impl Run<'_> {
         Ok(Planned { file: options.out.clone(), document, configuration, mask, lineage })
     }
 
-    /// The module as a plan has it, and its changes.
+    /// Builds the plan's description of the module and its changes.
     fn module(
         &self,
         planned: &Planned,
@@ -368,7 +368,7 @@ impl Run<'_> {
             .collect()
     }
 
-    /// Which deleted types say by their schema that they hold data; only for those that no table has.
+    /// Finds deleted types that are in no table but store data according to their schema.
     fn holds(
         &self,
         projection: &Projection,
@@ -387,14 +387,14 @@ impl Run<'_> {
         Ok(schemas::holds(&schemas, &kinds))
     }
 
-    /// The error for a run that failed. What it says can quote secrets of the plan that it may have made, or of
-    /// the state.
+    /// Converts the error of a failed run, redacting any secrets that it quotes from the partial
+    /// plan or the state.
     pub(super) fn failed(&self, failure: Failure, program: &Program, plan: Option<&Path>) -> Error {
         let plain = &self.target().not_secret;
         let plan = plan.filter(|file| file.exists()).and_then(|file| program.show_plan(file).ok());
         if let Some(document) = plan.or_else(|| program.show_state().ok()) {
             let configuration = Configuration::of(&document);
-            // It is made for what it tells the vault.
+            // Called only to register the secrets with the vault.
             let _told = learn(&document, &configuration, plain).mask(&self.of.vault);
         }
         self.filtered(failure)

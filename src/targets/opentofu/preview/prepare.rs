@@ -1,4 +1,4 @@
-//! What the program finds when it runs: copies of the module's files, settings, variables, providers and the state.
+//! Sets up the working directory: module files, settings, variables, providers and state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
@@ -20,11 +20,11 @@ use crate::targets::opentofu::client::{
 };
 use crate::targets::opentofu::model::secret_names::is_secret;
 
-/// Bytes of a state at most.
+/// The size limit for a state file.
 const MOST_STATE: u64 = 1 << 30;
 
 impl Run<'_> {
-    /// The program, with its modules, providers and backend.
+    /// Copies the sources and runs `init` to set up modules, providers and the backend.
     pub(super) fn prepared(
         &self,
         sources: &Sources,
@@ -40,7 +40,7 @@ impl Run<'_> {
         let from = self.installation();
         let cache = self.of.private.join("providers");
         let cache_folder = files::open_private_folder_made(&cache)?;
-        // What runs in a sandbox puts nothing where other runs would take it from.
+        // Sandboxed code must not write to a cache that other runs use.
         let cache = Some(cache.as_path()).filter(|_| !self.of.sandboxed);
         let settings = room.put("settings", &command_line_settings(&from, cache))?;
         let data = room.place("data");
@@ -53,7 +53,7 @@ impl Run<'_> {
             program = self.sandboxed(program, &from, room)?;
         }
         let init = |program: &Program| {
-            // Two that install at the same time would be in each other's way.
+            // The provider cache does not support concurrent installs.
             let _hold = match from {
                 Installation::Registry => Some(cache_folder.hold("lock")?),
                 Installation::Mirror(_) => None,
@@ -83,7 +83,7 @@ impl Run<'_> {
         Ok((program, backend::shown(noted.as_ref())))
     }
 
-    /// The program in a sandbox, with the providers that it installs from a folder.
+    /// Puts the program in a sandbox with read access to the filesystem mirror, if any.
     fn sandboxed(
         &self,
         program: Program,
@@ -96,7 +96,7 @@ impl Run<'_> {
             && !place.starts_with("https://")
         {
             let place = Path::new(place);
-            // A request may have put a link there.
+            // A pull request may have put a symlink there.
             if place.starts_with(self.of.project) && !self.is_in_project(place) {
                 return Err(Refused::Outside(place.to_owned()).into());
             }
@@ -106,15 +106,15 @@ impl Run<'_> {
         program.within(sandbox, (keys, self.of.project)).map_err(|failure| self.filtered(failure))
     }
 
-    /// Whether a path leads to a file or folder of the project that is not Git's.
+    /// Whether a path resolves to a location inside the project and outside `.git`.
     fn is_in_project(&self, path: &Path) -> bool {
         let real = (path.canonicalize().ok()).zip(self.of.project.canonicalize().ok());
         let inner = real.as_ref().and_then(|(path, project)| path.strip_prefix(project).ok());
         inner.is_some_and(|path| !path.components().any(|part| part.as_os_str() == ".git"))
     }
 
-    /// Copies of the state and of that of the workspace, where they lie in the project: the module says where, and
-    /// could name anything.
+    /// Copies the workspace's local state into the working directory. It must be inside the
+    /// project, because the untrusted module chooses the path.
     fn copied_state(
         &self,
         (state, workspaces): (PathBuf, PathBuf),
@@ -151,7 +151,7 @@ impl Run<'_> {
         }
     }
 
-    /// Everything that the program finds around it: nothing is inherited but what the target names.
+    /// Builds the program's environment. Only `PATH` and variables the target names are inherited.
     fn environment(
         &self,
         settings: &Path,

@@ -1,5 +1,5 @@
-//! What the program says it would do, as a plan has it: each part of the module before and after, without secrets
-//! and without what differs between two runs that do the same.
+//! Converts the JSON plan to observed changes: each object before and after, with secrets masked
+//! and values that vary between equivalent runs removed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +17,7 @@ use crate::objects::observed::ObservedChange;
 use crate::targets::opentofu::model::remaining::DEPOSED;
 use crate::targets::opentofu::model::{may_interrupt, without_keys};
 
-/// What a plan says of the parts of a module.
+/// The changes and dependents extracted from a JSON plan.
 #[derive(Debug, Default)]
 pub(super) struct Projection {
     pub(super) changes: Vec<ObservedChange>,
@@ -25,7 +25,7 @@ pub(super) struct Projection {
     pub(super) dependents: BTreeMap<ResourceId, BTreeSet<ResourceId>>,
 }
 
-/// Every resource beneath a value of the program's documents that has modules.
+/// Returns all resources in a JSON state, including those of child modules.
 pub(super) fn resources(values: &Value) -> Vec<&Value> {
     fn within<'v>(module: &'v Value, found: &mut Vec<&'v Value>) {
         found.extend(module.get("resources").and_then(Value::as_array).into_iter().flatten());
@@ -44,7 +44,7 @@ pub(super) fn text<'v>(value: &'v Value, name: &str) -> &'v str {
     value.get(name).and_then(Value::as_str).unwrap_or_default()
 }
 
-/// What an object is called. One that is still to be deleted shares the address of the one that took its place.
+/// Identifies an object. A deposed object shares its successor's address, so its key is appended.
 fn named(one: &Value) -> ResourceRef {
     let key =
         ["deposed", "deposed_key"].iter().map(|name| text(one, name)).find(|key| !key.is_empty());
@@ -55,7 +55,7 @@ fn named(one: &Value) -> ResourceRef {
     resource(text(one, "type"), &address)
 }
 
-/// Reads the program's document.
+/// Extracts the changes from a JSON plan.
 pub(super) fn of(
     document: &Value,
     configuration: &Configuration,
@@ -94,7 +94,7 @@ impl Projection {
 
 fn planned(actions: &[&str]) -> PlannedChange {
     PlannedChange {
-        // Filled in with the change.
+        // A placeholder that `Projection::add` replaces.
         resource: resource(OUTPUT, OUTPUT).id(),
         provider: String::new(),
         actions: actions.iter().map(|action| (*action).to_owned()).collect(),
@@ -200,7 +200,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// A check that did not pass. That is no reason for the program to stop.
+    /// Adds a failed check. The program does not stop for these.
     fn check(&self, one: &Value, found: &mut Projection) -> Result<(), ObserveError> {
         let status = text(one, "status");
         if !matches!(status, "fail" | "error") {
@@ -238,7 +238,7 @@ fn pointer(path: &Value) -> Option<Pointer> {
     }))
 }
 
-/// Where a value was marked as secret, stays, and is marked no longer.
+/// The paths of values that remain but are no longer marked sensitive.
 fn unmarked(change: &Value, unknown: &BTreeSet<Pointer>) -> Vec<Pointer> {
     let sides = ["before_sensitive", "after_sensitive"].map(|name| {
         let mut found = BTreeSet::new();
@@ -254,7 +254,8 @@ fn unmarked(change: &Value, unknown: &BTreeSet<Pointer>) -> Vec<Pointer> {
     before.into_iter().filter(|at| !hidden(at) && stays(at)).collect()
 }
 
-/// Who depends on what may stop or go. The state names resources without the keys of their instances.
+/// Finds the dependents of resources that may be interrupted or deleted. The state lists
+/// dependencies without instance keys.
 fn dependents(document: &Value, found: &Projection) -> BTreeMap<ResourceId, BTreeSet<ResourceId>> {
     let mut changed: BTreeMap<String, Vec<&ResourceId>> = BTreeMap::new();
     for (change, planned) in found.changes.iter().zip(&found.planned) {
@@ -281,7 +282,7 @@ fn dependents(document: &Value, found: &Projection) -> BTreeMap<ResourceId, BTre
     dependents
 }
 
-/// The objects of a plan's document as they are now, masked where these changes are.
+/// The current objects in a JSON plan, masked at the same paths as the approved changes.
 pub(crate) fn live(
     document: &Value,
     mask: &Mask,
@@ -296,7 +297,7 @@ pub(crate) fn live(
     masked(all, mask, approved)
 }
 
-/// The objects of a state, masked where these changes are.
+/// The objects in a JSON state, masked at the same paths as the approved changes.
 pub(crate) fn state(
     document: &Value,
     mask: &Mask,

@@ -1,4 +1,4 @@
-//! What the schemas of providers tell of types that are in no table.
+//! Uses provider schemas to classify resource types that no table lists.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::targets::opentofu::resource_types;
 
-/// Which of these types hold data, and the attributes that say so.
+/// Returns the types that store data, each with the attributes that indicate it.
 pub(super) fn holds(schemas: &Value, kinds: &BTreeSet<&str>) -> BTreeMap<String, BTreeSet<String>> {
     let mut found = BTreeMap::new();
     let all = schemas.get("provider_schemas").and_then(Value::as_object).into_iter().flatten();

@@ -1,4 +1,4 @@
-//! Which values in documents of the program are secret, and what may be shown of the rest.
+//! Collects secrets from JSON plans and states, and redacts errors and outputs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::custody::vault::{self, Vault};
 use crate::targets::opentofu::client::Failure;
 use crate::targets::opentofu::model::secret_names::is_secret;
 
-/// A failure without secret values.
+/// Redacts secrets from a program error.
 pub(crate) fn filtered(failure: Failure, vault: &Vault, plain: &BTreeSet<String>) -> Failure {
     for (name, value) in &failure.quoted {
         let name = name.rsplit('.').next().unwrap_or_default();
@@ -38,7 +38,7 @@ pub(crate) fn outputs(
         let mark = one.get("sensitive").unwrap_or(&none);
         learned.value(one.get("value").unwrap_or(&none), mark, name, false);
     }
-    // It is made for what it tells the vault.
+    // Called only to register the secrets with the vault.
     let _told = learned.mask(vault);
     let shown = |(name, one): (&String, &Value)| {
         let value = one.get("value").unwrap_or(&none);
@@ -51,7 +51,7 @@ pub(crate) fn outputs(
     all.into_iter().map(shown).collect()
 }
 
-/// Every value of a document that is secret by its mark or its name.
+/// Collects every value in a document that is marked sensitive or named like a secret.
 pub(super) fn learn<'p>(
     document: &Value,
     configuration: &Configuration,

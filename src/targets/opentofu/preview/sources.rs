@@ -1,6 +1,6 @@
-//! Finds the files of the repository that a root module is made of and reads: its own, those of its modules, and
-//! whatever texts in them name. The program gets to see these alone, so that the plan has a digest of all that
-//! can change what it does.
+//! Finds the repository files that a root module uses: its own, its child modules', and any that
+//! their string literals name. The program sees only these, so the plan has a digest of every file
+//! that can affect it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -12,24 +12,24 @@ use crate::files::{self, Followed, FoundKind};
 use crate::git::{Repository, Surroundings, Within};
 use crate::manifest::kustomization::{is_within, resolve, split};
 
-/// Name of the file in which the providers' digests stand.
+/// The dependency lock file, which holds the provider checksums.
 pub(super) const LOCK_FILE: &str = ".terraform.lock.hcl";
 
-/// What a module is made of.
+/// A module's source files.
 #[derive(Debug, Default)]
 pub(super) struct Sources {
-    /// By path from the top of the repository.
+    /// The files, by path from the repository root.
     pub(super) files: BTreeMap<String, Followed>,
-    /// Folder of the root module, from there.
+    /// The root module's path within the repository.
     pub(super) root: String,
-    /// The way from there to the project.
+    /// The project's path within the repository.
     pub(super) prefix: String,
-    /// Texts that are secret by what they are given to.
+    /// The string literals in the files, to be checked for secrets.
     pub(super) literals: Vec<Literal>,
 }
 
 impl Sources {
-    /// A name for a file of ours that no file of the module has.
+    /// Returns a name for a generated file that does not clash with the module's files.
     pub(super) fn free_name(&self, name: &str) -> String {
         let folder = if self.root.is_empty() { String::new() } else { format!("{}/", self.root) };
         let taken = |name: &String| self.files.contains_key(&format!("{folder}{name}"));
@@ -41,8 +41,8 @@ impl Sources {
     }
 }
 
-/// Finds them. `committed`: only what the last commit has, too, so that a module cannot name what somebody keeps
-/// beside it.
+/// Finds a module's sources. With `committed`, only paths in the last commit are read, so that a
+/// module cannot reach untracked files.
 pub(super) fn find(
     project: &Path,
     target: &OpentofuTarget,
@@ -85,7 +85,7 @@ pub(super) fn find(
             search.file(&joined(&root, &name))?;
         }
     }
-    // Repositories of modules keep it out of Git, and the program reads it all the same.
+    // Module repositories often keep the lock file out of Git, but the program still reads it.
     search.file(&joined(&root, LOCK_FILE))?;
     for path in target.variable_files.iter().chain(&target.files) {
         let path = of_project(path.as_str());
@@ -98,8 +98,8 @@ pub(super) fn find(
     Ok(found)
 }
 
-/// The files of a work tree that git knows, or would unless only what is `committed` counts; `None` before the
-/// first commit.
+/// Lists the files that Git does not ignore, or only those in `HEAD` if `committed` is set.
+/// Returns `None` before the first commit.
 fn known(
     top: &Path,
     surroundings: &Surroundings,
@@ -132,19 +132,20 @@ pub(super) fn is_configuration(path: &str) -> bool {
 
 struct Search<'s> {
     top: &'s Path,
-    /// `None`: whatever lies there counts.
+    /// The files known to Git; `None` accepts everything on disk.
     known: Option<BTreeSet<String>>,
-    /// What alone may be read; `None`: whatever the module names.
+    /// The only paths that may be read; `None` allows any that the module names.
     committed: Option<BTreeSet<String>>,
     root: String,
     most: u64,
-    /// Folders that were looked into.
+    /// Folders already visited.
     seen: BTreeSet<String>,
     found: Sources,
 }
 
 impl Search<'_> {
-    /// Names of the files in a folder. What git ignores is none, unless the folder itself is ignored, or reached by a link.
+    /// Lists the file names in a folder. Skips files that Git ignores, unless the folder itself is
+    /// ignored or reached through a symlink.
     fn beside(&self, folder: &str) -> Vec<String> {
         let prefix = if folder.is_empty() { String::new() } else { format!("{folder}/") };
         let known = self.known.iter().flat_map(|all| all.range(prefix.clone()..));
@@ -191,7 +192,7 @@ impl Search<'_> {
         Ok(true)
     }
 
-    /// Adds everything in a folder whose path goes on so; `false` if there is none.
+    /// Adds a folder's entries whose names begin with `start`; `false` if it is missing or visited.
     fn folder(&mut self, folder: &str, start: &str) -> Result<bool, ObserveError> {
         if !self.top.join(folder).is_dir() || !self.seen.insert(format!("{folder}/{start}*")) {
             return Ok(false);
@@ -223,7 +224,7 @@ impl Search<'_> {
         Ok(true)
     }
 
-    /// Adds the files of a module, and whatever they name.
+    /// Adds a module's files and everything they refer to.
     fn module(&mut self, folder: &str) -> Result<(), ObserveError> {
         if !self.seen.insert(folder.to_owned()) {
             return Ok(());
@@ -243,7 +244,7 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Adds what a text names, if it names a file or folder.
+    /// Adds the file or folder that a literal names, if any.
     fn named(&mut self, one: &Literal, folder: &str) -> Result<(), ObserveError> {
         let Literal { name, base, text, open } = one;
         let relative = text.starts_with("./") || text.starts_with("../") || text == "..";
@@ -251,7 +252,7 @@ impl Search<'_> {
         let is_about = |part: &&str| name != "description" && name.to_lowercase().contains(*part);
         let about_files = about_files.iter().any(is_about);
         let bound = *base != Base::Any;
-        // What a module writes, such as `output_path` of an archive, is no part of it.
+        // Files that a module writes, such as an archive's `output_path`, are not sources.
         if name.starts_with("output_")
             || text.contains("://")
             || text.contains('\n')
@@ -273,7 +274,7 @@ impl Search<'_> {
                     true => (path.as_str(), ""),
                     false => split(&path),
                 };
-                // Everything in the folder of a module is a part of it only where it is named.
+                // Include a whole folder only if the literal is clearly a path.
                 if (bound || about_files) && self.folder(above, start)? {
                     return Ok(());
                 }

@@ -1,4 +1,4 @@
-//! Whether a module gives the same plan each time: else nobody could apply what was approved.
+//! Checks that a module plans deterministically. Otherwise an approved plan could never be applied.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use super::sources::Sources;
 use crate::document::ids::Pointer;
 use crate::objects::observed::ObservedChange;
 
-/// Whether a module may plan something else the next time: it reads the clock, or programs and pages of others.
+/// Whether plans may vary because the module reads the clock, external programs or HTTP data.
 pub(super) fn moves(sources: &Sources, configuration: &Configuration) -> bool {
     let reads = |text: &[u8], word: &[u8]| text.windows(word.len()).any(|part| part == word);
     let mut code =
@@ -21,10 +21,10 @@ pub(super) fn moves(sources: &Sources, configuration: &Configuration) -> bool {
         })
 }
 
-/// Refuses two plans that do not say the same.
+/// Checks that two plans have the same changes.
 ///
 /// # Errors
-/// [`Refused::Unstable`], with the first place at which they differ.
+/// [`ModuleRefusal::Unstable`], with the first path at which they differ.
 pub(super) fn same(first: &[ObservedChange], second: &[ObservedChange]) -> Result<(), Error> {
     let unstable = |what: String, path: Pointer| Refused::Unstable { what, path }.into();
     for (a, b) in first.iter().zip(second) {
@@ -45,7 +45,7 @@ pub(super) fn same(first: &[ObservedChange], second: &[ObservedChange]) -> Resul
     }
 }
 
-/// The first place at which two values differ.
+/// The first path at which two values differ.
 fn differing(a: &Value, b: &Value, at: &Pointer) -> Option<Pointer> {
     match (a, b) {
         (a, b) if a == b => None,

@@ -1,4 +1,4 @@
-//! A root module as a target.
+//! Implements `Preview` for OpenTofu and Terraform.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -18,68 +18,68 @@ use crate::document::proposal::Proposal;
 use crate::target::{self, Observed, Preview};
 use crate::targets::opentofu::client::{Program, Room};
 
-/// See the module.
+/// A root module and everything needed to plan or apply it.
 #[derive(Debug)]
 pub struct ModuleTarget<'a> {
-    /// What the trusted configuration says of it.
+    /// The target's trusted configuration.
     pub target: &'a OpentofuTarget,
     /// The project's folder.
     pub project: &'a Path,
-    /// What is asked, for whoever goes on with an apply.
+    /// The proposal, needed to resume an apply.
     pub proposal: Proposal,
-    /// The user's environment. The program gets what the target names.
+    /// The user's environment. The program inherits only the variables that the target names.
     pub environment: Vec<(OsString, OsString)>,
     /// The secrets that the proposal refers to.
     pub vault: Arc<Vault>,
-    /// Set where somebody asks to stop.
+    /// Set when the run is interrupted.
     pub interrupted: Arc<AtomicBool>,
-    /// Whether the program runs in a sandbox, as what it runs may be anybody's.
+    /// Whether to run in a sandbox because the module is untrusted.
     pub sandboxed: bool,
-    /// The folder in which the program works, beneath the state folder of the user.
+    /// The parent of the working directories, inside the user's state folder.
     pub private: PathBuf,
-    /// Whether rules judge the program's own document.
+    /// Whether policies evaluate the program's JSON plan.
     pub has_document: bool,
-    /// Bytes of all files of a module at most.
+    /// The limit on the total size of a module's files.
     pub most: u64,
-    /// Whether what is planned is going to be applied.
+    /// Whether the plan is about to be applied.
     pub executes: bool,
-    /// What the last look left.
+    /// The plan file from the last observation.
     pub(crate) kept: Mutex<Option<Prepared>>,
     pub(crate) said: Mutex<Vec<String>>,
 }
 
-/// A plan that can be applied: gone with this value.
+/// A plan file that is ready to apply. It is deleted on drop.
 #[derive(Debug)]
 pub struct Prepared {
     pub(crate) program: Program,
     /// The plan file and its digest.
     pub(crate) plan: (PathBuf, Digest),
-    /// The program's own document. It holds secrets.
+    /// The JSON plan. Contains secrets.
     pub(crate) document: Value,
     pub(crate) mask: Mask,
-    /// What was observed, where nobody took it yet.
+    /// The observation, until it is taken.
     pub(crate) observed: Option<Observed>,
-    /// Last: what is in it is deleted after all others are done.
+    /// Declared last, so that the directory is deleted after the other fields are dropped.
     pub(crate) room: Room,
 }
 
 impl ModuleTarget<'_> {
-    /// The plan of the last look, to be applied; `None` if none was kept.
+    /// Takes the last observation's plan file to apply it; `None` if none was kept.
     pub(crate) fn take(&self) -> Option<Prepared> {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
-    /// Keeps a plan that nobody needed after all.
+    /// Stores a plan file for later use.
     pub(crate) fn put_back(&self, prepared: Prepared) {
         *self.kept.lock().unwrap_or_else(PoisonError::into_inner) = Some(prepared);
     }
 
-    /// Plans the module, and gives the plan file with what it says.
+    /// Plans the module and returns the observation and the plan file.
     pub(crate) fn looked(
         &self,
         proposal: Proposal,
     ) -> Result<(Observed, Prepared), observe::Error> {
-        // One that was kept before would be in the way.
+        // An earlier plan would still hold the working directory.
         drop(self.take());
         observe::observe(proposal, self)
     }
@@ -92,7 +92,7 @@ impl ModuleTarget<'_> {
 }
 
 impl Preview for ModuleTarget<'_> {
-    /// For whoever goes on with an apply: what is left is planned here, as far as anything stands against it.
+    /// When resuming an apply, plans the remaining changes so that obstacles surface early.
     fn identify(&self) -> Result<(), target::ObserveError> {
         if !self.executes {
             return Ok(());
