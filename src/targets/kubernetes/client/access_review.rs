@@ -1,4 +1,4 @@
-//! What the caller may do, asked of the cluster before anything is refused half-way.
+//! Checks the caller's permissions up front, so that an operation is not denied halfway through.
 
 use http::Method;
 use serde_json::{Value, json};
@@ -8,7 +8,7 @@ use super::discovery::Kind;
 use super::response::Failure;
 use super::transport::{About, Asked, request};
 
-/// Reviews that are asked for at once.
+/// Maximum number of concurrent access reviews.
 const AT_ONCE: usize = 16;
 
 /// One permission.
@@ -18,17 +18,17 @@ pub struct Permission {
     pub verb: &'static str,
     /// The kind.
     pub kind: Kind,
-    /// Namespace; empty: all, or none.
+    /// Namespace; empty for all namespaces or a cluster-scoped kind.
     pub namespace: String,
-    /// Name; empty: every object.
+    /// Name; empty for all objects.
     pub name: String,
 }
 
 impl Cluster {
-    /// Those of the permissions that the caller lacks, by SelfSubjectAccessReview.
+    /// Returns the permissions that the caller lacks, using SelfSubjectAccessReview.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`ApiError`].
     pub async fn lacking(&self, wanted: Vec<Permission>) -> Result<Vec<Permission>, Failure> {
         let work = |cluster: Self, permission: Permission| async move {
             let allowed = cluster.allows(&permission).await?;
@@ -39,10 +39,10 @@ impl Cluster {
         Ok(asked?.into_iter().flatten().collect())
     }
 
-    /// Who the cluster takes the caller for, by SelfSubjectReview.
+    /// The caller's user name, from SelfSubjectReview.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`ApiError`].
     pub async fn user(&self) -> Result<String, Failure> {
         let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"});
         let about = About {
@@ -81,7 +81,7 @@ impl Cluster {
         }
     }
 
-    /// A review is made by POST and kept nowhere.
+    /// Posts a review. The server does not store it.
     async fn review(&self, path: &str, review: &Value, about: &About) -> Result<Value, Failure> {
         let content = ("application/json", review.to_string().into_bytes());
         match request(Method::POST, path, "application/json", Some(content)) {

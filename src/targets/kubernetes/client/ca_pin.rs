@@ -1,5 +1,5 @@
-//! Which certificate authority is trusted: exactly one public key, by its digest. TLS then proves
-//! with every connection that the server belongs to it.
+//! Pins exactly one certificate authority by the digest of its public key. TLS then verifies the
+//! server against it on every connection.
 
 use std::collections::BTreeSet;
 
@@ -7,19 +7,19 @@ use thiserror::Error;
 
 use crate::document::ids::Digest;
 
-/// Why no single authority is left.
+/// Why a single authority could not be selected.
 #[derive(Debug, Error)]
 pub(super) enum PinError {
-    /// None of them is the one that is pinned.
+    /// No authority matches the pin.
     #[error("trusts {found}, and the target is pinned to {pinned}")]
     Foreign { found: String, pinned: String },
-    /// Nothing says which one is meant.
+    /// There are several authorities and no pin.
     #[error(
         "names several certificate authorities ({0}); leave the one that signed the server's \
          certificate"
     )]
     Several(String),
-    /// There is none that can be read.
+    /// The certificates are missing or cannot be parsed.
     #[error("its certificate authority is no PEM certificate")]
     Unreadable,
 }
@@ -49,8 +49,8 @@ pub(super) fn narrow(
     Ok((all.into_iter().map(|(_, root)| root).collect(), meant))
 }
 
-/// `sha256:` digest of a certificate's SubjectPublicKeyInfo (DER), as in RFC 7469; `None` for what
-/// is no certificate.
+/// `sha256:` digest of a certificate's SubjectPublicKeyInfo (DER), as in RFC 7469; `None` if the
+/// certificate is invalid.
 fn spki_digest(certificate: &[u8]) -> Option<String> {
     let certificate = certificate.into();
     let anchor = webpki::anchor_from_trusted_cert(&certificate).ok()?;

@@ -1,4 +1,4 @@
-//! A connection to one cluster, whose certificate authority was proven by the first answer.
+//! A connection to one cluster. The first response proves its certificate authority.
 
 use std::fmt;
 use std::future::Future;
@@ -19,7 +19,7 @@ use super::request::{Call, DryRun, Place};
 use super::response::{Answer, Failure, Reason};
 use crate::remote::runtime::Worker;
 
-/// What a cluster is.
+/// Identifies a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
     /// uid of namespace `kube-system`.
@@ -29,11 +29,11 @@ pub struct Identity {
     pub ca_spki: String,
 }
 
-/// A connection. Cheap to clone; every request runs on its one thread.
+/// A connection to a cluster. Cheap to clone; all requests run on one thread.
 #[derive(Clone)]
 pub struct Cluster {
     open: Arc<Open>,
-    /// For how long a request is sent again.
+    /// How long a request is retried.
     whole: Duration,
 }
 
@@ -55,9 +55,9 @@ pub struct DryRunClient<'c> {
 }
 
 impl Cluster {
-    /// Connects. With `pinned` (a `sha256:` digest) only authorities with this public key are
-    /// trusted, so that every answer proves it; without, the context must name exactly one.
-    /// Nothing is sent yet; a credential plugin is run.
+    /// Connects. With `pinned` (a `sha256:` digest), only authorities with that public key are
+    /// trusted, so every response proves the pin. Otherwise the context must name exactly one.
+    /// Runs the credential plugin, if any, but sends no request.
     ///
     /// # Errors
     /// [`ConnectError`].
@@ -65,7 +65,7 @@ impl Cluster {
         let worker = Worker::start()
             .map_err(|error| access.unusable(format!("the system gives no thread: {error}")))?;
         let (asked, pin) = (access.clone(), pinned.map(str::to_owned));
-        // The client leaves a task of its own behind, on the thread that it is made on.
+        // The client spawns a background task, so it must be built inside the runtime.
         let made = worker.run(async move {
             let Prepared { config, namespace, authority, plugin } =
                 asked.prepare(pin.as_deref())?;
@@ -84,14 +84,13 @@ impl Cluster {
         Ok(Self { open: Arc::new(open), whole: patience.saturating_mul(4) })
     }
 
-    /// The same connection; no request is sent again after so long (else: four times the patience
-    /// with one answer).
+    /// Sets how long requests are retried. The default is four times the response timeout.
     #[must_use]
     pub fn giving_up_after(self, whole: Duration) -> Self {
         Self { whole, ..self }
     }
 
-    /// The server's address, for people.
+    /// The server's URL, for display.
     pub fn server(&self) -> &str {
         &self.open.server
     }
@@ -117,8 +116,8 @@ impl Cluster {
         self.open.plugin.as_deref()
     }
 
-    /// Runs a task on the connection's thread and waits for it; `None` if it was broken off by a
-    /// fault of this program. Never to be called from such a task.
+    /// Runs a task on the connection's thread and waits for it; `None` if it panicked. Must not be
+    /// called from such a task.
     pub fn run<T: Send + 'static>(
         &self,
         task: impl Future<Output = T> + Send + 'static,
@@ -126,14 +125,12 @@ impl Cluster {
         self.open.worker.run(task)
     }
 
-    /// Begins a task on the connection's thread, and does not wait for it. It is dropped unfinished
-    /// if it is broken off by a fault of this program.
+    /// Starts a task on the connection's thread without waiting. It is dropped if it panics.
     pub fn begin(&self, task: impl Future<Output = ()> + Send + 'static) {
         self.open.worker.begin(task);
     }
 
-    /// Runs `work` over all items, at most `width` at once, and gives the results in the order of
-    /// the items.
+    /// Runs `work` on all items, at most `width` at once. Returns the results in input order.
     pub async fn side_by_side<I, T, F, W>(&self, items: Vec<I>, width: usize, work: W) -> Vec<T>
     where
         I: Send + 'static,
@@ -150,7 +147,7 @@ impl Cluster {
         done.into_iter().map(|(_, result)| result).collect()
     }
 
-    /// What the caller must be allowed to do for [`Cluster::identity`].
+    /// The permission that [`Cluster::identity`] requires.
     pub fn to_identify() -> Permission {
         let kind = Kind {
             group: String::new(),
@@ -164,10 +161,10 @@ impl Cluster {
         Permission { verb: "get", kind, namespace, name }
     }
 
-    /// What the cluster is.
+    /// Reads the cluster's identity.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`ApiError`].
     pub async fn identity(&self) -> Result<Identity, Failure> {
         let Permission { verb: _, kind, namespace, name } = Self::to_identify();
         let place = Place { kind, namespace, name };
@@ -181,10 +178,10 @@ impl Cluster {
         }
     }
 
-    /// What it serves; asked once. Of an API server that does not answer, it says so.
+    /// The served kinds, cached after the first call. Unresponsive APIs are marked unavailable.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`ApiError`].
     pub async fn kinds(&self) -> Result<Arc<Kinds>, Failure> {
         let mut known = self.open.kinds.lock().await;
         if let Some(kinds) = &*known {
@@ -195,7 +192,7 @@ impl Cluster {
         Ok(kinds)
     }
 
-    /// Asks what it serves anew: a definition was made.
+    /// Repeats discovery, for use after a CRD was created.
     ///
     /// # Errors
     /// As [`Cluster::kinds`].
@@ -204,11 +201,10 @@ impl Cluster {
         self.kinds().await
     }
 
-    /// One object as it is now (a quorum read); `None` if it, its namespace or its kind is not
-    /// there.
+    /// Gets one object with a quorum read; `None` if it, its namespace or its kind does not exist.
     ///
     /// # Errors
-    /// [`Failure`]. What fails for a while (429, 5xx, no connection) is asked again.
+    /// [`ApiError`]. Transient failures (429, 5xx, no connection) are retried.
     pub async fn get(&self, place: &Place) -> Result<Option<Value>, Failure> {
         match self.ask(&place.read()?).await {
             Ok(answer) => Ok(Some(answer.object)),
@@ -219,25 +215,25 @@ impl Cluster {
         }
     }
 
-    /// The way to preview.
+    /// A client for dry runs.
     pub fn dry_run(&self) -> DryRunClient<'_> {
         DryRunClient { cluster: self }
     }
 }
 
 impl fmt::Debug for Cluster {
-    /// Where it is; the client's own text could tell credentials.
+    /// Shows only the URL; the client's `Debug` output could leak credentials.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Cluster").field("server", &self.open.server).finish_non_exhaustive()
     }
 }
 
 impl DryRunClient<'_> {
-    /// What the server would make of a request, strictly (`fieldValidation=Strict`). Asked again
-    /// where it fails for a while: nothing is ever changed.
+    /// Sends a dry run with `fieldValidation=Strict`. Transient failures are retried, which is safe
+    /// because nothing changes.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`ApiError`].
     pub async fn ask(&self, call: Call) -> Result<Answer, Failure> {
         self.cluster.ask(&call.asked(DryRun::Yes)?).await
     }

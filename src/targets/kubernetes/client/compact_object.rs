@@ -1,20 +1,20 @@
-//! Objects that wait until somebody looks at them, as text: a tenth of the memory.
+//! Stores objects as JSON text until they are needed, which takes a tenth of the memory.
 
 use serde_json::Value;
 
-/// An object as text.
+/// A serialized object.
 #[derive(Clone, Debug)]
 pub struct Packed(Box<str>);
 
 impl Packed {
-    /// Packs an object.
+    /// Serializes an object.
     pub fn of(object: &Value) -> Self {
         Self(object.to_string().into())
     }
 
-    /// The object.
+    /// Parses the object.
     pub fn open(&self) -> Value {
-        // It was written from a value, so it can be read.
+        // Cannot fail: the text was serialized from a `Value`.
         serde_json::from_str(&self.0).unwrap_or_default()
     }
 }

@@ -1,5 +1,5 @@
-//! What kinds the cluster serves, by aggregated discovery. Where another API server answers for a
-//! group and does not answer, its kinds are unknown, and all others are known.
+//! Finds the kinds that the cluster serves, using aggregated discovery. An unresponsive aggregated
+//! API server makes only its own kinds unknown.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use super::cluster::Cluster;
 use super::response::Failure;
 use super::transport::{About, Asked, request};
 
-/// The only form that is understood: all groups at once, with what failed marked as such.
+/// The only supported format: all groups in one response, with failed ones marked.
 const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 
 /// A kind as the cluster serves it.
@@ -36,7 +36,7 @@ pub struct Kind {
 pub struct Kinds {
     /// In the order of the cluster's preference within a group.
     all: Vec<Kind>,
-    /// `group/version` of each whose API server does not answer.
+    /// Each `group/version` whose API server is unavailable.
     unavailable: BTreeSet<String>,
 }
 
@@ -54,12 +54,12 @@ impl Kinds {
         self.all.iter().find(|one| (one.group.as_str(), one.kind.as_str()) == (group, kind))
     }
 
-    /// Whether the API server for an `apiVersion` does not answer: what it serves is unknown.
+    /// Whether the API server for an `apiVersion` is unavailable, so that its kinds are unknown.
     pub fn is_unavailable(&self, api_version: &str) -> bool {
         self.unavailable.contains(api_version)
     }
 
-    /// Each `group/version` whose API server does not answer.
+    /// Each `group/version` whose API server is unavailable.
     pub fn unavailable(&self) -> impl Iterator<Item = &str> {
         self.unavailable.iter().map(String::as_str)
     }
@@ -72,7 +72,7 @@ impl Kinds {
 }
 
 impl Cluster {
-    /// Asks what is served.
+    /// Fetches the served kinds.
     pub(super) async fn discover(&self) -> Result<Kinds, Failure> {
         let (mut kinds, groups) = try_join(self.served("/api"), self.served("/apis")).await?;
         kinds.all.extend(groups.all);
@@ -94,7 +94,7 @@ impl Cluster {
     }
 }
 
-/// What one answer lists; an error for one that is not whole.
+/// Parses a discovery response. Fails if it is incomplete.
 fn kinds(list: &Value) -> Result<Kinds, String> {
     let text = |value: &Value, name: &str| {
         value.get(name).and_then(Value::as_str).unwrap_or_default().to_owned()
@@ -117,14 +117,14 @@ fn kinds(list: &Value) -> Result<Kinds, String> {
         for served in item.get("versions").and_then(Value::as_array).into_iter().flatten() {
             let version = text(served, "version");
             if text(served, "freshness") != "Current" {
-                // What may be listed here is what was served at some time before.
+                // Any resources listed here are out of date.
                 unavailable.insert(format!("{group}/{version}"));
                 continue;
             }
             let resources = served.get("resources").and_then(Value::as_array);
             for resource in resources.into_iter().flatten() {
                 let kind = resource.pointer("/responseKind/kind").and_then(Value::as_str);
-                // A kind that has nothing but subresources names none.
+                // An entry that has only subresources has no kind.
                 let Some(kind) = kind.filter(|kind| !kind.is_empty()) else {
                     continue;
                 };

@@ -1,11 +1,11 @@
-//! What the library's errors are in words, without anything that may be a credential: texts of a
-//! kubeconfig, addresses with a password, and what a credential plugin printed.
+//! Describes `kube` errors without anything that may be a credential: kubeconfig contents, URLs
+//! with a password, or the output of a credential plugin.
 
 use kube::Error as KubeError;
 use kube::client::AuthError;
 use kube::config::KubeconfigError;
 
-/// What is wrong with a kubeconfig, without the text that stands in it: that may be a credential.
+/// Describes a kubeconfig error without quoting the file, which may contain credentials.
 pub(super) fn of_kubeconfig(error: &KubeconfigError) -> String {
     match error {
         KubeconfigError::Parse(error) => match error.location() {
@@ -39,7 +39,7 @@ pub(super) fn of_kubeconfig(error: &KubeconfigError) -> String {
     }
 }
 
-/// Why a client could not be made, or got no credentials; never in a plugin's own words.
+/// Describes a failure to build or authenticate a client, without any plugin output.
 pub(super) fn of_client(error: &KubeError, plugin: Option<&str>) -> String {
     if let KubeError::Auth(error) = error {
         return of_credentials(error, plugin);
@@ -53,7 +53,7 @@ pub(super) fn of_client(error: &KubeError, plugin: Option<&str>) -> String {
     "no client can be made of it".to_owned()
 }
 
-/// Why there are no credentials. What a plugin printed may hold some, so it is never shown.
+/// Describes a failure to get credentials. Plugin output may contain them and is never shown.
 pub(super) fn of_credentials(error: &AuthError, plugin: Option<&str>) -> String {
     let plugin = match plugin {
         Some(plugin) => format!("credential plugin {plugin:?}"),

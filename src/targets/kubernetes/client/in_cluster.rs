@@ -1,5 +1,5 @@
-//! What a pod is given to speak to its own cluster: the address in its environment, and the files of its
-//! service account. They say the same as a kubeconfig, and are held to the same.
+//! In-cluster configuration, from a pod's environment and service account files. It is converted to
+//! a kubeconfig and goes through the same checks.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -8,10 +8,10 @@ use kube::config::{
     AuthInfo, Cluster, Context, Kubeconfig, NamedAuthInfo, NamedCluster, NamedContext,
 };
 
-/// Where a cluster puts the files of a pod's service account.
+/// Where a pod's service account is mounted.
 const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-/// A pod, as it sees itself.
+/// How a pod reaches its own cluster.
 #[derive(Clone, Debug)]
 pub struct Pod {
     /// Host of the API server: a name or an address.
@@ -23,20 +23,20 @@ pub struct Pod {
 }
 
 impl Pod {
-    /// The pod that this environment is of; `None` if it is of none.
+    /// Reads the configuration from the environment; `None` outside a pod.
     pub fn of(mut variable: impl FnMut(&str) -> Option<String>) -> Option<Self> {
         let (host, port) =
             (variable("KUBERNETES_SERVICE_HOST")?, variable("KUBERNETES_SERVICE_PORT")?);
         Some(Self { host, port, account: ACCOUNT.into() })
     }
 
-    /// Whether it has a service account: a pod may do without.
+    /// Whether a service account token is mounted, which is optional.
     pub(super) fn has_account(&self) -> bool {
         self.account.join("token").exists()
     }
 
-    /// The same as a kubeconfig with this context. The token is read from its file, again and again:
-    /// it is renewed there.
+    /// An equivalent kubeconfig with this context. It refers to the token file, which is re-read
+    /// because the token rotates.
     pub(super) fn kubeconfig(&self, context: &str) -> Kubeconfig {
         let Self { host, port, account } = self;
         let file = |name: &str| Some(account.join(name).display().to_string());

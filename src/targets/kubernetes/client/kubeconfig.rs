@@ -1,5 +1,5 @@
-//! From a kubeconfig and the name of a context to a configuration that trusts one authority only.
-//! What cannot be pinned is refused by its name.
+//! Turns a kubeconfig context into a client configuration that trusts exactly one authority.
+//! Settings that prevent pinning are rejected with an error that names them.
 
 use std::ffi::OsString;
 use std::io;
@@ -19,9 +19,9 @@ use super::error_text::of_kubeconfig;
 use super::in_cluster::Pod;
 use super::proxy::Proxies;
 
-/// Longest time for a connection to come about.
+/// Timeout for establishing a connection.
 const CONNECT: Duration = Duration::from_secs(10);
-/// Variables of this program that hold secrets, or name them: nothing for a credential plugin.
+/// Our variables that contain or point to secrets. They are hidden from credential plugins.
 const OURS: [&str; 4] = [
     "COUNTERSIGN_APPLIER_KEY",
     "COUNTERSIGN_KEY",
@@ -32,22 +32,22 @@ const OURS: [&str; 4] = [
 /// How to reach a cluster. Credentials stay where the kubeconfig says they are.
 #[derive(Clone, Debug)]
 pub struct Access {
-    /// Kubeconfig files, merged as `kubectl` does: what an earlier one says wins. Files that are not
-    /// there are passed over; if none is there, the service account of the pod is used, in a pod.
+    /// Kubeconfig files, merged as in `kubectl`: earlier files win, and missing ones are skipped.
+    /// If none exists, a pod falls back to its service account.
     pub kubeconfig: Vec<PathBuf>,
     /// Name of the context.
     pub context: String,
-    /// How long to wait for one answer.
+    /// Timeout for a single response.
     pub patience: Duration,
     /// Proxies for servers whose kubeconfig names none.
     pub proxies: Proxies,
-    /// The pod that this runs in.
+    /// Set when running in a pod.
     pub pod: Option<Pod>,
 }
 
 impl Access {
-    /// The way to a cluster by the name of a context: the files of `KUBECONFIG`, or the one in the home
-    /// folder, as `kubectl` looks for them; where there is none, the service account of the pod.
+    /// Locates the configuration for a context as `kubectl` does: the files in `KUBECONFIG`, else
+    /// `~/.kube/config`, else the pod's service account.
     pub fn of(
         context: &str,
         environment: &[(OsString, OsString)],
@@ -72,7 +72,7 @@ impl Access {
     }
 }
 
-/// Why there is no connection. Says nothing that a credential plugin printed.
+/// Why connecting failed. Never includes the output of a credential plugin.
 #[derive(Debug, Error)]
 pub enum ConnectError {
     /// A kubeconfig cannot be read.
@@ -86,15 +86,15 @@ pub enum ConnectError {
     /// No kubeconfig has the context.
     #[error("no kubeconfig has a context {context:?}; there are {known}")]
     Context {
-        /// What was asked for.
+        /// The requested context.
         context: String,
-        /// The contexts that there are.
+        /// The available contexts.
         known: String,
     },
     /// There is neither a kubeconfig nor a pod's service account.
     #[error("there is no kubeconfig (looked for {looked}), and this is no pod of a cluster")]
     Nothing {
-        /// Where it was looked for.
+        /// The paths that were searched.
         looked: String,
     },
     /// The context cannot be used as it is.
@@ -105,7 +105,7 @@ pub enum ConnectError {
         /// Why.
         message: String,
     },
-    /// The context trusts another certificate authority than the one that is pinned.
+    /// The context does not trust the pinned certificate authority.
     #[error("context {context:?} trusts {found}, and the target is pinned to {pinned}")]
     Authority {
         /// The context.
@@ -117,20 +117,20 @@ pub enum ConnectError {
     },
 }
 
-/// What a connection is made of.
+/// Everything needed to build a client.
 pub(super) struct Prepared {
-    /// For the client. Its roots are those of the one authority.
+    /// The client configuration, with the roots of the selected authority only.
     pub(super) config: Config,
     /// The namespace that the context names.
     pub(super) namespace: Option<String>,
     /// Digest of the authority's public key.
     pub(super) authority: String,
-    /// The credential plugin, for people.
+    /// Name of the credential plugin, for messages.
     pub(super) plugin: Option<String>,
 }
 
 impl Access {
-    /// Reads what there is and narrows it to one authority.
+    /// Loads the configuration and restricts it to one authority.
     pub(super) fn prepare(&self, pinned: Option<&str>) -> Result<Prepared, ConnectError> {
         let kubeconfig = match (self.kubeconfig()?, &self.pod) {
             (Some(kubeconfig), _) => kubeconfig,
@@ -149,16 +149,16 @@ impl Access {
             }
         })?;
         config.root_cert = Some(roots);
-        // Nobody reads another authority in place of this one later.
+        // Prevents a different authority from being loaded from the file later.
         config.root_cert_file = None;
         config.accept_invalid_certs = false;
         config.connect_timeout = Some(CONNECT.min(self.patience));
-        // `send.rs` gives up before these, which end a connection that nobody waits for any more.
+        // `transport.rs` times out first; these only close abandoned connections.
         config.read_timeout = Some(self.patience * 2);
         config.write_timeout = Some(self.patience * 2);
-        // The time that a connection was idle before does not count.
+        // Idle time before a request does not count toward the timeout.
         config.reset_reader_on_write = true;
-        // What is sent again, and when, is decided in `send.rs`.
+        // `transport.rs` handles retries.
         config.default_retry = false;
         Ok(Prepared { config, namespace, authority, plugin })
     }
@@ -215,8 +215,8 @@ impl Access {
         Ok((config, context.namespace.filter(|name| !name.is_empty()), plugin))
     }
 
-    /// The configuration of a cluster and a user. The library has a function for it, which reads
-    /// `NO_PROXY` otherwise than the programs of Kubernetes do, also for the proxy of a kubeconfig.
+    /// Builds the configuration for a cluster and a user. The function in `kube` interprets
+    /// `NO_PROXY` differently from the Kubernetes tools, and also applies it to a kubeconfig proxy.
     fn config(&self, cluster: &Cluster, mut user: AuthInfo) -> Result<Config, ConnectError> {
         let unusable = |error: KubeconfigError| self.unusable(of_kubeconfig(&error));
         let known = ExecAuthCluster::try_from(cluster).map_err(unusable)?;
@@ -225,7 +225,7 @@ impl Access {
         if let Some(exec) = user.exec.as_mut().filter(|exec| exec.provide_cluster_info) {
             exec.cluster = Some(known);
         }
-        // The file is renewed, and what stands beside it is what it held once.
+        // The token file rotates, so an inline token next to it is an old copy.
         if user.token_file.as_deref().is_some_and(|path| std::fs::read(path).is_ok()) {
             user.token = None;
         }
@@ -283,8 +283,8 @@ impl Access {
         Ok(())
     }
 
-    /// A credential plugin gets neither our input, which may be the proposal, nor our secrets; it
-    /// has them only if it says that it cannot do without a terminal.
+    /// Hides our secret variables from a credential plugin, and also stdin (which may carry the
+    /// proposal) unless the plugin requires a terminal. Returns the plugin's name.
     fn tame(&self, user: &mut AuthInfo) -> Result<Option<String>, ConnectError> {
         if let Some(provider) = user.auth_provider.as_ref().filter(|one| one.name != "oidc") {
             return Err(self.unusable(format!(
@@ -312,8 +312,8 @@ impl Access {
         ConnectError::Nothing { looked }
     }
 
-    /// What the environment says of proxies. The library reads that itself, and takes the exceptions
-    /// for such of the proxy.
+    /// The proxy from the environment. `kube` can read it too, but matches the exceptions against
+    /// the proxy instead of the server.
     fn proxy(&self, config: &Config) -> Result<Option<http::Uri>, ConnectError> {
         let server = &config.cluster_url;
         let port = server.port_u16().unwrap_or(443);
@@ -322,7 +322,7 @@ impl Access {
         parsed.map_err(|_| self.unusable("the proxy's address is none".to_owned()))
     }
 
-    /// Neither address may hold a password that would be shown, or lead past TLS.
+    /// Rejects server and proxy URLs that would reveal a password or bypass TLS.
     fn check_addresses(&self, config: &Config) -> Result<(), ConnectError> {
         let server = &config.cluster_url;
         let user = server.authority().is_some_and(|authority| authority.as_str().contains('@'));

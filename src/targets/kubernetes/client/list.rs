@@ -1,4 +1,4 @@
-//! Lists, page by page, each as of one moment.
+//! Paginated lists. Each is a consistent snapshot.
 
 use http::Method;
 use serde_json::{Value, json};
@@ -8,31 +8,31 @@ use super::discovery::Kind;
 use super::response::{Failure, Reason};
 use super::transport::{About, Asked, request};
 
-/// Objects that are asked for at once.
+/// Objects per page.
 const PAGE: usize = 500;
-/// Pages of one list at most: a server that never comes to an end is not followed.
+/// Guards against a server that paginates forever.
 const PAGES: usize = 2_000;
-/// The forms of an answer: whole objects, or nothing but their metadata.
+/// `Accept` headers for full objects and for metadata only.
 const WHOLE: &str = "application/json";
 const METADATA: &str = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
-/// How often a list is begun.
+/// How many times a list is started before an expired continue token is an error.
 const BEGUN: usize = 4;
 
 impl Cluster {
-    /// Every object of a kind, in a namespace (empty: in all of them, or without any). Begins anew
-    /// where the server lost its place (410).
+    /// Lists all objects of a kind in a namespace (empty for all namespaces or a cluster-scoped
+    /// kind). Restarts if the continue token expires (410).
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`ApiError`].
     pub async fn list(&self, kind: &Kind, namespace: &str) -> Result<Vec<Value>, Failure> {
         self.list_of(kind, namespace, Some).await
     }
 
-    /// What `keep` makes of every object of a kind, page by page, so that never all of them are held;
-    /// else as [`Cluster::list`].
+    /// Like [`Cluster::list`], but applies `keep` page by page, so that the full list is never in
+    /// memory.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`ApiError`].
     pub async fn list_of<T: Send>(
         &self,
         kind: &Kind,
@@ -46,11 +46,11 @@ impl Cluster {
         self.listed(kind, namespace, (WHOLE, ""), keep).await
     }
 
-    /// The metadata of those objects that a label selector chooses, each in a
-    /// `PartialObjectMetadata`; else as [`Cluster::list`].
+    /// Like [`Cluster::list`], but returns the `PartialObjectMetadata` of the objects that match a
+    /// label selector.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`ApiError`].
     pub async fn list_metadata(
         &self,
         kind: &Kind,
@@ -119,7 +119,7 @@ impl Cluster {
     }
 }
 
-/// What an item of a list lacks, because the list says it for all of them.
+/// Adds `apiVersion` and `kind`, which the server omits from list items.
 fn complete(item: &mut Value, kind: &Kind) {
     let Kind { group, version, kind, plural: _, namespaced: _, listable: _ } = kind;
     let slash = if group.is_empty() { "" } else { "/" };
@@ -129,7 +129,7 @@ fn complete(item: &mut Value, kind: &Kind) {
     }
 }
 
-/// A text as the value of a query.
+/// Percent-encodes a query value.
 fn written(text: &str) -> String {
     let mut written = String::with_capacity(text.len());
     for byte in text.bytes() {

@@ -1,4 +1,4 @@
-//! The log of a container, piece by piece.
+//! Streams container logs.
 
 use http::Method;
 use http_body_util::BodyExt as _;
@@ -10,10 +10,10 @@ use super::response::Failure;
 use super::status_reason;
 use super::transport::{About, Heard, request};
 
-/// Bytes of one log at most; an API server sends no less than was asked for.
+/// Size limit for one log. The API server sends all requested lines, however long.
 const MOST: usize = 16 << 20;
 
-/// Which log is wanted.
+/// Selects a container log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogOf {
     /// Namespace of the pod.
@@ -22,17 +22,17 @@ pub struct LogOf {
     pub pod: String,
     /// The container in it.
     pub container: String,
-    /// Whether it is that of the container before the last restart.
+    /// Whether to read the log from before the last restart.
     pub previous: bool,
     /// How many lines from the end.
     pub lines: u32,
 }
 
 impl Cluster {
-    /// Reads the end of a log, each line with its time before it.
+    /// Reads the tail of a log, with a timestamp on each line.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`ApiError`].
     pub async fn log(&self, of: &LogOf, mut take: impl FnMut(&[u8]) + Send) -> Result<(), Failure> {
         let LogOf { namespace, pod, container, previous, lines } = of;
         let what = format!("log of {namespace}/{pod}/{container}");

@@ -1,5 +1,5 @@
-//! Who owns which field: `managedFields`, and the two spellings in which the API names fields,
-//! read against the object that they are about.
+//! Field ownership. Resolves `managedFields` and the API's two field path notations against an
+//! object.
 
 use serde_json::{Map, Value};
 
@@ -21,12 +21,12 @@ pub struct ManagedEntry {
     pub operation: String,
     /// `status`, `scale` ...; empty for the object itself.
     pub subresource: String,
-    /// The fields, resolved against the object (list items by their keys become indexes), leaves only.
+    /// The leaf fields, resolved against the object so that list keys become indexes.
     pub fields: Vec<Pointer>,
 }
 
 impl Managed {
-    /// Reads what an object says of its managers; entries that cannot be resolved are left out.
+    /// Parses an object's `managedFields`. Fields that cannot be resolved are skipped.
     pub fn of(object: &Value) -> Self {
         let managed = object.pointer("/metadata/managedFields").and_then(Value::as_array);
         let text = |entry: &Value, name| {
@@ -48,15 +48,15 @@ impl Managed {
         Self { entries: managed.map_or_else(Vec::new, |all| all.iter().map(entry).collect()) }
     }
 
-    /// The field of a conflict's cause (`.spec.template.spec.containers[name="web"].image`) as a
-    /// pointer into this object; where the object lacks it, the segments as they are spelled.
+    /// Converts a conflict's field path (`.spec.template.spec.containers[name="web"].image`) to a
+    /// pointer into `object`. Uses the segments literally if the object lacks the field.
     pub fn pointer(field: &str, object: &Value) -> Pointer {
         resolve(field, object).unwrap_or_else(|| spelled(field))
     }
 }
 
-/// A field in the spelling of validation (`spec.containers[0].image`, `data[key]`) or of a conflict,
-/// as a pointer: dots and brackets part the segments.
+/// Converts a field path from a validation error (`spec.containers[0].image`, `data[key]`) or a
+/// conflict to a pointer, splitting at dots and brackets.
 pub(super) fn spelled(field: &str) -> Pointer {
     let mut at = Pointer::default();
     let mut rest = field;
@@ -74,7 +74,7 @@ pub(super) fn spelled(field: &str) -> Pointer {
     }
 }
 
-/// The owned fields beneath a value that own nothing further beneath them.
+/// Collects the owned leaf fields below a value.
 fn leaves(owned: &Map<String, Value>, value: &Value, at: &Pointer, found: &mut Vec<Pointer>) {
     let beneath = owned.iter().filter(|(name, _)| name.as_str() != ".");
     let mut parent = false;
@@ -100,8 +100,8 @@ fn leaves(owned: &Map<String, Value>, value: &Value, at: &Pointer, found: &mut V
     }
 }
 
-/// Takes the fields that `which` names (as pointers into the object) out of a set as `fieldsV1` has
-/// it, and gives them as a set of their own. An item or a map of which nothing else is left goes along.
+/// Removes the fields that `which` selects (by pointer into the object) from a `fieldsV1` set and
+/// returns them as a new set. A list item or map that is left empty moves with them.
 pub fn taken_out(fields: &mut Value, object: &Value, which: &dyn Fn(&Pointer) -> bool) -> Value {
     match fields {
         Value::Object(owned) => part(owned, object, &Pointer::default(), which).into(),
@@ -144,7 +144,7 @@ fn part(
     taken
 }
 
-/// One path element of `fieldsV1`: a field, the keys of a list's item, its value, or its index.
+/// Resolves one `fieldsV1` path element: a field, or a list item by keys, value or index.
 fn step<'v>(name: &str, value: &'v Value) -> Option<(String, &'v Value)> {
     let (sort, text) = name.split_once(':')?;
     let (index, child) = match sort {
@@ -167,8 +167,7 @@ fn step<'v>(name: &str, value: &'v Value) -> Option<(String, &'v Value)> {
     Some((index.to_string(), child))
 }
 
-/// A conflict's field in the object. A name may hold dots, so that only the object tells where it
-/// ends.
+/// Resolves a conflict's field path. Names may contain dots, so splitting it requires the object.
 fn resolve(field: &str, value: &Value) -> Option<Pointer> {
     let mut segments = Vec::new();
     segments_of(field, value, &mut segments)
@@ -217,7 +216,7 @@ fn segments_of(field: &str, value: &Value, segments: &mut Vec<String>) -> bool {
     found
 }
 
-/// What stands in brackets, and what follows; a quoted text may hold brackets of its own.
+/// Splits at the closing bracket, ignoring brackets inside quotes.
 fn bracket(inner: &str) -> Option<(&str, &str)> {
     let mut quoted = false;
     let mut escaped = false;
@@ -352,7 +351,7 @@ mod tests {
             (".metadata.labels.a.b", "/metadata/labels/a.b"),
             (".metadata.finalizers[=\"x/y\"]", "/metadata/finalizers/0"),
             (".spec.args[1]", "/spec/args/1"),
-            // What the object lacks.
+            // Fields that the object lacks.
             (".spec.paused", "/spec/paused"),
             (".spec.containers[name=\"a]b\"].image", "/spec/containers/name=\"a]b\"/image"),
             ("", ""),

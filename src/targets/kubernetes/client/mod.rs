@@ -1,8 +1,8 @@
-//! The API of a Kubernetes cluster: requests are built without I/O, sent over one connection whose
-//! identity was proven, and their answers have names.
+//! The Kubernetes API client. Requests are built without I/O and sent over one verified connection,
+//! and failures are classified by [`StatusReason`].
 //!
-//! What only reads or previews is asked of a [`Cluster`] and its [`DryRunClient`]; what changes
-//! something of a [`Writer`], which `apply` and `ledger` alone name (a test reads the sources).
+//! Reads and previews use [`Cluster`] and its [`DryRunClient`]. Writes need a [`Writer`], which
+//! only the apply and ledger code may use (a test checks the sources).
 
 mod cluster;
 mod kubeconfig;

@@ -1,10 +1,10 @@
-//! Which proxy leads to a server, by the variables that other programs read, too. A proxy that a
-//! kubeconfig names comes before these and has no exceptions.
+//! Selects a proxy from the standard environment variables. A proxy in the kubeconfig takes
+//! precedence and ignores `NO_PROXY`.
 
 use std::fmt;
 use std::net::IpAddr;
 
-/// Proxies that the environment names.
+/// Proxy settings from the environment.
 #[derive(Clone, Default)]
 pub struct Proxies {
     /// May hold a password.
@@ -13,14 +13,14 @@ pub struct Proxies {
 }
 
 impl Proxies {
-    /// Those of `HTTPS_PROXY` and `NO_PROXY`, or of the same in lower case; `variable` looks one up.
+    /// Reads `HTTPS_PROXY` and `NO_PROXY`, or their lowercase forms, through `variable`.
     pub fn of(mut variable: impl FnMut(&str) -> Option<String>) -> Self {
         let mut either = |upper: &str, lower: &str| variable(upper).or_else(|| variable(lower));
         let https = either("HTTPS_PROXY", "https_proxy").filter(|proxy| !proxy.is_empty());
         Self { https, except: either("NO_PROXY", "no_proxy").unwrap_or_default() }
     }
 
-    /// The proxy on the way to a server.
+    /// The proxy to use for a server, if any.
     pub(super) fn towards(&self, host: &str, port: u16) -> Option<String> {
         let proxy = self.https.as_deref()?;
         let host = host.trim_matches(['[', ']']).to_ascii_lowercase();
@@ -41,9 +41,9 @@ impl fmt::Debug for Proxies {
     }
 }
 
-/// Whether an entry of `NO_PROXY` names a server, as the programs of Kubernetes read it: `*`, an
-/// address, a block of addresses, or a domain, which stands for all beneath it, too, unless a dot
-/// before it says that only those are meant; each but the blocks with a port or without.
+/// Whether a `NO_PROXY` entry matches a server, by the rules of the Kubernetes tools. An entry is
+/// `*`, an IP address, a CIDR block or a domain. A domain includes its subdomains; with a leading
+/// dot it matches only them. Addresses and domains may have a port.
 fn names(entry: &str, host: &str, address: Option<IpAddr>, port: u16) -> bool {
     if entry == "*" {
         return true;

@@ -1,4 +1,4 @@
-//! One request about one object, built without I/O.
+//! Builds the request for one object, without I/O.
 
 use http::Method;
 use serde::Serialize as _;
@@ -10,21 +10,21 @@ use super::response::{Failure, Reason, Refused};
 use super::transport::{About, Asked, request};
 use crate::document::operation::Propagation;
 
-/// Under which name fields are owned.
+/// Our field manager name.
 pub const FIELD_MANAGER: &str = "countersign";
 
-/// Where an object stands.
+/// Identifies an object in the API.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
     /// Its kind, as the cluster serves it.
     pub kind: Kind,
-    /// Namespace; empty where the kind has none.
+    /// Namespace; empty for a cluster-scoped kind.
     pub namespace: String,
     /// Name.
     pub name: String,
 }
 
-/// What is to be done to an object. A body never lacks its preconditions: `metadata.uid` and
+/// A write to an object. The body always has preconditions: `metadata.uid` and
 /// `metadata.resourceVersion` of the object that was read, or `resourceVersion: "1"` without a uid
 /// for one that must not exist yet.
 #[derive(Clone, Debug, PartialEq)]
@@ -36,31 +36,31 @@ pub enum Change {
         /// Whether fields of other managers are taken over.
         force: bool,
     },
-    /// RFC 7396. Its preconditions stand in its `metadata`.
+    /// JSON Merge Patch (RFC 7396), with the preconditions in `metadata`.
     Merge(Value),
-    /// RFC 6902. It begins with a `test` of uid and resourceVersion.
+    /// JSON Patch (RFC 6902), starting with a `test` of uid and resourceVersion.
     Operations(Value),
-    /// Creation by POST: for objects of the ledger and reviews.
+    /// POST, for ledger objects and reviews.
     Create(Value),
-    /// The whole object: for objects of the ledger.
+    /// PUT, for ledger objects.
     Replace(Value),
     /// Deletion.
     Delete {
-        /// uid of the object that goes.
+        /// uid of the object to delete.
         uid: String,
-        /// The state of it that was read.
+        /// The version that was read.
         resource_version: String,
         /// What happens to dependents.
         propagation: Propagation,
     },
 }
 
-/// A request.
+/// A request to change one object.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Call {
     /// The object.
     pub place: Place,
-    /// What is to be done.
+    /// The write.
     pub change: Change,
 }
 
@@ -69,12 +69,12 @@ pub struct Call {
 pub(super) enum DryRun {
     /// The server changes nothing.
     Yes,
-    /// It does.
+    /// The server stores the change.
     No,
 }
 
 impl Place {
-    /// The request for the object as it is.
+    /// Builds the GET request for this object.
     pub(super) fn read(&self) -> Result<Asked, Failure> {
         let about = self.about("get");
         let address = self.address(&about)?;
@@ -88,7 +88,7 @@ impl Place {
         About { verb, what, plural: kind.plural.clone() }
     }
 
-    /// The path of the object. No name leaves its segment of it.
+    /// The object's URL path. A name cannot escape its segment.
     fn address(&self, about: &About) -> Result<String, Failure> {
         match segment(&self.name) {
             Some(name) => Ok(format!("{}/{name}", self.kind.address(&self.namespace, about)?)),
@@ -98,7 +98,7 @@ impl Place {
 }
 
 impl Kind {
-    /// The path of its objects, in one namespace, or (empty) in all of them or none.
+    /// The collection's URL path. `namespace` is empty for all namespaces or cluster scope.
     pub(super) fn address(&self, namespace: &str, about: &About) -> Result<String, Failure> {
         let Self { group, version, kind: _, plural, namespaced, listable: _ } = self;
         let (Some(version), Some(plural)) = (segment(version), segment(plural)) else {
@@ -119,7 +119,7 @@ impl Kind {
 }
 
 impl Call {
-    /// The request. Its address names the object alone, and its query says whether it is meant.
+    /// Builds the HTTP request. The path identifies the object; the query marks a dry run.
     pub(super) fn asked(&self, dry_run: DryRun) -> Result<Asked, Failure> {
         let Self { place, change } = self;
         let dry = match dry_run {
@@ -182,20 +182,20 @@ impl Call {
     }
 }
 
-/// JSON for a server that reads it as YAML: a line feed after every comma and bracket, and as escapes the
-/// characters that YAML folds, drops or refuses where they stand for themselves. Each bracket may begin a
-/// key until its line ends (or for 1,024 characters): one line takes the server half as long again, and
-/// three times the memory.
+/// Serializes JSON for a server that parses it as YAML. Escapes the characters that YAML would
+/// fold, drop or reject, and breaks the line after every comma and bracket. Any bracket may start
+/// a YAML key until its line ends (or for 1,024 characters), so a single line costs the server 50%
+/// more time and three times the memory.
 fn as_yaml(body: &Value) -> String {
     let mut written = Vec::new();
     let layout = PrettyFormatter::with_indent(b"");
     let serialized = body.serialize(&mut Serializer::with_formatter(&mut written, layout));
     let text = match (serialized, String::from_utf8(written)) {
         (Ok(()), Ok(text)) => text,
-        // A value can be written, and its text is UTF-8.
+        // Unreachable: a `Value` always serializes to UTF-8.
         (Err(_), _) | (_, Err(_)) => body.to_string(),
     };
-    // YAML 1.1 (5.1 and 5.4): line breaks of its own, and what is not printable. They stand in strings only.
+    // YAML 1.1 (5.1, 5.4): extra line breaks and unprintable characters. Only strings have them.
     let other = |letter: char| {
         matches!(
             letter,
@@ -226,7 +226,7 @@ fn asked(
     }
 }
 
-/// A request that is not sent, because it would not be about the object that is meant.
+/// The error for a request that is not sent because it would address the wrong object.
 fn misplaced(about: &About, why: &str) -> Failure {
     Failure::Refused(Box::new(Refused {
         verb: about.verb,
@@ -240,7 +240,7 @@ fn misplaced(about: &About, why: &str) -> Failure {
     }))
 }
 
-/// A name as a segment of a path (RFC 3986); `None` for one that leads elsewhere.
+/// Encodes a name as a path segment (RFC 3986); `None` if it could escape the segment.
 fn segment(name: &str) -> Option<String> {
     if matches!(name, "" | "." | "..") || name.contains(['/', '%']) {
         return None;

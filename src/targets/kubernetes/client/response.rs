@@ -1,5 +1,5 @@
-//! What the API server's answer to a request means. Every answer that has a name in the recipe has
-//! one here; whatever has none is [`Reason::Other`], which nothing takes for a yes.
+//! Responses and errors of the API server. An unrecognized rejection is [`StatusReason::Other`],
+//! which is never treated as success.
 
 use std::time::Duration;
 
@@ -8,47 +8,46 @@ use thiserror::Error;
 
 use crate::document::ids::Pointer;
 
-/// A request that succeeded.
+/// A successful response.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Answer {
     /// The object, or the Status of a deletion.
     pub object: Value,
-    /// What the server warned of (`Warning` headers, without code and agent). Untrusted text.
+    /// The `Warning` headers, without code and agent. Untrusted text.
     pub warnings: Vec<String>,
 }
 
-/// Why a request gave nothing.
+/// Why a request failed.
 #[derive(Clone, Debug, Error)]
 pub enum Failure {
-    /// The server said no. Nothing was changed.
+    /// The server rejected the request. Nothing changed.
     #[error(transparent)]
     Refused(Box<Refused>),
-    /// No answer came, or one that does not say (5xx, half of one). Whether the request landed is
-    /// not known.
+    /// No conclusive response (timeout, 5xx, truncated). The request may have taken effect.
     #[error(transparent)]
     Unanswered(Box<Unanswered>),
 }
 
-/// What the server said no with.
+/// A rejection by the server.
 #[derive(Clone, Debug, Error)]
 #[error("{verb} {what}: {reason_words}{}", code(*.status))]
 pub struct Refused {
-    /// The verb, as the API's authorisation has it.
+    /// The RBAC verb.
     pub verb: &'static str,
-    /// The object or list, for people.
+    /// The object or list, for messages.
     pub what: String,
-    /// HTTP status; 0 for what was not sent, because no address can be made for it.
+    /// HTTP status; 0 if the request was not sent because it has no valid URL.
     pub status: u16,
-    /// What it means.
+    /// The classified reason.
     pub reason: Reason,
-    /// That, in words of ours.
+    /// Our description of the reason.
     pub reason_words: String,
-    /// The server's own words. Untrusted, and may repeat what was sent: to be filtered before it is
-    /// shown where a Secret was sent.
+    /// The server's message. It is untrusted and may echo the request, so redact it before display
+    /// if a Secret was sent.
     pub message: String,
-    /// Its causes, as they came.
+    /// The causes, as received.
     pub causes: Vec<Cause>,
-    /// When it may be asked again, if it said so.
+    /// The `Retry-After` delay, if any.
     pub retry_after: Option<Duration>,
 }
 
@@ -56,51 +55,51 @@ fn code(status: u16) -> String {
     if status == 0 { String::new() } else { format!(" ({status})") }
 }
 
-/// One cause of a refusal.
+/// One cause of a rejection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cause {
     /// `FieldValueInvalid`, `FieldManagerConflict` ...
     pub reason: String,
-    /// The field, in the server's spelling.
+    /// The field, in the server's notation.
     pub field: String,
-    /// The server's words. As untrusted as those of the whole.
+    /// The server's message. Untrusted.
     pub message: String,
 }
 
-/// What a refusal means.
+/// Why the server rejected a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reason {
-    /// Fields belong to other managers (409): field in the server's spelling, and manager.
+    /// Other managers own fields (409): pairs of field, in the server's notation, and manager.
     Conflict(Vec<(String, String)>),
     /// The object was changed since it was read (409).
     Changed,
-    /// The object is another one than the one read, or is gone (409 or 422 about the uid).
+    /// The object was deleted or recreated since it was read (409 or 422 about the uid).
     OtherObject,
     /// The object exists already (409).
     Exists,
-    /// The object is not there (404).
+    /// The object does not exist (404).
     Absent,
-    /// Its namespace is not there (404).
+    /// Its namespace does not exist (404).
     NamespaceAbsent,
     /// Its namespace is being deleted (403).
     NamespaceEnding,
     /// The kind is not served (404).
     KindAbsent,
-    /// Fields that cannot be changed (422), as pointers where they could be told.
+    /// Immutable fields were changed (422); lists those that could be identified.
     Immutable(Vec<Pointer>),
     /// The object is not valid (422).
     Invalid,
-    /// The body is not in the form of its kind (400, strict decoding).
+    /// The body does not match the schema (400, strict decoding).
     Malformed,
-    /// A webhook on the way does not support dry runs (400).
+    /// An admission webhook does not support dry runs (400).
     NoDryRun,
     /// The caller lacks a permission (403).
     Forbidden,
-    /// An admission rule says no: a quota, a policy, a webhook (403 and others).
+    /// Denied at admission by a quota, policy or webhook (403 and others).
     Denied,
-    /// The caller is nobody (401).
+    /// The caller is not authenticated (401).
     Unauthorized,
-    /// The server asks for patience (429), longer than was waited.
+    /// Still throttled (429) when the retry timeout ran out.
     Busy,
     /// A list took too long and has to begin again (410).
     Expired,
@@ -108,24 +107,24 @@ pub enum Reason {
     Other,
 }
 
-/// A request that nobody answered in a way that says what happened.
+/// A request without a conclusive response.
 #[derive(Clone, Debug, Error)]
 #[error("{verb} {what}: {message}")]
 pub struct Unanswered {
     /// The verb.
     pub verb: &'static str,
-    /// The object or list, for people.
+    /// The object or list, for messages.
     pub what: String,
-    /// What happened instead; never what was sent.
+    /// What went wrong. Never includes the request body.
     pub message: String,
     /// Whether it certainly did not reach the server (no connection was made).
     pub unsent: bool,
-    /// Whether somebody answered who could not prove to be the server that is trusted.
+    /// Whether the peer failed certificate verification.
     pub untrusted: bool,
 }
 
 impl Failure {
-    /// What a refusal means; `None` where nothing was answered.
+    /// The reason for a rejection; `None` if there was no conclusive response.
     pub fn reason(&self) -> Option<&Reason> {
         match self {
             Self::Refused(refused) => Some(&refused.reason),
@@ -135,7 +134,7 @@ impl Failure {
 }
 
 impl Reason {
-    /// That, in words of ours.
+    /// A description for error messages.
     pub(super) fn words(&self) -> &'static str {
         match self {
             Self::Conflict(_) => "other managers own some of its fields",

@@ -1,5 +1,5 @@
-//! Names what the API server says no with. Only what is known word for word gets a name that
-//! something is decided on; an answer that is no refusal is none.
+//! Classifies the API server's rejections. Reasons that drive decisions are assigned only on known
+//! wording, and an inconclusive response never counts as a rejection.
 
 use serde_json::Value;
 
@@ -7,11 +7,11 @@ use super::managed_fields;
 use super::response::{Cause, Failure, Reason, Refused};
 use super::transport::{About, Heard};
 
-/// How the refusal of another value for a field that cannot be changed ends. Anything else of code
-/// 422 is invalid input, which a replacement would not fix.
+/// Message suffixes for a new value in an immutable field. Any other 422 is invalid input, which a
+/// replacement would not fix.
 const UNCHANGEABLE: [&str; 3] =
     ["field is immutable", "may not change once set", "cannot change roleRef"];
-/// How the refusal of a change as such begins.
+/// Message prefixes for an update that is forbidden outright.
 const FROZEN: [&str; 5] = [
     "field is immutable",
     "pod updates may not change fields other than ",
@@ -20,7 +20,7 @@ const FROZEN: [&str; 5] = [
     "may not be changed in an update",
 ];
 
-/// The Status in an answer.
+/// The `Status` object of a response.
 struct Status<'a> {
     code: u16,
     plural: &'a str,
@@ -30,7 +30,7 @@ struct Status<'a> {
     causes: Vec<Cause>,
 }
 
-/// What an answer that is no success means.
+/// Classifies an unsuccessful response.
 pub(super) fn failure(about: &About, heard: Heard) -> Failure {
     let Heard { status: code, retry_after, warnings: _, body } = heard;
     let body = body.unwrap_or_default();
@@ -52,7 +52,7 @@ pub(super) fn failure(about: &About, heard: Heard) -> Failure {
     let status = Status { code, plural, message: &message, reason: &said, kind: &kind, causes };
     let reason = match (is_status, code) {
         (true, _) => status.meaning(),
-        // What is not even a path of the server, and one that is too busy, are told in plain text.
+        // Unknown paths and throttling are reported in plain text.
         (false, 404) => Some(Reason::KindAbsent),
         (false, 429) => Some(Reason::Busy),
         (false, 401) => Some(Reason::Unauthorized),
@@ -75,7 +75,7 @@ pub(super) fn failure(about: &About, heard: Heard) -> Failure {
 }
 
 impl Status<'_> {
-    /// `None` if it does not say that nothing was done.
+    /// `None` if the status does not prove that the request had no effect.
     fn meaning(&self) -> Option<Reason> {
         let says = |text: &str| self.message.contains(text);
         let webhook = self.message.starts_with("admission webhook ");
@@ -174,8 +174,7 @@ impl Status<'_> {
         Reason::Invalid
     }
 
-    /// What an answer says that does not say what happened. Its message is left out: it may repeat
-    /// what was sent.
+    /// Describes an inconclusive response. Omits its message, which may echo the request.
     fn not_known(&self) -> String {
         let plain = |text: &str| {
             !text.is_empty()
@@ -195,8 +194,8 @@ impl Status<'_> {
     }
 }
 
-/// Whether a cause says that a field cannot be changed, in words of the API server. Values that are
-/// quoted before those are anybody's.
+/// Whether a cause reports an immutable field. Matches only the API server's own wording, because
+/// the quoted values before it are untrusted.
 fn immutable(cause: &Cause) -> bool {
     match cause.reason.as_str() {
         "FieldValueInvalid" => {
@@ -215,7 +214,7 @@ fn immutable(cause: &Cause) -> bool {
     }
 }
 
-/// The manager's name out of `conflict with "kubectl" with subresource "scale" using apps/v1`.
+/// Extracts the manager from `conflict with "kubectl" with subresource "scale" using apps/v1`.
 fn manager(message: &str) -> String {
     let quoted = message.strip_prefix("conflict with ").unwrap_or(message);
     let mut names = serde_json::Deserializer::from_str(quoted).into_iter::<String>();
@@ -259,7 +258,7 @@ mod tests {
             status(408, "Timeout", ""),
             heard(502, None),
             heard(500, Some(json!("text"))),
-            // Of something on the way, which is no API server.
+            // From an intermediary rather than the API server.
             heard(403, None),
             heard(400, Some(json!({"kind": "Other", "message": "no"}))),
             heard(301, None),

@@ -1,5 +1,5 @@
-//! Sends a request and hears what comes back: bounded in time and size, and told apart by whether
-//! it can have reached the server. What only reads or previews is sent again where that can help.
+//! Sends requests with time and size limits, and tracks whether a failed one may have reached the
+//! server. Reads and dry runs are retried after transient failures.
 
 use std::error::Error as StdError;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -18,67 +18,67 @@ use super::error_text::of_credentials;
 use super::response::{Answer, Failure, Reason, Unanswered};
 use super::status_reason;
 
-/// Largest answer that is taken, unpacked.
+/// Maximum size of a response, after decompression.
 const MOST: usize = 512 << 20;
-/// How often a request that changes nothing is sent at most, unless the server is merely busy.
+/// Maximum attempts per request. Does not apply to throttling.
 const TRIES: u32 = 6;
-/// Pause before a request is sent for the second time; it doubles.
+/// Delay before the first retry. It doubles with each attempt.
 const PAUSE: Duration = Duration::from_millis(100);
-/// Longest pause that the server can ask for.
+/// Upper limit for the server's `Retry-After`.
 pub const LONGEST_ASKED: Duration = Duration::from_secs(30);
 
-/// A request, and what it is about.
+/// A request that is ready to send.
 #[derive(Clone, Debug)]
 pub(super) struct Asked {
-    /// The address is the path and the query.
+    /// Its URI has only a path and a query.
     pub(super) request: Request<Vec<u8>>,
-    /// For whoever reads of its failure.
+    /// Context for errors.
     pub(super) about: About,
 }
 
-/// What a request is about.
+/// Describes a request in errors and logs.
 #[derive(Clone, Debug)]
 pub(super) struct About {
-    /// The verb, as the API's authorisation has it.
+    /// The RBAC verb.
     pub(super) verb: &'static str,
-    /// The object or list, for people.
+    /// The object or list, for messages.
     pub(super) what: String,
     /// Plural of the kind.
     pub(super) plural: String,
 }
 
-/// What came of sending once.
+/// The result of one attempt.
 enum Reply {
     Heard(Heard),
     Lost(Lost),
 }
 
-/// A whole answer.
+/// A complete response.
 #[derive(Debug, Default)]
 pub(super) struct Heard {
     pub(super) status: u16,
     pub(super) retry_after: Option<Duration>,
     pub(super) warnings: Vec<String>,
-    /// If it is JSON.
+    /// `None` if the body is not JSON.
     pub(super) body: Option<Value>,
 }
 
-/// No answer, or a part of one.
+/// A missing or incomplete response.
 struct Lost {
     unsent: bool,
     untrusted: bool,
-    /// Whether sending it again is of no use.
+    /// Whether retrying cannot help.
     settled: bool,
     message: String,
 }
 
 impl Cluster {
-    /// Sends a request that changes nothing, again where it fails for a while.
+    /// Sends a read or a dry run, retrying transient failures.
     pub(super) async fn ask(&self, asked: &Asked) -> Result<Answer, Failure> {
         self.send(asked, Idempotency::ReadOnly).await
     }
 
-    /// Sends a request that changes something: again only where it was not done for certain.
+    /// Sends a write, retrying only if it certainly had no effect.
     pub(super) async fn tell(&self, asked: &Asked) -> Result<Answer, Failure> {
         self.send(asked, Idempotency::Write).await
     }
@@ -123,8 +123,8 @@ impl Cluster {
         }
     }
 
-    /// Until when a request may be sent again, and until when its last answer may come. Whatever
-    /// the whole is, the first answer has its time.
+    /// The deadlines for retrying and for the last response. The first attempt always gets the full
+    /// response timeout.
     fn limits(&self) -> (Instant, Instant) {
         let now = Instant::now();
         (now + self.whole(), now + self.whole().max(self.patience()))
@@ -169,8 +169,8 @@ impl Cluster {
         Reply::Heard(Heard { body, ..heard })
     }
 
-    /// Why nothing was heard. The texts of the layers below hold addresses, never credentials;
-    /// those of a credential plugin are not passed on.
+    /// Classifies a client error. Messages from lower layers contain addresses but no credentials;
+    /// the output of a credential plugin is dropped.
     fn lost(&self, error: &kube::Error) -> Lost {
         let mut at: Option<&(dyn StdError + 'static)> = Some(error);
         while let Some(layer) = at {
@@ -190,31 +190,31 @@ impl Cluster {
             }
             at = layer.source();
         }
-        // What is behind the outermost says all that it says.
+        // The outermost error only repeats its source.
         lost(format!("no answer: {}", chain(error.source().unwrap_or(error))))
     }
 }
 
-/// What a request does, which decides whether it may be sent again.
+/// Determines when a request may be retried.
 #[derive(Clone, Copy, Debug)]
 enum Idempotency {
-    /// It changes nothing, as a read or a dry run.
+    /// A read or a dry run.
     ReadOnly,
     /// It changes something.
     Write,
 }
 
 impl Idempotency {
-    /// After an answer of the server's that has no meaning of its own.
+    /// Whether to retry after an inconclusive HTTP status.
     fn may_repeat_after(self, status: u16) -> bool {
         match self {
             Self::ReadOnly => matches!(status, 408 | 500 | 502 | 503 | 504),
-            // It may have been done all the same.
+            // The write may still have taken effect.
             Self::Write => false,
         }
     }
 
-    /// After no answer.
+    /// Whether to retry after a transport error.
     fn may_repeat(self, lost: &Lost) -> bool {
         match self {
             Self::ReadOnly => true,
@@ -233,13 +233,13 @@ impl Lost {
 }
 
 impl About {
-    /// An answer that says nothing of use.
+    /// The error for an unusable response.
     pub(super) fn unanswered(&self, message: String) -> Failure {
         lost(message).of(self)
     }
 }
 
-/// A request as it goes out; `None` if its address is none.
+/// Builds an HTTP request; `None` if the URI is invalid.
 pub(super) fn request(
     method: http::Method,
     address: &str,
@@ -269,7 +269,7 @@ fn overdue(patience: Duration) -> Lost {
     lost(format!("nothing came within {} s", patience.as_secs_f32()))
 }
 
-/// An error and its causes, each once: some repeat what is behind them.
+/// Joins an error and its causes, removing text that an error repeats from its source.
 fn chain(error: &(dyn StdError + 'static)) -> String {
     let mut texts = vec![error.to_string()];
     texts.extend(crate::error_chain::of(error));
@@ -289,8 +289,8 @@ fn chain(error: &(dyn StdError + 'static)) -> String {
     line
 }
 
-/// How long to wait before the next try. Requests that failed together come back at times of their
-/// own, because each address gives another part of the pause.
+/// The delay before the next attempt. Jitter derived from the URI spreads out requests that failed
+/// together.
 fn pause(request: &Request<Vec<u8>>, tries: u32, asked: Option<Duration>) -> Duration {
     let most = PAUSE.saturating_mul(1 << tries.saturating_sub(1).min(6));
     let mut hasher = DefaultHasher::new();
@@ -321,7 +321,7 @@ fn warnings(headers: &HeaderMap) -> Vec<String> {
     found
 }
 
-/// The next warning of a header's value.
+/// Parses the next warning in a header value.
 fn warning(rest: &mut &str) -> Option<String> {
     let (_code_and_agent, after) = rest.split_once('"')?;
     let mut text = String::new();

@@ -1,11 +1,11 @@
-//! Requests that change something. Nothing is sent twice: a request whose answer does not come is
-//! for the caller to read back.
+//! Write requests. If the response is lost, the write is not resent; the caller must read the
+//! object back.
 
 use super::cluster::Cluster;
 use super::request::{Call, DryRun};
 use super::response::{Answer, Failure};
 
-/// The way to change something. Only `apply` and `ledger` name it.
+/// Write access to a cluster. Only the apply and ledger code may use it.
 #[derive(Clone, Debug)]
 pub struct Writer {
     cluster: Cluster,
@@ -22,11 +22,10 @@ impl Writer {
         &self.cluster
     }
 
-    /// Sends a request once. A 429 is waited for and sent again: it says that nothing was done. So
-    /// is what never left, because no connection was made.
+    /// Sends a write. Retries only after a 429 or a failure to connect, which have no effect.
     ///
     /// # Errors
-    /// [`Failure`].
+    /// [`ApiError`].
     pub async fn commit(&self, call: Call) -> Result<Answer, Failure> {
         self.cluster.tell(&call.asked(DryRun::No)?).await
     }

@@ -1,7 +1,6 @@
-//! What the cluster makes of an object beyond what was approved. Of a change that nobody could
-//! preview when it was planned (its namespace or its kind was not there, or its name was taken), the
-//! plan has only what was asked for: the rest is looked at before it is written, and stands in the
-//! receipt.
+//! Fields that the cluster adds beyond what was approved. If a change could not be previewed at
+//! plan time (its namespace or kind was missing, or its name was taken), the plan has only the
+//! requested fields. The rest are checked before the write and listed in the receipt.
 
 use serde_json::Value;
 
@@ -11,7 +10,7 @@ use crate::document::ids::Pointer;
 use crate::plan::{diff, worse_as};
 
 impl ChangeTask<'_> {
-    /// What of an object is worse than what was approved of it, in words; `None` if nothing is.
+    /// Describes how an object exceeds the approved risk; `None` if it does not.
     pub(super) fn grows_worse(&self, seen: &Value) -> Option<String> {
         if !self.is_deferred() {
             return None;
@@ -20,7 +19,7 @@ impl ChangeTask<'_> {
         (!worse.is_empty()).then(|| worse.join(", "))
     }
 
-    /// What an object has that the plan does not show, in words; `None` if that is nothing.
+    /// Describes the fields that the plan does not show; `None` if there are none.
     pub(super) fn beyond(&self, seen: &Value) -> Option<String> {
         if !self.is_deferred() {
             return None;
@@ -28,8 +27,8 @@ impl ChangeTask<'_> {
         let more = diff::fields(&self.change.after, seen).into_iter();
         let mut more: Vec<Pointer> =
             more.filter(|field| field.before.is_none()).map(|field| field.path).collect();
-        // What the API fills in by itself is a member of something; what somebody adds is rather an
-        // item of a list, a label or an annotation.
+        // List items, labels and annotations come first: they are usually injected, while plain
+        // fields are usually API defaults.
         more.sort_by_key(|path| !is_addition(path));
         (!more.is_empty()).then(|| format!("the cluster added {}", compare::shown(&more)))
     }

@@ -1,5 +1,5 @@
-//! One change of a plan as it is carried out: what is asked, what is known of its object, and how far
-//! it has come.
+//! Tracks one change during an apply: its operation, the last known state of its object, and its
+//! progress.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -23,20 +23,20 @@ pub(super) enum Verb {
     Create,
     Update,
     Delete,
-    /// Deleted, and created anew once it is gone.
+    /// Deleted, then recreated once it is gone.
     Replace,
 }
 
-/// What the last look at an object found, as far as it is needed to write.
+/// What a write needs from the last read of its object.
 #[derive(Clone, Debug)]
 pub(super) struct Known {
-    /// How its object is looked at, which also depends on who else writes to it.
+    /// Normalizes the object. Depends on which other managers write to it.
     pub(super) lens: Lens,
-    /// Its uid and version, where an object has them; `None` if there is no object.
+    /// Its uid and version, if it has them; `None` if the object does not exist.
     pub(super) version: Option<Value>,
-    /// When this program wrote to it last, as the object has it.
+    /// The time of our last write, from `managedFields`.
     pub(super) ours: Option<String>,
-    /// Its `managedFields` with what `kubectl` had applied as ours, where the change needs that.
+    /// Its `managedFields` with `kubectl`'s fields transferred to us, if the change needs that.
     pub(super) handover: Option<Value>,
 }
 
@@ -46,8 +46,8 @@ impl Known {
     }
 }
 
-/// When this program wrote to an object last, by its `managedFields`. Nothing, too, once others have
-/// all the fields that it wrote.
+/// The time of our last write to an object, from `managedFields`. Also `None` once other managers
+/// own all the fields that we wrote.
 pub(super) fn ours(live: &Value) -> Option<String> {
     let entries = live.pointer("/metadata/managedFields")?.as_array()?.iter();
     let text = |entry: &Value, member: &str| Some(entry.get(member)?.as_str()?.to_owned());
@@ -55,7 +55,7 @@ pub(super) fn ours(live: &Value) -> Option<String> {
     own.filter_map(|entry| text(entry, "time")).max()
 }
 
-/// An object's uid, version and generation, and nothing else of it.
+/// Reduces an object to its uid, version and generation.
 fn version(live: &Value) -> Value {
     let of = |member: &str| live.get("metadata").and_then(|found| found.get(member)).cloned();
     let metadata = ["uid", "resourceVersion", "generation"]
@@ -73,77 +73,76 @@ pub(super) fn uid(object: &Value) -> Option<String> {
 /// A request that a change still needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum NextRequest {
-    /// That the fields which `kubectl` had applied become ours, so that they can be removed.
+    /// Transfers the fields that `kubectl` applied to us, so that they can be removed.
     Handover,
-    /// To know whose fields would be taken over.
+    /// An unforced dry run that finds field manager conflicts.
     ConflictCheck,
-    /// To know what would come of it.
+    /// Previews the result.
     DryRun,
-    /// To be made.
+    /// The write itself.
     Write,
 }
 
-/// How far a change has come.
+/// The progress of a change.
 #[derive(Debug)]
 pub(super) enum State {
-    /// Not begun, or ended.
+    /// Not started, or finished.
     Idle,
-    /// Its object is looked at again.
+    /// The object is being read again.
     Looked(Recorded),
-    /// It is previewed, for this reason.
+    /// A dry run is in flight, for the given purpose.
     DryRunSent(Recorded, NextRequest),
     /// The fields of `kubectl` are being handed over.
     HandingOver,
-    /// Its request is under way.
+    /// The write is in flight.
     Sent,
-    /// Its object is deleted, and waited for to be gone.
+    /// Waiting for the deleted object to disappear.
     Going(Recorded, std::time::Instant),
-    /// Whether its request had an effect is being found out.
+    /// Reading the object to learn whether an unanswered write took effect.
     Doubted(UnansweredRequest),
 }
 
-/// A request that nobody answered.
+/// A write without a conclusive response.
 #[derive(Debug)]
 pub(super) struct UnansweredRequest {
     pub(super) recorded: Recorded,
-    /// When it was given up.
+    /// When the request failed.
     pub(super) since: std::time::Instant,
-    /// What happened instead of an answer.
+    /// The error message.
     pub(super) why: String,
 }
 
-/// One change.
+/// One change and its execution state.
 #[derive(Debug)]
 pub(super) struct ChangeTask<'p> {
     pub(super) id: String,
     pub(super) change: &'p Change,
     pub(super) operation: &'p Operation,
-    /// What its class rests on.
+    /// The facts that its class is based on.
     pub(super) facts: &'p Facts,
     pub(super) verb: Verb,
     pub(super) place: Option<Place>,
     pub(super) known: Option<Known>,
     pub(super) needs: VecDeque<NextRequest>,
     pub(super) state: State,
-    /// The fields that others hold, as the last dry run without force had them.
+    /// Field manager conflicts from the last unforced dry run.
     pub(super) held: Vec<(String, String)>,
-    /// How often its object was looked at because it had changed.
+    /// How many times the object was read again because it had changed.
     pub(super) looks: usize,
-    /// Since when the server has been too busy for its request, or not reached.
+    /// When the request was first postponed, for example by a busy or unreachable server.
     pub(super) late: Option<std::time::Instant>,
     /// The uid of the object that a replacement has deleted.
     pub(super) cleared: Option<String>,
-    /// The uid of the object that came of it.
+    /// The uid of the resulting object.
     pub(super) made: Option<String>,
     /// Whether it is known to be ready, or to be gone.
     pub(super) settled: bool,
-    /// Whether the plan changes the definition of its kind before it: the object may get defaults
-    /// that nobody could preview.
+    /// Whether the plan changes its CRD first, which may add defaults that could not be previewed.
     pub(super) redefined: bool,
 }
 
 impl<'p> ChangeTask<'p> {
-    /// The changes of a plan that act, in the order of its waves.
+    /// One task for each change that has actions, grouped by wave.
     ///
     /// # Errors
     /// [`ClusterError::Plan`].
@@ -195,8 +194,8 @@ impl<'p> ChangeTask<'p> {
         }
     }
 
-    /// Finds its kind among those that the cluster serves; where that is only an older version of it,
-    /// the object can be looked at.
+    /// Resolves the kind. If the cluster serves only another version, uses that one so that the
+    /// object can be read.
     pub(super) fn find(&mut self, kinds: &Kinds) {
         let resource = &self.change.resource;
         let kind = kinds
@@ -217,12 +216,12 @@ impl<'p> ChangeTask<'p> {
         })
     }
 
-    /// Whether not all that comes of it could be previewed when it was planned.
+    /// Whether the result could not be fully previewed at plan time.
     pub(super) fn is_deferred(&self) -> bool {
         self.redefined || self.change.preview.state == PreviewState::Deferred
     }
 
-    /// Whether nobody has written its object since this apply compared it last.
+    /// Whether the object is unmodified since this apply last compared it.
     pub(super) fn is_same_version(&self, live: &Value) -> bool {
         let known = self.known.as_ref().and_then(|known| known.version.as_ref());
         known == Some(&version(live))
@@ -235,12 +234,12 @@ impl<'p> ChangeTask<'p> {
             && after.pointer("/spec/ttlSecondsAfterFinished").is_some_and(Value::is_number)
     }
 
-    /// Whether a new object comes of it.
+    /// Whether it creates an object.
     pub(super) fn creates(&self) -> bool {
         matches!(self.verb, Verb::Create | Verb::Replace)
     }
 
-    /// What it still has to do first is to delete its object.
+    /// Whether its next write is a deletion.
     pub(super) fn deletes(&self) -> bool {
         match self.verb {
             Verb::Delete => true,
@@ -249,8 +248,8 @@ impl<'p> ChangeTask<'p> {
         }
     }
 
-    /// Whether it changes more than metadata, which makes another generation of an object that has
-    /// one (a PriorityClass has the same all its life).
+    /// Whether it changes more than metadata, which increments `generation` on objects that have
+    /// one. The generation of a PriorityClass never changes.
     pub(super) fn is_counted(&self) -> bool {
         let Change { before, after, .. } = self.change;
         let members = |object| {
@@ -271,17 +270,17 @@ impl<'p> ChangeTask<'p> {
         }
     }
 
-    /// In what the fields of others that a patch changes are not those of the plan, in words.
+    /// Describes how a patch's field manager conflicts differ from the planned ones.
     pub(super) fn takes_otherwise(&self, live: &Value) -> Option<String> {
         let Change { before, after, force, .. } = self.change;
         let held = overwritten(&self.operation.action, live, before, after);
         if self.is_patch() { field_managers::differ(force, &held) } else { None }
     }
 
-    /// Whether a refusal of its request may only mean that the object has changed.
+    /// Whether a generic rejection might just mean that the object has changed.
     pub(super) fn is_vague(&self) -> bool {
         match &self.operation.action {
-            // A failed `test` looks like any other request that is not understood.
+            // A failed `test` looks like any other invalid request.
             Action::Patch(body) => matches!(body.patch, Patch::Operations(_)),
             Action::Apply(_)
             | Action::Delete(_)
@@ -291,8 +290,7 @@ impl<'p> ChangeTask<'p> {
         }
     }
 
-    /// Everything that it needs, from its beginning. What was previewed a while ago (`again`) is
-    /// previewed once more.
+    /// All requests that the change needs, in order. With `again`, the dry run is repeated.
     pub(super) fn needed(&self, again: bool) -> VecDeque<NextRequest> {
         let mut needs = VecDeque::new();
         if !self.deletes() {
@@ -300,7 +298,7 @@ impl<'p> ChangeTask<'p> {
             if handed {
                 needs.push_back(NextRequest::Handover);
             }
-            // Of an object that could not be previewed, nobody knows whose fields it takes.
+            // Without a preview, the conflicts are unknown.
             let unknown = self.is_deferred() && self.verb == Verb::Update;
             let takes = (!self.change.force.is_empty() || unknown) && !self.is_patch();
             if takes {
@@ -319,7 +317,7 @@ impl<'p> ChangeTask<'p> {
         (compare::digest(&self.change.before), compare::digest(&self.change.after))
     }
 
-    /// The paths in which a result is not what the plan says.
+    /// The paths at which a result differs from the plan.
     pub(super) fn differs(&self, seen: &Value) -> Vec<crate::document::ids::Pointer> {
         if self.is_deferred() {
             return subset::missing(&self.change.after, seen);
@@ -327,9 +325,9 @@ impl<'p> ChangeTask<'p> {
         compare::differences_but(&self.change.after, seen, &self.change.unknown)
     }
 
-    /// Whether an object holds the result of this change and, besides, only fields that nobody had
-    /// before: a controller adds them to what it was given (the volume of a claim, the node of a
-    /// pod). It says that the change was made only where it is known to have been begun.
+    /// Whether an object is the planned result plus only new fields, such as controllers add (a
+    /// claim's volume, a pod's node). This proves that the change was made only if it is known to
+    /// have started.
     pub(super) fn has_grown(&self, seen: &Value) -> bool {
         if self.is_deferred() {
             return false;
@@ -339,13 +337,13 @@ impl<'p> ChangeTask<'p> {
             .is_some_and(|added| added.iter().all(|path| before.pointer(path.as_str()).is_none()))
     }
 
-    /// The object in words: `Deployment shop/web`.
+    /// The object's name in messages, such as `Deployment shop/web`.
     pub(super) fn words(&self) -> String {
         object::words(&self.change.id)
     }
 }
 
-/// Groups and kinds whose definitions a plan writes.
+/// The group and kind of each CRD that a plan writes.
 fn defined(changes: &[Change]) -> BTreeSet<(&str, &str)> {
     let definitions = changes.iter().filter(|change| {
         (change.id.group.as_str(), change.id.kind.as_str())

@@ -1,5 +1,4 @@
-//! Whether what is there is what the plan says: the same in every field but those that only the
-//! cluster decides.
+//! Compares live objects with the plan, ignoring server-generated fields.
 
 use serde_json::Value;
 
@@ -8,10 +7,10 @@ use crate::document::ids::{Digest, Pointer};
 use crate::plan::diff;
 use crate::targets::kubernetes::preview::remove;
 
-/// Paths that are named in a message; the rest is counted.
+/// How many paths a message lists; the rest are counted.
 const SHOWN: usize = 5;
 
-/// Digest of a masked, normalised object; `None` for nothing, and for what has no canonical form.
+/// Digest of a masked, normalized object; `None` if it is null or has no canonical form.
 pub(super) fn digest(object: &Value) -> Option<Digest> {
     if object.is_null() {
         return None;
@@ -21,7 +20,7 @@ pub(super) fn digest(object: &Value) -> Option<Digest> {
 
 /// The paths in which two objects differ; none if they are the same.
 pub(super) fn differences(planned: &Value, found: &Value) -> Vec<Pointer> {
-    // The document's own form decides: 1.0 and 1 are the same number there.
+    // Compare canonical forms, in which 1.0 equals 1.
     if planned == found || digest(planned) == digest(found) {
         return Vec::new();
     }
@@ -29,7 +28,7 @@ pub(super) fn differences(planned: &Value, found: &Value) -> Vec<Pointer> {
     if paths.is_empty() { vec![Pointer::default()] } else { paths }
 }
 
-/// The same, where `planned` says nothing of what only the cluster decides.
+/// Like [`differences`], but ignores the server-generated fields in `unknown`.
 pub(super) fn differences_but(planned: &Value, found: &Value, unknown: &[Pointer]) -> Vec<Pointer> {
     if unknown.is_empty() {
         return differences(planned, found);
@@ -39,8 +38,7 @@ pub(super) fn differences_but(planned: &Value, found: &Value, unknown: &[Pointer
     differences(planned, &found)
 }
 
-/// The paths of what is found beyond what was planned; `None` if anything that was planned is not
-/// there, or is another.
+/// The paths that `found` adds to `planned`; `None` if a planned field is missing or different.
 pub(super) fn additions(
     planned: &Value,
     found: &Value,
@@ -53,7 +51,7 @@ pub(super) fn additions(
     fields.into_iter().map(added).collect()
 }
 
-/// Paths in words.
+/// Formats paths for a message.
 pub(super) fn shown(paths: &[Pointer]) -> String {
     let name = |path: &Pointer| match path.as_str() {
         "" => "the object as a whole".to_owned(),

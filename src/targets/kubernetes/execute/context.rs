@@ -1,5 +1,4 @@
-//! What is seen of a cluster's objects here is what was seen when the plan was made: through the same
-//! lens, masked in the same way; and what is sent is what was previewed.
+//! Normalizes and masks live objects, and builds requests, exactly as planning did.
 
 use serde_json::{Value, json};
 
@@ -12,7 +11,7 @@ use crate::targets::kubernetes::preview::{
     Lens, REPLICAS, Reach, call, deletion, is_aggregated, patched, shown,
 };
 
-/// The connection to a cluster, and the secrets that go there.
+/// A cluster connection and the secrets to send over it.
 #[derive(Clone, Copy)]
 pub(super) struct ClusterContext<'r> {
     pub(super) target: &'r KubernetesTarget,
@@ -22,7 +21,7 @@ pub(super) struct ClusterContext<'r> {
 }
 
 impl ClusterContext<'_> {
-    /// The lens for a change of an object as it is. It shows the replicas if the plan does.
+    /// The normalizer for a change's live object. It keeps the replica count if the plan does.
     pub(super) fn lens(&self, task: &ChangeTask<'_>, live: Option<&Value>) -> Lens {
         let action = &task.operation.action;
         let lens = Lens::of(self.target, action, live);
@@ -32,10 +31,10 @@ impl ClusterContext<'_> {
         lens.with_replicas(planned.pointer(REPLICAS).is_some(), action, live)
     }
 
-    /// What of an object counts, masked.
+    /// Normalizes and masks an object.
     ///
     /// # Errors
-    /// Why it cannot be masked, in words.
+    /// A message if it cannot be masked.
     pub(super) fn seen(
         &self,
         task: &ChangeTask<'_>,
@@ -47,7 +46,7 @@ impl ClusterContext<'_> {
         if is_aggregated(&seen)
             && let Some(members) = seen.as_object_mut()
         {
-            // Its controller gathers them from other roles, which this very plan may change.
+            // A controller aggregates the rules from other roles, which this plan may change.
             members.remove("rules");
             let planned = task.change.after.get("rules");
             members.extend(planned.map(|rules| ("rules".to_owned(), rules.clone())));
@@ -55,10 +54,10 @@ impl ClusterContext<'_> {
         shown(self.reach.vault(), action, resource, seen)
     }
 
-    /// The request that hands the fields of `kubectl` over to us.
+    /// Builds the request that transfers `kubectl`'s fields to us.
     ///
     /// # Errors
-    /// Why there is none, in words.
+    /// A message if the request cannot be built.
     pub(super) fn handover(&self, place: &Place, known: &Known) -> Result<Call, String> {
         let (Some(live), Some(managed)) = (&known.version, &known.handover) else {
             return Err("there is no object whose fields could be handed over".to_owned());
@@ -67,10 +66,10 @@ impl ClusterContext<'_> {
         patched(place, live, vec![json!({"op": "replace", "path": path, "value": managed})])
     }
 
-    /// The request of a change, on an object as it was read.
+    /// Builds the request for a change, conditional on the version that was read.
     ///
     /// # Errors
-    /// Why there is none, in words.
+    /// A message if the request cannot be built.
     pub(super) fn call(
         &self,
         task: &ChangeTask<'_>,
@@ -81,10 +80,10 @@ impl ClusterContext<'_> {
         call(&task.operation.action, place, live, force, self.reach.vault())
     }
 
-    /// The first request of a replacement.
+    /// Builds the deletion that starts a replacement.
     ///
     /// # Errors
-    /// Why there is none, in words.
+    /// A message if the request cannot be built.
     pub(super) fn deletion(
         &self,
         task: &ChangeTask<'_>,
@@ -97,7 +96,7 @@ impl ClusterContext<'_> {
         deletion(place, live, propagation)
     }
 
-    /// A failure in words, without a secret.
+    /// Describes a failure, with secrets redacted.
     pub(super) fn said(&self, failure: &Failure) -> String {
         let vault = self.reach.vault();
         match failure {
@@ -109,7 +108,7 @@ impl ClusterContext<'_> {
         }
     }
 
-    /// A text of the cluster's, without a secret.
+    /// Redacts secrets in text from the cluster.
     pub(super) fn filter(&self, text: &str) -> String {
         self.reach.vault().filter(text)
     }

@@ -1,5 +1,5 @@
-//! What an object is to a change, by one look at it: as it was when planned, as it will be, or
-//! neither. Nothing but the first permits a write.
+//! Classifies a live object as being in a change's `before` state, its `after` state, or neither.
+//! Only the first permits a write.
 
 use serde_json::Value;
 
@@ -10,43 +10,43 @@ use crate::document::effect::Change;
 use crate::document::ids::{Digest, Pointer};
 use crate::targets::kubernetes::preview::{handover, is_aggregated, kept};
 
-/// What earlier rounds of the same apply may have left behind.
+/// What earlier apply attempts may have done.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct EarlierAttempts {
     /// Whether there were any.
     pub(super) resumes: bool,
-    /// Whether one of them had begun this change.
+    /// Whether one of them started this change.
     pub(super) begun: bool,
-    /// Whether one of them had made it: who has undone it since had a reason.
+    /// Whether one of them completed it. A later revert is then treated as deliberate.
     pub(super) done: bool,
 }
 
 impl EarlierAttempts {
-    /// That there was nothing.
+    /// No earlier attempts.
     pub(super) const NONE: Self = Self { resumes: false, begun: false, done: false };
 }
 
-/// What an object is to a change.
+/// The state of a live object relative to a change.
 #[derive(Debug)]
 pub(super) enum Standing {
-    /// As it was when planned: the change may be made.
+    /// Unchanged since planning, so the change may be made.
     Before(Known),
-    /// As it will be, by an earlier round.
+    /// Already written by an earlier attempt.
     After(Option<Digest>),
-    /// Deleted by an earlier round, and going.
+    /// Deleted by an earlier attempt and still terminating.
     Going,
-    /// Deleted by an earlier round, for a replacement, and gone.
+    /// Deleted for a replacement by an earlier attempt, and gone.
     Cleared(Known),
-    /// Deleted by an earlier round, for a replacement, and going.
+    /// Deleted for a replacement by an earlier attempt, and still terminating.
     Clearing,
-    /// Something else: what, in words.
+    /// Any other state, with a description.
     Other(String),
 }
 
-/// What an object is to a change.
+/// Classifies a live object relative to a change.
 ///
 /// # Errors
-/// Why it cannot be said, in words.
+/// A message if the object cannot be masked.
 pub(super) fn judge(
     task: &ChangeTask<'_>,
     live: Option<&Value>,
@@ -99,7 +99,7 @@ pub(super) fn judge(
         }
         Verb::Update | Verb::Delete | Verb::Replace => {}
     }
-    // A definition that this plan has just changed may show the very same version with new defaults.
+    // After this plan changes a CRD, the same resource version may be served with new defaults.
     let changed = match task.is_same_version(live) {
         true => Vec::new(),
         false => since_planned(task, &seen),
@@ -108,7 +108,7 @@ pub(super) fn judge(
         return other("it was written by this apply, and is as it was before since");
     }
     if changed.is_empty() {
-        // Who keeps it may say so where no plan shows it, and for a patch it is no conflict.
+        // A GitOps owner may be named in fields that plans omit, and a patch raises no conflict.
         if let Some(why) = kept(task.operation, live) {
             return Ok(Standing::Other(why));
         }
@@ -125,9 +125,8 @@ pub(super) fn judge(
     other(&format!("it is not what it was when planned, at {}", compare::shown(&changed)))
 }
 
-/// The paths in which an object is not what it was when planned. Where the plan brings a new version
-/// of its kind, the cluster served none but an older one then; and what a controller gathers for a
-/// ClusterRole is not ours to compare.
+/// The paths that changed since planning. Ignores `apiVersion`, because the plan may introduce a
+/// version that was not served then, and the aggregated rules of a ClusterRole.
 fn since_planned(task: &ChangeTask<'_>, seen: &Value) -> Vec<Pointer> {
     let before = &*task.change.before;
     let was = before.get("apiVersion");
@@ -146,25 +145,25 @@ fn since_planned(task: &ChangeTask<'_>, seen: &Value) -> Vec<Pointer> {
     compare::differences(before, &seen)
 }
 
-/// What became of a request that nobody answered.
+/// The outcome of an unanswered write.
 #[derive(Debug)]
 pub(super) enum Fate {
-    /// It had its effect, and this is the result (`None`: gone).
+    /// It took effect, with this result (`None` for a deletion).
     Landed(Option<Value>),
-    /// The object is in the very state that the request was for: it has had no effect so far.
+    /// The object still has the version that the request was for: no effect so far.
     Untouched,
-    /// Somebody else has changed the object meanwhile: it had no effect, and will have none.
+    /// Another writer changed the object first, so the request can no longer take effect.
     Barred,
-    /// It had its effect, and somebody has undone it since.
+    /// It took effect and was then reverted.
     Undone,
-    /// Neither can be said.
+    /// The outcome cannot be determined.
     Unclear(String),
 }
 
-/// What became of a request that nobody answered, by a look at its object.
+/// Infers the outcome of an unanswered write from the live object.
 ///
 /// # Errors
-/// Why it cannot be said, in words.
+/// A message if the object cannot be masked.
 pub(super) fn fate(
     task: &ChangeTask<'_>,
     live: Option<&Value>,
@@ -189,7 +188,7 @@ pub(super) fn fate(
             Ok(match keeps("uid") {
                 true if going => Fate::Landed(None),
                 true => Fate::Barred,
-                // It was deleted, by this request or by whoever created it anew.
+                // Either this request or the client that recreated the object deleted it.
                 false => Fate::Unclear("another object has its name now".to_owned()),
             })
         }
@@ -208,7 +207,7 @@ pub(super) fn fate(
                     (then, Some(now)) if then.as_ref().is_none_or(|then| *then < now) => {
                         Fate::Undone
                     }
-                    // A patch that only removes leaves no time.
+                    // A patch that only removes fields leaves no timestamp.
                     (Some(then), Some(now)) if *then == now && !task.is_patch() => Fate::Barred,
                     _ => Fate::Unclear(
                         "it is as it was, and somebody else has changed it meanwhile".to_owned(),

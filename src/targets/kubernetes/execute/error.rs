@@ -1,5 +1,5 @@
-//! Why an object was not written as planned, and whether it was touched. Every text of the server
-//! has gone through the filter of secret values.
+//! Why an object was not written as planned, and whether it was modified. Secret values are already
+//! redacted from all server messages.
 
 use thiserror::Error;
 
@@ -8,56 +8,56 @@ use crate::targets::kubernetes::preview::ObserveError;
 /// Why an object was not written as planned.
 #[derive(Debug, Error)]
 pub enum WriteError {
-    /// The record is of another change.
+    /// The ledger record is for a different change.
     #[error("the change is not the one that was recorded")]
     Unrecorded,
-    /// There is no request for it.
+    /// The request could not be built.
     #[error("nothing was sent: {0}")]
     Unmade(String),
-    /// It could not be looked at, or previewed, right before it was to be written.
+    /// The read or dry run just before the write failed.
     #[error("nothing was sent: {0}")]
     Unseen(String),
-    /// A dry run right before it gave something else than was planned.
+    /// The dry run just before the write differs from the plan.
     #[error("nothing was sent: the dry run now gives another result than was planned, at {0}")]
     PreviewChanged(String),
-    /// The cluster would make more of it than was approved.
+    /// The result would exceed the approved risk.
     #[error("nothing was sent: the cluster would make more of it than was approved: {0}")]
     Worse(String),
-    /// Other fields would be taken over from other managers than was planned.
+    /// The field manager conflicts differ from the planned ones.
     #[error("nothing was sent: {0}")]
     Taken(String),
-    /// The cluster said no.
+    /// The cluster rejected the write.
     #[error("the cluster refused the write: {0}")]
     Refused(String),
-    /// The request did not get there, or was lost there.
+    /// The request never arrived, or the server dropped it.
     #[error("the request had no effect: {0}")]
     Lost(String),
-    /// It was written, and is as it was before.
+    /// It was written and then reverted.
     #[error("it was written, and somebody has undone it since")]
     Undone,
     /// It was written, and the result is not what was planned.
     #[error("it was written, and the result differs from the plan at {0}")]
     Differs(String),
-    /// It was written, and the cluster made more of it than was approved.
+    /// It was written, and the result exceeds the approved risk.
     #[error("it was written, and the cluster made more of it than was approved: {0}")]
     Grown(String),
-    /// It was written, and what came of it cannot be said.
+    /// It was written, but the result could not be checked.
     #[error("it was written, and the result cannot be compared with the plan: {0}")]
     Unread(String),
     /// Whether it was written is not known.
     #[error("whether it was written is not known: {0}")]
     Unknown(String),
-    /// The first half of a replacement was made, and not the second.
+    /// A replacement deleted the object but did not recreate it.
     #[error("it was deleted, and not created again: {0}")]
     Halved(String),
-    /// A fault of this program.
+    /// An internal error.
     #[error(
         "it was broken off by a fault of this program, and whether it was written is not known"
     )]
     Broken,
 }
 
-/// What is known to have come of a write that failed.
+/// Whether a failed write modified the object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Touched {
     No,
@@ -89,16 +89,16 @@ impl WriteError {
 /// Why a cluster cannot be used at all.
 #[derive(Debug, Error)]
 pub enum ClusterError {
-    /// It is not reached, or is another one than the one that is pinned.
+    /// It is unreachable, or is not the pinned cluster.
     #[error(transparent)]
     Unreached(Box<ObserveError>),
-    /// It says no.
+    /// It rejected a request.
     #[error("{0}")]
     Refused(String),
-    /// It gives no answer that is of use.
+    /// It gave no usable response.
     #[error("{0}")]
     Unanswered(String),
-    /// It does not serve a kind that the plan has objects of.
+    /// It does not serve a kind that the plan uses.
     #[error("it does not serve {kind} of {api_version}")]
     Unserved {
         /// The kind.
@@ -106,10 +106,10 @@ pub enum ClusterError {
         /// Its group and version.
         api_version: String,
     },
-    /// The plan is not one that a cluster can be asked to carry out.
+    /// The plan cannot be executed on a cluster.
     #[error("{0}")]
     Plan(String),
-    /// The thread of the connection broke off, which no input of this program causes.
+    /// A task on the connection's thread panicked. No input should cause this.
     #[error("it was broken off by a fault of this program")]
     Broken,
 }

@@ -1,15 +1,15 @@
-//! Whose fields a change takes over: exactly those that the plan lists, or it is not made.
+//! Ensures that a change overrides exactly the field manager conflicts that the plan lists.
 //!
-//! Who owns a field is part of an object's version. So between the dry run that lists the owners
-//! and the request that takes their fields over, which is tied to that version, nobody can come in.
+//! A change of ownership changes the object's version. The forced write is conditional on the
+//! version that the dry run saw, so no new owner can appear in between.
 
 use std::collections::BTreeSet;
 
 use crate::document::effect::Forced;
 use crate::targets::kubernetes::client::{Failure, Reason};
 
-/// The fields that a dry run says are held by others, with their managers, as the cluster spells
-/// them; `None` if it failed for another reason.
+/// The conflicting fields (in the server's notation) and their managers from a failed dry run;
+/// `None` if it failed for another reason.
 pub(super) fn of(failure: &Failure) -> Option<Vec<(String, String)>> {
     match failure.reason() {
         Some(Reason::Conflict(held)) => Some(held.clone()),
@@ -36,7 +36,7 @@ pub(super) fn of(failure: &Failure) -> Option<Vec<(String, String)>> {
     }
 }
 
-/// In what the fields held by others are not those of the plan, in words.
+/// Describes how the current conflicts differ from the planned ones.
 pub(super) fn differ(planned: &[Forced], held: &[Forced]) -> Option<String> {
     let planned: BTreeSet<&Forced> = planned.iter().collect();
     let held: BTreeSet<&Forced> = held.iter().collect();

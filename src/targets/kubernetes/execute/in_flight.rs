@@ -1,5 +1,5 @@
-//! Requests that are under way, several at once, each for one item. Whoever starts them hears of
-//! each exactly once, in the order in which they end, and nothing is sent that was not started.
+//! Runs requests concurrently, each for one item, and returns each result exactly once, in
+//! completion order. It sends no requests of its own.
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::Duration;
@@ -9,30 +9,30 @@ use serde_json::Value;
 use super::send::{Ask, Sent, send};
 use crate::targets::kubernetes::client::{Answer, Call, Cluster, Failure, Kind, Place, Writer};
 
-/// What came of a request.
+/// The result of a request.
 #[derive(Debug)]
 pub(super) enum Response {
-    /// Of a look: the object, or that it is not there.
+    /// The object, or `None` if it does not exist.
     Found(Result<Option<Value>, Failure>),
-    /// Of a list: the objects.
+    /// The listed objects.
     Listed(Result<Vec<Value>, Failure>),
-    /// Of a dry run.
+    /// The result of a dry run.
     DryRun(Result<Answer, Failure>),
-    /// Of a request that changes something.
+    /// The result of a write.
     Sent(Box<Sent>),
-    /// Nothing: it was broken off by a fault of this program.
+    /// The task was aborted by an internal error.
     Broken,
 }
 
-/// A look at one object, after a while.
+/// A GET that is sent after a delay.
 #[derive(Debug)]
 pub(super) struct Look {
-    /// How long to wait before it.
+    /// The delay.
     pub(super) after: Duration,
     pub(super) place: Place,
 }
 
-/// Requests under way.
+/// The requests in flight.
 pub(super) struct InFlightRequests {
     writer: Writer,
     tell: Sender<(usize, Response)>,
@@ -40,7 +40,7 @@ pub(super) struct InFlightRequests {
     under_way: usize,
 }
 
-/// Tells what came of one request; that nothing did, if it is dropped before.
+/// Delivers the result of one request, or [`Response::Aborted`] if it is dropped first.
 struct Reply {
     tell: Sender<(usize, Response)>,
     at: usize,
@@ -50,7 +50,7 @@ struct Reply {
 impl Reply {
     fn tell(mut self, told: Response) {
         self.open = false;
-        // Whoever asked waits until all are told, or is gone with what it wanted to know.
+        // The receiver is only gone if the caller no longer needs the result.
         let _asked = self.tell.send((self.at, told));
     }
 }
@@ -69,12 +69,12 @@ impl InFlightRequests {
         Self { writer: Writer::of(cluster), tell, told, under_way: 0 }
     }
 
-    /// Requests that were started and not heard of.
+    /// The number of requests whose results have not been returned yet.
     pub(super) fn under_way(&self) -> usize {
         self.under_way
     }
 
-    /// Starts a look for item `at`.
+    /// Starts a GET for item `at`.
     pub(super) fn look(&mut self, at: usize, Look { after, place }: Look) {
         self.start(at, |writer| async move {
             if !after.is_zero() {
@@ -84,7 +84,7 @@ impl InFlightRequests {
         });
     }
 
-    /// Starts a list of a kind in a namespace, for which item `at` stands.
+    /// Starts listing a kind in a namespace. The result is reported for item `at`.
     pub(super) fn list(&mut self, at: usize, (kind, namespace): (Kind, String)) {
         self.start(at, |writer| async move {
             Response::Listed(writer.cluster().list(&kind, &namespace).await)
@@ -98,7 +98,7 @@ impl InFlightRequests {
         });
     }
 
-    /// Starts a request that changes something, for item `at`.
+    /// Starts a write for item `at`.
     pub(super) fn send(&mut self, at: usize, ask: Ask) {
         self.start(at, |writer| async move { Response::Sent(Box::new(send(&writer, ask).await)) });
     }
@@ -111,12 +111,11 @@ impl InFlightRequests {
         self.under_way += 1;
         let reply = Reply { tell: self.tell.clone(), at, open: true };
         let work = work(self.writer.clone());
-        // Left to itself on the connection's thread: the reply says how it ended, also where the
-        // thread is gone.
+        // The task is detached. `reply` reports how it ended, even if the thread has stopped.
         self.writer.cluster().begin(async move { reply.tell(work.await) });
     }
 
-    /// The next request that ended; `None` if none did within this time, or none is under way.
+    /// The next completed request; `None` on timeout or if none is in flight.
     pub(super) fn next(&mut self, within: Duration) -> Option<(usize, Response)> {
         if self.under_way == 0 {
             return None;
@@ -126,7 +125,7 @@ impl InFlightRequests {
                 self.under_way -= 1;
                 Some(told)
             }
-            // Disconnected it cannot be: this end of it is held here.
+            // The channel cannot disconnect, because `self` holds a sender.
             Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => None,
         }
     }

@@ -1,12 +1,11 @@
-//! Carries out a plan on a cluster: every object is looked at before the first is written; then wave
-//! by wave, many writes at once, each recorded before it begins, tied to the very version of the
-//! object that was compared with the plan, and its result compared with the plan. A wave begins when
-//! all that it depends on is ready; before the first deletion, and at the end, all is waited for.
+//! Executes a plan on a cluster. All objects are checked before the first write. Writes then run
+//! concurrently, wave by wave. Each is recorded first, is conditional on the version that was
+//! compared with the plan, and has its result compared with the plan. A wave starts once its
+//! dependencies are ready. Everything must be ready before the first deletion and at the end.
 //!
-//! Done again after a crash, with a spend that resumes, it goes on where it was: an object that is as
-//! it was before is written, one that is as it will be is passed over, anything else stops. What no
-//! precondition covers is another object that the plan rests on, between the look at it before a
-//! wave and the last write of that wave.
+//! An apply that resumes after a crash writes objects that are still in their `before` state, skips
+//! those in their `after` state, and stops on anything else. Preconditions do not cover related
+//! objects, which can change between the check before a wave and that wave's last write.
 
 mod added_fields;
 mod field_managers;
@@ -49,25 +48,24 @@ pub use error::{ClusterError, WriteError};
 pub use rollout_status::{Readiness, readiness};
 pub use send::{Ask, Sent, send};
 
-/// How long what is waited for, where the plan does not say.
+/// Timeouts and polling intervals that the plan does not specify.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Patience {
-    /// A dry run that is older is made again right before the write.
+    /// An older dry run is repeated just before the write.
     pub previewed: Duration,
     /// After this long, a request that had no effect will have none: an API server gives one up
     /// after 34 seconds (k8s.io/apiserver, `requestTimeoutUpperBound`).
     pub settles: Duration,
-    /// How long a cluster that does not answer is asked what became of a request, and one that is
-    /// too busy for it is asked again.
+    /// How long to keep retrying an unresponsive or busy cluster.
     pub silence: Duration,
-    /// The shortest pause between two looks at the same object.
+    /// The minimum interval between reads of the same object.
     pub shortest: Duration,
-    /// The longest.
+    /// The maximum interval between reads of the same object.
     pub longest: Duration,
 }
 
 impl Patience {
-    /// How long until the next look: the longer it took, the longer.
+    /// The delay until the next read. It grows with the time already spent waiting.
     fn pause(&self, since: Monotonic) -> Duration {
         (since.elapsed() / 4).clamp(self.shortest, self.longest)
     }
@@ -85,14 +83,14 @@ impl Default for Patience {
     }
 }
 
-/// Where a plan is carried out.
+/// The cluster that a plan is executed on.
 #[derive(Clone, Copy)]
 pub struct Place<'a> {
-    /// The target, as the trusted configuration has it.
+    /// The target, from the trusted configuration.
     pub target: &'a KubernetesTarget,
-    /// The way to its cluster.
+    /// The connection to its cluster.
     pub reach: &'a Reach,
-    /// How long what is waited for.
+    /// Timeouts and polling intervals.
     pub patience: Patience,
 }
 
@@ -112,7 +110,7 @@ impl ClusterTarget<'_> {
     }
 }
 
-/// Carries out the changes of a plan. Whether it resumes, the spend says.
+/// Executes the changes of a plan. `run` determines whether this resumes an earlier attempt.
 pub fn execute(plan: &Plan, run: &Run<'_>, place: Place<'_>) -> Report {
     let ids = plan.document().effect.waves.iter().flatten();
     let mut report = Report::new(ids.map(ToString::to_string));
@@ -122,8 +120,8 @@ pub fn execute(plan: &Plan, run: &Run<'_>, place: Place<'_>) -> Report {
     report
 }
 
-/// What rounds that are given up left behind: which objects have been written, which not, and which
-/// are neither. Nothing is changed.
+/// Reports which objects abandoned attempts wrote, which they did not, and which match neither
+/// state. Changes nothing.
 pub fn given_up(plan: &Plan, place: Place<'_>) -> Report {
     let ids = plan.document().effect.waves.iter().flatten();
     let mut report = Report::new(ids.map(ToString::to_string));
@@ -137,14 +135,14 @@ pub fn given_up(plan: &Plan, place: Place<'_>) -> Report {
         }
     };
     match survey(&mut begun.tasks, begun.context, &|_| past, &mut report) {
-        // Said of each object of its own; giving up is not stopped by it.
+        // Drift is reported per object and does not prevent abandoning the apply.
         Ok(()) | Err(Stop::Stale { .. }) => {}
         Err(stop) => report.stopped(stop),
     }
     report
 }
 
-/// A plan that is about to be carried out.
+/// A plan that is prepared for execution.
 struct Begun<'p> {
     tasks: Vec<ChangeTask<'p>>,
     waves: Vec<std::ops::Range<usize>>,
@@ -181,7 +179,7 @@ fn go(plan: &Plan, run: &Run<'_>, place: Place<'_>, report: &mut Report) -> Resu
         Ok(begun) => begun,
         Err(stop) => {
             if !run.spent.begun_before().is_empty() {
-                // What earlier rounds began may have been written, and nobody has looked.
+                // Writes that earlier attempts started may have taken effect, and were not checked.
                 report.took_effect();
             }
             return Err(stop);
@@ -193,7 +191,7 @@ fn go(plan: &Plan, run: &Run<'_>, place: Place<'_>, report: &mut Report) -> Resu
         done: run.spent.done_before().contains(&task.id),
     };
     survey(&mut begun.tasks, begun.context, &past, report)?;
-    // Whoever resumes was not shown anew what each change would give.
+    // A resumed apply has not repeated the dry runs.
     let previewed = (!run.resumes()).then(Monotonic::now);
     for (index, of) in begun.waves.clone().into_iter().enumerate() {
         if of.clone().any(|at| is_open(report, at)) {
@@ -216,7 +214,7 @@ fn go(plan: &Plan, run: &Run<'_>, place: Place<'_>, report: &mut Report) -> Resu
     }
 }
 
-/// Waits until these are ready, each once.
+/// Waits until these tasks are ready, and marks them so that they are not awaited again.
 fn ready(
     begun: &mut Begun<'_>,
     these: Vec<usize>,
@@ -232,9 +230,9 @@ fn ready(
     Ok(())
 }
 
-/// The changes before a wave that have to be ready before it begins: those that it depends on. What
-/// else is not ready yet may wait for something in this very wave. Nothing is deleted before all
-/// that may take its place is ready.
+/// The earlier changes that must be ready before a wave starts. These are only its dependencies,
+/// since others may be waiting for this wave. A wave that deletes needs all earlier changes, as any
+/// of them may take the deleted object's place.
 fn needed_by(tasks: &[ChangeTask<'_>], wave: std::ops::Range<usize>) -> Vec<usize> {
     let of_wave = tasks.get(wave.clone()).unwrap_or_default();
     let deletes = of_wave.iter().any(|task| task.verb == change_task::Verb::Delete);
@@ -249,9 +247,8 @@ fn needed_by(tasks: &[ChangeTask<'_>], wave: std::ops::Range<usize>) -> Vec<usiz
     before.filter(|(_, task)| is_needed(task)).map(|(at, _)| at).collect()
 }
 
-/// Looks at the namespaces in which objects are created: a request that creates names its namespace,
-/// and not the namespace's uid, so another one may have come between. What was created there is not
-/// what was approved.
+/// Rechecks the namespaces in which objects are created. A create request identifies its namespace
+/// by name, not uid, so it may have gone to a recreated namespace, which was not approved.
 fn placed(plan: &Plan, begun: &Begun<'_>, run: &Run<'_>, report: &mut Report) -> Result<(), Stop> {
     let (since, patience) = (Monotonic::now(), begun.context.patience);
     let stop = loop {
@@ -269,7 +266,7 @@ fn placed(plan: &Plan, begun: &Begun<'_>, run: &Run<'_>, report: &mut Report) ->
     };
     let other = if let Stop::Stale { item, .. } = &stop { Some(item) } else { None };
     if other.is_none() && (0..begun.tasks.len()).any(|at| is_open(report, at)) {
-        // Nothing says so, and what is left to write says that it stopped half-way.
+        // There is no evidence of drift, and the unwritten changes already show a partial apply.
         return Err(stop);
     }
     for (at, task) in begun.tasks.iter().enumerate().filter(|(_, task)| task.creates()) {
@@ -291,7 +288,7 @@ fn placed(plan: &Plan, begun: &Begun<'_>, run: &Run<'_>, report: &mut Report) ->
 /// How long a kind may take to be served once its definition is established.
 const SERVED: Duration = Duration::from_secs(30);
 
-/// Finds the kinds of a wave that were not served when the apply began: an earlier wave made them.
+/// Waits until the cluster serves a wave's kinds, which an earlier wave may have defined.
 fn find(begun: &mut Begun<'_>, of: std::ops::Range<usize>, run: &Run<'_>) -> Result<(), Stop> {
     let since = Monotonic::now();
     loop {
@@ -318,7 +315,7 @@ fn find(begun: &mut Begun<'_>, of: std::ops::Range<usize>, run: &Run<'_>) -> Res
     }
 }
 
-/// What the cluster serves.
+/// Runs a discovery request.
 fn served<F>(
     context: ClusterContext<'_>,
     ask: impl FnOnce(Cluster) -> F,

@@ -1,5 +1,5 @@
-//! The look at every object before the first of them is written, so that most of what can be in the
-//! way is found while nothing has changed. A round that goes on finds here how far it had come.
+//! Checks every object before the first write, to find most problems while nothing has changed. A
+//! resumed apply also learns here how far it got.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,15 +18,15 @@ use crate::document::statement::Fate;
 use crate::plan::Plan;
 use crate::targets::kubernetes::client::{Cluster, Failure, Kind, Kinds, Packed, Place};
 
-/// Objects that are looked at side by side.
+/// Maximum number of concurrent reads.
 const WIDTH: usize = 32;
-/// Objects of one kind and namespace from which on they are listed: one answer for many.
+/// With at least this many objects of one kind and namespace, one list replaces the reads.
 pub(super) const MANY: usize = 32;
-/// How long nothing is heard of any of them before it is looked whether somebody asked to stop.
+/// How long to wait for a response before checking for an interrupt.
 pub(super) const TICK: Duration = Duration::from_millis(200);
 
-/// Looks at the object of every task. Says of each that cannot be written why, and gives the first
-/// reason. `past` says what earlier rounds did to it.
+/// Checks the object of every task. Reports each one that cannot be written and returns the first
+/// error. `past` tells what earlier attempts did to a task.
 ///
 /// # Errors
 /// [`Stop`].
@@ -57,7 +57,7 @@ pub(super) fn survey<'p>(
             let Some(task) = tasks.get_mut(at) else { continue };
             match task.place.clone() {
                 Some(place) => in_flight.look(at, Look { after: Duration::ZERO, place }),
-                // Its kind is not served: there is no object of it.
+                // The kind is not served, so the object cannot exist.
                 None => {
                     if let Err(found) = settle(task, at, (None, past(task)), context, report) {
                         keep_first(&mut stop, at, found);
@@ -76,7 +76,7 @@ pub(super) fn survey<'p>(
             }
             Response::Found(Err(failure)) => {
                 if past(task).begun {
-                    // An earlier round may have written it.
+                    // An earlier attempt may have written it.
                     report.took_effect();
                 }
                 let said = context.said(&failure);
@@ -102,7 +102,7 @@ struct Group {
     members: Vec<(usize, String)>,
 }
 
-/// Those objects that are many enough to be listed.
+/// The groups that are large enough to list.
 fn many(tasks: &[ChangeTask<'_>]) -> Vec<Group> {
     let mut found: BTreeMap<(&Kind, &str), Vec<(usize, String)>> = BTreeMap::new();
     for (at, task) in tasks.iter().enumerate() {
@@ -119,7 +119,7 @@ fn many(tasks: &[ChangeTask<'_>]) -> Vec<Group> {
     found.into_iter().filter(|(_, members)| members.len() >= MANY).map(group).collect()
 }
 
-/// The objects of a group by name; `None` if they cannot be listed, which says nothing of each.
+/// A group's objects by name; `None` if listing fails and they must be read individually.
 fn listed(group: &Group, context: ClusterContext<'_>) -> Option<BTreeMap<String, Packed>> {
     let Group { kind, namespace, members } = group;
     let (cluster, kind, namespace) = (context.cluster.clone(), kind.clone(), namespace.clone());
@@ -134,7 +134,7 @@ fn listed(group: &Group, context: ClusterContext<'_>) -> Option<BTreeMap<String,
     Some(found?.ok()?.into_iter().collect())
 }
 
-/// Whichever was heard of first, the first in order is told.
+/// Keeps the error that is first in plan order, regardless of response order.
 fn keep_first(stop: &mut Option<(usize, Stop)>, at: usize, found: Stop) {
     if stop.as_ref().is_none_or(|(first, _)| at < *first) {
         *stop = Some((at, found));
@@ -167,7 +167,7 @@ fn settle(
         }
         Ok(Standing::Other(found)) => {
             if past.begun {
-                // Somebody changed it again after this apply may have written it.
+                // This apply may have written it before another writer changed it.
                 report.took_effect();
             }
             return Err(report.refused(at, Stop::Stale { item: task.words(), found }));
@@ -188,7 +188,7 @@ fn guard(task: &ChangeTask<'_>) -> String {
     task.change.guard.get("uid").cloned().unwrap_or_default()
 }
 
-/// Whether a change is left to be made.
+/// Whether a change still has to be written.
 pub(super) fn is_open(report: &Report, at: usize) -> bool {
     match report.fate(at) {
         Some(Fate::NotWritten) => true,
@@ -196,9 +196,9 @@ pub(super) fn is_open(report: &Report, at: usize) -> bool {
     }
 }
 
-/// Whether the namespaces of the plan are the very ones that it was made for, or that it has made:
-/// what is created in one has no object of its own to be told by. Those in which nothing is created
-/// may go with the plan.
+/// Checks that namespaces still have the uid that was planned or that this apply created, since a
+/// new object has no uid of its own to check. Skips namespaces in which nothing is created; the
+/// plan may delete those.
 ///
 /// # Errors
 /// [`Stop::Stale`], [`Stop::Cluster`].
@@ -220,7 +220,7 @@ pub(super) fn namespaces(
         let (kind, api_version) = ("Namespace".to_owned(), "v1".to_owned());
         broken(ClusterError::Unserved { kind, api_version })
     })?;
-    // Those without a uid are made by the plan itself, and have none before.
+    // Namespaces that the plan itself creates have no planned uid.
     let made: BTreeMap<&ResourceId, &str> =
         tasks.iter().filter_map(|task| Some((&task.change.id, task.made.as_deref()?))).collect();
     let uid_of = |name: &String, uid: &String| match uid.as_str() {

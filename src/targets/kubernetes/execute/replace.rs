@@ -1,5 +1,5 @@
-//! The second half of a replacement: the deleted object is waited for to be gone, and only then is the
-//! new one previewed and created.
+//! The second half of a replacement: waits until the deleted object is gone, then previews and
+//! creates the new one.
 
 use std::time::{Duration, Instant as Monotonic};
 
@@ -14,7 +14,7 @@ use crate::ledger::Recorded;
 use crate::targets::kubernetes::client::Failure;
 
 impl WaveWriter<'_, '_, '_> {
-    /// Looks again whether a deleted object is gone.
+    /// Starts polling until a deleted object is gone.
     pub(super) fn going(&mut self, at: usize, recorded: Recorded, after: Duration) {
         let Some(task) = self.tasks.get_mut(at) else { return };
         let since = Monotonic::now();
@@ -24,7 +24,7 @@ impl WaveWriter<'_, '_, '_> {
         }
     }
 
-    /// The object of a replacement is, or is not, gone.
+    /// Handles one poll of the deleted object.
     pub(super) fn gone(
         &mut self,
         at: usize,
@@ -62,7 +62,7 @@ impl WaveWriter<'_, '_, '_> {
         }
     }
 
-    /// The name of a replaced object is free: it is created now.
+    /// Creates the replacement, now that its name is free.
     pub(super) fn created(&mut self, at: usize, recorded: Recorded) {
         let context = self.context;
         let Some(task) = self.tasks.get_mut(at) else { return };
@@ -72,7 +72,7 @@ impl WaveWriter<'_, '_, '_> {
     }
 }
 
-/// What keeps a deleted object, in words.
+/// Describes why a deleted object still exists.
 pub(super) fn still_there(live: &Value) -> String {
     let finalizers = live.pointer("/metadata/finalizers").and_then(Value::as_array);
     let names: Vec<&str> = finalizers.into_iter().flatten().filter_map(Value::as_str).collect();

@@ -1,5 +1,5 @@
-//! What came of a request of a wave decides what follows: the next request of its object, another look
-//! at it, or the end of the apply.
+//! Handles the responses in a wave. Each leads to the object's next request, another read of the
+//! object, or the end of the apply.
 
 use std::time::{Duration, Instant as Monotonic};
 
@@ -20,9 +20,9 @@ use crate::targets::kubernetes::client::{Answer, Failure, LONGEST_ASKED, Reason}
 use crate::targets::kubernetes::model::is_kubectl;
 use crate::targets::kubernetes::preview::forced;
 
-/// How long an API server may go by the old definition of a kind after it has taken the new one.
+/// How long an API server may keep using an old CRD after accepting the new one.
 const REDEFINES: Duration = Duration::from_secs(30);
-/// How often an object is compared anew because it keeps changing.
+/// How many times an object that keeps changing is read and compared again.
 const LOOKS: usize = 4;
 
 impl WaveWriter<'_, '_, '_> {
@@ -63,7 +63,7 @@ impl WaveWriter<'_, '_, '_> {
         }
     }
 
-    /// What `kubectl` had applied is ours now, and the object is as it was.
+    /// Handles the response to a handover of `kubectl`'s fields, which changes only ownership.
     fn handed_over(&mut self, at: usize, Sent { recorded, answer }: Sent) {
         let context = self.context;
         let Some(task) = self.tasks.get_mut(at) else { return };
@@ -73,7 +73,7 @@ impl WaveWriter<'_, '_, '_> {
                 task.known = Some(Known::of(context.lens(task, Some(&object)), Some(&object)));
                 self.go_on(at, recorded);
             }
-            // Whether it landed makes no difference: the object says what is still needed.
+            // Whether or not it took effect, reading the object shows what is still needed.
             Err(Failure::Unanswered(lost)) if !lost.unsent => {
                 if self.looked_again(at, recorded).is_some() {
                     self.failed(at, WriteError::Unseen(context.filter(&lost.to_string())));
@@ -86,7 +86,7 @@ impl WaveWriter<'_, '_, '_> {
         }
     }
 
-    /// An object that had changed was looked at again.
+    /// Handles the new read of an object that had changed.
     fn found(&mut self, at: usize, recorded: Recorded, found: Result<Option<Value>, Failure>) {
         let (context, again) = (self.context, self.is_preview_old());
         let Some(task) = self.tasks.get_mut(at) else { return };
@@ -128,8 +128,8 @@ impl WaveWriter<'_, '_, '_> {
         }
     }
 
-    /// Compares the object anew, as it is not the version any more that was compared last. `false`:
-    /// it keeps changing.
+    /// Reads and compares the object again because its version changed. Returns the record instead
+    /// once `MAX_REREADS` is reached.
     pub(super) fn looked_again(&mut self, at: usize, recorded: Recorded) -> Option<Recorded> {
         let task = self.tasks.get_mut(at)?;
         if task.looks >= LOOKS {
@@ -173,7 +173,7 @@ impl WaveWriter<'_, '_, '_> {
                     let planned = &task.change.force;
                     held.retain(|field| !is_kubectl(&field.manager) || planned.contains(field));
                 }
-                // Whose fields a patch changes was looked at with the object itself.
+                // A patch's conflicts were already checked when the object was read.
                 if !task.is_patch()
                     && let Some(why) = field_managers::differ(&task.change.force, &held)
                 {
@@ -208,14 +208,14 @@ impl WaveWriter<'_, '_, '_> {
         }
     }
 
-    /// Whether a refusal may only say that the object is not the version that was compared.
+    /// Whether a rejection might just mean that the object's version changed.
     fn may_have_changed(&self, at: usize, failure: &Failure) -> bool {
         match failure.reason() {
             Some(Reason::Changed | Reason::OtherObject | Reason::Exists | Reason::Absent) => true,
             Some(Reason::Invalid | Reason::Other | Reason::Malformed) => {
                 self.tasks.get(at).is_some_and(ChangeTask::is_vague)
             }
-            // Said of an older version as well: the first time it is looked at what is there now.
+            // An outdated version can also cause conflicts, so read the object again once.
             Some(Reason::Conflict(_)) => self.tasks.get(at).is_some_and(|task| task.looks == 0),
             Some(
                 Reason::NamespaceAbsent
@@ -268,10 +268,9 @@ impl WaveWriter<'_, '_, '_> {
         }
     }
 
-    /// A request that the server was too busy for, that no connection was made for, or whose kind it
-    /// does not know by its new definition yet, is made later:
-    /// as one that was never made, with another look at its object and at whether it may begin.
-    /// Gives back the record of any other.
+    /// Postpones a request if the server was busy, unreachable or still using an old CRD. The retry
+    /// starts over: it reads the object and checks that writing is still allowed. Returns the
+    /// record if the request cannot be postponed.
     fn later(&mut self, at: usize, recorded: Recorded, failure: &Failure) -> Option<Recorded> {
         let silence = self.context.patience.silence;
         let (asked, most) = match failure {
@@ -307,7 +306,7 @@ impl WaveWriter<'_, '_, '_> {
         None
     }
 
-    /// The same for what leads to a request, where that was put off before.
+    /// The same for a read or dry run, if the write was already postponed or the CRD may be stale.
     fn still_later(&mut self, at: usize, recorded: Recorded, why: &Failure) -> Option<Recorded> {
         let was_late = self.tasks.get(at).is_some_and(|task| task.late.is_some());
         match was_late || self.is_by_old_definition(at, why) {
@@ -316,13 +315,13 @@ impl WaveWriter<'_, '_, '_> {
         }
     }
 
-    /// Whether a refusal may go by a definition that this plan has changed a moment ago.
+    /// Whether a rejection may be based on the old version of a CRD that this plan just changed.
     fn is_by_old_definition(&self, at: usize, failure: &Failure) -> bool {
         matches!(failure.reason(), Some(Reason::Invalid | Reason::Malformed))
             && self.tasks.get(at).is_some_and(|task| task.redefined)
     }
 
-    /// An object goes.
+    /// Handles an accepted deletion.
     pub(super) fn deleted(&mut self, at: usize, recorded: Recorded) {
         let Some(task) = self.tasks.get_mut(at) else { return };
         match task.verb {
@@ -339,7 +338,7 @@ impl WaveWriter<'_, '_, '_> {
         }
     }
 
-    /// An object is what was planned, besides what the target adds to it.
+    /// Handles a result that matches the plan, apart from fields that the cluster added.
     pub(super) fn landed(&mut self, at: usize, recorded: Recorded, seen: &Value) {
         match self.tasks.get(at).and_then(|task| task.grows_worse(seen)) {
             None => self.wrote(at, recorded, seen),
@@ -347,7 +346,7 @@ impl WaveWriter<'_, '_, '_> {
         }
     }
 
-    /// A request was answered with what came of it.
+    /// Compares the object that a write returned with the plan.
     fn resulted(&mut self, at: usize, recorded: Recorded, object: &Value) {
         let context = self.context;
         let Some(task) = self.tasks.get_mut(at) else { return };

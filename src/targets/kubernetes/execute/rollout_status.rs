@@ -1,8 +1,8 @@
-//! Whether an object does what it was written for: a pure function of what the cluster says of it.
-//! What says nothing is never waited for, and what says "no" for good is not waited for either.
+//! Determines readiness as a pure function of a live object. An apply does not wait for objects
+//! that report no status or that have failed permanently.
 //!
-//! The rules are those of kstatus (sigs.k8s.io/cli-utils), and stricter where that takes "begun" for
-//! "done": a Job has to complete, a Pod that failed has failed.
+//! The rules follow kstatus (sigs.k8s.io/cli-utils), but are stricter where it treats "started" as
+//! "done": a Job must complete, and a failed Pod is a failure.
 
 use std::time::Duration;
 
@@ -10,36 +10,36 @@ use serde_json::Value;
 
 use crate::manifest::object::is_builtin;
 
-/// Pods that cannot start for longer than this are not about to.
+/// A pod that still cannot start after this long has failed.
 const GRACE: Duration = Duration::from_secs(60);
-/// A claim that nothing provisions by then waits for its first consumer, or for a volume of
-/// somebody else's making: neither is what its own apply is to wait for.
+/// A claim with no provisioner after this long is waiting for its first consumer or for an
+/// externally created volume. The apply waits for neither.
 const CLAIMED: Duration = Duration::from_secs(5);
-/// An object of a custom kind of which nothing is said by then has nobody who says anything.
+/// A custom resource with no status after this long is assumed never to get one.
 const SAID: Duration = Duration::from_secs(5);
 
-/// What an object says of itself.
+/// The readiness that an object reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Readiness {
-    /// It works.
+    /// The object is ready.
     Ready,
-    /// Not yet: why, in words.
+    /// Not ready yet, with the reason.
     Waiting(String),
-    /// It does not, and will not by waiting: why, in words.
+    /// Failed permanently, with the reason.
     Failed(String),
-    /// Its kind says nothing: that it is there has to do.
+    /// The object reports no readiness, so it only has to exist.
     Silent,
 }
 
 use Readiness::{Failed, Ready, Silent, Waiting};
 
-/// What a live object says of itself, once it has been waited for that long.
+/// The readiness of a live object, given how long the apply has waited for it.
 pub fn readiness(object: &Value, waited: Duration) -> Readiness {
     let text = |pointer: &str| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
     let look = Look { object };
     let is_job = (text("/apiVersion"), text("/kind")) == ("batch/v1", "Job");
     if let Some(ended) = look.ended().filter(|_| is_job) {
-        // Also where its ttl removes it by now.
+        // Even if its TTL is already deleting it.
         return ended;
     }
     if object.pointer("/metadata/deletionTimestamp").is_some() {
@@ -88,7 +88,7 @@ struct Look<'o> {
     object: &'o Value,
 }
 
-/// So many of them, as the subject of a sentence.
+/// The subject and verb for a replica count.
 fn replicas(count: i64) -> &'static str {
     if count == 1 { "replica is" } else { "replicas are" }
 }
@@ -123,7 +123,7 @@ impl Look<'_> {
         self.condition(kind)?.get("status")?.as_str()
     }
 
-    /// A condition in words, with its reason and message, as far as it has any.
+    /// Describes a condition, with its reason and message if present.
     fn told(&self, kind: &str) -> String {
         let status = self.status(kind).unwrap_or("not reported");
         let part = |name: &str| self.condition(kind).and_then(|found| found.get(name)?.as_str());
@@ -144,7 +144,7 @@ impl Look<'_> {
         }
     }
 
-    /// Some kinds always say which version of them was seen: until they do, nothing else counts.
+    /// For kinds that always report `observedGeneration`: their status is meaningless until then.
     fn observed(&self) -> Option<Readiness> {
         let unseen = self.number("/status/observedGeneration").is_none();
         unseen.then(|| Waiting("its controller has not seen it yet".to_owned()))
@@ -154,21 +154,21 @@ impl Look<'_> {
         self.number("/spec/replicas").unwrap_or(1)
     }
 
-    /// Waits until a number of replicas is what it should be.
+    /// `Waiting` if a replica count is below `wanted`.
     fn reached(&self, pointer: &str, wanted: i64, what: &str) -> Option<Readiness> {
         let found = self.count(pointer);
         let are = replicas(wanted);
         (found < wanted).then(|| Waiting(format!("{found} of {wanted} {are} {what}")))
     }
 
-    /// Waits for replicas that are to go.
+    /// `Waiting` if old replicas remain.
     fn leaving(&self, count: i64) -> Option<Readiness> {
         (count > 0).then(|| Waiting(format!("{count} old {} still to go", replicas(count))))
     }
 
     fn deployment(&self) -> Readiness {
         if self.yes("/spec/paused") {
-            // It was asked to roll nothing out.
+            // A paused Deployment has no rollout to wait for.
             return Ready;
         }
         let reason = self.condition("Progressing").and_then(|found| found.get("reason")?.as_str());
@@ -226,7 +226,7 @@ impl Look<'_> {
 
     fn replica_set(&self) -> Readiness {
         if self.status("ReplicaFailure") == Some("True") {
-            // A quota or a policy says no, and may say yes a moment later.
+            // A denial by a quota or policy may be temporary.
             return Waiting(self.told("ReplicaFailure"));
         }
         let wanted = self.wanted();
@@ -238,7 +238,7 @@ impl Look<'_> {
             .unwrap_or(Ready)
     }
 
-    /// Of a Job that has ended: how.
+    /// The outcome of a Job, if it has finished.
     fn ended(&self) -> Option<Readiness> {
         match (self.status("Complete"), self.status("Failed")) {
             (Some("True"), _) => Some(Ready),
@@ -249,7 +249,7 @@ impl Look<'_> {
 
     fn task(&self) -> Readiness {
         if self.yes("/spec/suspend") {
-            // It was asked not to run.
+            // A suspended Job is not meant to run.
             return Silent;
         }
         let (done, wanted) = (self.count("/status/succeeded"), self.number("/spec/completions"));
@@ -324,7 +324,7 @@ impl Look<'_> {
 
     fn budget(&self) -> Readiness {
         if self.count("/status/expectedPods") == 0 {
-            // The pods that it is for come in a later wave, or never.
+            // Its pods are created in a later wave, or never.
             return Ready;
         }
         let wanted = self.count("/status/desiredHealthy");
@@ -345,7 +345,7 @@ impl Look<'_> {
         }
     }
 
-    /// What kinds say by convention: `Ready`, `Reconciling`, `Stalled`.
+    /// Uses the conventional conditions `Ready`, `Reconciling` and `Stalled`.
     fn generic(&self) -> Readiness {
         if self.status("Stalled") == Some("True") {
             return Failed(self.told("Stalled"));

@@ -1,5 +1,5 @@
-//! The one place from which a cluster is changed: a request is sent only for what the ledger
-//! recorded, and once.
+//! The only place where an apply writes to a cluster. Each request needs a ledger record and is
+//! sent once.
 
 use std::time::Duration;
 
@@ -13,18 +13,18 @@ pub struct Ask {
     call: Call,
 }
 
-/// What came of a request, and the record, which a replacement needs for its second request.
+/// The result of a write, and its record, which a replacement needs for its second request.
 #[derive(Debug)]
 pub struct Sent {
     /// The record.
     pub recorded: Recorded,
-    /// The answer.
+    /// The response.
     pub answer: Result<Answer, Failure>,
 }
 
 impl Ask {
-    /// A request that a record permits: one about the very object that was recorded. Without a
-    /// record there is none:
+    /// Pairs a request with the ledger record for the same object. The record is required and
+    /// cannot be used twice:
     ///
     /// ```compile_fail,E0061
     /// use countersign::targets::kubernetes::{client::Call, execute::Ask};
@@ -47,7 +47,7 @@ impl Ask {
     /// ```
     ///
     /// # Errors
-    /// The record, if it is of another object.
+    /// Returns the record if it is for a different object.
     pub fn of(recorded: Recorded, call: Call) -> Result<Self, Recorded> {
         let Place { kind, namespace, name } = &call.place;
         let item = [kind.group.as_str(), kind.kind.as_str(), namespace.as_str(), name.as_str()];
@@ -58,8 +58,8 @@ impl Ask {
     }
 }
 
-/// Sends a request once, also where the server was too busy for it: whether it may be sent later is
-/// to be asked then.
+/// Sends a request once, even if the server is busy: before a retry, the caller must check that
+/// writing is still allowed.
 pub async fn send(writer: &Writer, ask: Ask) -> Sent {
     let Ask { recorded, call } = ask;
     let once = writer.cluster().clone().giving_up_after(Duration::ZERO);

@@ -1,5 +1,5 @@
-//! What became of a request that nobody answered is found out by looking at its object, before
-//! anything else begins. Only what the object shows is believed.
+//! Determines the outcome of an unanswered write by reading its object, before any other write
+//! starts. The object is the only evidence used.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use super::write::WaveWriter;
 use crate::targets::kubernetes::client::Failure;
 
 impl WaveWriter<'_, '_, '_> {
-    /// Looks at the object of a request that nobody answered, after a while.
+    /// Schedules a read of the object of an unanswered write.
     pub(super) fn doubt(&mut self, at: usize, doubt: UnansweredRequest, after: Duration) {
         let Some(task) = self.tasks.get_mut(at) else { return };
         let Some(place) = task.place.clone() else {
@@ -26,7 +26,7 @@ impl WaveWriter<'_, '_, '_> {
         self.in_flight.look(at, Look { after, place });
     }
 
-    /// Nobody answered a request, and its object was looked at.
+    /// Handles the result of that read.
     pub(super) fn read_back(
         &mut self,
         at: usize,
@@ -39,7 +39,7 @@ impl WaveWriter<'_, '_, '_> {
         let uid = found.as_ref().ok().and_then(|live| uid(live.as_ref()?));
         let fate = match found {
             Ok(live) => match drift::fate(task, live.as_ref(), context) {
-                // A request may still be on its way for as long as a server works on one.
+                // The server may still be processing the request.
                 Ok(drift::Fate::Untouched) if since.elapsed() < patience.settles => {
                     return self.doubt(at, doubt, patience.pause(since));
                 }
@@ -69,7 +69,7 @@ impl WaveWriter<'_, '_, '_> {
             }
             Err(error) => {
                 if matches!(error, WriteError::Undone) {
-                    // So that whoever goes on does not do it again.
+                    // Record it so that a resumed apply does not repeat it.
                     self.noted(doubt.recorded);
                 }
                 self.failed(at, error);

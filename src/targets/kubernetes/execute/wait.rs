@@ -1,5 +1,4 @@
-//! Waits until objects do what they were written for, or says of which this cannot be said. Nothing is
-//! written here.
+//! Waits for written objects to become ready, and reports those that do not. Never writes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant as Monotonic};
@@ -17,18 +16,18 @@ use crate::apply::report::{Report, Stop};
 use crate::document::statement::Fate;
 use crate::targets::kubernetes::client::{Failure, Kind, Reason};
 
-/// Requests that are under way at once.
+/// Maximum number of requests in flight.
 const WIDTH: usize = 16;
 
-/// One object that is waited for.
+/// An object that is not ready yet.
 struct Awaited {
-    /// Why it is not ready; empty before the first look.
+    /// Why it is not ready; empty before the first poll.
     why: String,
-    /// When it is looked at next; `None` while it is looked at.
+    /// When to poll next; `None` while a poll is in flight.
     next: Option<Monotonic>,
 }
 
-/// Objects of one kind in one namespace, which one list shows.
+/// A kind and a namespace, which one list request covers.
 type Group = (Kind, String);
 
 struct Waiting<'w, 'r, 'p> {
@@ -39,17 +38,17 @@ struct Waiting<'w, 'r, 'p> {
     since: Monotonic,
     in_flight: InFlightRequests,
     awaited: BTreeMap<usize, Awaited>,
-    /// Groups that are being listed, by who stands for them.
+    /// Groups that are being listed, keyed by their first task.
     listed: BTreeMap<usize, Group>,
     /// Groups that may not be listed.
     unlisted: BTreeSet<Group>,
     told: String,
 }
 
-/// Waits for those of these objects that the plan says are to be waited for.
+/// Waits for the given objects, if the plan asks for that.
 ///
 /// # Errors
-/// [`Stop::Unready`] for the first that is not ready in its time, [`Stop::Interrupted`].
+/// A [`Stop`] for the first object that is not ready in time, or for an interrupt.
 pub(super) fn wait(
     run: &Run<'_>,
     context: ClusterContext<'_>,
@@ -99,7 +98,7 @@ impl Waiting<'_, '_, '_> {
             }
             let Some((at, told)) = self.in_flight.next(TICK) else { continue };
             let heard = self.heard(at, told);
-            // One moment for all of a list, so that one list shows them again.
+            // Schedule all members of a list together, so that one list covers them again.
             let next = Monotonic::now() + self.context.patience.pause(self.since);
             for (at, found) in heard {
                 self.settle(at, found, next)?;
@@ -114,7 +113,7 @@ impl Waiting<'_, '_, '_> {
         Some((place.kind.clone(), place.namespace.clone()))
     }
 
-    /// Looks at whatever is due: at many of a kind by one list.
+    /// Polls the objects that are due, using a list for large groups.
     fn look(&mut self) {
         let now = Monotonic::now();
         let due = |one: &Awaited| one.next.is_some_and(|next| next <= now);
@@ -155,7 +154,7 @@ impl Waiting<'_, '_, '_> {
         }
     }
 
-    /// What was found of each object that a request was about.
+    /// Returns the readiness of each object that a response covers.
     fn heard(&mut self, at: usize, told: Response) -> Vec<(usize, Readiness)> {
         let waited = self.since.elapsed();
         match told {
@@ -192,7 +191,7 @@ impl Waiting<'_, '_, '_> {
         }
     }
 
-    /// The objects of a list, each for the one that waits for it.
+    /// Matches listed objects to their tasks and returns the readiness of each.
     fn each(
         &self,
         members: &[usize],
@@ -221,7 +220,7 @@ impl Waiting<'_, '_, '_> {
         let Some(task) = self.tasks.get(at) else { return Readiness::Silent };
         let live = match found {
             Ok(live) => live,
-            // It may be back before the time is over.
+            // The cluster may recover before the timeout.
             Err(failure) => return Readiness::Waiting(self.context.said(failure)),
         };
         match (task.verb, live) {
@@ -230,11 +229,11 @@ impl Waiting<'_, '_, '_> {
                 let uid = live.pointer("/metadata/uid").and_then(Value::as_str);
                 match uid == task.change.guard.get("uid").map(String::as_str) {
                     true => Readiness::Waiting(still_there(live)),
-                    // Somebody has created another one since: this one is gone.
+                    // The name was reused, so the deleted object is gone.
                     false => Readiness::Ready,
                 }
             }
-            // Its ttl begins once it has finished.
+            // The TTL only starts once the Job has finished.
             (Verb::Create | Verb::Update | Verb::Replace, None) if task.removes_itself() => {
                 Readiness::Ready
             }
@@ -245,7 +244,7 @@ impl Waiting<'_, '_, '_> {
         }
     }
 
-    /// Takes in what was found of an object, which is looked at again at `next` if it is not ready.
+    /// Records an object's readiness. If it is not ready, it is polled again at `next`.
     fn settle(&mut self, at: usize, found: Readiness, next: Monotonic) -> Result<(), Stop> {
         let Some(task) = self.tasks.get(at) else { return Ok(()) };
         let timeout = Duration::from_secs(u64::from(task.operation.wait.timeout_seconds));
@@ -263,7 +262,7 @@ impl Waiting<'_, '_, '_> {
             self.unready(Some(at), "it was not waited for to its end");
             return Err(Stop::Unready { item: task.words(), why });
         }
-        // How it ended is to be seen before it is gone.
+        // Poll a Job with a TTL often, to see its outcome before it is deleted.
         let soon = task.removes_itself().then(|| Monotonic::now() + self.context.patience.shortest);
         if let Some(one) = self.awaited.get_mut(&at) {
             one.why = why;
@@ -272,7 +271,7 @@ impl Waiting<'_, '_, '_> {
         Ok(())
     }
 
-    /// Says of all but one why they are not known to be ready.
+    /// Reports all pending objects except `but` as not ready.
     fn unready(&mut self, but: Option<usize>, otherwise: &str) {
         for (at, one) in self.awaited.iter().filter(|(at, _)| Some(**at) != but) {
             let why = if one.why.is_empty() { otherwise } else { &one.why };
@@ -280,7 +279,7 @@ impl Waiting<'_, '_, '_> {
         }
     }
 
-    /// Says what is being waited for, and why: the first in order, and how many more.
+    /// Reports the first pending object, its reason, and how many others remain.
     fn tell(&mut self) {
         let known = self.awaited.iter().find(|(_, one)| !one.why.is_empty());
         let Some((one, task)) = known.and_then(|(at, one)| Some((one, self.tasks.get(*at)?)))

@@ -1,10 +1,10 @@
-//! Writes the objects of one wave, many at once, each only if it still is what the plan says it was,
-//! and only after the ledger recorded it. The first failure stops: what is under way then is waited
-//! for, and nothing new begins.
+//! Writes the objects of one wave concurrently. Each is written only if it still matches the plan,
+//! and only after the ledger has recorded it. After the first failure, requests in flight finish
+//! and no new ones start.
 //!
-//! A request is tied to the very version of the object that was compared with the plan, so that the
-//! cluster itself refuses it once anything else has happened to the object; then the object is
-//! compared anew. While it is not known whether a request had its effect, nothing else begins.
+//! Each request is conditional on the version that was compared with the plan. If the object has
+//! changed, the cluster rejects the request and the object is compared again. No write starts while
+//! the outcome of another is unknown.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant as Monotonic};
@@ -24,25 +24,25 @@ use crate::apply::report::{Report, Stop};
 use crate::error_chain;
 use crate::ledger::Recorded;
 
-/// Requests that are under way at once.
+/// Maximum number of requests in flight.
 const WIDTH: usize = 16;
-/// Changes that are recorded by one durable step of the ledger.
+/// Changes recorded per durable ledger write.
 const TOGETHER: usize = 256;
 
-/// The writing of one wave.
+/// Writes one wave.
 pub(super) struct WaveWriter<'w, 'r, 'p> {
     pub(super) run: &'w Run<'r>,
     pub(super) context: ClusterContext<'w>,
     pub(super) tasks: &'w mut [ChangeTask<'p>],
     pub(super) report: &'w mut Report,
-    /// When the changes were previewed last; `None`: not by this process.
+    /// When the changes were last previewed; `None` if this process has not previewed them.
     previewed: Option<Monotonic>,
     pub(super) in_flight: InFlightRequests,
     /// Not recorded yet.
     queue: VecDeque<usize>,
-    /// Recorded, and not begun.
+    /// Recorded but not started.
     recorded: VecDeque<(usize, Recorded)>,
-    /// Requests of which it is not known whether they had an effect.
+    /// The number of writes whose outcome is unknown.
     pub(super) doubts: usize,
     pub(super) stop: Option<Stop>,
 }
@@ -85,14 +85,14 @@ impl WaveWriter<'_, '_, '_> {
                 self.heard(at, told);
             }
         }
-        // What is left was stopped by something else.
+        // Anything left was never started because the apply stopped.
         let recorded = std::mem::take(&mut self.recorded).into_iter().map(|(at, _)| at);
         for at in recorded.chain(std::mem::take(&mut self.queue)) {
             self.abandoned(at);
         }
     }
 
-    /// Begins as much as may be under way at once.
+    /// Starts changes up to the concurrency limit.
     fn fill(&mut self) {
         while self.stop.is_none() && self.doubts == 0 && self.in_flight.under_way() < WIDTH {
             let Some((at, recorded)) = self.recorded.pop_front() else {
@@ -108,7 +108,7 @@ impl WaveWriter<'_, '_, '_> {
         }
     }
 
-    /// Records the next few.
+    /// Records the next batch in the ledger.
     fn record(&mut self) -> Result<(), Stop> {
         self.run.may_begin()?;
         let some: Vec<usize> = self.queue.drain(..TOGETHER.min(self.queue.len())).collect();
@@ -141,7 +141,7 @@ impl WaveWriter<'_, '_, '_> {
         }
     }
 
-    /// Makes the next request that a change needs.
+    /// Sends the next request that a change needs.
     pub(super) fn go_on(&mut self, at: usize, recorded: Recorded) {
         let Some(task) = self.tasks.get_mut(at) else { return };
         let (Some(need), Some(known), Some(place)) =
@@ -173,7 +173,7 @@ impl WaveWriter<'_, '_, '_> {
             }
             NextRequest::Handover | NextRequest::Write => {
                 if self.doubts > 0 {
-                    // Begun anew once it is known.
+                    // Start over once all outcomes are known.
                     task.state = State::Idle;
                     return self.recorded.push_front((at, recorded));
                 }
@@ -201,7 +201,7 @@ impl WaveWriter<'_, '_, '_> {
         }
     }
 
-    /// What was not begun because something else stopped the apply.
+    /// Gives up a change because the apply has stopped.
     pub(super) fn abandoned(&mut self, at: usize) {
         if let Some(task) = self.tasks.get_mut(at) {
             task.state = State::Idle;
@@ -212,7 +212,7 @@ impl WaveWriter<'_, '_, '_> {
         }
     }
 
-    /// Looks at an object again, after a while, and then makes its request.
+    /// Schedules another read of the object, after which its requests are sent.
     pub(super) fn look(&mut self, at: usize, recorded: Recorded, after: Duration) {
         let Some(task) = self.tasks.get_mut(at) else { return };
         let Some(place) = task.place.clone() else {
@@ -223,7 +223,7 @@ impl WaveWriter<'_, '_, '_> {
         self.in_flight.look(at, Look { after, place });
     }
 
-    /// An object was written as planned.
+    /// Reports and records that an object was written as planned.
     pub(super) fn wrote(&mut self, at: usize, recorded: Recorded, seen: &Value) {
         self.report.wrote(at, compare::digest(seen));
         if let Some(more) = self.tasks.get(at).and_then(|task| task.beyond(seen)) {

@@ -1,4 +1,4 @@
-//! A cluster: the outcome of a change is the server's word, held against the operation.
+//! The model of a cluster. The server reports each result, which is checked against its operation.
 
 mod omitted_fields;
 mod readiness;
@@ -14,13 +14,13 @@ use crate::target::{self, Basis, Part};
 
 pub use omitted_fields::unshown;
 
-/// Whether a field manager is `kubectl`, in whatever command: a person, who keeps writing nothing by
-/// itself. The plan shows what becomes of the field.
+/// Whether a field manager is any `kubectl` command. Unlike a controller, it will not write the
+/// field again by itself, and the plan shows the field's new value.
 pub fn is_kubectl(manager: &str) -> bool {
     manager == "kubectl" || manager.starts_with("kubectl-")
 }
 
-/// See the module.
+/// The [`target::Model`] for Kubernetes clusters.
 #[derive(Debug)]
 pub struct Model;
 

@@ -1,4 +1,4 @@
-//! What a plan shows of no object may be set by no operation: it would be written unseen.
+//! Operations may not set fields that plans omit, because reviewers would not see the write.
 
 use serde_json::Value;
 
@@ -6,9 +6,8 @@ use crate::document::ids::Pointer;
 use crate::document::operation::{Action, Patch};
 use crate::manifest::bookkeeping::is_bookkeeping;
 
-/// The first place that an operation writes and that is left out of both sides of a change; `None`
-/// if all that it writes is shown. Whoever observes asks, and so does whoever opens a plan: a body
-/// need not have come by the intake.
+/// The first field that an operation writes and that plans omit, if any. Checked both when
+/// observing and when opening a plan, because a body may have bypassed intake.
 pub fn unshown(action: &Action) -> Option<Pointer> {
     match action {
         Action::Apply(body) => in_object(body, &Pointer::default()),
@@ -22,7 +21,7 @@ pub fn unshown(action: &Action) -> Option<Pointer> {
     }
 }
 
-/// The first such place in what is written at `at`. None lies deeper than an annotation.
+/// The first omitted field in a value written at `at`. None is nested deeper than an annotation.
 fn in_object(value: &Value, at: &Pointer) -> Option<Pointer> {
     value.as_object().into_iter().flatten().find_map(|(name, value)| {
         let at = at.join(name);
@@ -34,13 +33,13 @@ fn in_object(value: &Value, at: &Pointer) -> Option<Pointer> {
     })
 }
 
-/// Whether such places lie beneath this one.
+/// Whether there are omitted fields below this path.
 fn leads_there(at: &Pointer) -> bool {
     matches!(at.as_str(), "" | "/metadata" | "/metadata/annotations")
 }
 
-/// The same for one operation of RFC 6902. What is moved or copied to a place around such places is
-/// not known here, and may hold them.
+/// The first omitted field in a JSON Patch operation. A `move` or `copy` onto a parent of omitted
+/// fields counts, because its value is unknown here.
 fn in_operation(operation: &Value) -> Option<Pointer> {
     let text = |member: &str| operation.get(member).and_then(Value::as_str);
     let op = text("op")?;

@@ -1,10 +1,9 @@
-//! What an apply waits for, in words.
+//! Describes what an apply waits for.
 
 use crate::manifest::object::is_builtin;
 
-/// What objects of a kind are waited for to be, in words; `None` for kinds that say nothing of
-/// themselves. The rules are those of
-/// `execute::readiness`.
+/// Describes when objects of a kind are ready; `None` if the kind reports no readiness. Mirrors
+/// the rules of `execute::readiness`.
 pub(super) fn rule(group: &str, kind: &str) -> Option<&'static str> {
     Some(match (group, kind) {
         ("apps", "Deployment" | "StatefulSet") => "every replica new and available",

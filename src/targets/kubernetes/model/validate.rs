@@ -1,6 +1,6 @@
-//! Of a cluster the outcome is the server's word. What can be held against the operation is: the
-//! outcome was asked for, nothing that it sets is left open, what takes something from others or
-//! destroys it was allowed in so many words, and the guard names the object.
+//! Checks a server-reported change against its operation: the result was requested, no field that
+//! it sets is marked unknown, overrides and replacements were explicitly allowed, and the guard
+//! identifies the object.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -60,7 +60,7 @@ pub(super) fn change<'s>(
         }
         PreviewState::Deferred => {
             let maker = makers.get(by.as_str()).is_some_and(|maker| **maker != operation.id);
-            // Of an object that is there, only its definition can be missing: the rest of it stays.
+            // An existing object can only be deferred for its CRD, and keeps its other fields.
             let asked = match seen.before.is_null() {
                 true => is_body(operation, seen),
                 false => *because == Because::Kind && holds_body(operation, seen),
@@ -80,7 +80,7 @@ pub(super) fn change<'s>(
     let actions = steps(&seen.before, &seen.after, replaces);
     let propagation = match &operation.action {
         Action::Delete(body) => Some(body.propagation),
-        // What belonged to the old object is gone before the new one comes.
+        // The old object's dependents must be gone before the new one is created.
         Action::Apply(_)
         | Action::Patch(_)
         | Action::Stack(_)
@@ -97,19 +97,18 @@ pub(super) fn change<'s>(
     })
 }
 
-/// Whether the operation writes nothing but what both sides of a change show: the rest would be
-/// written without anybody having seen it.
+/// Checks that the operation writes only fields that reviewers can see in the plan.
 fn shown(operation: &Operation) -> Result<(), DeriveError> {
     match unshown(&operation.action) {
         Some(at) => {
-            let message = format!("{at} is what no plan shows, and the operation sets it");
+            let message = format!("{at} is omitted from plans, so an operation may not set it");
             Err(wrong(operation, &message))
         }
         None => Ok(()),
     }
 }
 
-/// Whether the guard ties the change to the very object that is there, if one is.
+/// Checks that the guard has the object's uid if, and only if, the object exists.
 fn guarded(operation: &Operation, seen: &ObservedChange) -> Result<(), DeriveError> {
     let uid = seen.guard.get("uid").map(String::as_str);
     match (&*seen.before, uid, seen.guard.len()) {
@@ -119,7 +118,7 @@ fn guarded(operation: &Operation, seen: &ObservedChange) -> Result<(), DeriveErr
     }
 }
 
-/// Whether no value of a Secret stands in the change: whoever observed it must have masked them all.
+/// Checks that all Secret values in the change are masked.
 fn hidden(operation: &Operation, seen: &ObservedChange) -> Result<(), DeriveError> {
     let bare = [&seen.before, &seen.after]
         .into_iter()
@@ -133,7 +132,7 @@ fn hidden(operation: &Operation, seen: &ObservedChange) -> Result<(), DeriveErro
     }
 }
 
-/// Whether what is left open is left open by the operation too.
+/// Checks that neither the operation nor `after` sets a field that is marked unknown.
 fn open(operation: &Operation, seen: &ObservedChange) -> Result<(), DeriveError> {
     for path in &seen.unknown {
         let set = match &operation.action {
@@ -145,19 +144,19 @@ fn open(operation: &Operation, seen: &ObservedChange) -> Result<(), DeriveError>
             | Action::Edit(_) => false,
         };
         if set || seen.after.pointer(path.as_str()).is_some() {
-            let message = format!("{path} is set, and `unknown` says that it is left open");
+            let message = format!("{path} is set, but is also listed in `unknown`");
             return Err(wrong(operation, &message));
         }
     }
     Ok(())
 }
 
-/// Whether `after` is what the operation says, secrets aside: nobody has evaluated it yet.
+/// Whether `after` equals the body, ignoring secrets, as it must if nothing has evaluated it.
 fn is_body(operation: &Operation, seen: &ObservedChange) -> bool {
     both(operation, seen).is_some_and(|[asked, told]| asked == told)
 }
 
-/// Whether `after` holds at least what the operation says, secrets aside.
+/// Whether `after` contains the body, ignoring secrets.
 fn holds_body(operation: &Operation, seen: &ObservedChange) -> bool {
     both(operation, seen).is_some_and(|[asked, told]| subset::missing(&asked, &told).is_empty())
 }
@@ -178,7 +177,7 @@ fn both(operation: &Operation, seen: &ObservedChange) -> Option<[Value; 2]> {
     Some(sides)
 }
 
-/// Whether the identity of the target has just the namespaces of the changes.
+/// Checks that the target identity lists exactly the namespaces of the changes.
 pub(super) fn namespaces(
     named: &BTreeMap<String, String>,
     changes: &[ObservedChange],

@@ -1,4 +1,4 @@
-//! The way to the cluster of one target, walked at the first need and never to another cluster.
+//! A lazily opened connection to the cluster that a target is pinned to.
 
 use std::sync::{Arc, OnceLock};
 
@@ -8,25 +8,25 @@ use crate::custody::vault::Vault;
 use crate::document::ids::Label;
 use crate::targets::kubernetes::client::{Access, Cluster, Reason};
 
-/// How to reach the cluster of a target, and what may be said of its secrets.
+/// The connection to a target's cluster, with the vault that masks its secrets.
 #[derive(Debug)]
 pub struct Reach {
     access: Access,
     target: Label,
     vault: Arc<Vault>,
     cluster: OnceLock<Cluster>,
-    /// For objects that name none.
+    /// Default namespace for objects.
     namespace: Option<Label>,
 }
 
 impl Reach {
-    /// The way by `access` to the target of this name. Nothing is sent yet.
+    /// Prepares a connection to the named target. Nothing is sent yet.
     pub fn new(access: Access, target: Label, vault: Vault) -> Self {
         let (vault, cluster) = (Arc::new(vault), OnceLock::new());
         Self { access, target, vault, cluster, namespace: None }
     }
 
-    /// The same; objects that name no namespace are planned for this one, if their kind has one.
+    /// Sets the default namespace for namespaced objects.
     #[must_use]
     pub fn in_namespace(self, namespace: Option<Label>) -> Self {
         Self { namespace, ..self }
@@ -46,11 +46,10 @@ impl Reach {
         &self.vault
     }
 
-    /// The connection to the cluster of this target: made at the first call, and proven to be to the
-    /// cluster that is pinned.
+    /// Returns the client. The first call connects and verifies that this is the pinned cluster.
     ///
     /// # Errors
-    /// [`ObserveError`]; of the state, if it is another cluster or has another authority.
+    /// [`ObserveError`]. A different cluster or authority counts as a state conflict.
     pub fn cluster(&self, target: &KubernetesTarget) -> Result<&Cluster, ObserveError> {
         if let Some(cluster) = self.cluster.get() {
             return Ok(cluster);

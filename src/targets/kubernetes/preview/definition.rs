@@ -1,5 +1,4 @@
-//! Custom kinds that the plan itself defines: what an object of one may hold is read from that
-//! definition, as the cluster does not know it yet.
+//! Validates custom resources against CRDs in the same plan, which the cluster does not have yet.
 
 use serde_json::Value;
 
@@ -10,8 +9,8 @@ use crate::document::ids::Pointer;
 use crate::document::operation::Action;
 use crate::manifest::subset;
 
-/// Whether the plan changes what the kind of an object may hold: what the cluster refuses by the old
-/// definition may be right by the new one.
+/// Whether the plan changes the object's CRD, so that an object that the cluster rejects now may
+/// become valid.
 ///
 /// # Errors
 /// [`ObserveError`].
@@ -31,18 +30,18 @@ pub(super) async fn changes(observer: &Observer, subject: &Subject) -> Result<bo
     Ok(!versions.any(|live| live.get("name") == name && same(live)))
 }
 
-/// What an object holds that its definition does not allow, in words.
+/// Describes the first way in which an object violates its CRD.
 pub(super) fn mismatch(definition: &Definition, object: &Value) -> Option<String> {
     let schema = definition.version.pointer("/schema/openAPIV3Schema")?;
     let found = within(schema, object, &Pointer::default(), true);
     found.map(|(at, why)| format!("{at} {why}, by the definition that the plan applies"))
 }
 
-/// Members of every object that a schema need not name.
+/// Fields that every object has, even if its schema omits them.
 const OWN: [&str; 3] = ["apiVersion", "kind", "metadata"];
 
-/// The first place of a value that a schema does not allow, and why. Checks what people get wrong:
-/// names, types and choices; the rest is for the cluster.
+/// The first path that violates a schema, and why. Checks the common mistakes (field names, types
+/// and enums) and leaves the rest to the cluster.
 fn within(schema: &Value, value: &Value, at: &Pointer, whole: bool) -> Option<(Pointer, String)> {
     let yes = |name: &str| schema.get(name).and_then(Value::as_bool) == Some(true);
     if value.is_null() {
@@ -60,11 +59,11 @@ fn within(schema: &Value, value: &Value, at: &Pointer, whole: bool) -> Option<(P
         _ => true,
     };
     if !fits && !either {
-        return Some((at.clone(), format!("is no {kind}")));
+        return Some((at.clone(), format!("is not of type {kind}")));
     }
     let choices = schema.get("enum").and_then(Value::as_array);
     if choices.is_some_and(|choices| !choices.contains(value)) {
-        return Some((at.clone(), "is none of the values that it may have".to_owned()));
+        return Some((at.clone(), "is not an allowed value".to_owned()));
     }
     match value {
         Value::Array(items) => {

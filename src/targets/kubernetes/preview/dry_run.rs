@@ -1,5 +1,5 @@
-//! What the cluster makes of one operation. Every answer has its own outcome: a change as it would
-//! be, a reason why it cannot be, or an error of the operation; and none is taken for a yes.
+//! Previews one operation with server-side dry runs. Each response becomes a change, a reason why
+//! the change is blocked, or an operation error. Success is never assumed.
 
 use std::sync::Arc;
 
@@ -22,13 +22,13 @@ use crate::objects::observed::ObservedChange;
 use crate::target::TargetError as _;
 use crate::targets::kubernetes::client::{Call, Place};
 
-/// How often an object that changes meanwhile is read again.
+/// How many times a concurrently modified object is read again.
 const AGAIN: usize = 4;
 
-/// What one round gave.
+/// The result of one attempt.
 enum Round {
     Settled(Box<ObservedChange>),
-    /// The object is not as it was read.
+    /// The object changed after it was read.
     Moved,
 }
 
@@ -38,8 +38,8 @@ impl From<ObservedChange> for Round {
     }
 }
 
-/// Previews an operation on an object as it was read. An object that changes meanwhile is read
-/// again, and is found unstable in the end.
+/// Previews an operation on the object that was read. If the object changes concurrently, it is
+/// read again, and eventually reported as unstable.
 ///
 /// # Errors
 /// [`ObserveError`].
@@ -63,7 +63,7 @@ pub(super) async fn preview(
     Scene::of(observer, subject, place, live.as_ref())?.blocked(because)
 }
 
-/// An object that cannot be asked about yet: what is asked for is all that is known.
+/// Builds the change from the request alone, for an object that cannot have a dry run yet.
 ///
 /// # Errors
 /// [`ObserveError::Operation`].
@@ -88,7 +88,7 @@ pub(super) fn deferred(
     Ok(change(subject, Arc::default(), after, preview))
 }
 
-/// Holds an object to the definition that the plan applies.
+/// Validates an object against the CRD that the plan applies.
 ///
 /// # Errors
 /// [`ObserveError::Operation`].
@@ -139,10 +139,10 @@ async fn round(scene: &Scene<'_>) -> Result<Round, ObserveError> {
     }
 }
 
-/// Fields of others that an operation changes, each with its manager.
+/// Fields of other managers that an operation changes, each with its manager.
 type Taken = Vec<(String, String)>;
 
-/// What the cluster would make of the operation, and whose fields it takes for that.
+/// Sends the dry run, repeating it with force if there are conflicts. Also returns the conflicts.
 async fn evaluate(scene: &Scene<'_>) -> Result<(Result<Asked, ObserveError>, Taken), ObserveError> {
     match ask(scene, false).await {
         Ok(Asked::Conflict(fields)) => Ok((ask(scene, true).await, fields)),
@@ -151,8 +151,8 @@ async fn evaluate(scene: &Scene<'_>) -> Result<(Result<Asked, ObserveError>, Tak
     }
 }
 
-/// The change without what the manifest drops and only `kubectl` had applied, if there is such. The
-/// cluster may refuse the operation for just that: what the manifest drops is in its way.
+/// Previews the change without any fields that only `kubectl` applied and the manifest now omits.
+/// Also tried after a rejection, which those leftover fields may have caused.
 async fn without_dropped(
     scene: &Scene<'_>,
     answer: &Result<Asked, ObserveError>,
@@ -170,11 +170,11 @@ async fn without_dropped(
         Ok(Asked::Result { object, warnings }) => (object, warnings),
         Ok(Asked::Moved) => return Ok(Some(Round::Moved)),
         Err(error) if !error.is_of_an_operation() => return Err(error),
-        // A `test` that fails is no conflict to the server.
+        // The server does not report a failed `test` as a conflict.
         Err(_) if dry_run_result::moved(scene.observer, scene.place, Some(live)).await? => {
             return Ok(Some(Round::Moved));
         }
-        // What the manifest drops cannot go, and stays.
+        // The dropped fields cannot be removed, so they stay.
         Ok(_) | Err(_) => return Ok(None),
     };
     let change = scene.result(&object, None, taken, &warnings)?;
@@ -182,7 +182,7 @@ async fn without_dropped(
     Ok(handed.map(|_| change.into()))
 }
 
-/// Asks the cluster what it would make of the operation.
+/// Builds and sends the operation's dry run.
 async fn ask(scene: &Scene<'_>, force: bool) -> Result<Asked, ObserveError> {
     let vault = scene.observer.vault();
     let call = request::call(scene.action(), scene.place, scene.live, force, vault);
@@ -196,7 +196,7 @@ async fn asked(scene: &Scene<'_>, call: Result<Call, String>) -> Result<Asked, O
     dry_run_result::meaning(observer, subject, place, live, answer).await
 }
 
-/// What follows where there is no result.
+/// Handles a dry run that returned no object.
 fn refused(scene: &Scene<'_>, answer: Asked) -> Result<Round, ObserveError> {
     let change = match answer {
         Asked::Moved => return Ok(Round::Moved),
@@ -213,7 +213,7 @@ fn refused(scene: &Scene<'_>, answer: Asked) -> Result<Round, ObserveError> {
                 by: by.to_string(),
             })?
         }
-        // With force there are no conflicts, and what was evaluated once has no fixed fields.
+        // A forced request has no conflicts, and one that passed once changes no immutable fields.
         Asked::Result { .. } | Asked::Immutable(_) | Asked::Conflict(_) => {
             scene.blocked("unstable: two dry runs gave two answers")?
         }
@@ -221,7 +221,7 @@ fn refused(scene: &Scene<'_>, answer: Asked) -> Result<Round, ObserveError> {
     Ok(change.into())
 }
 
-/// Fields that cannot be changed: the object is recreated, where that is allowed.
+/// Handles a change to immutable fields by replacing the object, if that is allowed.
 async fn immutable(scene: &Scene<'_>, paths: &[Pointer]) -> Result<Round, ObserveError> {
     let paths = preview_builder::fixed(paths);
     let replaceable = matches!(scene.action(), Action::Apply(_));
@@ -249,7 +249,7 @@ async fn immutable(scene: &Scene<'_>, paths: &[Pointer]) -> Result<Round, Observ
         | Asked::Immutable(_)
         | Asked::Conflict(_)) => return refused(scene, other),
     }
-    // Whoever may delete and not create would be left with nothing.
+    // A user who may delete but not create would lose the object.
     permissions::check_creation(scene.observer, scene.place).await?;
     let preview = Preview {
         because: Because::Replacement,

@@ -1,4 +1,4 @@
-//! What the answer to a dry run means for the operation.
+//! Interprets the response to a dry run.
 
 use serde_json::Value;
 
@@ -12,34 +12,34 @@ use crate::document::ids::{Pointer, ResourceId};
 use crate::document::operation::{Action, Patch};
 use crate::targets::kubernetes::client::{Answer, Cause, Failure, Managed, Place, Reason, Refused};
 
-/// What the cluster says to a dry run.
+/// The outcome of a dry run.
 #[derive(Debug)]
 pub(super) enum Asked {
-    /// What would be, and what it warns of (not filtered yet).
+    /// The server accepted the request.
     Result {
-        /// The object, or of a deletion whatever the cluster says.
+        /// The resulting object, or the response body for a deletion.
         object: Value,
-        /// As they came.
+        /// The server's warnings, not redacted yet.
         warnings: Vec<String>,
     },
-    /// The object is not as it was read.
+    /// The object changed after it was read.
     Moved,
-    /// Fields belong to others: field as the server spells it, and manager.
+    /// Other managers own fields: pairs of field, in the server's notation, and manager.
     Conflict(Vec<(String, String)>),
     /// Fields that cannot be changed.
     Immutable(Vec<Pointer>),
     /// It would be refused.
     Blocked(String),
-    /// It cannot be said.
+    /// The cluster cannot preview it.
     Unpreviewable(String),
-    /// It would be refused by a definition that the plan changes.
+    /// It is invalid under the current CRD, which the plan changes.
     Redefined(ResourceId),
 }
 
-/// The meaning of an answer.
+/// Interprets a response.
 ///
 /// # Errors
-/// An error of the operation where its request is at fault, else the failure itself.
+/// An operation error if the request is to blame, otherwise the failure itself.
 pub(super) async fn meaning(
     observer: &Observer,
     subject: &Subject,
@@ -77,8 +77,8 @@ pub(super) async fn meaning(
             let operation = subject.operation.id.clone();
             Err(ObserveError::Forbidden { operation, request: format!("{verb} {what}") })
         }
-        // A `test` of a JSON patch that fails is no conflict to the server: whether it was the one of
-        // the version is seen by looking.
+        // The server does not report a failed JSON Patch `test` as a conflict. Read the object to
+        // see whether the version test failed.
         Reason::Invalid | Reason::Malformed | Reason::Other
             if is_json_patch(&subject.operation.action) && moved(observer, place, live).await? =>
         {
@@ -91,7 +91,7 @@ pub(super) async fn meaning(
             Ok(Asked::Redefined(definition.id.clone()))
         }
         Reason::Invalid | Reason::Malformed => {
-            // What the server calls a field that is not there and must be.
+            // The server's wording for a missing required field.
             let lacks = live.is_some() && said.contains("Required value");
             let action = &subject.operation.action;
             let advice = if lacks { lacking(action).to_owned() } else { String::new() };
@@ -109,14 +109,14 @@ pub(super) async fn meaning(
     }
 }
 
-/// Why an object that was whole may lack something after an operation, and what to do.
+/// Explains how an operation can remove a required field, and how to avoid that.
 fn lacking(action: &Action) -> &'static str {
     match action {
         Action::Apply(_) => {
             " (what an earlier apply set and this one leaves out is removed: give the whole object, or change parts of it by `patch`)"
         }
         Action::Patch(body) if matches!(body.patch, Patch::Merge(_)) => {
-            " (a merge patch puts its list in the place of the whole list: give every item whole, or change one by `operations`)"
+            " (a merge patch replaces the whole list: give every item in full, or change one with `operations`)"
         }
         Action::Patch(_)
         | Action::Delete(_)
@@ -126,8 +126,8 @@ fn lacking(action: &Action) -> &'static str {
     }
 }
 
-/// What to do where a default of the old choice is in the way of the new one (`rollingUpdate` of a
-/// strategy that is `Recreate` now): an apply takes nothing away that nobody applied.
+/// A hint for an old default that conflicts with a new setting, such as `rollingUpdate` after a
+/// switch to `Recreate`. Server-side apply only removes fields that were applied.
 fn left_over(action: &Action, live: &Value, causes: &[Cause]) -> Option<String> {
     let Action::Apply(body) = action else { return None };
     let unasked = |cause: &Cause| {
@@ -140,11 +140,11 @@ fn left_over(action: &Action, live: &Value, causes: &[Cause]) -> Option<String> 
     let mut names: Vec<String> = field.segments().collect();
     let last = names.pop()?;
     let (parent, _) = field.as_str().rsplit_once('/')?;
-    // An item of a list cannot be changed alone by a merge patch.
+    // A merge patch cannot change a single list item.
     let in_list = names.iter().any(|name| name.bytes().all(|digit| digit.is_ascii_digit()));
     let Some(Value::Object(asked)) = body.pointer(parent).filter(|_| !in_list) else {
         return Some(format!(
-            " ({field} stands there by default, and an `apply` leaves it: remove it by a `patch`)"
+            " ({field} was set by default, and an `apply` does not remove it: remove it by a `patch`)"
         ));
     };
     let mut merge = asked.clone();
@@ -153,7 +153,7 @@ fn left_over(action: &Action, live: &Value, causes: &[Cause]) -> Option<String> 
         Value::Object([(name, inner)].into_iter().collect())
     });
     Some(format!(
-        " ({field} stands there by default, and an `apply` leaves it: use `patch` with `merge: {merge}`)"
+        " ({field} was set by default, and an `apply` does not remove it: use `patch` with `merge: {merge}`)"
     ))
 }
 
@@ -168,7 +168,7 @@ fn is_json_patch(action: &Action) -> bool {
     }
 }
 
-/// Whether the object is another one now, or in another state.
+/// Whether the object's uid or version has changed since it was read.
 pub(super) async fn moved(
     observer: &Observer,
     place: &Place,

@@ -1,5 +1,5 @@
-//! Why a cluster could not be observed. No error carries a body, and every text of the server has
-//! gone through the filter of secret values.
+//! Errors from observing a cluster. None contains a request body, and secret values are redacted
+//! from all server messages.
 
 use thiserror::Error;
 
@@ -13,20 +13,19 @@ use crate::targets::kubernetes::client::{ConnectError, Failure, Permission};
 /// Why a cluster could not be observed.
 #[derive(Debug, Error)]
 pub enum ObserveError {
-    /// There is no connection.
+    /// Connecting failed.
     #[error("there is no connection to the cluster")]
     Connect(#[source] Box<ConnectError>),
-    /// The context leads to another cluster than the one that is pinned.
+    /// The context does not point to the pinned cluster.
     #[error(transparent)]
     OtherCluster(Box<OtherCluster>),
-    /// The cluster gave no answer, or one that this has no use for.
+    /// The cluster gave no usable response.
     #[error("the cluster cannot be observed")]
     Failure(#[source] Box<Failure>),
-    /// The caller may not do what a plan needs.
+    /// The caller lacks permissions that the plan needs.
     #[error(transparent)]
     Rights(Box<Rights>),
-    /// A request was refused for a permission that the cluster had said to be there, or was not
-    /// asked about.
+    /// A request was forbidden although the access review allowed it or did not cover it.
     #[error("operation {operation}: {request} is forbidden to the user of this context")]
     Forbidden {
         /// The operation.
@@ -34,17 +33,17 @@ pub enum ObserveError {
         /// Verb and object.
         request: String,
     },
-    /// A dry run that was none.
+    /// The server stored a dry run.
     #[error(
         "operation {operation}: {object} was changed, although the cluster was asked for a dry run; look at it, and take its group out of `aggregated` of the target"
     )]
     Meant {
         /// The operation.
         operation: Label,
-        /// The object, for people.
+        /// The object's display name.
         object: String,
     },
-    /// An operation that cannot be carried out on what is there.
+    /// An operation is not possible in the cluster's current state.
     #[error("operation {operation}: {message}")]
     Operation {
         /// The operation.
@@ -65,15 +64,15 @@ pub enum ObserveError {
         /// The target.
         target: Label,
     },
-    /// Several operations, each for a reason of its own.
+    /// Errors in several operations.
     #[error("{} operations cannot be carried out", .0.len())]
     Several(Vec<ObserveError>),
-    /// The thread of the connection broke off, which no input of this program causes.
+    /// A task on the connection's thread panicked. No input should cause this.
     #[error("observing the cluster was broken off by a fault of this program")]
     BrokenOff,
 }
 
-/// Two clusters that should be one.
+/// The connected cluster is not the pinned one.
 #[derive(Debug, Error)]
 #[error("context {context:?} is cluster {found}, and target {target} is pinned to {pinned}")]
 pub struct OtherCluster {
@@ -96,11 +95,11 @@ pub struct OtherCluster {
 pub struct Rights {
     /// The context.
     pub context: String,
-    /// What is lacking, sorted.
+    /// The missing permissions, sorted.
     pub lacking: Vec<Permission>,
 }
 
-/// Permissions that are named in a message; the rest is counted.
+/// How many permissions a message lists; the rest are counted.
 const SHOWN: usize = 5;
 
 fn list(lacking: &[Permission]) -> String {
@@ -125,7 +124,7 @@ fn permission(one: &Permission) -> String {
     words
 }
 
-/// `deployments.apps`, and `pods` of the core group.
+/// `deployments.apps`, or just `pods` for the core group.
 pub(super) fn plural(plural: &str, group: &str) -> String {
     if group.is_empty() { plural.to_owned() } else { format!("{plural}.{group}") }
 }
@@ -154,7 +153,7 @@ impl TargetError for ObserveError {
     fn hint(&self) -> &'static str {
         match self {
             Self::OtherCluster(_) => {
-                "let the context of countersign.toml name the cluster that is pinned, or pin the \
+                "point the context in countersign.toml at the pinned cluster, or pin the \
                  other one with `countersign init --context`"
             }
             Self::Rights(_) | Self::Forbidden { .. } => {

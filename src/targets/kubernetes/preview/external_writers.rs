@@ -1,5 +1,5 @@
-//! What an object does not say of itself and other objects do: that an autoscaler is there for it, and
-//! that another API server answers for its kind.
+//! Finds what only other objects reveal about an object: whether an autoscaler targets it, and
+//! whether an aggregated API server serves its kind.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,18 +14,18 @@ use crate::document::ids::IdParts;
 use crate::manifest::object::words;
 use crate::targets::kubernetes::client::{Kind, Kinds, Packed, Permission, Place, Reason};
 
-/// See the module.
+/// The autoscaler and aggregated API server that affect an object, if any.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ExternalWriters {
     /// Whether an autoscaler may write its replicas at any time.
     pub(super) scaled: bool,
-    /// That autoscaler, in words.
+    /// A description of that autoscaler.
     pub(super) scaler: Option<String>,
-    /// Why no dry run can be asked for, in words.
+    /// Why a dry run is unsafe, if it is.
     pub(super) elsewhere: Option<String>,
 }
 
-/// Groups that an API server of Kubernetes 1.36 answers for itself, besides those of definitions.
+/// The groups that the Kubernetes 1.36 API server serves itself, apart from those of CRDs.
 const OWN: [&str; 23] = [
     "",
     "admissionregistration.k8s.io",
@@ -52,10 +52,10 @@ const OWN: [&str; 23] = [
     "storagemigration.k8s.io",
 ];
 
-/// Finds out what stands aside of the subjects; `live` has those that are there.
+/// Fills in the external writers of each operation. `live` has the objects that exist.
 ///
 /// # Errors
-/// [`ObserveError`]; also where it cannot be seen who answers for a kind.
+/// [`ObserveError`], including when the server of a kind cannot be determined.
 pub(super) async fn look(
     observer: &Observer,
     kinds: &Kinds,
@@ -66,8 +66,8 @@ pub(super) async fn look(
     scaled(observer, kinds, subjects, live).await
 }
 
-/// A server that is not Kubernetes' own may take a dry run for the real thing, and that would be seen
-/// only afterwards: it is asked for none, unless the target's configuration vouches for it.
+/// An aggregated API server may store a dry run, which would only be noticed afterwards. It gets no
+/// dry runs unless the target's configuration vouches for it.
 async fn elsewhere(
     observer: &Observer,
     kinds: &Kinds,
@@ -126,8 +126,8 @@ async fn elsewhere(
     Ok(())
 }
 
-/// Whoever scales an object first, that is not written in it before: the autoscalers are asked. Who
-/// may not list them is not told of any.
+/// Lists autoscalers, because an object shows no sign of one until it is first scaled. Finds none
+/// if the user may not list them.
 async fn scaled(
     observer: &Observer,
     kinds: &Kinds,

@@ -1,5 +1,5 @@
-//! Places in an object that stay the same when the items of a list move: an item that has a name is
-//! told by it, any other by its index.
+//! Field paths that survive list reordering. A list item is identified by its name if it has one,
+//! otherwise by its index.
 
 use serde_json::Value;
 
@@ -15,7 +15,7 @@ pub(super) enum Step {
     Named(String),
 }
 
-/// A place in an object, from the outside in.
+/// A path from the root of an object.
 pub(super) type Steps = Vec<Step>;
 
 /// The name of a list item.
@@ -36,7 +36,7 @@ fn inner<'v>(value: &'v Value, step: &Step) -> Option<&'v Value> {
     }
 }
 
-/// The steps that a pointer takes in an object. What the object lacks is told by index.
+/// Converts a pointer into `object` to a field path. Missing items keep their index.
 pub(super) fn steps(pointer: &Pointer, object: &Value) -> Steps {
     let mut at = Some(object);
     let mut steps = Vec::new();
@@ -50,7 +50,7 @@ pub(super) fn steps(pointer: &Pointer, object: &Value) -> Steps {
     steps
 }
 
-/// Where the steps lead in an object; `None` if it has nothing there.
+/// Converts a field path to a pointer into `object`; `None` if the field is missing.
 pub(super) fn pointer(steps: &[Step], object: &Value) -> Option<Pointer> {
     let mut at = object;
     let mut pointer = Pointer::default();
@@ -68,8 +68,8 @@ pub(super) fn pointer(steps: &[Step], object: &Value) -> Option<Pointer> {
     Some(pointer)
 }
 
-/// Whether an operation sets a place, something in it, or all around it. `live` is what the indexes
-/// of a JSON patch count in.
+/// Whether an operation sets a field, one of its children or one of its parents. JSON Patch indexes
+/// are resolved against `live`.
 pub(super) fn sets(action: &Action, place: &[Step], live: &Value) -> bool {
     match action {
         Action::Apply(body) => holds(body, place, false),
@@ -83,12 +83,12 @@ pub(super) fn sets(action: &Action, place: &[Step], live: &Value) -> bool {
     }
 }
 
-/// Whether one of two paths leads through the other.
+/// Whether one path is a prefix of the other.
 fn related(a: &[Step], b: &[Step]) -> bool {
     a.starts_with(b) || b.starts_with(a)
 }
 
-/// The places that a JSON patch writes.
+/// The paths that a JSON Patch writes.
 fn touched(operations: &Value) -> impl Iterator<Item = Pointer> + '_ {
     let all = operations.as_array().into_iter().flatten();
     let writing = all.filter(|one| one.get("op").and_then(Value::as_str) != Some("test"));
@@ -99,7 +99,7 @@ fn touched(operations: &Value) -> impl Iterator<Item = Pointer> + '_ {
     })
 }
 
-/// Whether a body says something at a place; `whole` if its lists replace those of the object.
+/// Whether a body sets a field. With `whole`, its lists replace those of the object.
 fn holds(body: &Value, place: &[Step], whole: bool) -> bool {
     let mut at = body;
     for step in place {
@@ -115,14 +115,14 @@ fn holds(body: &Value, place: &[Step], whole: bool) -> bool {
     true
 }
 
-/// Takes what stands at a pointer out of an object, with the maps that are empty then. An item of a
-/// list leaves null in its place, so that the others keep theirs.
+/// Removes the value at a pointer, and any maps that this leaves empty. A list item becomes null,
+/// so that the others keep their indexes.
 pub fn remove(object: &mut Value, pointer: &Pointer) {
     let segments: Vec<String> = pointer.segments().collect();
     remove_at(object, &segments);
 }
 
-/// Whether `value` was emptied by it.
+/// Returns whether the removal left `value` empty.
 fn remove_at(value: &mut Value, segments: &[String]) -> bool {
     let Some((first, rest)) = segments.split_first() else { return false };
     match value {

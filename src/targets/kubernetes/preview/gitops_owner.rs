@@ -1,5 +1,4 @@
-//! Objects that Argo CD or Flux brings to the cluster from somewhere else: what is changed here would
-//! be undone from there, or fight with it.
+//! Detects objects that Argo CD or Flux manages. They would revert or fight a direct change.
 
 use std::fmt;
 
@@ -7,11 +6,11 @@ use serde_json::Value;
 
 use crate::document::operation::{Consent, Operation};
 
-/// Who keeps an object as it is written elsewhere.
+/// The GitOps tool that manages an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Keeper {
     product: &'static str,
-    /// What says so.
+    /// How it was detected.
     by: String,
 }
 
@@ -24,7 +23,7 @@ impl fmt::Display for Keeper {
 const ARGO: &str = "Argo CD";
 const FLUX: &str = "Flux";
 
-/// Field managers, as their controllers call themselves.
+/// The field manager names of their controllers.
 const MANAGERS: [(&str, &str); 4] = [
     ("argocd-controller", ARGO),
     ("argocd-application-controller", ARGO),
@@ -32,7 +31,7 @@ const MANAGERS: [(&str, &str); 4] = [
     ("helm-controller", FLUX),
 ];
 
-/// Labels and annotations by which they find their objects again.
+/// The labels and annotations with which they track their objects.
 const MARKS: [(&str, &str, &str); 4] = [
     ("annotations", "argocd.argoproj.io/tracking-id", ARGO),
     ("labels", "argocd.argoproj.io/instance", ARGO),
@@ -40,13 +39,13 @@ const MARKS: [(&str, &str, &str); 4] = [
     ("labels", "helm.toolkit.fluxcd.io/name", FLUX),
 ];
 
-/// Why an operation may not touch an object that one of them keeps, in words.
+/// The reason for blocking an unforced operation on a GitOps-managed object.
 pub fn kept(operation: &Operation, live: &Value) -> Option<String> {
     let keeper = keeper(live).filter(|_| operation.force == Consent::Refused)?;
     Some(format!("the object is kept by {keeper}; the operation lacks `force: allowed`"))
 }
 
-/// Who keeps this object, if one of them does.
+/// The GitOps tool that manages this object, if any.
 fn keeper(live: &Value) -> Option<Keeper> {
     let metadata = live.get("metadata")?;
     let marked = MARKS.iter().find_map(|(member, name, product)| {

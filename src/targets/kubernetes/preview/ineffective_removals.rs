@@ -1,5 +1,5 @@
-//! Fields that an operation no longer owns and that stay all the same, because somebody else holds
-//! them: a removal that has no effect.
+//! Finds removals that have no effect: fields that an operation gives up, but that remain because
+//! another manager owns them too.
 
 use std::collections::BTreeSet;
 
@@ -11,10 +11,10 @@ use crate::document::ids::Pointer;
 use crate::document::operation::Action;
 use crate::targets::kubernetes::client::{FIELD_MANAGER, Managed, ManagedEntry};
 
-/// Places in the previewed object that were ours and are not, with the same value as before, and
-/// held by another manager. Sorted.
+/// The sorted paths that we no longer own in the previewed object, but that keep their value
+/// because another manager owns them.
 pub(super) fn without_effect(live: &Value, previewed: &Value, lens: &Lens) -> Vec<Pointer> {
-    // The same fields are owned as before: nothing was removed. Told without resolving them.
+    // Fast path: if we own the same fields as before, nothing was removed.
     let (was, is) = (raw(live), raw(previewed));
     if was.is_none() || was == is {
         return Vec::new();
@@ -24,7 +24,7 @@ pub(super) fn without_effect(live: &Value, previewed: &Value, lens: &Lens) -> Ve
     let held = steps_of(&after, previewed, |entry| !is_ours(entry));
     let mut found = BTreeSet::new();
     for steps in steps_of(&before, live, is_ours) {
-        // A map that is owned empty holds nothing of what others put into it.
+        // Owning an empty map does not include the entries that others add to it.
         let kept = owned.iter().any(|own| own.starts_with(&steps));
         let taken = held.iter().any(|other| other.starts_with(&steps));
         let Some(place) = field_path::pointer(&steps, previewed).filter(|_| !kept && taken) else {
@@ -40,7 +40,7 @@ pub(super) fn without_effect(live: &Value, previewed: &Value, lens: &Lens) -> Ve
     found.into_iter().collect()
 }
 
-/// Places that only this tool had asked for, and that an operation does not name any more.
+/// The fields that only we own and that the operation no longer sets.
 pub(super) fn given_up(action: &Action, live: &Value) -> Vec<Pointer> {
     let managed = Managed::of(live);
     let held = steps_of(&managed, live, |entry| !is_ours(entry));
@@ -64,7 +64,7 @@ fn steps_of(
     entries.flat_map(|entry| &entry.fields).map(|field| field_path::steps(field, object)).collect()
 }
 
-/// What we own by applying, as it is written.
+/// The raw `fieldsV1` of our `Apply` entry.
 fn raw(object: &Value) -> Option<&Value> {
     let text = |entry: &Value, member: &str| {
         entry.get(member).and_then(Value::as_str).unwrap_or_default().to_owned()

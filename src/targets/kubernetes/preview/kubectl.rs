@@ -1,9 +1,9 @@
-//! Objects that `kubectl apply` made. What a manifest drops goes from them, too, as it does with
-//! `kubectl apply --server-side`, and what it says otherwise is taken over.
+//! Adopts objects created by `kubectl apply`. As with `kubectl apply --server-side`, fields that
+//! the manifest drops are removed, and fields that it changes are taken over.
 //!
-//! The API server removes only what the manager that applies owns. So such fields are handed over from
-//! `kubectl` to us by a request of their own, which changes nothing else of the object; and a dry run of
-//! the whole result shows what follows from that. Compare k8s.io/client-go/util/csaupgrade.
+//! The API server only removes fields that the applying manager owns, so a separate request first
+//! transfers them from `kubectl` to us and changes nothing else. A dry run of the full result
+//! previews the effect. Compare k8s.io/client-go/util/csaupgrade.
 
 use std::collections::BTreeSet;
 
@@ -17,12 +17,12 @@ use crate::targets::kubernetes::preview::field_path;
 use crate::targets::kubernetes::preview::field_path::Steps;
 use crate::targets::kubernetes::preview::local_preview;
 
-/// Where client-side apply writes down what it applied, as `managedFields` spells it.
+/// The last-applied annotation of client-side apply, as a pointer into a `managedFields` entry.
 const LAST_APPLIED: &str =
     "/fieldsV1/f:metadata/f:annotations/f:kubectl.kubernetes.io~1last-applied-configuration";
 
-/// Whether an entry of `managedFields` is that of `kubectl apply`, client-side under whatever name, or
-/// server-side.
+/// Whether a `managedFields` entry is from `kubectl apply`, either client-side (under any manager
+/// name) or server-side.
 fn is_applied(entry: &Value) -> bool {
     let text = |member: &str| entry.get(member).and_then(Value::as_str).unwrap_or_default();
     text("subresource").is_empty()
@@ -38,7 +38,7 @@ fn entries(live: &Value) -> &[Value] {
     entries.map_or(&[], Vec::as_slice)
 }
 
-/// The places that `kubectl` had applied, that nobody else holds, and that an operation names no more.
+/// The fields that only `kubectl apply` owns and that the operation does not set.
 fn dropped(action: &Action, live: &Value) -> Vec<Steps> {
     if !matches!(action, Action::Apply(_)) || !entries(live).iter().any(is_applied) {
         return Vec::new();
@@ -59,9 +59,9 @@ fn dropped(action: &Action, live: &Value) -> Vec<Steps> {
     theirs.into_iter().filter(is_dropped).collect()
 }
 
-/// What an operation makes of an object once the fields of `kubectl` are ours, before the API server has
-/// filled in defaults: as JSON patch operations. `result` is what it makes of it now; `None`: the
-/// server refuses it. `None` if it comes to the same.
+/// The JSON Patch that gives the operation's result once we own `kubectl`'s fields, before server
+/// defaulting. `result` is the result without that handover, or `None` if the server rejects it.
+/// Returns `None` if the handover makes no difference.
 pub(super) fn without_dropped(
     action: &Action,
     live: &Value,
@@ -83,7 +83,7 @@ pub(super) fn without_dropped(
     (result.is_none() || desired != before).then(|| operations(live, &desired))
 }
 
-/// Members of `metadata` that people write.
+/// The user-editable fields of `metadata`.
 const METADATA: [&str; 4] = ["annotations", "finalizers", "labels", "ownerReferences"];
 
 fn operations(live: &Value, desired: &Value) -> Vec<Value> {
@@ -116,9 +116,9 @@ fn operations(live: &Value, desired: &Value) -> Vec<Value> {
     found
 }
 
-/// The `managedFields` of an object with those fields of `kubectl` as ours that a change takes away, or
-/// gives back to their defaults; `None` if there are none. `before` and `after` are both sides of the
-/// change, as a plan has them: what it does not show stays with whoever has it.
+/// Returns `managedFields` with those of `kubectl`'s fields transferred to us that the change
+/// removes or resets to defaults; `None` if there are none. `before` and `after` come from the
+/// plan, so fields that it does not show keep their owner.
 pub fn handover(action: &Action, live: &Value, before: &Value, after: &Value) -> Option<Value> {
     let at = |steps: &Steps, object: &Value| {
         let place = field_path::pointer(steps, object)?;
@@ -155,7 +155,7 @@ fn handed_over(live: &Value, which: &dyn Fn(&Pointer) -> bool) -> Value {
     };
     let version = text(&own, "apiVersion");
     for entry in &mut entries {
-        // Another version of the kind may name fields otherwise.
+        // Another version of the kind may name its fields differently.
         if !is_applied(entry) || text(entry, "apiVersion") != version {
             continue;
         }

@@ -1,4 +1,4 @@
-//! Objects as they are: a few by their names, many by one list.
+//! Reads live objects: individually if there are few, otherwise with one list.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ enum Read {
     List(Kind, String, Arc<BTreeMap<String, Place>>),
 }
 
-/// The objects at these places, as far as they are there.
+/// Reads the given objects. Those that do not exist are left out.
 ///
 /// # Errors
 /// The first read that failed.
@@ -36,7 +36,7 @@ pub(super) async fn read(
             reads.push(Read::One(place.clone()));
         }
     }
-    // Lists take longest: they begin first.
+    // Start the lists first, since they take longest.
     let lists = listed
         .into_iter()
         .map(|((kind, namespace), wanted)| Read::List(kind, namespace, Arc::new(wanted)));
@@ -62,7 +62,7 @@ pub(super) async fn read(
     Ok(objects)
 }
 
-/// What one read gives. Of a list nothing is kept but what was asked for.
+/// Performs one read. From a list, only the requested objects are kept.
 async fn look(cluster: &Cluster, read: &Read) -> Result<Vec<(Place, Packed)>, Failure> {
     Ok(match read {
         Read::One(place) => {

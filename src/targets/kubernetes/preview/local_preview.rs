@@ -1,6 +1,6 @@
-//! What is asked for where the cluster gives no result: the object as it is, with what the operation
-//! says, and without what only this tool had asked for before. So what the cluster had filled in does
-//! not look like a removal.
+//! Computes a result locally when the cluster gives none: the live object plus the operation, minus
+//! the fields that we alone owned and no longer set. This keeps server defaults from looking like
+//! removals.
 
 use serde_json::Value;
 
@@ -11,7 +11,7 @@ use crate::document::operation::{Action, Patch};
 use crate::manifest::subset;
 use crate::targets::directory::model::{Budget, result_of};
 
-/// The object that would come of an operation, as far as that can be said here; null for a deletion.
+/// The best local estimate of an operation's result; null for a deletion.
 pub(super) fn as_asked(action: &Action, live: Option<&Value>, lens: &Lens) -> Value {
     let after = match (action, live) {
         (Action::Apply(body), None) => return body.clone(),
@@ -36,7 +36,7 @@ pub(super) fn as_asked(action: &Action, live: Option<&Value>, lens: &Lens) -> Va
     lens.look(&after)
 }
 
-/// An object with the body of an `apply` laid over it; `None` for any other operation.
+/// Merges the body of an `apply` into the live object; `None` for any other operation.
 pub(super) fn applied(action: &Action, live: &Value) -> Option<Value> {
     let Action::Apply(body) = action else { return None };
     let mut after = live.clone();
@@ -48,7 +48,7 @@ pub(super) fn applied(action: &Action, live: &Value) -> Option<Value> {
     Some(after)
 }
 
-/// Lists without the places of items that were taken out.
+/// Removes the null placeholders that removed items leave in lists.
 pub(super) fn close(value: &mut Value) {
     match value {
         Value::Object(members) => members.values_mut().for_each(close),
@@ -60,8 +60,8 @@ pub(super) fn close(value: &mut Value) {
     }
 }
 
-/// Lays a body over what is there: maps by their members, lists by the names of their items, or one
-/// by one where they are as long as each other.
+/// Merges a body into a value: maps by key, and lists by item name or, if they have the same
+/// length, by index.
 fn lay(body: &Value, over: &mut Value) {
     let named = |items: &[Value]| items.iter().all(|item| field_path::name(item).is_some());
     let maps = |items: &[Value]| items.iter().all(Value::is_object);

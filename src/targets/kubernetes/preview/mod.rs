@@ -1,8 +1,7 @@
-//! Reads the objects of a proposal from a cluster and lets the cluster preview the operations.
-//! Nothing is ever changed there.
+//! Reads a proposal's objects from a cluster and previews its operations there. Never writes.
 //!
-//! The same proposal on the same state gives the same observation: both sides of a change are seen
-//! through one [`Lens`], and what the cluster makes up anew each time is named and left out.
+//! The same proposal and state always give the same observation: both sides of a change go through
+//! one [`Normalizer`], and server-generated fields are listed instead of included.
 
 mod dry_run_result;
 mod external_writers;
@@ -77,7 +76,7 @@ pub fn observe(
     if let Some(namespace) = reach.namespace() {
         resolve::place_in(&mut proposal.operations, namespace, &observer)?;
     }
-    // Shared while the cluster is asked, and not copied: they hold whole objects.
+    // Operations contain whole objects, so share them instead of copying.
     let operations: Vec<Arc<Operation>> =
         std::mem::take(&mut proposal.operations).into_iter().map(Arc::new).collect();
     let shared = operations.clone();
@@ -107,12 +106,11 @@ pub fn observe(
     })
 }
 
-/// What stands around the changes, as far as it is wanted, without the objects in `known`. A list that
-/// is refused or fails is unresolved, which is not the same as empty; a kind that the cluster does not
-/// serve has no objects.
+/// Lists the `wanted` related objects, except those in `known`. A list that fails or is forbidden
+/// is reported as unresolved, not as empty. A kind that the cluster does not serve has no objects.
 ///
 /// # Errors
-/// [`ObserveError`] where the cluster cannot be reached.
+/// [`ObserveError`] if the cluster is unreachable.
 pub fn surroundings(
     wanted: &BTreeSet<ResourceList>,
     known: &Arc<BTreeSet<ResourceId>>,
@@ -129,8 +127,8 @@ pub fn surroundings(
     around.ok_or(ObserveError::BrokenOff)?
 }
 
-/// The change of every operation, and the uid of each namespace in which one lies (empty: made by
-/// the plan).
+/// Returns each operation's change, and the uid of each namespace involved (empty if the plan
+/// creates it).
 async fn all(
     observer: &Observer,
     operations: &[Arc<Operation>],
@@ -157,7 +155,7 @@ async fn all(
             (subject, object)
         })
         .collect();
-    // Before anything is asked: what an answer looks like must not hang on which comes first.
+    // Learn all secret values first, so that redaction does not depend on response order.
     for (subject, object) in work.iter().filter(|(subject, _)| subject.resource.is_secret()) {
         if let Some(object) = object {
             observer.vault().learn(&subject.resource, &object.open());
@@ -184,7 +182,7 @@ async fn all(
     Ok((settled(results)?, namespaces))
 }
 
-/// All changes, or what is wrong with the operations; what is wrong with the cluster goes before.
+/// Returns all changes, or all operation errors. A cluster error takes precedence.
 fn settled(
     results: Vec<Result<ObservedChange, ObserveError>>,
 ) -> Result<Vec<ObservedChange>, ObserveError> {
@@ -199,7 +197,7 @@ fn settled(
     all_or(wrong, changes, ObserveError::Several)
 }
 
-/// The namespaces in which the subjects lie.
+/// The namespaces of the operations' objects.
 fn namespaces_of(kinds: &Kinds, subjects: &[Subject]) -> Vec<Place> {
     let names: BTreeSet<&String> =
         subjects.iter().map(|subject| &subject.resource.namespace).collect();
@@ -214,7 +212,7 @@ fn uid(object: &Value) -> String {
     uid.unwrap_or_default().to_owned()
 }
 
-/// The subjects, those deferred whose namespace the plan makes first; and the uid of each namespace.
+/// Defers operations whose namespace the plan creates. Also returns each namespace's uid.
 fn in_namespaces(
     subjects: Vec<Subject>,
     uids: &BTreeMap<&str, String>,

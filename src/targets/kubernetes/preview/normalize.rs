@@ -1,6 +1,5 @@
-//! What of an object counts: everything that somebody asked for or that has an effect, and nothing
-//! that the server keeps its books with. Both sides of a change are seen through the same lens, so
-//! that the same state always looks the same.
+//! Reduces an object to the fields that were requested or have an effect, dropping the server's
+//! bookkeeping. Both sides of a change use the same normalizer, so equal states look equal.
 
 use serde_json::Value;
 
@@ -12,7 +11,7 @@ use crate::document::operation::{Action, ResourceRef};
 use crate::manifest::bookkeeping::{METADATA, is_annotation};
 use crate::targets::kubernetes::client::{Managed, Packed};
 
-/// An object without what the server keeps its books with.
+/// Returns an object without the server's bookkeeping fields.
 pub fn normalised(object: &Value) -> Value {
     let Value::Object(members) = object else { return object.clone() };
     let kept = members.iter().filter(|(member, _)| *member != "status");
@@ -46,11 +45,11 @@ fn metadata(metadata: &Value) -> Value {
     Value::Object(kept)
 }
 
-/// What an autoscaler writes.
+/// The field that an autoscaler writes.
 pub const REPLICAS: &str = "/spec/replicas";
 
-/// Kinds with a subresource `scale` over `/spec/replicas`. Of a custom kind, the target's `ignore`
-/// says it.
+/// Kinds whose `scale` subresource writes `/spec/replicas`. For custom kinds, use the target's
+/// `ignore` setting.
 const SCALED: [(&str, &str); 4] = [
     ("", "ReplicationController"),
     ("apps", "Deployment"),
@@ -58,8 +57,8 @@ const SCALED: [(&str, &str); 4] = [
     ("apps", "StatefulSet"),
 ];
 
-/// How the objects of one operation are looked at: normalised, without what the target's `ignore`
-/// names, and without what others keep writing through a subresource and the operation does not set.
+/// Normalizes objects for one operation. Drops bookkeeping, the target's `ignore` fields, and
+/// fields that others write through a subresource and that the operation does not set.
 #[derive(Clone, Debug, Default)]
 pub struct Lens {
     ignore: Vec<Pointer>,
@@ -67,7 +66,7 @@ pub struct Lens {
 }
 
 impl Lens {
-    /// The lens for an operation on an object as it is (`None`: absent).
+    /// The normalizer for an operation and its live object (`None` if absent).
     pub fn of(target: &KubernetesTarget, action: &Action, live: Option<&Value>) -> Self {
         let resource = action.resource();
         let ignore = resource.map(|resource| ignored(target, &resource)).unwrap_or_default();
@@ -75,8 +74,8 @@ impl Lens {
         Self { ignore, left }
     }
 
-    /// The same lens with the replicas, or without them. Whether they are left to an autoscaler is
-    /// not for the object alone to say: it says so only once it has been scaled.
+    /// Includes or excludes the replica count. The caller decides, because an object only reveals
+    /// its autoscaler once it has been scaled.
     #[must_use]
     pub fn with_replicas(mut self, seen: bool, action: &Action, live: &Value) -> Self {
         if let Some(steps) = replicas(action, live) {
@@ -97,10 +96,10 @@ impl Lens {
             && field_path::sets(action, &steps, &Value::Null)
     }
 
-    /// Whether the replicas of an object are outside the plan if an autoscaler is there for it: the
-    /// operation neither sets them nor gives them up.
+    /// Whether the replica count can be left to an autoscaler, because the operation neither sets
+    /// nor releases it.
     pub(super) fn may_leave_replicas(action: &Action, live: &Packed) -> bool {
-        // Most say how many they want, and need no second look.
+        // Most bodies set the count, which saves parsing the live object.
         if matches!(action, Action::Apply(body) if body.pointer(REPLICAS).is_some()) {
             return false;
         }
@@ -118,7 +117,7 @@ impl Lens {
         replicas(action, live).is_some() && !gives_up()
     }
 
-    /// What of an object counts.
+    /// Returns the normalized object.
     pub fn look(&self, object: &Value) -> Value {
         let mut seen = normalised(object);
         for pointer in &self.ignore {
@@ -132,7 +131,7 @@ impl Lens {
         seen
     }
 
-    /// Whether a place of an object is not looked at.
+    /// Whether a field is left out as ignored or externally written.
     pub(super) fn passes_over(&self, pointer: &Pointer, object: &Value) -> bool {
         let steps = field_path::steps(pointer, object);
         self.ignore.iter().any(|ignored| pointer.is_within(ignored))
@@ -140,8 +139,7 @@ impl Lens {
     }
 }
 
-/// The fields of a kind that a target leaves to others. Entries are for `Kind`, whatever its group,
-/// or for `group/Kind`.
+/// The fields that a target ignores for a kind. Keys are `Kind` (in any group) or `group/Kind`.
 pub(super) fn ignored(target: &KubernetesTarget, resource: &ResourceRef) -> Vec<Pointer> {
     let (group, kind) = (resource.group(), resource.kind.as_str());
     let names = |key: &str| match key.rsplit_once('/') {
@@ -152,8 +150,8 @@ pub(super) fn ignored(target: &KubernetesTarget, resource: &ResourceRef) -> Vec<
     entries.flat_map(|(_, pointers)| pointers).cloned().collect()
 }
 
-/// Fields that somebody writes through a subresource (an autoscaler through `scale`) and that the
-/// operation does not set.
+/// Fields that others write through a subresource (such as an autoscaler through `scale`) and that
+/// the operation does not set.
 fn left_to_others(action: &Action, live: &Value) -> Vec<Steps> {
     let through = |entry: &Value| {
         let subresource = entry.get("subresource").and_then(Value::as_str).unwrap_or_default();
@@ -179,8 +177,8 @@ fn left_to_others(action: &Action, live: &Value) -> Vec<Steps> {
     left
 }
 
-/// The replicas that nobody owns and the operation does not set: the server does not write down who
-/// scales an object whose replicas nobody owned before.
+/// The replicas field, if it has no owner and the operation does not set it. The server records no
+/// manager when an unowned replica count is scaled.
 fn scaled(action: &Action, live: &Value) -> Option<Steps> {
     let owns = |entry: &Value| entry.pointer("/fieldsV1/f:spec/f:replicas").is_some();
     let entries = live.pointer("/metadata/managedFields").and_then(Value::as_array);
@@ -188,7 +186,7 @@ fn scaled(action: &Action, live: &Value) -> Option<Steps> {
     replicas(action, live).filter(|_| !owned)
 }
 
-/// Where the replicas of an object stand, if it has such and the operation does not set them.
+/// The path of the replicas field, if the kind is scalable and the operation does not set it.
 fn replicas(action: &Action, live: &Value) -> Option<Steps> {
     let resource = action.resource()?;
     let place = Pointer::default().join("spec").join("replicas");
@@ -197,8 +195,8 @@ fn replicas(action: &Action, live: &Value) -> Option<Steps> {
     (scaled && !field_path::sets(action, &steps, live)).then_some(steps)
 }
 
-/// What a subresource may take out of sight: one value of the specification, or one annotation.
-/// Never a whole map, a label, an owner or a finalizer.
+/// A subresource write may only hide a single `spec` value or annotation, never a whole map, a
+/// label, an owner or a finalizer.
 fn may_be_left(field: &Pointer, live: &Value) -> bool {
     let segments: Vec<String> = field.segments().collect();
     let segments: Vec<&str> = segments.iter().map(String::as_str).collect();

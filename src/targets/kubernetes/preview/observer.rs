@@ -1,5 +1,4 @@
-//! One look at a cluster: the connection, the target that it is looked at for, and what may be said
-//! of secrets, for as many requests side by side as there are objects.
+//! The state that the concurrent requests of one observation share.
 
 use std::sync::Arc;
 
@@ -17,10 +16,10 @@ use crate::document::operation::Operation;
 use crate::objects::observed::ObservedChange;
 use crate::targets::kubernetes::client::{Cluster, Failure, Packed, Place, Refused, Unanswered};
 
-/// Requests that are under way at once.
+/// Maximum number of requests in flight.
 pub(super) const WIDTH: usize = 16;
 
-/// See the module. Cheap to clone.
+/// A cluster connection with its target and vault. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Observer {
     cluster: Cluster,
@@ -36,10 +35,10 @@ struct Inner {
 }
 
 impl Observer {
-    /// An observer of the cluster of this target.
+    /// Connects to the target's cluster.
     ///
     /// # Errors
-    /// As [`Reach::cluster`].
+    /// See [`ClusterConnection::cluster`].
     pub fn of(target: &KubernetesTarget, reach: &Reach) -> Result<Self, ObserveError> {
         let cluster = reach.cluster(target)?.clone();
         let inner = Inner {
@@ -61,7 +60,7 @@ impl Observer {
         &self.inner.target
     }
 
-    /// What is known of secrets.
+    /// The known secret values.
     pub fn vault(&self) -> &Vault {
         &self.inner.vault
     }
@@ -76,8 +75,7 @@ impl Observer {
         &self.inner.context
     }
 
-    /// Observes and previews one operation, as [`super::observe`] does each. Permissions are not
-    /// asked about before.
+    /// Like [`super::observe`] for a single operation, but without checking permissions first.
     ///
     /// # Errors
     /// [`ObserveError`].
@@ -97,12 +95,12 @@ impl Observer {
         }
     }
 
-    /// One object as it is.
+    /// Reads one live object.
     pub(super) async fn read(&self, place: &Place) -> Result<Option<Value>, ObserveError> {
         self.cluster.get(place).await.map_err(|failure| self.failed(failure))
     }
 
-    /// The error for a request that gave nothing, without what may not be shown.
+    /// Converts a failed request into an error, with secrets redacted.
     pub(super) fn failed(&self, failure: Failure) -> ObserveError {
         let failure = match failure {
             Failure::Refused(refused) => {

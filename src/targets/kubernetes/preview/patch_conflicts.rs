@@ -1,5 +1,5 @@
-//! Fields of others that a patch changes. The server refuses an `apply` that would take them over; a
-//! patch it lets through, so that here the owners are looked at instead.
+//! Finds other managers' fields that a patch changes. The server reports such conflicts for an
+//! `apply` but not for a patch, so they are computed here.
 
 use std::collections::BTreeSet;
 
@@ -10,8 +10,8 @@ use crate::document::effect::Forced;
 use crate::document::operation::Action;
 use crate::targets::kubernetes::client::{FIELD_MANAGER, Managed, ManagedEntry};
 
-/// The fields of other managers that stand otherwise in `after` than in `before`: sorted, each once.
-/// Empty but for a patch. Who owns them is what `live` says, of which `before` is what a plan holds.
+/// Other managers' fields that differ between `before` and `after`, sorted and deduplicated. Empty
+/// unless the action is a patch. Owners are read from `live`; `before` is its form in the plan.
 pub fn overwritten(action: &Action, live: &Value, before: &Value, after: &Value) -> Vec<Forced> {
     match action {
         Action::Patch(_) => {}
@@ -39,7 +39,7 @@ pub fn overwritten(action: &Action, live: &Value, before: &Value, after: &Value)
     found.into_iter().collect()
 }
 
-/// What is written through a subresource is not written by a patch of the object.
+/// Excludes subresource entries, whose fields a patch of the object does not write.
 fn is_of_another(entry: &ManagedEntry) -> bool {
     entry.manager != FIELD_MANAGER && entry.subresource.is_empty()
 }

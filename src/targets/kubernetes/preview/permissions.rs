@@ -1,5 +1,5 @@
-//! Every permission that a plan needs is asked about before anything is previewed, so that what is
-//! lacking is named at once and by name.
+//! Checks all permissions that a plan needs before any preview, so that the missing ones are
+//! reported together.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,10 +9,10 @@ use super::resolve::Subject;
 use crate::document::operation::Action;
 use crate::targets::kubernetes::client::{Kind, Permission, Place};
 
-/// More objects of one kind and namespace than this are read by a list.
+/// With more objects of one kind and namespace, a list replaces individual reads.
 const SINGLY: usize = 3;
 
-/// What the caller may do beyond what every operation needs.
+/// Permissions that not every operation needs.
 #[derive(Debug, Default)]
 pub(super) struct May {
     /// Kinds and namespaces whose objects are read by a list.
@@ -24,10 +24,10 @@ pub(super) struct May {
 /// Objects per verb, kind and namespace.
 type Needs = BTreeMap<(&'static str, Kind, String), BTreeSet<String>>;
 
-/// Asks about everything that the operations need.
+/// Checks the permissions that the operations need.
 ///
 /// # Errors
-/// [`ObserveError::Rights`], with everything that is lacking.
+/// [`ObserveError::Permissions`], listing all that are missing.
 pub(super) async fn check(observer: &Observer, subjects: &[Subject]) -> Result<May, ObserveError> {
     let mut needs = Needs::new();
     let mut need = |verb, place: &Place| {
@@ -91,7 +91,7 @@ pub(super) async fn check(observer: &Observer, subjects: &[Subject]) -> Result<M
     Ok(may)
 }
 
-/// Asks about the creation of these objects, where not every one may be created.
+/// Checks `create` by object name where the caller lacks it for the whole kind.
 ///
 /// # Errors
 /// As [`check`].
@@ -106,7 +106,7 @@ pub(super) async fn check_creations(
     refuse(observer, ask(observer, wanted).await?)
 }
 
-/// Asks about the creation of one object.
+/// Checks `create` for one object.
 ///
 /// # Errors
 /// As [`check`].
@@ -124,10 +124,10 @@ async fn ask(
     observer.cluster().lacking(wanted).await.map_err(|failure| observer.failed(failure))
 }
 
-/// The error for permissions that lack, if any do.
+/// Fails if any permissions are missing.
 ///
 /// # Errors
-/// [`ObserveError::Rights`].
+/// [`ObserveError::Permissions`].
 pub(super) fn refuse(
     observer: &Observer,
     mut lacking: Vec<Permission>,
@@ -144,14 +144,14 @@ fn is_namespace(kind: &Kind) -> bool {
     (kind.group.as_str(), kind.kind.as_str()) == ("", "Namespace")
 }
 
-/// A permission about one object.
+/// The permission to use a verb on one object.
 pub(super) fn to(verb: &'static str, place: &Place) -> Permission {
     let (kind, namespace) = (place.kind.clone(), scope_of(place));
     Permission { verb, kind, namespace, name: place.name.clone() }
 }
 
-/// The namespace that a request is judged in. A request about a namespace is judged as one in it,
-/// which is how the API server reads its path.
+/// The namespace in which a request is authorized. The API server treats a request for a Namespace
+/// as being inside that namespace.
 fn scope_of(place: &Place) -> String {
     if is_namespace(&place.kind) { place.name.clone() } else { place.namespace.clone() }
 }

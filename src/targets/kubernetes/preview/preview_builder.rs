@@ -1,5 +1,4 @@
-//! One object and one operation on it, as they are seen while the cluster is asked: what is there,
-//! what is asked for, and the change that follows from each answer.
+//! Builds an observed change from a live object, an operation and a dry-run response.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,7 +21,7 @@ use crate::objects::observed::ObservedChange;
 use crate::targets::kubernetes::client::{Managed, Place};
 use crate::targets::kubernetes::model::is_kubectl;
 
-/// An error of the operation.
+/// An error that names the operation and its object.
 pub(super) fn refuse(subject: &Subject, message: &str) -> ObserveError {
     let message = format!("{}: {message}", subject.words());
     ObserveError::Operation { operation: subject.operation.id.clone(), message }
@@ -38,7 +37,7 @@ pub(super) fn masked(
         .map_err(|message| refuse(subject, &message))
 }
 
-/// A change of which nothing more is known.
+/// A change without conflicts, warnings or a guard.
 pub(super) fn change(
     subject: &Subject,
     before: Arc<Value>,
@@ -53,20 +52,20 @@ pub(super) fn plain(state: PreviewState) -> Preview {
     Preview { state, because: Because::Evaluated, by: String::new() }
 }
 
-/// One round about one object.
+/// Builds the change for one preview attempt on one object.
 pub(super) struct Scene<'s> {
     pub(super) observer: &'s Observer,
     pub(super) subject: &'s Subject,
     pub(super) place: &'s Place,
     pub(super) live: Option<&'s Value>,
     lens: Lens,
-    /// The object as it is, as a plan may hold it.
+    /// The live object, normalized and masked.
     before: Arc<Value>,
 }
 
 impl<'s> Scene<'s> {
-    /// Masks the object before anything is sent: a server's message that repeats its values can be
-    /// filtered only once they are known.
+    /// Masks the object before anything is sent, because its values must be known before they can
+    /// be redacted from server messages.
     pub(super) fn of(
         observer: &'s Observer,
         subject: &'s Subject,
@@ -96,12 +95,12 @@ impl<'s> Scene<'s> {
         masked(self.observer, self.subject, object)
     }
 
-    /// What of an object counts.
+    /// Returns the normalized object.
     pub(super) fn look(&self, object: &Value) -> Value {
         self.lens.look(object)
     }
 
-    /// A change to this object.
+    /// The change from the live object to `after`.
     pub(super) fn becoming(
         &self,
         after: Value,
@@ -111,12 +110,12 @@ impl<'s> Scene<'s> {
         Ok(change(self.subject, self.before.clone(), after, preview).guarded(self.live))
     }
 
-    /// A change of which the cluster says nothing.
+    /// A change whose result is estimated locally, because the cluster gave none.
     pub(super) fn without_result(&self, preview: Preview) -> Result<ObservedChange, ObserveError> {
         self.becoming(as_asked(self.action(), self.live, &self.lens), preview)
     }
 
-    /// What is asked for, alone.
+    /// The requested body alone.
     pub(super) fn body(&self) -> Value {
         as_asked(self.action(), None, &self.lens)
     }
@@ -184,7 +183,7 @@ impl<'s> Scene<'s> {
         Ok(change.guarded(self.live))
     }
 
-    /// That an autoscaler will set the replicas otherwise. Without any, it does nothing.
+    /// Warns that an autoscaler will undo a scale. Autoscalers are inactive at zero replicas.
     fn undone(&self, after: &Value) -> Option<String> {
         let scaler = self.subject.aside.scaler.as_ref()?;
         let (was, is) = (self.before.pointer(REPLICAS), after.pointer(REPLICAS)?);
@@ -192,11 +191,11 @@ impl<'s> Scene<'s> {
         changes.then(|| format!("{scaler}, and will undo a scale to {is}"))
     }
 
-    /// Whether an answer is that of a dry run: it has the version that was sent along, whether or not
-    /// there is an object, and one that was written has another.
+    /// Checks that the server honored the dry run. A dry run echoes the version that was sent,
+    /// even for a new object, while a stored write gets a new version.
     ///
     /// # Errors
-    /// [`ObserveError::Meant`].
+    /// [`ObserveError::DryRunIgnored`].
     fn only_previewed(&self, object: &Value) -> Result<(), ObserveError> {
         let sent =
             self.live.and_then(Version::of).map_or(NOT_THERE, |found| found.resource_version);
@@ -208,7 +207,7 @@ impl<'s> Scene<'s> {
         Err(ObserveError::Meant { operation, object })
     }
 
-    /// What only `force: allowed` permits, and is not permitted.
+    /// Why the operation needs `force: allowed`, if it does and lacks it.
     pub(super) fn obstacle(&self, fields: &[Forced]) -> Option<String> {
         if self.subject.operation.force == Consent::Allowed {
             return None;
@@ -223,8 +222,7 @@ impl<'s> Scene<'s> {
     }
 }
 
-/// The fields of a conflict, by their pointers into the object as it is once they are taken over:
-/// sorted, each once.
+/// Resolves conflicting fields to pointers into the forced result, sorted and deduplicated.
 pub fn forced(taken: &[(String, String)], object: &Value) -> Vec<Forced> {
     let fields: BTreeSet<Forced> = taken
         .iter()
@@ -237,7 +235,7 @@ pub fn forced(taken: &[(String, String)], object: &Value) -> Vec<Forced> {
 }
 
 impl ObservedChange {
-    /// Tied to the object that was read.
+    /// Ties the change to the uid of the object that was read.
     fn guarded(mut self, live: Option<&Value>) -> Self {
         if let Some(version) = live.and_then(Version::of) {
             self.guard.insert("uid".to_owned(), version.uid.to_owned());
@@ -246,13 +244,13 @@ impl ObservedChange {
     }
 }
 
-/// The paths that cannot be changed; the whole object, if the cluster does not say which.
+/// The immutable paths, sorted; the whole object if the cluster names none.
 pub(super) fn fixed(paths: &[Pointer]) -> Vec<Pointer> {
     let paths: BTreeSet<Pointer> = paths.iter().cloned().collect();
     if paths.is_empty() { vec![Pointer::default()] } else { paths.into_iter().collect() }
 }
 
-/// How many of a list are named in a message; the rest is counted.
+/// How many items a message lists; the rest are counted.
 const NAMED: usize = 3;
 
 fn conflict(fields: &[&Forced]) -> String {

@@ -1,6 +1,6 @@
-//! Quotas that a plan exceeds as a whole. A dry run holds one object at a time against them, and none
-//! of the pods that a workload will have. What is used of them moves by itself, so that this is advice
-//! for whoever plans, and no part of a plan.
+//! Finds quotas that a plan exceeds as a whole. A dry run checks one object at a time and ignores
+//! the pods that a workload will create. Quota usage changes constantly, so the result is advice
+//! and not part of the plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,21 +15,21 @@ use crate::document::operation::ResourceRef;
 use crate::manifest::subset::amount;
 use crate::targets::kubernetes::client::{Kinds, Reason};
 
-/// Amounts by the names that a quota has for them, in the unit of [`amount`].
+/// Amounts by quota resource name, in the unit of [`amount`].
 type Amounts = BTreeMap<String, i128>;
 
 /// What the plan adds to a namespace.
 #[derive(Default)]
 struct Added {
     amounts: Amounts,
-    /// Changes that add something.
+    /// The number of changes that increase usage.
     changes: usize,
-    /// Whether some of it is pods that are made later.
+    /// Whether it includes pods that a controller creates later.
     pods: bool,
 }
 
-/// What the changes of a plan need more of together than quotas have left, in words. Who may not list
-/// quotas is not told of any.
+/// Describes each quota that the changes exceed together. Reports none if the user may not list
+/// quotas.
 ///
 /// # Errors
 /// [`ObserveError`].
@@ -43,7 +43,7 @@ pub fn exceeded_quotas(
     let asked = cluster.clone();
     let kinds = cluster.run(async move { asked.kinds().await }).ok_or(ObserveError::BrokenOff)?;
     let kinds = kinds.map_err(|failure| observer.failed(failure))?;
-    // One object alone was held against them by its dry run.
+    // A single object was already checked by its dry run.
     let added: BTreeMap<String, Added> =
         added(changes, &kinds).into_iter().filter(|(_, one)| one.pods || one.changes > 1).collect();
     let Some(quotas) = kinds.find("v1", "ResourceQuota") else { return Ok(Vec::new()) };
@@ -85,7 +85,7 @@ fn added(changes: &[Change], kinds: &Kinds) -> BTreeMap<String, Added> {
     added
 }
 
-/// What a quota has less left of than the plan needs, in words.
+/// Describes the first limit of a quota that the plan would exceed.
 fn over(quota: &Value, added: &Amounts) -> Option<String> {
     let scoped = ["/spec/scopes", "/spec/scopeSelector"];
     if scoped.iter().any(|at| quota.pointer(at).is_some()) {
@@ -110,7 +110,7 @@ fn over(quota: &Value, added: &Amounts) -> Option<String> {
     ))
 }
 
-/// The full name of what a quota limits.
+/// The full name of a quota resource.
 fn spelled(name: &str) -> &str {
     match name {
         "cpu" => "requests.cpu",
@@ -121,7 +121,7 @@ fn spelled(name: &str) -> &str {
 
 const ONE: i128 = 1_000_000_000;
 
-/// Kinds that a quota also knows by their plural alone.
+/// Resources that a quota can also count without the `count/` prefix.
 const PLAIN: [&str; 7] = [
     "configmaps",
     "persistentvolumeclaims",
@@ -132,7 +132,7 @@ const PLAIN: [&str; 7] = [
     "services",
 ];
 
-/// What an object uses of a quota, and whether pods that it makes do.
+/// An object's quota usage, and whether it includes pods that the object creates.
 fn uses(resource: &ResourceRef, plural: &str, object: &Value) -> (Amounts, bool) {
     let mut amounts = Amounts::new();
     if object.is_null() {
@@ -172,7 +172,7 @@ fn uses(resource: &ResourceRef, plural: &str, object: &Value) -> (Amounts, bool)
             let resources = container.get("resources").and_then(|all| all.get(sort));
             resources.and_then(Value::as_object).into_iter().flatten()
         };
-        // What is limited and not requested is requested as it is limited.
+        // A missing request defaults to the limit.
         let requests: BTreeMap<&String, &Value> = of("limits").chain(of("requests")).collect();
         for (sort, all) in [("requests", requests), ("limits", of("limits").collect())] {
             for (name, value) in all {

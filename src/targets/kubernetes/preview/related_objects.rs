@@ -1,5 +1,5 @@
-//! What stands around the changes, as far as it was asked for: lists side by side. One that is
-//! refused or fails is unresolved, which is not the same as empty.
+//! Lists related objects concurrently. A list that fails or is forbidden is reported as unresolved,
+//! not as empty.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,16 +14,16 @@ use crate::document::operation::{ResourceRef, is_secret_kind};
 use crate::objects::observed::{ResourceList, Surroundings};
 use crate::targets::kubernetes::client::{Failure, Kind, Kinds, Reason};
 
-/// Kinds that `*` does not stand for: they come and go by themselves, and nothing is lost with them.
+/// Kinds that `*` excludes: they are short-lived, and deleting them loses nothing.
 const PASSING: [(&str, &str); 2] = [("", "Event"), ("events.k8s.io", "Event")];
 
 /// The member of a VolumeSnapshot's status that names its content.
 const BOUND: &str = "boundVolumeSnapshotContentName";
 
-/// The objects of the lists, without those in `known`: what nobody asks for takes no room.
+/// Lists the `wanted` objects, dropping those in `known` to save memory.
 ///
 /// # Errors
-/// [`ObserveError`] where the cluster cannot be asked at all.
+/// [`ObserveError`] if discovery fails.
 pub(super) async fn around(
     observer: &Observer,
     wanted: BTreeSet<ResourceList>,
@@ -59,9 +59,9 @@ pub(super) async fn around(
     Ok(surroundings)
 }
 
-/// Every kind and namespace to be listed: `*` is every kind of a namespace, or of a group where no
-/// namespace is named. A kind that is not served has no objects; a list of the
-/// whole cluster holds those of its namespaces.
+/// Expands `wanted` into the kinds and namespaces to list. `*` means every kind in a namespace, or
+/// in a group if no namespace is given. Skips kinds that are not served, and namespaces that a
+/// cluster-wide list already covers.
 fn expanded(wanted: &BTreeSet<ResourceList>, kinds: &Kinds) -> BTreeSet<(Kind, String)> {
     let mut lists = BTreeSet::new();
     for ResourceList { group, kind, namespace } in wanted {
@@ -87,7 +87,7 @@ fn expanded(wanted: &BTreeSet<ResourceList>, kinds: &Kinds) -> BTreeSet<(Kind, S
     lists
 }
 
-/// The lists that hold, or may hold, kinds of an API server that does not answer.
+/// Marks as unread the lists that may include kinds of an unavailable API server.
 fn unavailable(wanted: &BTreeSet<ResourceList>, kinds: &Kinds) -> Surroundings {
     let mut surroundings = Surroundings::default();
     for api_version in kinds.unavailable() {
@@ -105,8 +105,8 @@ fn unavailable(wanted: &BTreeSet<ResourceList>, kinds: &Kinds) -> Surroundings {
     surroundings
 }
 
-/// What is kept of an object: as a plan sees it, with the uid by which owners are told, and with what
-/// binds it to another object. No value of a Secret is.
+/// Normalizes an object, but keeps its uid (for owner references) and its snapshot binding. Secret
+/// values are removed.
 fn kept(object: &Value, known: &BTreeSet<ResourceId>) -> Option<(ResourceId, Value)> {
     let id = ResourceRef::of(object)?.id();
     if known.contains(&id) {

@@ -1,5 +1,5 @@
-//! What a replacement makes. A server takes no second object of the same name, so that the new one is
-//! previewed under a name that nobody has, and read with its own name in the place of that one.
+//! Previews a replacement. The name is still taken, so the dry run uses a temporary name, which is
+//! then replaced with the real one in the result.
 
 use std::collections::BTreeSet;
 
@@ -15,11 +15,11 @@ use crate::document::ids::Digest;
 use crate::objects::observed::ObservedChange;
 use crate::targets::kubernetes::client::{Answer, Call, Change, Failure};
 
-/// Digits of a digest that make a name nobody else's.
+/// How many digest digits make the temporary name unique.
 const DIGITS: usize = 24;
 
-/// The change of an object that is deleted and created anew. Where the new one cannot be previewed
-/// beside the old one, it is what was asked for, and a warning says so.
+/// The change for an object that is deleted and recreated. If the new object cannot be previewed
+/// while the old one exists, the result is the requested body, with a warning.
 ///
 /// # Errors
 /// [`ObserveError`].
@@ -72,7 +72,7 @@ pub(super) async fn change(
     Ok(ObservedChange { unknown, warnings, ..scene.becoming(after, preview)? })
 }
 
-/// The same request about an object of another name.
+/// The same request for a different object name.
 fn under(mut call: Call, name: &str) -> Call {
     name.clone_into(&mut call.place.name);
     if let Change::Apply { body, .. } = &mut call.change
@@ -83,7 +83,7 @@ fn under(mut call: Call, name: &str) -> Call {
     call
 }
 
-/// The object with its own name wherever it has the other one: a cluster writes it into labels, too.
+/// Restores the real name throughout an object; the cluster also copies names into labels.
 fn named(value: &Value, own: &impl Fn(&str) -> String) -> Value {
     match value {
         Value::String(text) => own(text).into(),

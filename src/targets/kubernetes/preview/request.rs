@@ -1,5 +1,5 @@
-//! The request that an operation is, on the very object that was read: the same when it is previewed
-//! and when it is sent.
+//! Builds an operation's request, conditional on the object that was read. The dry run and the
+//! write use the same request.
 
 use serde_json::{Map, Value, json};
 
@@ -8,20 +8,20 @@ use crate::custody::vault::Vault;
 use crate::document::operation::{Action, Patch, Propagation, ResourceRef};
 use crate::targets::kubernetes::client::{Call, Change, Place};
 
-/// The version that an object has which is not there: a server that has one says that it changed.
+/// The version sent for an object that must not exist. If it does, the server reports a conflict.
 pub(super) const NOT_THERE: &str = "1";
 
 /// The uid and the version of an object that was read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Version<'o> {
-    /// Of this very object.
+    /// `metadata.uid`.
     pub uid: &'o str,
-    /// Of its state.
+    /// `metadata.resourceVersion`.
     pub resource_version: &'o str,
 }
 
 impl<'o> Version<'o> {
-    /// As an object says; `None` if it says neither or one only.
+    /// Reads both from an object; `None` if either is missing.
     pub fn of(object: &'o Value) -> Option<Self> {
         let text = |pointer: &str| object.pointer(pointer).and_then(Value::as_str);
         let (uid, resource_version) = (text("/metadata/uid")?, text("/metadata/resourceVersion")?);
@@ -29,11 +29,10 @@ impl<'o> Version<'o> {
     }
 }
 
-/// The request of an operation, with the preconditions that tie it to the object as it was read
-/// (`None`: that there is none).
+/// Builds an operation's request, with preconditions on `live` (`None`: it must not exist).
 ///
 /// # Errors
-/// Why there is no such request, in words.
+/// A message if the request cannot be built.
 pub fn call(
     action: &Action,
     place: &Place,
@@ -73,19 +72,19 @@ pub fn call(
     Ok(Call { place: place.clone(), change })
 }
 
-/// The deletion of an object that was read.
+/// Builds the request that deletes the object that was read.
 ///
 /// # Errors
-/// As [`call`].
+/// See [`operation_request`].
 pub fn deletion(place: &Place, live: &Value, propagation: Propagation) -> Result<Call, String> {
     let version = Version::of(live).ok_or("the cluster's object has no uid or version")?;
     Ok(Call { place: place.clone(), change: delete(version, propagation) })
 }
 
-/// An operation is about an object.
+/// The error for an operation that does not identify an object.
 pub(super) const NO_OBJECT: &str = "the body names no object";
 
-/// What can be patched or deleted exists.
+/// The error for patching or deleting an object that does not exist.
 pub(super) const NOT_PRESENT: &str = "the object is not there";
 
 fn delete(version: Version<'_>, propagation: Propagation) -> Change {
@@ -118,7 +117,7 @@ fn patch(
     }
 }
 
-/// JSON patch operations on an object in the very version that was read.
+/// Makes a JSON Patch conditional on the uid and version that were read.
 fn on_version(version: Version<'_>, operations: Vec<Value>) -> Change {
     let Version { uid, resource_version } = version;
     let mut all = vec![
@@ -129,17 +128,16 @@ fn on_version(version: Version<'_>, operations: Vec<Value>) -> Change {
     Change::Operations(Value::Array(all))
 }
 
-/// A patch of an object that was read, by operations that are no secret's source.
+/// Builds a JSON Patch request for the object that was read. Secret references are not resolved.
 ///
 /// # Errors
-/// As [`call`].
+/// See [`operation_request`].
 pub fn patched(place: &Place, live: &Value, operations: Vec<Value>) -> Result<Call, String> {
     let version = Version::of(live).ok_or("the cluster's object has no uid or version")?;
     Ok(Call { place: place.clone(), change: on_version(version, operations) })
 }
 
-/// Whether an object is a ClusterRole whose rules its controller gathers from others. It overwrites
-/// what anybody else writes there.
+/// Whether an object is an aggregated ClusterRole, whose controller overwrites its rules.
 pub fn is_aggregated(object: &Value) -> bool {
     object.get("kind").and_then(Value::as_str) == Some("ClusterRole")
         && object.get("aggregationRule").is_some_and(Value::is_object)
@@ -151,7 +149,7 @@ fn preconditions(metadata: &mut Map<String, Value>, version: Version<'_>) {
     metadata.insert("resourceVersion".to_owned(), resource_version.into());
 }
 
-/// `metadata` of a body, which a patch need not have.
+/// The body's `metadata`, which is created if a patch has none.
 fn metadata_of(body: &mut Value) -> Result<&mut Map<String, Value>, String> {
     let members = body.as_object_mut().ok_or("the body is no object")?;
     let metadata = members.entry("metadata").or_insert_with(|| Value::Object(Map::new()));

@@ -1,5 +1,5 @@
-//! What each operation is about, settled before any object is read: its kind as the cluster serves
-//! it, that it lies within the scope, and what the plan itself has to make first.
+//! Resolves each operation before any object is read: finds its served kind, checks that it is in
+//! scope, and notes what the plan must create first.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,35 +21,35 @@ use crate::target::all_or;
 use crate::targets::kubernetes::client::{Kind, Kinds, Place};
 use crate::targets::kubernetes::model::unshown;
 
-/// An operation, and what it is about.
+/// An operation with its object resolved against the cluster's API.
 #[derive(Clone, Debug)]
 pub(super) struct Subject {
     pub(super) operation: Arc<Operation>,
     pub(super) resource: ResourceRef,
     pub(super) standing: Standing,
     pub(super) aside: ExternalWriters,
-    /// The definition of its kind, where the plan applies that, too.
+    /// The CRD of its kind, if the plan also applies that.
     pub(super) definition: Option<Arc<Definition>>,
 }
 
 impl Subject {
-    /// The object, for people.
+    /// The object's name in messages.
     pub(super) fn words(&self) -> String {
         object::words(&self.resource.id())
     }
 }
 
-/// Whether the cluster can be asked about an object.
+/// Whether the cluster can preview an object yet.
 #[derive(Clone, Debug)]
 pub(super) enum Standing {
     /// Its kind is served.
     Served(Place),
-    /// The plan makes first what it needs.
+    /// The plan must first create its CRD or namespace.
     Deferred(Deferral),
 }
 
 impl Standing {
-    /// Where the object can be read, as far as the cluster serves its kind.
+    /// Where to read the object, if the cluster serves any version of its kind.
     pub(super) fn place(&self) -> Option<&Place> {
         match self {
             Self::Served(place) => Some(place),
@@ -58,12 +58,12 @@ impl Standing {
     }
 }
 
-/// Why an object cannot be asked about yet.
+/// Why an object cannot be previewed yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Deferral {
     /// What is missing: its kind or its namespace.
     pub(super) because: Because,
-    /// What makes it.
+    /// The object in the plan that provides it.
     pub(super) by: ResourceId,
     /// The object in another version of its kind, which the cluster serves already.
     pub(super) older: Option<Place>,
@@ -74,14 +74,14 @@ pub(super) struct Deferral {
 pub(super) struct Definition {
     /// The CustomResourceDefinition.
     pub(super) id: ResourceId,
-    /// Where that is; `None` if the cluster serves none.
+    /// Where to read the CRD; `None` if the cluster does not serve CRDs.
     pub(super) place: Option<Place>,
-    /// The whole version.
+    /// The entry of `spec.versions`.
     pub(super) version: Value,
     namespaced: bool,
 }
 
-/// What the operations of a plan make that others of them need.
+/// The CRDs and namespaces that a plan applies, which its other operations may need.
 #[derive(Debug, Default)]
 pub(super) struct Makes {
     /// By group, version and kind.
@@ -133,14 +133,14 @@ impl Makes {
         self.kinds.get(&key)
     }
 
-    /// What makes this namespace.
+    /// The id of this namespace, if the plan applies it.
     pub(super) fn namespace(&self, name: &str) -> Option<&ResourceId> {
         self.namespaces.get(name)
     }
 }
 
-/// Gives objects that name no namespace this one, where their kind has one. Of the kinds that
-/// everybody knows, the intake has done so.
+/// Sets `namespace` on namespaced objects that have none. Intake has already done this for built-in
+/// kinds.
 ///
 /// # Errors
 /// [`ObserveError`].
@@ -176,10 +176,10 @@ pub(super) fn place_in(
     Ok(())
 }
 
-/// The subjects of all operations, in their order.
+/// Resolves all operations, in order.
 ///
 /// # Errors
-/// Everything that is wrong with them.
+/// The errors of all invalid operations.
 pub(super) fn subjects(
     operations: &[Arc<Operation>],
     (kinds, makes): (&Kinds, &Makes),
@@ -207,7 +207,7 @@ pub(super) fn subjects(
     all_or(wrong, found, ObserveError::Several)
 }
 
-/// The subject of one operation.
+/// Resolves one operation.
 ///
 /// # Errors
 /// [`ObserveError::Operation`], [`ObserveError::Scope`].
@@ -252,7 +252,7 @@ pub(super) fn subject(
             return Err(refuse(format!("{words} has no metadata.namespace, and none is assumed")));
         }
         (false, false) => {
-            return Err(refuse(format!("{words} has a namespace, and its kind is cluster-scoped")));
+            return Err(refuse(format!("{words} has a namespace, but its kind is cluster-scoped")));
         }
         (true, false) | (false, true) => {}
     }
@@ -262,7 +262,7 @@ pub(super) fn subject(
     }
     if let Some(pointer) = unshown(&operation.action) {
         return Err(refuse(format!(
-            "{words}: {pointer} is what no plan shows, and the operation sets it"
+            "{words}: {pointer} is omitted from plans, so an operation may not set it"
         )));
     }
     for pointer in normalize::ignored(target, &resource) {

@@ -1,5 +1,5 @@
-//! Secret values on their way into a request and out of an answer, by the vault. Whatever the vault
-//! says no to is an error of the operation.
+//! Uses the vault to fill secret values into requests and to mask them in responses. Vault errors
+//! are operation errors.
 
 use serde_json::Value;
 
@@ -7,7 +7,7 @@ use crate::custody::vault::Vault;
 use crate::document::operation::{Action, Patch, ResourceRef};
 use crate::error_chain;
 
-/// The body of an operation, as far as it says what an object should be.
+/// The body of an apply or a patch.
 fn asked(action: &Action) -> Option<&Value> {
     match action {
         Action::Apply(body) => Some(body),
@@ -18,10 +18,10 @@ fn asked(action: &Action) -> Option<&Value> {
     }
 }
 
-/// A body as it is sent.
+/// Returns the body to send, with secret values filled in.
 ///
 /// # Errors
-/// Why there is none, in words.
+/// The vault's error message.
 pub(super) fn filled(vault: &Vault, resource: &ResourceRef, body: &Value) -> Result<Value, String> {
     if !resource.is_secret() {
         return Ok(body.clone());
@@ -30,11 +30,10 @@ pub(super) fn filled(vault: &Vault, resource: &ResourceRef, body: &Value) -> Res
     Ok(filled.body().clone())
 }
 
-/// An object as a plan may hold it, before the operation or after it. Its values are known to the
-/// vault from then on.
+/// Masks an object for either side of a change in a plan. The vault remembers its values.
 ///
 /// # Errors
-/// Why there is none, in words.
+/// The vault's error message.
 pub fn shown(
     vault: &Vault,
     action: &Action,

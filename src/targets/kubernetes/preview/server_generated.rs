@@ -1,5 +1,5 @@
-//! What only the cluster decides, and only when it is asked in earnest: a dry run shows a value
-//! there, and the next one another.
+//! Finds server-generated fields. Their values are only decided by the real write, and may differ
+//! between dry runs.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use super::field_path;
 use crate::document::ids::Pointer;
 use crate::document::operation::{Action, ResourceRef};
 
-/// Places per group and kind that are made up anew each time; `*` stands for any item or member.
+/// Server-generated fields by group and kind; `*` matches any list item.
 /// Source: the strategies and allocators of Kubernetes 1.36.
 const KNOWN: [(&str, &str, &[&str]); 3] = [
     (
@@ -27,7 +27,7 @@ const KNOWN: [(&str, &str, &[&str]); 3] = [
             "spec/template/metadata/labels/batch.kubernetes.io~1controller-uid",
         ],
     ),
-    // Who asks; whoever applies may be another user than whoever plans.
+    // These identify the requester, and the applier may be a different user from the planner.
     (
         "certificates.k8s.io",
         "CertificateSigningRequest",
@@ -35,12 +35,12 @@ const KNOWN: [(&str, &str, &[&str]); 3] = [
     ),
 ];
 
-/// The places of a previewed object that are made up, sorted: the known ones of its kind that it had
-/// not before, and those in which two dry runs differ; without what the operation sets.
+/// The sorted server-generated fields of a previewed object: known ones that it lacked before, and
+/// those that differ between two dry runs. Excludes fields that the operation sets.
 ///
 /// # Errors
-/// The first place that differs and is more than a name or a note: whatever stood there would be
-/// approved unseen.
+/// The first differing field that is not an item name, label or annotation. Accepting it would
+/// approve a value that no reviewer has seen.
 pub(super) fn made_up(
     action: &Action,
     resource: &ResourceRef,
@@ -77,13 +77,13 @@ pub(super) fn made_up(
     Ok(found.into_iter().collect())
 }
 
-/// Why there is no preview of an object that comes out otherwise each time.
+/// The reason for blocking an object whose dry runs disagree.
 pub(super) fn unstable(place: &Pointer) -> String {
     let place = if place.as_str().is_empty() { "the object" } else { place.as_str() };
     format!("unstable: two dry runs gave two answers, at {place}")
 }
 
-/// The name of a list's item (a pod's token volume has a new one each time), a label or an annotation.
+/// A list item's name (a pod's token volume gets a random one), a label or an annotation.
 fn is_name_or_note(place: &Pointer) -> bool {
     let segments: Vec<String> = place.segments().collect();
     let is_index = |text: &str| text.bytes().all(|digit| digit.is_ascii_digit());
@@ -94,7 +94,7 @@ fn is_name_or_note(place: &Pointer) -> bool {
     }
 }
 
-/// A Service that asks for no address has none made up.
+/// A headless Service (`None`) gets no generated address.
 fn is_none(object: &Value, place: &Pointer) -> bool {
     match object.pointer(place.as_str()) {
         Some(Value::Array(items)) => items.iter().all(|item| item == "None"),
@@ -124,8 +124,8 @@ fn matching(value: &Value, pattern: &[&str], at: &Pointer, found: &mut BTreeSet<
     }
 }
 
-/// The innermost places in which two values differ. A list of plain values differs as a whole, and
-/// so does one that is longer than the other.
+/// Collects the deepest paths at which two values differ. Lists of scalars, and lists of different
+/// lengths, differ as a whole.
 fn differing(a: &Value, b: &Value, at: &Pointer, found: &mut BTreeSet<Pointer>) {
     match (a, b) {
         _ if a == b => {}
@@ -217,7 +217,7 @@ mod tests {
             found(json!({}), &web, Some(&more)),
             ["unstable: two dry runs gave two answers, at /spec/containers"]
         );
-        // What is asked for does not come out otherwise.
+        // Requested fields must not vary.
         let named = json!({"spec": {"containers": [{"name": "web"}]}});
         let other = pod(json!({"name": "bew", "image": "a", "args": ["1"], "stdin": true}));
         assert_eq!(

@@ -1,4 +1,4 @@
-//! Which objects of a target bear the label of a set.
+//! Finds the objects of a target that have a set's label.
 
 use serde_json::Value;
 
@@ -10,10 +10,10 @@ use crate::document::operation::ResourceRef;
 use crate::target::SetMembers;
 use crate::targets::kubernetes::client::{Kind, Reason};
 
-/// Kinds whose objects get their labels from others.
+/// Kinds whose labels are copied from other objects.
 const COPIES: [&str; 2] = ["Endpoints", "EndpointSlice"];
 
-/// Looks at every kind that can be listed, in the namespaces of the target.
+/// Searches every listable kind in the target's namespaces.
 pub(super) fn members(
     target: &KubernetesTarget,
     reach: &Reach,
@@ -67,14 +67,14 @@ pub(super) fn members(
     found.unwrap_or(Ok(SetMembers::default()))
 }
 
-/// An object that somebody applied: what a controller made has an owner.
+/// Returns an object's reference and uid, unless it has an owner, which means a controller made it.
 fn member(kind: &Kind, item: &Value) -> Option<(ResourceRef, String)> {
     let text = |name: &str| item.pointer(name).and_then(Value::as_str).map(str::to_owned);
     if item.pointer("/metadata/ownerReferences").is_some() {
         return None;
     }
     let slash = if kind.group.is_empty() { "" } else { "/" };
-    // What is computed for each request, such as metrics, has none.
+    // Objects that are computed per request, such as metrics, have no uid.
     let uid = text("/metadata/uid")?;
     let resource = ResourceRef {
         api_version: format!("{}{slash}{}", kind.group, kind.version),

@@ -13,12 +13,12 @@ use crate::evidence::{Gathered, Question};
 use crate::objects::observed::{ResourceList, Surroundings};
 use crate::target::{ObserveError, Observed, Preview, SetMembers};
 
-/// See the module.
+/// A Kubernetes target and its connection.
 #[derive(Debug)]
 pub struct ClusterTarget<'a> {
-    /// What the trusted configuration says of it.
+    /// The target, from the trusted configuration.
     pub target: &'a KubernetesTarget,
-    /// The way to it.
+    /// The connection to its cluster.
     pub reach: Reach,
 }
 

@@ -1,4 +1,4 @@
-//! Warnings of the cluster about objects, equal ones once.
+//! Evidence from warning events, with duplicates merged.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use super::Lists;
 use crate::evidence::object::{number, text, whole};
 use crate::evidence::{Fact, Gathered, Question, Source, Topic};
 
-/// Drops what tells that all is well.
+/// Drops events of type `Normal`.
 pub(super) fn kept(event: Value) -> Option<Value> {
     if text(&event, "/type") == "Normal" { None } else { whole(event) }
 }

@@ -1,4 +1,4 @@
-//! Logs of containers that fail, or that the question is about, with equal lines counted.
+//! Logs of containers that are failing or named in the question, with duplicate lines counted.
 
 use std::collections::BTreeMap;
 
@@ -7,14 +7,14 @@ use crate::evidence::log_groups::{Group, LogGroups};
 use crate::evidence::{Fact, Gathered, Question, Source, Topic};
 use crate::targets::kubernetes::client::{Cluster, LogOf};
 
-/// Logs that are read at most, and side by side.
+/// How many logs are read in total, and how many concurrently.
 const MOST: usize = 40;
 const WIDTH: usize = 4;
-/// Pods of one owner with one fault whose logs are read.
+/// How many logs are read from pods with the same owner and problem.
 const EACH: usize = 2;
-/// Lines from the end of each.
+/// Lines read from the end of each log.
 const LINES: u32 = 5_000;
-/// Groups of lines that are told of each.
+/// Groups of lines reported per log.
 const GROUPS: usize = 40;
 
 pub(super) async fn read(
@@ -25,7 +25,7 @@ pub(super) async fn read(
 ) {
     let (chosen, more) = choose(lists, question);
     if more > 0 {
-        let limit = "those of the first pods of each fault are enough";
+        let limit = "only the first pods with each problem are read";
         gathered.lacks(format!("{more} more logs"), limit);
     }
     let answers = cluster
@@ -61,7 +61,7 @@ pub(super) async fn read(
     }
 }
 
-/// The logs to read, the worst first: of each owner and fault a few.
+/// Selects a few logs per owner and problem, worst first. Also returns how many exceed the limit.
 fn choose(lists: &Lists, question: &Question) -> (Vec<(LogOf, u8, bool)>, usize) {
     let mut each: BTreeMap<(&str, &(String, String), String), usize> = BTreeMap::new();
     let mut chosen: Vec<(LogOf, u8, bool)> = Vec::new();
@@ -105,7 +105,7 @@ fn summary(groups: &[Group], lines: u64, previous: bool) -> String {
     let faults: u64 = groups.iter().filter(|group| group.is_fault).map(|group| group.count).sum();
     let shown = groups.len().min(GROUPS);
     format!(
-        "{whose}{lines} lines, {faults} of them faults; {shown} of {} different ones:",
+        "{whose}{lines} lines, {faults} of them errors; {shown} of {} different ones:",
         groups.len()
     )
 }

@@ -1,5 +1,5 @@
-//! What a cluster says of itself, for whoever is asked about it: lists, events, metrics and the logs of
-//! containers that fail, all in the namespaces of the target. Secrets are never read.
+//! Gathers evidence from a target's namespaces: objects, events, metrics and the logs of failing
+//! containers. Secrets are never read.
 
 mod events;
 mod logs;
@@ -21,10 +21,10 @@ use crate::config::KubernetesTarget;
 use crate::evidence::{Gathered, Question, object};
 use crate::targets::kubernetes::client::{Cluster, Kind};
 
-/// Takes what is needed out of an object; `None` if that is nothing.
+/// Reduces an object to the fields needed; `None` drops it.
 type Keep = fn(Value) -> Option<Value>;
 
-/// Kinds that are read: group, kind, and what is kept of an object.
+/// The kinds to list: group, kind, and how to trim each object.
 const READ: [(&str, &str, Keep); 15] = [
     ("apps", "Deployment", workloads::kept),
     ("apps", "StatefulSet", workloads::kept),
@@ -59,7 +59,7 @@ impl Lists {
 /// Gathers facts within the scope of the target.
 ///
 /// # Errors
-/// [`ObserveError`] where the cluster cannot be reached. What may not be read is missing in the answer.
+/// [`ObserveError`] if the cluster is unreachable. Anything forbidden is reported as missing.
 pub fn gather(
     question: &Question,
     target: &KubernetesTarget,
@@ -85,7 +85,7 @@ pub fn gather(
     found.ok_or(ObserveError::BrokenOff)?
 }
 
-/// Lists each kind in each namespace of the target, side by side.
+/// Lists each kind in each namespace of the target, concurrently.
 async fn read(
     target: &KubernetesTarget,
     cluster: &Cluster,

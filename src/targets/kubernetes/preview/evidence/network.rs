@@ -1,4 +1,4 @@
-//! Who can reach what: Services, routes, and namespaces without rules.
+//! Evidence about network exposure: Services, routes, and namespaces without a NetworkPolicy.
 
 use std::collections::BTreeSet;
 

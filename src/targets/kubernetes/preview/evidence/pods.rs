@@ -1,4 +1,4 @@
-//! Pods, by what is wrong with them: many of one owner with one fault are one fact.
+//! Evidence about unhealthy pods. Pods with the same owner and problem become one fact.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,10 +8,10 @@ use super::Lists;
 use crate::evidence::object::{list, number, pairs, place, text};
 use crate::evidence::{Fact, Gathered, Question, Source, Topic};
 
-/// Names of pods that a fact lists.
+/// How many pod or node names a fact lists.
 const NAMED: usize = 5;
 
-/// What is kept of a pod.
+/// The relevant fields of a pod.
 #[derive(Clone, Debug)]
 pub(super) struct Pod {
     pub(super) namespace: String,
@@ -24,22 +24,22 @@ pub(super) struct Pod {
     pub(super) containers: Vec<Container>,
     pub(super) is_ready: bool,
     pub(super) is_finished: bool,
-    /// What is wrong with the pod as a whole, and what the system says of it.
+    /// The pod-level problem. `message` has the cluster's explanation.
     pub(super) fault: Option<String>,
     pub(super) message: String,
     pub(super) node: String,
 }
 
-/// What is kept of a container.
+/// The relevant fields of a container.
 #[derive(Clone, Debug)]
 pub(super) struct Container {
     pub(super) name: String,
     pub(super) restarts: u64,
     /// What is wrong with it, without numbers that differ from pod to pod.
     pub(super) fault: Option<String>,
-    /// What a registry or the system says of that.
+    /// The explanation from the registry or the cluster.
     pub(super) message: String,
-    /// Whether an earlier one died, whose log says why.
+    /// Whether a previous instance terminated and left a log.
     pub(super) has_previous: bool,
     pub(super) memory_limit: Option<i128>,
     pub(super) cpu_limit: Option<i128>,
@@ -47,7 +47,7 @@ pub(super) struct Container {
     pub(super) limits: String,
 }
 
-/// Takes what is needed out of a pod.
+/// Extracts the relevant fields of a pod.
 pub(super) fn kept(pod: Value) -> Option<Pod> {
     let (namespace, name) = place(&pod);
     let phase = text(&pod, "/status/phase");
@@ -137,7 +137,7 @@ fn without_ids(message: &str) -> String {
     message.split(" pod=").next().unwrap_or_default().to_owned()
 }
 
-/// Who made the pod; of a ReplicaSet its Deployment, whose name it begins with.
+/// The pod's controller. A ReplicaSet is mapped to its Deployment by name.
 fn owner(pod: &Value) -> (String, String) {
     let owners = list(pod, "/metadata/ownerReferences");
     let Some(owner) = owners.iter().find(|one| one.get("controller") == Some(&Value::Bool(true)))
@@ -162,7 +162,7 @@ impl Pod {
             || question.names(kind, &self.namespace, owner)
     }
 
-    /// What is wrong, the same for each pod with the same fault.
+    /// The pod's problems, worded identically for all pods that have them.
     pub(super) fn faults(&self) -> Vec<String> {
         let of_containers = self
             .containers
@@ -176,10 +176,10 @@ impl Pod {
     }
 }
 
-/// Namespace, owner and faults of pods.
+/// Namespace, owner and problems.
 type Group<'p> = (&'p str, &'p (String, String), String);
 
-/// One fact for the pods of an owner that have the same faults.
+/// Adds one fact per group of pods with the same owner and problems.
 pub(super) fn facts(lists: &Lists, question: &Question, gathered: &mut Gathered) {
     let mut totals: BTreeMap<(&str, &(String, String)), usize> = BTreeMap::new();
     let mut groups: BTreeMap<Group<'_>, Vec<&Pod>> = BTreeMap::new();
@@ -203,7 +203,7 @@ pub(super) fn facts(lists: &Lists, question: &Question, gathered: &mut Gathered)
             () if pods.len() == all => 9,
             () => 7,
         };
-        let again = if is_running { ", and run again" } else { "" };
+        let again = if is_running { ", now running again" } else { "" };
         let restarts = if restarts > 0 { format!("; {restarts} restarts") } else { String::new() };
         let line = format!("{count}: {faults}{restarts}{again}");
         let mut fact = Fact::new(

@@ -1,4 +1,4 @@
-//! Claims and nodes.
+//! Evidence about PersistentVolumeClaims and nodes.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use super::workloads::fact;
 use crate::evidence::object::{bad_conditions, text, whole};
 use crate::evidence::{Gathered, Question, Topic};
 
-/// Drops the images that a node has, which are most of it.
+/// Drops a node's image list, which makes up most of its size.
 pub(super) fn kept_node(node: Value) -> Option<Value> {
     let mut node = whole(node)?;
     if let Some(status) = node.get_mut("status").and_then(Value::as_object_mut) {
@@ -47,7 +47,7 @@ pub(super) fn facts(lists: &Lists, question: &Question, gathered: &mut Gathered)
             .iter()
             .any(|one| text(one, "/type") == "Ready" && text(one, "/status") == "Unknown");
         if !wrong.is_empty() || unknown {
-            let line = if wrong.is_empty() { "does not answer" } else { "is not well" };
+            let line = if wrong.is_empty() { "does not answer" } else { "is unhealthy" };
             let mut fact = fact("Node", node, Topic::Broken, line.to_owned(), question);
             fact.weight = 8;
             fact.is_quoted = true;

@@ -1,4 +1,4 @@
-//! What is short of something: use against limits, autoscalers at their most, quotas.
+//! Evidence about resource pressure: usage near limits, autoscalers at their maximum, and quotas.
 
 use std::collections::BTreeMap;
 
@@ -9,9 +9,9 @@ use super::workloads::fact;
 use crate::evidence::object::{bad_conditions, list, number, quantity, text};
 use crate::evidence::{Fact, Gathered, Question, Source, Topic};
 
-/// Percent of a limit that is much.
+/// The percentage of a limit that counts as high usage.
 const MUCH: i128 = 85;
-/// Billionths in one; bytes in a MiB.
+/// Quantities are stored in billionths.
 const ONE: i128 = 1_000_000_000;
 const MIB: i128 = 1 << 20;
 
@@ -50,7 +50,7 @@ pub(super) fn facts(lists: &Lists, question: &Question, gathered: &mut Gathered)
     }
 }
 
-/// The use of each owner's pods together, with the fullest container.
+/// The total usage of each owner's pods, and the container closest to a limit.
 fn use_of_pods(lists: &Lists, question: &Question) -> Vec<Fact> {
     let metrics: BTreeMap<(&str, &str), &Value> = lists
         .of("PodMetrics")
@@ -108,7 +108,7 @@ struct Used {
     pods: usize,
     cpu: i128,
     memory: i128,
-    /// Percent of a limit, and of what.
+    /// The highest percentage of a limit, and which limit it is.
     fullest: (i128, String),
     is_asked_for: bool,
 }

@@ -1,4 +1,4 @@
-//! Workloads: whether they have what they should, what they are made of, and their last rollouts.
+//! Evidence about workloads: readiness, containers and recent rollouts.
 
 use std::collections::BTreeMap;
 
@@ -10,15 +10,15 @@ use crate::evidence::object::{
 };
 use crate::evidence::{Fact, Gathered, Question, Source, Topic};
 
-/// Rollouts that are facts, the newest ones.
+/// How many of the newest rollouts are reported.
 const ROLLOUTS: usize = 20;
 /// Names the revision of a ReplicaSet.
 const REVISION: &str = "/metadata/annotations/deployment.kubernetes.io~1revision";
 
-/// The object with its revision as the only note.
+/// Trims a workload. Of its annotations, only the revision is kept.
 pub(super) fn kept(object: Value) -> Option<Value> {
     let revision = text(&object, REVISION).to_owned();
-    // Old revisions without pods say what was changed; nothing else of them is needed.
+    // Old revisions without pods are only needed to show what changed.
     let mut object = whole(object)?;
     if let Some(object) = object.as_object_mut() {
         object.insert("revision".to_owned(), Value::String(revision));
@@ -91,7 +91,7 @@ fn of_workload(kind: &str, object: &Value, lists: &Lists, question: &Question) -
     fact
 }
 
-/// The range of the autoscaler of a workload.
+/// Describes the replica range of a workload's autoscaler.
 fn autoscaler(object: &Value, kind: &str, lists: &Lists) -> Option<String> {
     let (namespace, name) = place(object);
     let scaler = lists.of("HorizontalPodAutoscaler").iter().find(|one| {
