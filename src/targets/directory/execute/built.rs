@@ -1,5 +1,5 @@
-//! Built manifests are applied by the merge of what they are built from: an apply records that they came out as
-//! approved.
+//! Rendered manifests are deployed by merging their sources. An apply only records that they render
+//! as approved.
 
 use super::super::preview::BuiltFolder;
 use super::files;

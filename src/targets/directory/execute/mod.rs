@@ -1,11 +1,10 @@
-//! Writes the files of a plan, in the order given: each only if it still is what the plan says it
-//! was, and only after the ledger recorded it, which it does for some files at once. The first
-//! failure stops.
+//! Writes the files of a plan in order. Each is written only if it still matches the plan, and only
+//! after the ledger has recorded it, which happens in batches. The first failure stops the apply.
 //!
-//! Done again after a crash, with a spend that resumes, it goes on where it was: a file that is as
-//! it was before is written, one that is as it will be is passed over, anything else stops. So it is with
-//! edited files, which a merge may have brought. What
-//! nothing covers are the last microseconds between the second look at a file and its replacement.
+//! An apply that resumes after a crash writes files that have their old contents, skips those that
+//! have their new contents, and stops on anything else. Edited files are always handled this way,
+//! since a merge may have written them. A race of microseconds remains between the last check of a
+//! file and its replacement.
 
 mod built;
 mod write;
@@ -56,7 +55,7 @@ impl Directory<'_> {
         let deletes_all = !files.is_empty() && files.iter().all(|file| file.after.is_none());
         let project = files::open_folder(self.project)?;
         match project.folder(path) {
-            // Git keeps no folder whose last file was deleted.
+            // Git removes a folder along with its last file.
             Err(error) if error.is_absent() && deletes_all => project.folder_made(path),
             folder => folder,
         }
@@ -67,20 +66,20 @@ fn files(plan: &Plan) -> Vec<FileChange> {
     plan.files_in_order().into_iter().cloned().collect()
 }
 
-/// Files that are recorded by one durable step of the ledger.
+/// Files recorded per durable ledger write.
 const TOGETHER: usize = 64;
 
-/// Writes `files` beneath `folder`, which is the target's root. Whether it resumes, the spend says.
+/// Writes `files` under `folder`, the target's root. `run` determines whether this resumes.
 pub fn execute(files: &[FileChange], folder: &Folder, run: &Run<'_>) -> Report {
     wrote(files, folder, (run, run.resumes()))
 }
 
-/// The same for edited files, which the merge of their request may have brought already.
+/// Like [`execute`], for edited files that merging their pull request may already have written.
 pub fn execute_edits(files: &[FileChange], folder: &Folder, run: &Run<'_>) -> Report {
     wrote(files, folder, (run, true))
 }
 
-/// `written`: whether a file may be as it will be.
+/// `written` allows files to have their new contents already.
 fn wrote(files: &[FileChange], folder: &Folder, (run, written): (&Run<'_>, bool)) -> Report {
     let mut report = report(files);
     if let Err(stop) = go(files, folder, (run, written), &mut report) {
@@ -89,15 +88,15 @@ fn wrote(files: &[FileChange], folder: &Folder, (run, written): (&Run<'_>, bool)
     report
 }
 
-/// The report where the target's folder cannot be opened: nothing was written.
+/// The report for a target folder that cannot be opened. Nothing was written.
 pub fn unopened(files: &[FileChange], error: FileError) -> Report {
     let mut report = report(files);
     report.stopped(at(".", error));
     report
 }
 
-/// What rounds that are given up left behind: which files have been written, which not, and which
-/// are neither. Their temporary files are removed; nothing else is changed.
+/// Reports which files abandoned attempts wrote, which they did not, and which match neither state.
+/// Removes their temporary files and changes nothing else.
 pub fn given_up(files: &[FileChange], folder: &Folder, rounds: &[ApprovalId]) -> Report {
     let mut report = report(files);
     for (at, change) in files.iter().enumerate() {
@@ -131,7 +130,7 @@ fn go(
     open.chunks(TOGETHER).try_for_each(|some| write_some(some, &root, run, report))
 }
 
-/// The folder whose temporary files are this round's, once every path leads to a file in it.
+/// Validates all paths, then returns the folder with temporary files tagged for this attempt.
 fn tagged(files: &[FileChange], folder: &Folder, run: &Run<'_>) -> Result<Folder, Stop> {
     for change in files {
         write::check_path(folder, &change.path)?;
@@ -139,14 +138,14 @@ fn tagged(files: &[FileChange], folder: &Folder, run: &Run<'_>) -> Result<Folder
     folder.tagged(run.spent.apply_id().as_str()).map_err(|source| at(".", source))
 }
 
-/// Says that nobody looked at the files: what earlier rounds wrote of them is not known.
+/// Marks the outcome as unknown if earlier attempts started writes that could not be checked.
 pub(super) fn unseen(run: &Run<'_>, report: &mut Report) {
     if !run.spent.begun_before().is_empty() {
         report.lost_sight();
     }
 }
 
-/// Records some files, then writes them one after the other.
+/// Records a batch of files, then writes them one by one.
 fn write_some(
     some: &[(usize, &FileChange)],
     root: &Folder,
@@ -167,7 +166,7 @@ fn write_some(
         if index > 0 {
             run.wanted()?;
         }
-        // Making the records durable, and the files before this one, may have taken long.
+        // Syncing the records and writing the earlier files may have taken a long time.
         run.in_time()?;
         still_as_planned(*at, change, root, report)?;
         let written = write(recorded, change, root).map_err(|error| {
@@ -194,8 +193,7 @@ fn still_as_planned(
     }
 }
 
-/// Looks at every file before the first is written, so that most of what can be in the way is found
-/// while nothing has changed.
+/// Checks every file before the first write, to find most problems while nothing has changed.
 fn survey(
     files: &[FileChange],
     root: &Folder,
@@ -215,7 +213,7 @@ fn survey(
         }
         let unexpected = report.refused(at, live.unexpected(change));
         if run.spent.begun_before().contains(&change.path) {
-            // Somebody changed it again after this apply may have written it.
+            // This apply may have written it before another writer changed it.
             report.took_effect();
         }
         stop.get_or_insert(unexpected);
@@ -223,7 +221,7 @@ fn survey(
     stop.map_or(Ok(()), Err)
 }
 
-/// Removes the temporary files that killed rounds left, and makes durable what they did to folders.
+/// Removes the temporary files of killed attempts and syncs the folders that they changed.
 fn tidy(files: &[FileChange], root: &Folder, rounds: &[ApprovalId]) -> Result<(), Stop> {
     let mut folders = BTreeSet::new();
     for change in files {

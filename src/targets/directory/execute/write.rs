@@ -1,4 +1,4 @@
-//! One file: what is there, and the one write that the ledger recorded.
+//! Reads the state of one file and performs its recorded write.
 
 use thiserror::Error;
 
@@ -14,7 +14,7 @@ use crate::manifest::secret_values::SecretError;
 /// Why a file was not written as planned.
 #[derive(Debug, Error)]
 pub enum WriteError {
-    /// The record is of another change.
+    /// The ledger record is for a different change.
     #[error("the change is not the one that was recorded")]
     Unrecorded,
     /// Nothing was written.
@@ -23,22 +23,22 @@ pub enum WriteError {
     /// Nothing was written: the file's secret values do not fit into the planned text.
     #[error("nothing was written")]
     Secrets(#[source] SecretError),
-    /// The system cannot say whether it was written, or whether that will last.
+    /// It is unknown whether the file was written, or whether the write is durable.
     #[error("whether it was written is not known")]
     Unknown(#[source] FileError),
-    /// It was written, and something else is there now.
+    /// It was written, but read back with different contents.
     #[error("it was written, and then did not read back as written")]
     Differs,
 }
 
-/// What is at a path.
+/// The current state of a path.
 #[derive(Debug)]
 pub(super) enum Live {
-    /// A plain file.
+    /// A regular file.
     Present(Digest),
     /// Nothing.
     Absent,
-    /// More than either text of the change.
+    /// Larger than both the old and the new contents.
     Large,
     /// A symlink, a folder, or something that cannot be read.
     Unreadable(FileError),
@@ -53,7 +53,7 @@ impl Live {
         }
     }
 
-    /// Why an apply stops here.
+    /// The error for finding this state unexpectedly.
     pub(super) fn unexpected(self, change: &FileChange) -> Stop {
         let found = match (self, &change.before) {
             (Self::Unreadable(source), _) => return at(&change.path, source),
@@ -65,7 +65,7 @@ impl Live {
     }
 }
 
-/// Looks at the file of a change.
+/// Reads the current state of a change's file.
 pub(super) fn live(root: &Folder, change: &FileChange) -> Live {
     let (above, name) = split(&change.path);
     let found = match root.folder(above) {
@@ -81,8 +81,8 @@ pub(super) fn live(root: &Folder, change: &FileChange) -> Live {
     }
 }
 
-/// Makes the one change that was recorded, if the file still is what the change says it was, and
-/// reads it back. Without a record, this cannot be called:
+/// Makes the recorded change if the file still has its old contents, then reads it back. The ledger
+/// record is required and cannot be used twice:
 ///
 /// ```compile_fail,E0061
 /// use countersign::{document::effect::FileChange, files::Folder, targets::directory::execute};
@@ -150,10 +150,10 @@ pub fn write(
     }
 }
 
-/// Whether a failed write left the file alone, given whether it reads as before.
+/// Classifies a failed write. `as_before` is whether the file still has its old contents.
 fn sort(error: FileError, as_before: bool) -> WriteError {
     match error {
-        // Found by looking, before anything was put in place.
+        // These are detected before anything is replaced.
         FileError::Surprise { .. }
         | FileError::TooLarge { .. }
         | FileError::Exposed { .. }
@@ -164,7 +164,7 @@ fn sort(error: FileError, as_before: bool) -> WriteError {
     }
 }
 
-/// Refuses a path that is not one plain name after the other.
+/// Rejects a path with a NUL byte or an empty, `.` or `..` component.
 pub(super) fn check_path(root: &Folder, path: &str) -> Result<(), Stop> {
     let plain = |part: &str| !matches!(part, "" | "." | "..") && !part.contains('\0');
     if path.split('/').all(plain) {
@@ -180,7 +180,7 @@ pub(super) fn split(path: &str) -> (&str, &str) {
     path.rsplit_once('/').unwrap_or(("", path))
 }
 
-/// A file with more bytes than this is neither text of the change.
+/// A larger file can have neither the old nor the new contents.
 fn most(change: &FileChange) -> u64 {
     secret_files::most_bytes(change)
 }

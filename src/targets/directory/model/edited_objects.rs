@@ -1,5 +1,5 @@
-//! What the edited files of a folder change: their objects, by identity, and of each file whatever else it
-//! says. A pure function of the texts, so that whoever reads a plan finds the same as who made it.
+//! Derives changes from edited files: one per object, and one for each file's remaining content. It
+//! is a pure function of the contents, so opening a plan gives the same result as creating it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,35 +15,35 @@ use crate::manifest::kustomization::{self, split};
 use crate::manifest::object::{self, ObjectError};
 use crate::manifest::{Limits, parallel, read};
 
-/// An object, or what a file says besides objects, before and after all edits.
+/// An object, or a file's non-object content, before and after all edits.
 #[derive(Clone, Debug, PartialEq)]
 pub struct EditedObject {
     /// Its name.
     pub resource: ResourceRef,
-    /// As it is; null if absent.
+    /// The old value; null if absent.
     pub before: Value,
-    /// As it will be; null if it goes.
+    /// The new value; null if deleted.
     pub after: Value,
-    /// The files that it stands in, on either side.
+    /// The files that contain it, before or after.
     pub paths: BTreeSet<String>,
 }
 
-/// One text of a file.
+/// The old or new version of a file, parsed.
 #[derive(Debug, Default)]
 struct Side {
     objects: Vec<(ResourceRef, Value)>,
-    /// Documents that are no objects; of a text that nobody can read, its digest.
+    /// Documents that are not objects, or the file's digest if it cannot be parsed.
     rest: Vec<Value>,
 }
 
-/// Where an object stands: the file, and the object as that has it.
+/// The occurrences of an object: file index, reference and value.
 type Places = Vec<(usize, ResourceRef, Value)>;
 
-/// Every object that the edits change, and the other content of files that they change, sorted by id.
-/// `place` says which object a name stands for.
+/// Returns all changed objects and other changed file content, sorted by id. `place` resolves the
+/// reference in a manifest, for example by adding the default namespace.
 ///
 /// # Errors
-/// In words, for secret values that stand in a text.
+/// A message if a file contains secret values, or if an edit makes a manifest invalid.
 pub fn edited_objects(
     files: &[FileChange],
     place: &(dyn Fn(&ResourceRef) -> ResourceRef + Sync),
@@ -74,8 +74,8 @@ pub fn edited_objects(
     Ok(found)
 }
 
-/// Whether an edit leaves a manifest that can be read, and has each member once: Kustomize builds nothing of a
-/// folder with another. Templates are no YAML, unless they were before.
+/// Checks that an edited manifest parses and has no duplicate keys; otherwise Kustomize cannot
+/// build its folder. Templates need not be valid YAML, unless they were before.
 fn readable(file: &FileChange) -> Result<(), String> {
     let (path, Some(after)) = (&file.path, &file.after) else { return Ok(()) };
     if !is_read(split(path).1) {
@@ -99,8 +99,8 @@ fn readable(file: &FileChange) -> Result<(), String> {
     }
 }
 
-/// The change of an object. One that stands in several of the files, as with overlays, changes in the
-/// first where it differs; the others count as further content of their files.
+/// The change to one object. If it occurs in several files, as with overlays, the first file in
+/// which it differs is used. The other occurrences count as non-object content.
 fn one(
     files: &[FileChange],
     mut before: Places,
@@ -138,15 +138,15 @@ fn one(
     (before != after).then_some(EditedObject { resource, before, after, paths })
 }
 
-/// What the files say besides objects, where that changes. The lists of a Kustomization follow the files
-/// that come and go, which says nothing new.
+/// Changes to non-object content. Ignores Kustomization entries that merely track added and removed
+/// files.
 fn others(files: &[FileChange], sides: Vec<(Option<Side>, Option<Side>)>) -> Vec<EditedObject> {
     let of = |is: fn(&FileChange) -> bool| -> BTreeSet<&str> {
         files.iter().filter(|file| is(file)).map(|file| file.path.as_str()).collect()
     };
     let added = of(|file| file.before.is_none());
     let removed = of(|file| file.after.is_none());
-    // A file that only moves says the same as before.
+    // A file that is only moved does not change.
     let texts = |side: fn(&FileChange) -> (&Option<String>, &Option<String>)| -> BTreeSet<&str> {
         let only = files.iter().map(side).filter(|(_, other)| other.is_none());
         only.filter_map(|(text, _)| text.as_deref()).collect()

@@ -1,5 +1,5 @@
-//! Edited files: the changes are those that follow from the two texts of each file, and the texts are those
-//! that the operation names by their digests.
+//! Validates plans made from edited files. The changes must follow from the old and new contents,
+//! and the new contents must match the operation's digests.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::objects::observed::ObservedChange;
 use crate::objects::validate::{DeriveError, ValidatedChange, wrong};
 use crate::target::WrittenFile;
 
-/// Checks the texts against the operation and the changes against the texts, and settles what follows.
+/// Checks the contents against the operation, and the changes against the contents.
 ///
 /// # Errors
 /// [`DeriveError`], if they contradict each other.
@@ -82,7 +82,7 @@ pub(super) fn written(edits: Vec<FileChange>, changes: &[ValidatedChange<'_>]) -
     edits.into_iter().map(file).collect()
 }
 
-/// Whether the texts are those that the operation names, each of a file that changes.
+/// Checks that the files match the operation's paths and digests, and that each one changes.
 fn texts(operation: &Operation, body: &EditBody, edits: &[FileChange]) -> Result<(), DeriveError> {
     let sorted = edits.iter().map(|file| &file.path).eq(body.files.keys());
     if !sorted || edits.is_empty() {
@@ -100,14 +100,14 @@ fn texts(operation: &Operation, body: &EditBody, edits: &[FileChange]) -> Result
             return Err(wrong(operation, &message));
         }
         if !path.split('/').all(plain) {
-            return Err(wrong(operation, &format!("{path:?} is no path of a file")));
+            return Err(wrong(operation, &format!("{path:?} is not a valid file path")));
         }
     }
     Ok(())
 }
 
-/// The objects that the edits change. Whether one that names no namespace has the default one is for
-/// the folder to say: the changes have what it said.
+/// The objects that the edits change. Whether the default namespace applies depends on the rest of
+/// the folder, so that is taken from `changes`.
 fn objects(
     edits: &[FileChange],
     default: Option<&Label>,

@@ -1,6 +1,6 @@
-//! The texts of a directory's files after a plan: a pure function of their texts before it and of
-//! the changes. Every object that changes must stand in exactly one of them, as the plan says. The lists
-//! of Kustomize follow the files that come and go.
+//! Derives the new file contents as a pure function of the old contents and the changes. Each
+//! changed object must occur in exactly one file and match the plan. Kustomizations are updated for
+//! added and removed files.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,11 +17,11 @@ use crate::manifest::{Limits, kustomization, object, parallel, read};
 use crate::objects::assessment::Case;
 use crate::target::WrittenFile;
 
-/// Why there is no text for a file.
+/// Why a file's new contents cannot be derived.
 #[derive(Debug, Error)]
 pub enum FilesError {
-    /// An object that does not stand in the files as the plan says.
-    #[error("{} does not stand in the files as `before` says", object::words(.id))]
+    /// An object in the files does not match the plan.
+    #[error("{} in the files does not match `before`", object::words(.id))]
     Before {
         /// The object.
         id: Box<ResourceId>,
@@ -32,17 +32,17 @@ pub enum FilesError {
         /// Path beneath the target's folder.
         path: String,
     },
-    /// A document that readers take for different things.
-    #[error("{path}, line {line}, holds what no tree can hold")]
+    /// A document that different tools would interpret differently.
+    #[error("{path}, line {line}, is not a valid manifest")]
     Object {
         /// Path beneath the target's folder.
         path: String,
         /// Line of the document.
         line: u32,
-        /// What.
+        /// What is wrong with it.
         source: ObjectError,
     },
-    /// Secret values that the file does not have there.
+    /// The edit refers to secret values that the file does not have at that position.
     #[error("{path}: {source}")]
     Secrets {
         /// Path beneath the target's folder.
@@ -50,7 +50,7 @@ pub enum FilesError {
         /// What is wrong with them.
         source: SecretError,
     },
-    /// A text that cannot be edited.
+    /// A file that cannot be edited.
     #[error("{path} cannot be changed")]
     Edit {
         /// Path beneath the target's folder.
@@ -60,21 +60,21 @@ pub enum FilesError {
     },
 }
 
-/// What is put on a file, by the objects as its text names them.
+/// The edits to one file, keyed by object id as written in the file.
 type Edits<'c> = BTreeMap<ResourceId, Edit<'c>>;
 
-/// The changes that act, by their objects.
+/// The changes that have actions, by object id.
 type Acting<'c, 'v> = BTreeMap<&'c ResourceId, &'c Case<'v>>;
 
-/// What all files are read by.
+/// Applies the changes to individual files.
 struct Reading<'c, 'v> {
     acting: Acting<'c, 'v>,
-    /// Namespace of the objects that name none.
+    /// Default namespace for objects.
     default: Option<&'c Label>,
 }
 
-/// Every file that changes, sorted by path. `homes` says where new objects stand that are not in the
-/// default place, and `default` is the namespace of objects that name none.
+/// Returns every changed file, sorted by path. `homes` has the paths of new objects that do not use
+/// the default path, and `default` is the default namespace.
 ///
 /// # Errors
 /// [`FilesError`], if the texts and the changes contradict each other.
@@ -101,8 +101,8 @@ pub(super) fn written(
         let max_bytes = text.map_or(0, str::len).max(expanded).min(most);
         reading.one(path, text, created, Limits { max_bytes, ..Limits::default() })
     };
-    // What aliases expand to counts for all files together, so at first none makes more of a file
-    // than its own size.
+    // All files share one budget for alias expansion, so the parallel pass limits each file to its
+    // own size.
     let results = parallel::each(&before, |(path, text)| look(path, text, 0));
     let mut left = most;
     let (mut used, mut stray) = (BTreeSet::new(), None);
@@ -138,7 +138,7 @@ pub(super) fn written(
     Ok(found)
 }
 
-/// The lists of Kustomize that name files which come or go. One that stays as it is is left out.
+/// Updates Kustomizations for added and removed files. Returns only those that change.
 fn followed(
     lists: Vec<(String, Option<String>)>,
     files: &[WrittenFile],
@@ -164,12 +164,12 @@ fn followed(
     Ok(found)
 }
 
-/// One file by itself.
+/// The result of editing one file.
 struct One {
-    /// Objects of it that change; a file without any does not belong to the plan.
+    /// Its changed objects. A file without any does not belong in the plan.
     ids: Vec<ResourceId>,
     edited: Edited,
-    /// Those of them that stand in it already.
+    /// The subset of `ids` that was already in the file.
     changed: Vec<ResourceId>,
     /// Bytes that aliases expanded to.
     expanded: usize,
@@ -204,7 +204,7 @@ impl Reading<'_, '_> {
         for (named, value) in &objects {
             let Some(case) = self.case(named) else { continue };
             let twice = || FilesError::Before { id: Box::new(case.id.clone()) };
-            // What Kustomize lays over the object bears its name, too.
+            // A Kustomize patch has the same name as the object that it patches.
             if case.before != *value {
                 if edits.contains_key(&named.id()) {
                     return Err(twice());
@@ -218,7 +218,7 @@ impl Reading<'_, '_> {
         }
         ids.extend(changed.iter().cloned());
         let edited = match edits.is_empty() {
-            // No change belongs here: whoever asked says so once all files are known.
+            // No change belongs to this file. The caller reports that after checking all files.
             true => Edited { text: None, comments_lost: 0 },
             false => {
                 edit_documents(text, &documents, &edits, path.ends_with(".json")).map_err(wrong)?
@@ -235,7 +235,7 @@ impl Reading<'_, '_> {
         Ok(One { ids, edited, changed, expanded })
     }
 
-    /// The change of an object, by the name that it has in its file.
+    /// Finds the change for an object, given its reference as written in the file.
     fn case(&self, named: &ResourceRef) -> Option<&Case<'_>> {
         let own = self.acting.get(&named.id()).copied();
         own.or_else(|| {
@@ -245,8 +245,7 @@ impl Reading<'_, '_> {
     }
 }
 
-/// Whether a path is one beneath the target's folder where manifests are read: nothing else can
-/// have been seen there.
+/// Whether a manifest could have been read from this path under the target's folder.
 pub(super) fn of_a_tree(path: &str) -> bool {
     is_plain(path) && path.rsplit('/').next().is_some_and(object::is_manifest_name)
 }
@@ -256,7 +255,7 @@ fn is_plain(path: &str) -> bool {
     path.split('/').all(plain)
 }
 
-/// Whether a file is a list of Kustomize.
+/// Whether a file is a Kustomization.
 fn is_list(path: &str) -> bool {
     path.rsplit('/').next().is_some_and(object::is_kustomization_name)
 }
@@ -265,8 +264,8 @@ fn wanted<'c>(case: &Case<'c>) -> Edit<'c> {
     if case.after.is_null() { Edit::Remove } else { Edit::Put(case.after) }
 }
 
-/// The objects of a document, as it names them. What is no object stays as it is; what some readers
-/// take for other objects is refused.
+/// Collects a document's objects with their references as written. Skips non-objects, and rejects
+/// documents that other tools would read as different objects.
 fn place<'d>(
     value: &'d Value,
     path: &str,

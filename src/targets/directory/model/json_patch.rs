@@ -1,6 +1,6 @@
-//! Carries out the operations of RFC 6902 one by one. Before each, it is known that the value grows
-//! no deeper than a body may be, and that all patches of a plan together copy, move and shift a
-//! bounded amount: a plan is read long before anybody has signed it.
+//! Applies JSON Patch (RFC 6902) with resource limits, because plans are read before they are
+//! signed. Each operation is first checked against the nesting limit, and against a per-plan budget
+//! for bytes copied, moved and shifted.
 
 use json_patch::jsonptr::Pointer;
 use json_patch::{PatchOperation, patch_unsafe};
@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::manifest::limits::{BODY_DEPTH, depth, weight};
 
-/// What the patches of one plan may still copy, move and shift in memory.
+/// The bytes that the patches of one plan may still copy, move and shift in memory.
 #[derive(Debug)]
 pub struct Budget {
     left: usize,
@@ -27,7 +27,7 @@ impl Budget {
         Ok(())
     }
 
-    /// Pays for an operation, which is not carried out yet.
+    /// Charges for an operation before it is applied.
     fn admit(&mut self, value: &Value, operation: &PatchOperation) -> Result<(), String> {
         match operation {
             PatchOperation::Add(add) => {
@@ -45,10 +45,9 @@ impl Budget {
         }
     }
 
-    /// Pays for a part of the value that goes to another place. One that is only moved costs as
-    /// much, because measuring its depth does.
+    /// Charges for a copy or a move. A move costs as much, because its depth has to be measured.
     fn carry(&mut self, value: &Value, from: &Pointer, to: &Pointer) -> Result<(), String> {
-        // What is not there is refused by the operation itself.
+        // The operation itself rejects a missing source.
         let Some(part) = value.pointer(from.as_str()) else { return Ok(()) };
         self.spend(weight(part, self.left))?;
         fits(to, part)?;
@@ -62,10 +61,10 @@ impl Default for Budget {
     }
 }
 
-/// Carries out a patch.
+/// Applies a patch.
 ///
 /// # Errors
-/// Why it cannot be, in words; the value is then half-changed and of no use.
+/// A message if it does not apply. The value is then partly modified and must be discarded.
 pub(super) fn patch(
     value: &mut Value,
     operations: &Value,
@@ -83,7 +82,7 @@ pub(super) fn patch(
     Ok(())
 }
 
-/// Whether a value at this place nests no deeper than a body may.
+/// Checks that a value at this path stays within the nesting limit.
 fn fits(path: &Pointer, value: &Value) -> Result<(), String> {
     if path.count() + depth(value) <= BODY_DEPTH {
         return Ok(());
@@ -91,8 +90,8 @@ fn fits(path: &Pointer, value: &Value) -> Result<(), String> {
     Err(format!("it would nest deeper than {BODY_DEPTH} levels"))
 }
 
-/// Bytes that move when an item comes to this place of a list, or goes from it. The index is read
-/// as the patch reads it; what is no index costs nothing, because it is refused.
+/// The bytes shifted by inserting or removing a list item at this path. The index is parsed as the
+/// patch parses it. An invalid index costs nothing, because the operation fails.
 fn shifted(value: &Value, path: &Pointer) -> usize {
     let Some((parent, last)) = path.split_back() else { return 0 };
     let items = value.pointer(parent.as_str()).and_then(Value::as_array).map_or(0, Vec::len);

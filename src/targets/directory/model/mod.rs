@@ -1,4 +1,4 @@
-//! A folder of manifests: everything in its plan follows from the texts of its files.
+//! The model of a manifest folder. Everything in its plans is derived from file contents.
 
 mod edited_objects;
 mod edits;
@@ -20,15 +20,15 @@ pub use files::FilesError;
 pub use json_patch::Budget;
 pub use result::result_of;
 
-/// What a change of a new object is guarded by: the path of its file, where that is not the default.
+/// The guard key for the path of a new object's file, if that is not the default path.
 pub const FILE: &str = "file";
 
-/// Whether a file of this name is read.
+/// Whether this is the file name of a manifest or a Kustomization.
 pub(crate) fn is_read(name: &str) -> bool {
     object::is_manifest_name(name) || object::is_kustomization_name(name)
 }
 
-/// See the module.
+/// The [`target::Model`] for folders of manifests.
 #[derive(Debug)]
 pub struct Model;
 

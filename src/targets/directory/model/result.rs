@@ -1,5 +1,5 @@
-//! What an operation makes of an object, in memory: the same function when planning, when applying
-//! and when a plan is checked offline.
+//! Evaluates an operation on an object in memory. Planning, applying and offline verification all
+//! use this function.
 
 use serde_json::Value;
 
@@ -9,11 +9,11 @@ use crate::document::operation::{Action, Patch, Propagation, ResourceRef};
 use crate::manifest::limits::{BODY_DEPTH, depth};
 use crate::manifest::object::{self, ObjectError};
 
-/// The value of an operation's object afterwards, given its value before (null if absent). `default` is
-/// the namespace of objects that name none. All operations of one plan share a budget.
+/// Returns the object after an operation, given its value before (null if absent). `default` is the
+/// default namespace. All operations of one plan share a budget.
 ///
 /// # Errors
-/// Why it cannot be carried out, in words.
+/// A message if the operation is not possible.
 pub fn result_of(
     action: &Action,
     before: &Value,
@@ -35,7 +35,7 @@ pub fn result_of(
         }
         Action::Stack(_) => return Err("a folder of manifests has no stacks".to_owned()),
         Action::Module(_) => return Err("a folder of manifests has no modules".to_owned()),
-        Action::Edit(_) => return Err("edited files and named objects are two plans".to_owned()),
+        Action::Edit(_) => return Err("file edits and object operations need separate plans".to_owned()),
     };
     let wanted = action.resource().ok_or("the body names no object")?;
     let found = match object::identity(&after) {
@@ -57,14 +57,14 @@ pub fn result_of(
     }
     if object::holds_secret_values(&after) {
         return Err(
-            "a Secret with values may not stand in a plan or a tree of manifests".to_owned()
+            "a Secret with values is not allowed in a plan or a tree of manifests".to_owned()
         );
     }
     Ok(after)
 }
 
-/// What is left of a deleted object. Whoever brings the tree to a cluster deletes what is not in it,
-/// in a way that the tree has no word for.
+/// The result of a deletion. The tool that syncs the folder prunes missing objects, and manifests
+/// cannot tell it to orphan their dependents.
 fn deleted(propagation: Propagation) -> Result<Value, String> {
     match propagation {
         Propagation::Background | Propagation::Foreground => Ok(Value::Null),

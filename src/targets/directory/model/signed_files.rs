@@ -1,6 +1,6 @@
-//! The texts of a folder's files as an older version of the rules planned them. How a text is edited
-//! may have changed since, so what was signed is not derived again: it is read, and must hold what the
-//! changes say and nothing else that is new.
+//! Validates file contents that were planned under older rules. The way files are edited may have
+//! changed since, so the signed contents are not derived again. They are parsed instead, and must
+//! differ by exactly the planned changes.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use crate::manifest::{Limits, object, parallel, read};
 use crate::objects::assessment::Case;
 use crate::target::WrittenFile;
 
-/// The objects of a text, by identity, and its documents that are none.
+/// A file's objects by id, and its other documents.
 #[derive(Default)]
 struct Content {
     objects: BTreeMap<ResourceId, Value>,
@@ -54,7 +54,7 @@ pub(super) fn check(
             acting.remove(&id);
             ids.push(id);
         }
-        // Whatever else stands in the file stays what it is.
+        // Everything else in the file must be unchanged.
         let others = before.others.len() == after.others.len()
             && before.others.iter().zip(&after.others).all(|(a, b)| same(a, b));
         let rest = before.objects.len() == after.objects.len()
@@ -111,7 +111,7 @@ impl Content {
     }
 }
 
-/// Whether two values are the same in a document: `1.0` is written as `1`.
+/// Whether two values have the same canonical JSON, in which `1.0` is written as `1`.
 fn same(a: &Value, b: &Value) -> bool {
     a == b || matches!((canonical::to_jcs(a), canonical::to_jcs(b)), (Ok(a), Ok(b)) if a == b)
 }

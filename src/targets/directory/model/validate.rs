@@ -1,5 +1,4 @@
-//! Of a folder of manifests everything follows: what an operation makes of an object is computed
-//! here again.
+//! Validates a change in a manifest folder by recomputing the operation's result.
 
 use std::sync::Arc;
 
@@ -35,7 +34,7 @@ pub(super) fn change<'s>(
     Ok(of_difference(operation, seen, difference))
 }
 
-/// What follows from the difference of an object in a folder, however it came about.
+/// Derives a change from an object's difference, for both operations and edited files.
 pub(super) fn of_difference<'s>(
     operation: &Operation,
     seen: &'s ObservedChange,
@@ -56,7 +55,7 @@ pub(super) fn of_difference<'s>(
     let actions = steps(&seen.before, &seen.after, !replace_paths.is_empty());
     let preview = Preview { state, because, by: String::new() };
     let sensitive = class::sensitive(&seen.resource, &seen.before, &seen.after);
-    // Whoever syncs a tree decides how dependents go; nothing in the tree says it.
+    // No propagation policy: the tool that syncs the folder decides how dependents are deleted.
     let plain = ValidatedChange::plain(operation, seen, difference, actions);
     ValidatedChange { preview, replace_paths, sensitive, ..plain }
 }

@@ -1,5 +1,5 @@
-//! Manifests that Kustomize or Helm built from a folder, an object in each file. They lie in a folder of their own,
-//! and nobody writes to them: whoever deploys the sources builds them again.
+//! Manifests rendered by Kustomize or Helm into a scratch folder, one object per file. They are
+//! never written to, because the deployment tool renders the sources again.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -15,26 +15,26 @@ use crate::evidence::{Gathered, Question};
 use crate::files::Scratch;
 use crate::target::{ObserveError, Observed, Preview, TargetError};
 
-/// See the module.
+/// A directory target whose manifests are rendered from sources.
 #[derive(Debug)]
 pub struct BuiltFolder<'a> {
-    /// The folder with what was built, at the path that the sources have in the project.
+    /// The rendered output, at the same relative path as the sources have in the project.
     pub built: Arc<Scratch>,
-    /// What the trusted configuration says of the target.
+    /// The target, from the trusted configuration.
     pub target: &'a DirectoryTarget,
-    /// Limits of what is read.
+    /// Limits on reading.
     pub limits: &'a Limits,
-    /// Whether an apply is next, which takes only what is merged.
+    /// Whether an apply follows, which requires the edits to be merged.
     pub executes: bool,
 }
 
-/// Why nothing can be done with built manifests.
+/// Why rendered manifests cannot be planned or applied.
 #[derive(Debug, Error)]
 pub enum BuiltError {
-    /// An operation on an object.
+    /// An operation tries to change a rendered object directly.
     #[error("its manifests are built by {}, so no operation can change them", .0.name())]
     Operation(Renderer),
-    /// The sources are as they were before the plan.
+    /// The sources do not contain the planned edits.
     #[error("{0} is not built as planned: the edits are not in this checkout")]
     NotMerged(String),
 }
@@ -47,7 +47,7 @@ impl TargetError for BuiltError {
     fn hint(&self) -> &'static str {
         match self {
             Self::Operation(_) => "edit what they are built from, then run `countersign plan`",
-            Self::NotMerged(_) => "merge the request first, and apply from the branch that has it",
+            Self::NotMerged(_) => "merge the pull request first, and apply from the branch that has it",
         }
     }
 
@@ -61,13 +61,13 @@ impl TargetError for BuiltError {
 }
 
 impl BuiltFolder<'_> {
-    /// The same as an ordinary folder.
+    /// The rendered output as an ordinary directory target.
     pub fn directory(&self) -> Directory<'_> {
         let Self { built, target, limits, executes: _ } = self;
         Directory { project: built.path(), target: Cow::Borrowed(target), limits }
     }
 
-    /// A file that is not as planned.
+    /// The first file that does not have its planned new contents.
     ///
     /// # Errors
     /// [`ObserveError`].

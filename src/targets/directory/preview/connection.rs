@@ -11,19 +11,19 @@ use crate::document::proposal::Proposal;
 use crate::evidence::{Gathered, Question};
 use crate::target::{Begun, ObserveError, Observed, Preview};
 
-/// See the module.
+/// A folder of manifests in the project.
 #[derive(Clone, Debug)]
 pub struct Directory<'a> {
-    /// The project's folder, beneath which it lies.
+    /// The project root.
     pub project: &'a Path,
-    /// What the trusted configuration says of it.
+    /// The target, from the trusted configuration.
     pub target: Cow<'a, DirectoryTarget>,
-    /// Limits of what is read.
+    /// Limits on reading.
     pub limits: &'a Limits,
 }
 
 impl Preview for Directory<'_> {
-    /// A folder is where it is.
+    /// A folder has no identity to verify.
     fn identify(&self) -> Result<(), ObserveError> {
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! One file of a folder, parsed: the objects in it, and what in it is none.
+//! Parses one file into objects and unrecognized parts.
 
 use std::ops::Range;
 
@@ -12,17 +12,17 @@ use crate::manifest::secret_places::has_generated;
 use crate::manifest::secret_values::{self, SecretError};
 use crate::manifest::{self, read, text};
 
-/// What a file holds.
+/// The parsed contents of a file.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Content {
     pub(super) objects: Vec<Object>,
-    /// What is no object that can be told apart from others.
+    /// Parts that are not identifiable objects.
     pub(super) others: Vec<Other>,
-    /// Whether a Secret with values stands in it.
+    /// Whether it contains a Secret with values.
     secrets: bool,
-    /// Its text with placeholders for these values, which is what a plan sees of it.
+    /// The text with placeholders for those values, as it appears in a plan.
     pub(super) masked: Option<Vec<u8>>,
-    /// Why there is no such text; then no plan can change the file.
+    /// Why masking failed. No plan can change such a file.
     pub(super) closed: Option<SecretError>,
     /// Bytes that its aliases expanded to.
     pub(super) expanded: usize,
@@ -31,25 +31,25 @@ pub(super) struct Content {
 /// One object.
 #[derive(Clone, Debug)]
 pub(super) struct Object {
-    /// As it names itself: perhaps without a namespace that its kind has.
+    /// The reference as written, possibly without a required namespace.
     pub(super) named: ResourceRef,
     pub(super) value: Value,
     /// Line of its document.
     pub(super) line: u32,
 }
 
-/// A part of a file that is no object.
+/// A part of a file that is not an object.
 #[derive(Clone, Debug)]
 pub(super) struct Other {
-    /// Why it is none, with its place.
+    /// The reason, with its position.
     pub(super) cause: Problem,
-    /// Its bytes.
+    /// Its byte range.
     pub(super) span: Range<usize>,
 }
 
 impl Content {
-    /// Parses a file whose aliases expand to `most` bytes at most. A file that cannot be read is one
-    /// part that is no object.
+    /// Parses a file, expanding aliases to at most `most` bytes. A file that cannot be parsed
+    /// becomes a single unrecognized part.
     pub(super) fn of(bytes: &[u8], most: usize, max_depth: usize) -> Self {
         let content = Self::parsed(bytes, most, max_depth);
         if !content.secrets {
@@ -124,7 +124,7 @@ impl Content {
     }
 }
 
-/// Documents of this program say nothing to a cluster.
+/// Countersign's own documents are not cluster objects.
 fn is_of_countersign(value: &Value) -> bool {
     let version = value.get("apiVersion").and_then(Value::as_str).unwrap_or_default();
     version.starts_with("countersign/")

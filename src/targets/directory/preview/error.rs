@@ -1,4 +1,4 @@
-//! Why a folder could not be observed.
+//! Errors from observing a folder.
 
 use thiserror::Error;
 
@@ -12,13 +12,13 @@ use crate::manifest::diagnostic::Problem;
 use crate::manifest::object;
 use crate::manifest::secret_values::SecretError;
 
-/// See the module.
+/// Why a folder could not be observed.
 #[derive(Debug, Error)]
 pub enum ObserveError {
-    /// The target's folder, or a file that changes, is missing or not a plain one.
+    /// The target's folder or a changed file is missing, or is not a regular folder or file.
     #[error("the target's folder cannot be read")]
     Files(#[from] FileError),
-    /// Folders in folders without end.
+    /// Folders are nested too deeply.
     #[error(
         "{path} is nested deeper than {most} folders (`limits.max-depth`); leave it out with `exclude`"
     )]
@@ -28,7 +28,7 @@ pub enum ObserveError {
         /// The limit.
         most: usize,
     },
-    /// More than is read.
+    /// The manifests exceed the size limit.
     #[error(
         "the manifests of the target's folder have more than {most} bytes (`limits.max-tree-bytes`); leave files out with `exclude`"
     )]
@@ -42,10 +42,10 @@ pub enum ObserveError {
     /// A proposal of edited files without an operation.
     #[error("the proposal names no edited files")]
     NoEdits,
-    /// Several operations, each for a reason of its own.
+    /// Errors in several operations.
     #[error("{} operations cannot be carried out", .0.len())]
     Several(Vec<ObserveError>),
-    /// An operation that cannot be carried out on what is there.
+    /// An operation is not possible in the folder's current state.
     #[error("operation {operation}: {message}")]
     Operation {
         /// The operation.
@@ -73,7 +73,7 @@ impl ObserveError {
     }
 }
 
-/// Places for people, the last one behind an "and".
+/// Formats locations as "a, b and c".
 pub(super) fn listed(places: &[Place]) -> String {
     let mut words: Vec<String> =
         places.iter().map(|Place { path, line }| format!("{path} (line {line})")).collect();
@@ -91,7 +91,7 @@ impl TargetError for ObserveError {
 
     fn is_of_the_state(&self) -> bool {
         match self {
-            // Something else stands where the plan saw a plain file or folder.
+            // A regular file or folder was removed or replaced after planning.
             Self::Files(error) => error.is_absent() || matches!(error, FileError::Surprise { .. }),
             Self::Depth { .. } | Self::TooLarge { .. } => false,
             Self::Manifest(_)

@@ -11,7 +11,7 @@ use crate::manifest::object::{self, ObjectError};
 use crate::objects::observed::ObservedChange;
 use crate::targets::directory::model::{Budget, result_of};
 
-/// What an operation changes, and the file in which its object stands.
+/// Returns an operation's change and the file that contains its object.
 pub(super) fn change<'t>(
     operation: &Operation,
     target: &Label,
@@ -30,8 +30,8 @@ pub(super) fn change<'t>(
     }
     let found = located.find(&id).map_err(|places| {
         refuse(format!(
-            "{} stands in {}, and which of them to change is not clear; let `path` of target \
-             {target} name the folder of one, or leave the others out with `exclude`",
+            "{} is defined in {}, and which of them to change is not clear; point `path` of target \
+             {target} at the folder of one, or leave the others out with `exclude`",
             object::words(&id),
             listed(&places)
         ))
@@ -47,7 +47,7 @@ pub(super) fn change<'t>(
     let after = after.map_err(|message| wrong(&message))?;
     let preview =
         Preview { state: PreviewState::Local, because: Because::Evaluated, by: String::new() };
-    // With the version that it will have, or had.
+    // Use the new API version, or the old one for a deletion.
     let version = ResourceRef::of(if after.is_null() { &before } else { &after });
     let api_version = version.map_or(placed.api_version, |version| version.api_version);
     let resource = ResourceRef { api_version, ..placed };
@@ -55,7 +55,7 @@ pub(super) fn change<'t>(
     Ok((change, found.map(|(file, _)| file.path.as_str())))
 }
 
-/// The object that an operation names, every part checked but for a namespace that is missing.
+/// The validated reference of an operation's object. A missing namespace is allowed.
 pub(super) fn named(operation: &Operation) -> Result<ResourceRef, ObserveError> {
     let refuse =
         |message: String| ObserveError::Operation { operation: operation.id.clone(), message };

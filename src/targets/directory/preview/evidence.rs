@@ -1,4 +1,4 @@
-//! What a folder declares, for whoever is asked about it. It says nothing of what runs.
+//! Evidence from a folder: what its manifests declare, not what is running.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::document::ids::IdParts;
 use crate::evidence::object::{containers, list, number, pairs, plain_members, text};
 use crate::evidence::{Fact, Gathered, Question, Source, Topic};
 
-/// A fact for each object, and for each file that cannot be read.
+/// Returns one fact per object.
 pub(super) fn gather(question: &Question, mut tree: Tree) -> Result<Gathered, ObserveError> {
     tree.parse(|_| true);
     let mut gathered = Gathered::default();
@@ -25,7 +25,7 @@ pub(super) fn gather(question: &Question, mut tree: Tree) -> Result<Gathered, Ob
         let topic = topic(group, kind, &object.value);
         let mut fact = Fact::new(topic, Source::Objects, id, line);
         fact.is_asked_for = question.names(kind, namespace, name);
-        // What runs something matters more than what surrounds it.
+        // Workloads rank above supporting objects.
         fact.details = containers(&object.value);
         fact.weight = u8::from(!fact.details.is_empty());
         if fact.details.is_empty() {
@@ -37,7 +37,7 @@ pub(super) fn gather(question: &Question, mut tree: Tree) -> Result<Gathered, Ob
     Ok(gathered)
 }
 
-/// What lets others in answers another question than what runs.
+/// Separates objects that expose a service from all others.
 fn topic(group: &str, kind: &str, object: &Value) -> Topic {
     match (group, kind) {
         ("networking.k8s.io", "Ingress") | ("gateway.networking.k8s.io", _) => Topic::Exposed,
@@ -48,7 +48,7 @@ fn topic(group: &str, kind: &str, object: &Value) -> Topic {
     }
 }
 
-/// The members of an object that are asked about most, and hold no secret.
+/// Summarizes an object's most relevant fields, without secrets.
 fn declared(group: &str, kind: &str, object: &Value) -> String {
     let names = |at: &str| {
         let members = object.pointer(at).and_then(Value::as_object).into_iter().flatten();
@@ -76,7 +76,7 @@ fn declared(group: &str, kind: &str, object: &Value) -> String {
                 pairs(object, "/spec/selector")
             )
         }
-        // Of values only the names.
+        // Only the keys, never the values.
         ("", "ConfigMap") => format!("keys {}", names("/data")),
         ("", "PersistentVolumeClaim") => {
             text(object, "/spec/resources/requests/storage").to_owned()

@@ -1,6 +1,5 @@
-//! Whether a kind has a namespace: the kinds of Kubernetes' own groups, and the definitions of others.
-//! An object of the other scope would pass for one in a namespace that it is not in, and so past the
-//! limits of its target.
+//! Determines whether a kind is namespaced, from the built-in kinds and CRDs. An object written
+//! with the wrong scope could appear to be in an allowed namespace and escape its target's limits.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,7 +13,7 @@ use crate::manifest::object::{self, is_cluster_scoped};
 /// Group and kind.
 type Kind = (String, String);
 
-/// Where the objects of a kind are.
+/// Whether a kind is namespaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Scope {
     Namespaced,
@@ -36,7 +35,7 @@ impl fmt::Display for Scope {
     }
 }
 
-/// The kinds that definitions give a scope, each with the first definition that says so.
+/// The scopes that CRDs declare, each with the first CRD that declares it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct KindScopes {
     defined: BTreeMap<Kind, BTreeMap<Scope, ResourceId>>,
@@ -47,7 +46,7 @@ fn kind_of(id: &ResourceId) -> Kind {
 }
 
 impl KindScopes {
-    /// Takes note of an object, if it is a CustomResourceDefinition.
+    /// Records the declared scope if the object is a CustomResourceDefinition.
     pub(super) fn note(&mut self, id: &ResourceId, value: &Value) {
         if let Some((kind, scope)) = definition(id, value) {
             let scopes = self.defined.entry(kind).or_default();
@@ -60,8 +59,8 @@ impl KindScopes {
         is_cluster_scoped(&id.group, &id.kind).is_some() || self.defined.contains_key(&kind_of(id))
     }
 
-    /// The object that a manifest without a namespace stands for, where its target has a default: the
-    /// default counts for kinds that are known to be namespaced.
+    /// Adds the default namespace to a reference that has none, if its kind is known to be
+    /// namespaced.
     pub(super) fn placed(&self, named: &ResourceRef, default: Option<&Label>) -> ResourceRef {
         let mut placed = named.clone();
         let Some(default) = default.filter(|_| named.namespace.is_empty()) else { return placed };
@@ -76,7 +75,7 @@ impl KindScopes {
         placed
     }
 
-    /// Why an object cannot have the scope that it has: a definition says otherwise.
+    /// Describes a conflict between an object's scope and its CRD.
     pub(super) fn against(&self, id: &ResourceId) -> Option<String> {
         let own = Scope::of(id);
         let (scope, by) =
@@ -85,7 +84,7 @@ impl KindScopes {
         Some(format!("{id} is {own}, and {by} says that its kind is {scope}"))
     }
 
-    /// Why a definition cannot stand: another one gives its kind another scope.
+    /// Describes a conflict between this CRD's scope and another CRD for the same kind.
     pub(super) fn unfit(&self, id: &ResourceId, value: &Value) -> Option<String> {
         let (kind, scope) = definition(id, value)?;
         let (other, by) = self.defined.get(&kind)?.iter().find(|(other, _)| **other != scope)?;
@@ -94,8 +93,8 @@ impl KindScopes {
     }
 }
 
-/// The kind that a CustomResourceDefinition defines. One that the API would not take, because its
-/// name or its scope is wrong, defines nothing, and none decides about a kind of Kubernetes' own.
+/// The kind and scope that a CRD defines. `None` if the API would reject its name or scope, or if
+/// the kind is built in.
 fn definition(id: &ResourceId, value: &Value) -> Option<(Kind, Scope)> {
     if (id.group.as_str(), id.kind.as_str()) != ("apiextensions.k8s.io", "CustomResourceDefinition")
     {

@@ -1,4 +1,4 @@
-//! Where a new object is written: beside those that it belongs to, as the folder is laid out.
+//! Chooses the path for a new object, following the folder's existing layout.
 
 use std::collections::BTreeSet;
 
@@ -7,14 +7,14 @@ use crate::document::operation::ResourceRef;
 use crate::manifest::kustomization::{self, split};
 use crate::manifest::{builtin_kinds, object};
 
-/// Files whose names show how a folder names its files.
+/// How many file names are sampled to detect the naming convention.
 const MANY: usize = 200;
 
 /// How a folder is laid out.
 pub(super) struct Layout {
-    /// Folders with files, those of the fewest parts first.
+    /// Folders that contain files, shallowest first.
     folders: Vec<String>,
-    /// Whether objects, or the list of them, stand in the target's folder itself.
+    /// Whether the target's root folder contains objects or a Kustomization.
     is_flat: bool,
     /// Kustomizations, by their folders.
     lists: Vec<(String, serde_json::Value)>,
@@ -55,8 +55,8 @@ impl Layout {
         if folder.is_empty() { name } else { format!("{folder}/{name}") }
     }
 
-    /// The folder, or that of the Kustomization above it which lists files, and none of this folder:
-    /// a file that no list names would not be deployed.
+    /// Returns `folder`, or the folder of the nearest Kustomization above it if that lists no files
+    /// in `folder`. An unlisted file would not be deployed.
     fn listed<'f>(&'f self, folder: &'f str) -> &'f str {
         let above = self.lists.iter().filter(|(of, _)| kustomization::is_within(folder, of));
         let Some((of, list)) = above.max_by_key(|(of, _)| of.len()) else { return folder };
@@ -64,7 +64,7 @@ impl Layout {
         if kustomization::lists_beside(of, list, &inside) { folder } else { of }
     }
 
-    /// Whether files of a folder are called after an object and then its kind: `web-service.yaml`.
+    /// Whether a folder's files are named with the kind last, as in `web-service.yaml`.
     fn names_kind_last(&self, folder: &str) -> bool {
         let beside = self.paths.iter().filter(|path| split(path).0 == folder).take(MANY);
         let (mut first, mut last) = (0, 0);

@@ -1,4 +1,4 @@
-//! Whether files of a folder still have the texts that a plan saw.
+//! Checks whether files still have the contents that a plan was made from.
 
 use std::path::Path;
 
@@ -8,8 +8,8 @@ use crate::document::effect::FileChange;
 use crate::files::{self, FileError};
 use crate::manifest::secret_files;
 
-/// Paths of files that have another text than before the plan. Where some are `written`, the text after it
-/// is as good.
+/// The paths of files that do not have their old contents. With `written`, the new contents are
+/// accepted too.
 ///
 /// # Errors
 /// [`ObserveError::Files`].
@@ -19,7 +19,7 @@ pub fn unexpected_texts(
     (planned, written): (&[FileChange], bool),
 ) -> Result<Vec<String>, ObserveError> {
     let root = match files::open_folder(project)?.folder(target.path.as_str()) {
-        // Git keeps no folder whose last file was deleted.
+        // Git removes a folder along with its last file.
         Err(error) if error.is_absent() => {
             let expected = |file: &&FileChange| !secret_files::is_expected(file, None, written);
             return Ok(planned.iter().filter(expected).map(|file| file.path.clone()).collect());

@@ -1,4 +1,4 @@
-//! Where the objects stand that operations name.
+//! Finds the files that contain the objects of the operations.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,17 +8,17 @@ use crate::document::ids::{Label, ResourceId};
 use crate::document::operation::ResourceRef;
 use crate::manifest::object;
 
-/// An object and the file that it stands in.
+/// An object and its file.
 type Found<'t> = (&'t File, &'t Object);
 
 /// Group, kind and name.
 type Name = (String, String, String);
 
-/// See the module.
+/// The occurrences of the objects that the operations name.
 pub(super) struct Located<'t> {
-    /// By identity; those that name no namespace and need one have none here either.
+    /// By id. An object that lacks a required namespace is keyed without one.
     objects: BTreeMap<ResourceId, Vec<Found<'t>>>,
-    /// Partial objects that Kustomize lays over others.
+    /// Partial objects that Kustomize uses as patches.
     patches: BTreeMap<ResourceId, Vec<Found<'t>>>,
 }
 
@@ -27,7 +27,7 @@ fn name_of(named: &ResourceRef) -> Name {
 }
 
 impl<'t> Located<'t> {
-    /// Finds the objects with these names among those that were parsed, in whatever namespace.
+    /// Indexes the parsed objects that have these names, in any namespace.
     pub(super) fn of(tree: &'t Tree, named: &[ResourceRef]) -> Self {
         let names: BTreeSet<Name> = named.iter().map(name_of).collect();
         let mut located = Self { objects: BTreeMap::new(), patches: BTreeMap::new() };
@@ -41,11 +41,11 @@ impl<'t> Located<'t> {
         located
     }
 
-    /// The object, and where it stands. A partial object counts where the whole one is not there: an
-    /// overlay whose base lies elsewhere has nothing else.
+    /// Finds an object and its file. Falls back to a patch, which is all that an overlay has when
+    /// its base is elsewhere.
     ///
     /// # Errors
-    /// Every place, if there are several.
+    /// All locations, if there are several.
     pub(super) fn find(&self, id: &ResourceId) -> Result<Option<Found<'t>>, Vec<Place>> {
         let found = self.objects.get(id).or_else(|| self.patches.get(id));
         match found.map(Vec::as_slice) {
@@ -55,12 +55,12 @@ impl<'t> Located<'t> {
         }
     }
 
-    /// Whether the whole object stands somewhere.
+    /// Whether the full object exists, not just a patch.
     pub(super) fn is_whole(&self, id: &ResourceId) -> bool {
         self.objects.contains_key(id)
     }
 
-    /// Why an object is not there, as far as others of its name explain it.
+    /// The message for a missing object. Mentions one of the same name in another namespace.
     pub(super) fn why_absent(&self, id: &ResourceId, target: &Label) -> String {
         let alike = |other: &&ResourceId| {
             (&other.group, &other.kind, &other.name) == (&id.group, &id.kind, &id.name)

@@ -1,5 +1,5 @@
-//! Reads a folder of manifests beneath one open folder handle, and evaluates operations on its
-//! objects in memory. The result does not depend on the order of the folder.
+//! Reads a folder of manifests through one open folder handle and evaluates operations on its
+//! objects in memory. The result does not depend on the order of directory entries.
 
 mod built;
 mod connection;
@@ -49,7 +49,7 @@ pub use related::Related;
 pub use survey::{Build, Standing, Survey, survey};
 pub use tree::{Place, Tree};
 
-/// Objects that know another by its uid name it nowhere else.
+/// Always searched for, because an owner reference may identify an object by uid alone.
 const OWNERS: &str = "ownerReferences";
 
 /// Observes the folder of `target` beneath `project`.
@@ -103,10 +103,10 @@ pub fn observe_tree(
     })
 }
 
-/// A change, and the file in which its object stands, if it is there.
+/// A change, and the file that contains its object if it exists.
 type Evaluated = (ObservedChange, Option<String>);
 
-/// What each operation does, if all can be done here.
+/// Evaluates all operations, collecting their errors.
 fn evaluated(
     proposal: &Proposal,
     target: &DirectoryTarget,
@@ -148,7 +148,7 @@ fn evaluated(
     all_or(wrong, found, ObserveError::Several)
 }
 
-/// The texts of all files that the changes touch, with the lists that name these files.
+/// The contents of all files that the changes touch, and of the Kustomizations that list them.
 fn files(
     found: &mut [Evaluated],
     target: &DirectoryTarget,
@@ -175,7 +175,7 @@ fn files(
             }
         };
         if !target.holds(&path, false) {
-            let message = format!("{path} would be its file, which is no part of the target");
+            let message = format!("{path} would be its file, which is not part of the target");
             wrong.push(ObserveError::Operation { operation: operation.clone(), message });
             continue;
         }
@@ -199,7 +199,7 @@ fn files(
     all_or(wrong, files, ObserveError::Several)
 }
 
-/// The text of a file that changes; `None` if it is not there.
+/// The contents of a changed file; `None` if it does not exist.
 fn text_of(tree: &Tree, path: &str) -> Result<Option<String>, ObserveError> {
     let closed = tree.closed.iter().find(|closed| is_within(path, &closed.path));
     if let Some(Closed { path, cause, .. }) = closed {
@@ -210,7 +210,7 @@ fn text_of(tree: &Tree, path: &str) -> Result<Option<String>, ObserveError> {
     text::utf8(bytes).map(|text| Some(text.to_owned())).map_err(unreadable)
 }
 
-/// The Kustomizations that may have to follow a file that comes or goes, without those that are `known`.
+/// The Kustomizations that may need updating for an added or removed file, except `known` ones.
 fn lists(
     tree: &Tree,
     path: &str,
@@ -223,7 +223,7 @@ fn lists(
     for list in tree.kustomizations.keys().filter(follows) {
         match text_of(tree, list).and_then(|text| without_secrets(list, text)) {
             Ok(text) => found.push((list.clone(), text)),
-            // Only one that is about this file is in the way.
+            // An unreadable Kustomization only matters if it concerns this file.
             Err(error) => {
                 let names = tree.bytes(list).is_some_and(|bytes| name.any(bytes));
                 if names || split(list).0 == folder {
@@ -235,19 +235,18 @@ fn lists(
     Ok(found)
 }
 
-/// The text of a Kustomization with placeholders for the values of the Secrets that it makes.
+/// A Kustomization's text, with placeholders for the values of the Secrets that it generates.
 fn without_secrets(path: &str, text: Option<String>) -> Result<Option<String>, ObserveError> {
     let Some(text) = text else { return Ok(None) };
     match secret_files::masked(text.as_bytes()) {
         Ok(masked) => Ok(Some(masked.unwrap_or(text))),
-        // Whoever changes the list says what is wrong with it.
+        // The parse error is reported when the Kustomization is edited.
         Err(SecretError::Unreadable) => Ok(Some(text)),
         Err(error) => Err(ObserveError::Manifest(Problem::of_line(path, 0, error.to_string()))),
     }
 }
 
-/// Whether every change is of an object in the scope of its kind, as the definitions of the tree and
-/// those that the same plan brings have it.
+/// Checks each object's scope against the CRDs in the tree and in the plan.
 fn check_scopes(
     found: &[Evaluated],
     tree: &Tree,
@@ -282,7 +281,7 @@ fn check_scopes(
     all_or(wrong, (), ObserveError::Several)
 }
 
-/// The bytes of every file that a plan of this target may go by, by path.
+/// The contents of every file that a plan for this target may depend on, by path.
 ///
 /// # Errors
 /// [`ObserveError`], as [`Tree::read`].
@@ -295,7 +294,7 @@ pub fn bytes(
     Ok(snapshot.manifests.into_iter().chain(snapshot.kustomizations).collect())
 }
 
-/// Whether one of these objects stands in the target's folder, and is more than a patch of Kustomize.
+/// Whether the target's folder contains any of these objects, not counting Kustomize patches.
 ///
 /// # Errors
 /// [`ObserveError`], as [`Tree::read`].
@@ -312,7 +311,7 @@ pub fn holds_any(
     Ok(objects.iter().any(|one| located.is_whole(&tree.placed(one).id())))
 }
 
-/// Whether a plan of this target may go by the file at a path beneath its folder.
+/// Whether a plan for this target may depend on the file at this path under its folder.
 pub fn takes(target: &DirectoryTarget, path: &str) -> bool {
     is_read(split(path).1) && target.holds(path, false)
 }

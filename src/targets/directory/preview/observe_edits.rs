@@ -1,4 +1,4 @@
-//! Edited files of a folder, among the files that stay as they are.
+//! Observes edited files in the context of the rest of their folder.
 
 use std::collections::BTreeMap;
 
@@ -15,8 +15,8 @@ use crate::document::ids::Label;
 use crate::document::operation::ResourceRef;
 use crate::document::proposal::Proposal;
 
-/// Observes what `edits` change in a tree that was read without them. The proposal has one operation,
-/// which names them.
+/// Observes what `edits` change in a tree that was read without them. The proposal has one
+/// operation, which names them.
 ///
 /// # Errors
 /// [`ObserveError`].
@@ -48,7 +48,7 @@ pub fn observe_edits(
         .collect();
     in_scope(&changes, &tree, target, (&operation, &proposal.target))?;
     let mut unread_files = unread::files(&mut tree, &changes);
-    // What an edited file says stands in the plan.
+    // Edited files appear in the plan in full, so they do not count as unread.
     unread_files.retain(|file| !edits.iter().any(|edit| edit.path == file.path));
     let identity = TargetIdentity::Directory {
         project: proposal.project.clone(),
@@ -72,7 +72,7 @@ pub fn observe_edits(
     })
 }
 
-/// Whether the target takes every change. A file that no reader of manifests reads may lie in any.
+/// Checks that every change is in the target's scope. Non-manifest files always are.
 fn in_scope(
     changes: &[ObservedChange],
     tree: &Tree,

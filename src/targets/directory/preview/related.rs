@@ -1,5 +1,4 @@
-//! The objects of a folder besides those that a plan changes, parsed as far as class and blast radius
-//! ask for them.
+//! The objects that a plan does not change, parsed on demand for classes and the blast radius.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,28 +11,28 @@ use super::words::Words;
 use crate::document::ids::ResourceId;
 use crate::objects::observed::{ResourceList, UnparsedObjects};
 
-/// So many bytes are parsed at once.
+/// With at most this many unparsed bytes, everything is parsed at once.
 const FEW: usize = 256 << 10;
 
-/// See the module.
+/// A folder's related objects, parsed on demand.
 #[derive(Clone, Debug, Default)]
 pub struct Related {
     tree: Tree,
     /// Files that the plan changes.
     changed: BTreeSet<String>,
-    /// Objects that were handed over.
+    /// Objects that were already returned.
     given: BTreeSet<ResourceId>,
 }
 
-/// Words that say which files can hold objects of some lists.
+/// Uses a word search to select the files that may contain objects of the wanted lists.
 struct Filter<'l> {
     /// Namespaces by kind; `None` for any.
     kinds: BTreeMap<&'l str, Option<BTreeSet<&'l str>>>,
-    /// Namespaces of which everything counts.
+    /// Namespaces in which all objects are wanted.
     contents: BTreeSet<&'l str>,
-    /// Groups of which everything counts.
+    /// Groups in which all objects are wanted.
     groups: BTreeSet<&'l str>,
-    /// Namespace of the objects that name none.
+    /// Default namespace for objects.
     default: Option<&'l str>,
 }
 
@@ -42,8 +41,8 @@ impl Related {
         Self { tree, changed, given: BTreeSet::new() }
     }
 
-    /// Objects of files that were parsed since the last time. One that stands twice is taken from the
-    /// file that is nearest to those that change.
+    /// Takes the objects parsed since the last call. For duplicates, the file nearest to the
+    /// changed files wins.
     pub fn objects(&mut self) -> BTreeMap<ResourceId, Value> {
         let mut found: BTreeMap<ResourceId, Value> = BTreeMap::new();
         let Self { tree, changed, given } = self;
@@ -55,7 +54,7 @@ impl Related {
                 parsed.push((nearness(&file.path, changed), objects));
             }
         }
-        // The first of equals stays.
+        // The sort is stable, so the first file wins a tie.
         parsed.sort_by_key(|(nearness, _)| Reverse(*nearness));
         for (_, objects) in parsed {
             for Object { named, value, .. } in objects {
@@ -94,7 +93,7 @@ impl UnparsedObjects for Related {
     }
 }
 
-/// Folders that a file has in common with the nearest of those that change.
+/// The most leading path components that a file shares with any changed file.
 fn nearness(path: &str, changed: &BTreeSet<String>) -> usize {
     let shared = |other: &String| {
         let pairs = path.split('/').zip(other.split('/'));
@@ -133,13 +132,13 @@ impl<'l> Filter<'l> {
         all.copied().collect::<Vec<_>>().into_iter()
     }
 
-    /// Whether a file with these words can hold an object of the lists.
+    /// Whether a file with these words may contain a wanted object.
     fn takes(&self, words: &BTreeSet<&str>) -> bool {
         let is_in = |spaces: &BTreeSet<&str>| {
             self.default.is_some_and(|default| spaces.contains(default))
                 || words.iter().any(|word| spaces.contains(word))
         };
-        // The core group has no name that could be found.
+        // The core group has no name to search for.
         self.groups.iter().any(|group| group.is_empty() || words.contains(group))
             || is_in(&self.contents)
             || words.iter().any(|word| {

@@ -1,5 +1,5 @@
-//! The files of a target's folder as they are at one moment, before anybody looks into them. Whatever
-//! is no plain file is passed over, and nothing is followed.
+//! The unparsed files of a target's folder at one point in time. Only regular files are read, and
+//! symlinks are not followed.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -13,40 +13,39 @@ use crate::files::{self, FileError, Folder, FoundKind};
 use crate::manifest::{object, parallel, secret_files};
 use crate::targets::directory::model::is_read;
 
-/// Files that are read by one thread at a time.
+/// Files per batch when reading in parallel.
 const TOGETHER: usize = 64;
 
-/// The files of a folder that matter, by path.
+/// The relevant files of a folder, by path.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Snapshot {
     /// Files with the name of a manifest.
     pub(super) manifests: BTreeMap<String, Vec<u8>>,
     /// Files that tell Kustomize how to build the folder.
     pub(super) kustomizations: BTreeMap<String, Vec<u8>>,
-    /// What could not be read, or is not followed.
+    /// Unreadable entries and symlinks.
     pub(super) closed: Vec<Closed>,
 }
 
-/// Something whose content is not known.
+/// An entry whose contents were not read.
 #[derive(Clone, Debug)]
 pub(super) struct Closed {
     pub(super) path: String,
     /// Why.
     pub(super) cause: String,
-    /// All that is known of it; `None` where it may hold anything.
+    /// Its name and link target, for searching; `None` if it could contain anything.
     pub(super) known: Option<String>,
 }
 
-/// Files of one folder.
+/// A batch of file names from one folder.
 struct Names {
     folder: String,
     names: Vec<String>,
 }
 
 impl Snapshot {
-    /// Reads the folder. A file that has the text `before` of one of `planned`, with whatever line ends,
-    /// counts as having that text, and so does one that has its text `after` where that is `written`. Any
-    /// other text counts as it stands.
+    /// Reads the folder. A `planned` file is read as its `before` text if it matches that apart
+    /// from line endings or, with `written`, if it matches `after`. Other files are read as is.
     pub(super) fn take(
         project: &Path,
         target: &DirectoryTarget,
@@ -54,7 +53,7 @@ impl Snapshot {
         (planned, written): (&[FileChange], bool),
     ) -> Result<Self, ObserveError> {
         let root = match files::open_folder(project)?.folder(target.path.as_str()) {
-            // Git keeps no folder whose last file was deleted.
+            // Git removes a folder along with its last file.
             Err(error) if error.is_absent() && planned.iter().any(|file| file.after.is_none()) => {
                 let mut snapshot = Self::default();
                 snapshot.undo(planned, written);
@@ -71,7 +70,7 @@ impl Snapshot {
         Ok(snapshot)
     }
 
-    /// The same with the texts that edited files had before, whatever they have now.
+    /// Resets edited files to their old contents, regardless of their current ones.
     pub(super) fn without(mut self, edits: &[FileChange], target: &DirectoryTarget) -> Self {
         for FileChange { path, before, .. } in edits {
             self.manifests.remove(path);
@@ -156,7 +155,7 @@ impl Snapshot {
 }
 
 fn causes_of(error: &FileError) -> String {
-    // The path stands beside it.
+    // The path is reported separately.
     let of = error_chain::of(error);
     of.into_iter().next_back().unwrap_or_else(|| error.to_string())
 }

@@ -1,4 +1,4 @@
-//! What stands in a project, for whoever wants to make targets of it.
+//! Finds a project's manifests, so that targets can be proposed for them.
 
 use std::path::Path;
 
@@ -11,7 +11,7 @@ use crate::manifest::kustomization;
 /// The manifests of a project.
 #[derive(Clone, Debug, Default)]
 pub struct Survey {
-    /// Objects in the order of their files. What Kustomize lays over others is none.
+    /// Objects in file order, without Kustomize patches.
     pub objects: Vec<Standing>,
     /// Folders that Kustomize builds, in the order of their paths.
     pub builds: Vec<Build>,
@@ -31,16 +31,16 @@ pub struct Standing {
 pub struct Build {
     /// Path beneath the project; empty for the project itself.
     pub folder: String,
-    /// The namespace that it gives to all objects; empty if it gives none.
+    /// The namespace that it sets on all objects; empty if none.
     pub namespace: String,
-    /// Whether it changes what another such folder holds, and lies outside of that.
+    /// Whether it builds on a Kustomization outside its own folder.
     pub is_overlay: bool,
 }
 
 /// Reads every manifest of a project.
 ///
 /// # Errors
-/// [`ObserveError`], if there is more than is read.
+/// [`ObserveError`] if the project exceeds the limits.
 pub fn survey(project: &Path, limits: &Limits) -> Result<Survey, ObserveError> {
     let mut tree = Tree::read(project, &DirectoryTarget::at(TargetPath::project()), limits)?;
     tree.parse(|_| true);

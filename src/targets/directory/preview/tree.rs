@@ -1,5 +1,5 @@
-//! A folder of manifests. Its files are read once, and parsed only where words in them say that they can
-//! matter. What is no manifest is passed over, and so is what Kustomize makes of others.
+//! A folder of manifests. Files are read once, and parsed only if a word search shows that they may
+//! be relevant. Non-manifests are skipped, and Kustomize transformations are not applied.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -17,7 +17,7 @@ use crate::document::ids::{Label, ResourceId};
 use crate::document::operation::ResourceRef;
 use crate::manifest::{self, kustomization, object, parallel};
 
-/// Where an object stands.
+/// The file and line of an object.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
     /// Path beneath the target's folder, `/`-separated.
@@ -34,10 +34,10 @@ pub struct Tree {
     /// Files that tell Kustomize how to build the folder, by path.
     pub(super) kustomizations: BTreeMap<String, Vec<u8>>,
     pub(super) closed: Vec<Closed>,
-    /// Namespace of the objects that name none.
+    /// Default namespace for objects.
     namespace: Option<Label>,
     scopes: KindScopes,
-    /// Kinds whose definition was looked for.
+    /// Kinds whose CRD was already searched for.
     defined: BTreeSet<(String, String)>,
     /// Bytes that aliases may still expand to, in all files together.
     left: usize,
@@ -49,9 +49,9 @@ pub struct Tree {
 pub(super) struct File {
     pub(super) path: String,
     pub(super) bytes: Vec<u8>,
-    /// `None` as long as nobody needed it.
+    /// `None` until the file is parsed.
     pub(super) content: Option<Content>,
-    /// The Kustomization that names it as a patch: then its objects stand elsewhere.
+    /// The Kustomization that uses it as a patch, in which case its objects are defined elsewhere.
     pub(super) patch_of: Option<String>,
 }
 
@@ -59,7 +59,7 @@ impl Tree {
     /// Reads the files of the target's folder.
     ///
     /// # Errors
-    /// [`ObserveError`], if the folder is not there or larger than what is read.
+    /// [`ObserveError`] if the folder is missing or exceeds the limits.
     pub fn read(
         project: &Path,
         target: &DirectoryTarget,
@@ -68,9 +68,9 @@ impl Tree {
         Self::read_before(project, target, limits, (&[], false))
     }
 
-    /// Reads the tree as it was planned: a file that has the text `before` of one of the planned changes with
-    /// other line ends counts as having that text. Where some are `written`, so does a file that has its text
-    /// `after`. Any other text counts as it stands.
+    /// Reads the tree as it was at plan time. A planned file is read as its `before` text if it
+    /// matches that apart from line endings or, when the flag is set, if it matches `after`. Other
+    /// files are read as is.
     ///
     /// # Errors
     /// As [`Tree::read`].
@@ -83,7 +83,7 @@ impl Tree {
         Ok(Self::of(Snapshot::take(project, target, limits, planned)?, target, limits))
     }
 
-    /// Reads the tree as it was before these edits, whatever the edited files have now.
+    /// Reads the tree as it was before these edits, regardless of the files' current contents.
     ///
     /// # Errors
     /// As [`Tree::read`].
@@ -117,7 +117,7 @@ impl Tree {
         }
     }
 
-    /// The bytes of a file; `None` if it is not there.
+    /// The bytes of a file; `None` if it does not exist.
     pub fn bytes(&self, path: &str) -> Option<&[u8]> {
         match self.files.binary_search_by(|file| file.path.as_str().cmp(path)) {
             Ok(at) => self.files.get(at).map(|file| file.bytes.as_slice()),
@@ -130,8 +130,8 @@ impl Tree {
         let max_depth = self.max_depth;
         let files = self.files.iter().enumerate();
         let open: Vec<(usize, &File)> = files.filter(|(_, file)| file.content.is_none()).collect();
-        // What aliases expand to counts for all files together, so in the first reading none makes
-        // more of a file than its own size.
+        // All files share one budget for alias expansion, so the parallel pass limits each file to
+        // its own size.
         let parsed = parallel::each(&open, |(at, file)| {
             let bytes = &file.bytes;
             wanted(bytes).then(|| (*at, Content::of(bytes, bytes.len(), max_depth)))
@@ -142,7 +142,7 @@ impl Tree {
         self.define_open_kinds();
     }
 
-    /// Keeps what was found in a file, which aliases may have kept from being read at first.
+    /// Stores a parsed file. If aliases may have made parsing fail, retries with the shared budget.
     fn keep(&mut self, at: usize, mut content: Content) {
         let Some(file) = self.files.get_mut(at) else { return };
         let expands = || file.bytes.contains(&b'*') && file.bytes.contains(&b'&');
@@ -158,8 +158,7 @@ impl Tree {
         file.content = Some(content);
     }
 
-    /// Looks for the definitions of kinds that objects without a namespace are of, where the target has one
-    /// for them.
+    /// Loads the CRDs of objects without a namespace, if the target has a default namespace.
     fn define_open_kinds(&mut self) {
         if self.namespace.is_none() {
             return;
@@ -169,7 +168,7 @@ impl Tree {
         self.define(kinds);
     }
 
-    /// Looks for the definitions of these kinds.
+    /// Parses the files that may contain the CRDs of these kinds.
     pub(super) fn define(&mut self, kinds: Vec<(String, String)>) {
         const DEFINITION: &str = "CustomResourceDefinition";
         let open = |(group, kind): &(String, String)| {
@@ -192,12 +191,12 @@ impl Tree {
         parsed.flat_map(|(file, content)| content.objects.iter().map(move |object| (file, object)))
     }
 
-    /// Namespace of the objects that name none.
+    /// Default namespace for objects.
     pub(super) fn namespace(&self) -> Option<&Label> {
         self.namespace.as_ref()
     }
 
-    /// What one file holds; `None` if it is not there.
+    /// The parsed contents of a file; `None` if it does not exist.
     pub(super) fn content(&mut self, path: &str) -> Option<&Content> {
         let at = self.files.binary_search_by(|file| file.path.as_str().cmp(path)).ok()?;
         let file = self.files.get(at)?;
@@ -208,14 +207,14 @@ impl Tree {
         self.files.get(at)?.content.as_ref()
     }
 
-    /// Whether an object stands in the target's folder itself, and not beneath it.
+    /// Whether a file directly in the target's folder contains an object.
     pub(super) fn has_objects_on_top(&mut self) -> bool {
         let on_top = self.files.iter().map(|file| &file.path).filter(|path| !path.contains('/'));
         let on_top: Vec<String> = on_top.cloned().collect();
         on_top.iter().any(|path| self.content(path).is_some_and(|one| !one.objects.is_empty()))
     }
 
-    /// The object that a name stands for in this folder.
+    /// Adds the default namespace to a reference, where it applies.
     pub(super) fn placed(&self, named: &ResourceRef) -> ResourceRef {
         self.scopes.placed(named, self.namespace.as_ref())
     }
@@ -226,12 +225,12 @@ impl Tree {
             || object::is_cluster_scoped(placed.group(), &placed.kind) != Some(false)
     }
 
-    /// What is known of the kinds in it.
+    /// The scopes of the CRDs parsed so far.
     pub(super) fn scopes(&self) -> &KindScopes {
         &self.scopes
     }
 
-    /// Every object that can be told apart, by identity: parses all files.
+    /// Parses all files and returns every identifiable object, by id.
     pub fn into_objects(mut self) -> BTreeMap<ResourceId, Value> {
         self.parse(|_| true);
         let mut related = super::related::Related::new(self, BTreeSet::new());
@@ -243,7 +242,7 @@ pub(super) fn kind_of(named: &ResourceRef) -> (String, String) {
     (named.group().to_owned(), named.kind.clone())
 }
 
-/// The files that Kustomizations name as patches, each with the first that does.
+/// Maps each patch file to the first Kustomization that uses it.
 fn patches(kustomizations: &BTreeMap<String, Vec<u8>>) -> BTreeMap<String, String> {
     let all: Vec<(&String, &Vec<u8>)> = kustomizations.iter().collect();
     let named = parallel::each(&all, |(path, bytes)| {

@@ -1,5 +1,5 @@
-//! Files that could not be read as objects and speak of one that changes: what they say of it is not
-//! known.
+//! Finds files that mention a changed object but could not be read as objects, so that their effect
+//! on it is unknown.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use crate::manifest::diagnostic::Problem;
 use crate::manifest::{kustomization, text};
 use crate::objects::observed::ObservedChange;
 
-/// Where an object says by which labels it selects others, or is selected.
+/// The paths of label selectors.
 const SELECTORS: [&str; 4] = [
     "/spec/selector/matchLabels",
     "/spec/selector",
@@ -21,10 +21,10 @@ const SELECTORS: [&str; 4] = [
     "/spec/podSelector",
 ];
 
-/// Label values of fewer letters stand everywhere: `v1`.
+/// Shorter label values, such as `v1`, are too common to search for.
 const SHORTEST: usize = 3;
 
-/// The files, sorted by path.
+/// Returns the unread files that mention the changes, sorted by path.
 pub(super) fn files(tree: &mut Tree, changes: &[ObservedChange]) -> Vec<UnreadFile> {
     let words: BTreeSet<&str> =
         changes.iter().filter(|change| change.before != change.after).flat_map(words).collect();
@@ -67,7 +67,7 @@ pub(super) fn files(tree: &mut Tree, changes: &[ObservedChange]) -> Vec<UnreadFi
     found.into_iter().map(|(path, cause)| UnreadFile { path, cause }).collect()
 }
 
-/// What may hold an object that was not found: a file that names it and cannot be read, or a link.
+/// Describes an unparsable file or a symlink that may contain an object that was not found.
 pub(super) fn hiding(tree: &Tree, id: &ResourceId) -> Option<String> {
     let name = Words::new([id.name.as_str()]);
     let file = tree.files.iter().find_map(|file| {
@@ -76,14 +76,14 @@ pub(super) fn hiding(tree: &Tree, id: &ResourceId) -> Option<String> {
             None => text::utf8(&file.bytes).err()?.to_string(),
         };
         let named = name.any(&file.bytes) || name.any(file.path.as_bytes());
-        named.then(|| format!("{} is no manifest: {cause}", file.path))
+        named.then(|| format!("{} is not a manifest: {cause}", file.path))
     });
     let names = |path: &str| path.contains(&id.name) || path.contains(&id.namespace);
     let closed = || tree.closed.iter().find(|one| names(&one.path));
     file.or_else(|| closed().map(|one| format!("{} is {}", one.path, one.cause)))
 }
 
-/// The name of an object that changes, and the labels that it selects by.
+/// The name of a changed object and the label values in its selectors.
 fn words(change: &ObservedChange) -> BTreeSet<&str> {
     let sides = [&*change.before, &*change.after];
     let selectors = sides.into_iter().flat_map(|object| {
@@ -91,7 +91,7 @@ fn words(change: &ObservedChange) -> BTreeSet<&str> {
     });
     let values = selectors.flat_map(|labels| labels.values()).filter_map(Value::as_str);
     let telling = |value: &&str| {
-        // A number, such as a version, stands for other things, too.
+        // Numbers, such as versions, match too much.
         let letters = value.bytes().any(|letter| letter.is_ascii_alphabetic());
         letters && value.len() >= SHORTEST && !matches!(*value, "true" | "false")
     };

@@ -1,30 +1,30 @@
-//! Looks for words in the bytes of manifests, so that only those are parsed that can matter.
+//! Searches raw manifests for words, so that only files that may be relevant are parsed.
 //!
-//! A word that stands in a value is found, however the value is written: YAML and JSON can hide it only
-//! behind escapes, which are looked through.
+//! A word is found however its value is written. YAML and JSON can only hide it with escapes, and
+//! the search decodes those.
 
 use std::collections::BTreeSet;
 
 use aho_corasick::{AhoCorasick, BuildError, MatchKind};
 
-/// Words to look for, all at once.
+/// Searches for several words at once.
 pub(super) struct Words<'w> {
     words: Vec<&'w str>,
     automaton: Option<AhoCorasick>,
 }
 
 impl<'w> Words<'w> {
-    /// Words that are looked for; an empty one is nowhere.
+    /// Builds a matcher. An empty word never matches.
     pub(super) fn new(words: impl IntoIterator<Item = &'w str>) -> Self {
         let words: BTreeSet<&str> = words.into_iter().filter(|word| !word.is_empty()).collect();
         let words: Vec<&str> = words.into_iter().collect();
-        // Only a number of words that no plan has could fail to build; then every file counts.
+        // Building only fails with far more words than any plan has. Every file then matches.
         let built: Result<AhoCorasick, BuildError> =
             AhoCorasick::builder().match_kind(MatchKind::Standard).build(&words);
         Self { words, automaton: built.ok() }
     }
 
-    /// The words that stand in a text.
+    /// The words that occur in a text.
     pub(super) fn of(&self, text: &[u8]) -> BTreeSet<&'w str> {
         let mut found = BTreeSet::new();
         self.each(text, &mut |word| {
@@ -34,7 +34,7 @@ impl<'w> Words<'w> {
         found
     }
 
-    /// Whether one of them stands in a text.
+    /// Whether any of the words occurs in a text.
     pub(super) fn any(&self, text: &[u8]) -> bool {
         let mut any = false;
         self.each(text, &mut |_| {
@@ -44,7 +44,7 @@ impl<'w> Words<'w> {
         any
     }
 
-    /// Hands over each word that is found, until `enough` says so.
+    /// Calls `enough` for each match until it returns true.
     fn each(&self, text: &[u8], enough: &mut dyn FnMut(&'w str) -> bool) {
         if self.words.is_empty() {
             return;
@@ -68,18 +68,18 @@ impl<'w> Words<'w> {
     }
 }
 
-/// Whether no letter, digit, `-` or `_` stands beside these bytes, so that they are a word.
+/// Whether a match is a whole word, with no adjacent letter, digit, `-` or `_`.
 fn stands_alone(text: &[u8], start: usize, end: usize) -> bool {
     let part = |at: usize| text.get(at).is_some_and(|c| is_part(*c));
     let before = start.checked_sub(1);
     let digit = |at: usize| text.get(at).is_some_and(u8::is_ascii_digit);
-    // 1.2 is no part of 1.2.3.
+    // 1.2 does not match inside 1.2.3.
     let number = |dot: usize, beyond: Option<usize>, own: Option<usize>| {
         text.get(dot) == Some(&b'.') && beyond.is_some_and(digit) && own.is_some_and(digit)
     };
     let longer = number(end, Some(end + 1), end.checked_sub(1))
         || before.is_some_and(|at| number(at, at.checked_sub(1), Some(start)));
-    // The letter of an escape such as `\n` is no part of the word behind it.
+    // The letter of an escape such as `\n` is not part of the next word.
     let escape = start.checked_sub(2).is_some_and(|at| text.get(at) == Some(&b'\\'));
     (escape || !before.is_some_and(part)) && !part(end) && !longer
 }
@@ -88,8 +88,8 @@ fn is_part(c: u8) -> bool {
     c.is_ascii_alphanumeric() || matches!(c, b'-' | b'_')
 }
 
-/// The text with the escapes written out that can hide a part of a name: characters by their number,
-/// and line breaks that join two lines. `None` where there are none.
+/// Decodes the escapes that can hide part of a name: numeric escapes and line continuations.
+/// Returns `None` if there are none.
 fn unescaped(text: &[u8]) -> Option<Vec<u8>> {
     let mut plain: Option<Vec<u8>> = None;
     let (mut done, mut at) = (0, 0);
@@ -109,7 +109,7 @@ fn unescaped(text: &[u8]) -> Option<Vec<u8>> {
     Some(plain)
 }
 
-/// What stands behind a backslash: the character that it hides, if it hides one, and how long it is.
+/// Decodes the escape after a backslash. Returns its character, if any, and its length.
 fn hidden(rest: &[u8]) -> Option<(Option<u8>, usize)> {
     let digits = match rest.first()? {
         b'x' => 2,
