@@ -1,6 +1,6 @@
-//! Credentials by the ordinary chain of AWS: the environment, profiles with their roles, SSO and
-//! `credential_process`, web identity, containers, instances. None is kept on disk or shown. Who is asked
-//! for them the environment and the profiles say; who is asked with them, never.
+//! Credentials from the standard AWS chain: environment, profiles (roles, SSO,
+//! `credential_process`), web identity, containers and instances. They are never stored or printed.
+//! The environment and profiles choose where credentials come from, but never where they are sent.
 
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -21,10 +21,10 @@ use tokio::sync::Mutex as Turn;
 use super::runtime::Worker;
 use crate::clock::Instant;
 
-/// So many seconds before credentials end, others are asked for.
+/// Credentials are refreshed this many seconds before they expire.
 const EARLY: i64 = 300;
 
-/// Nothing gives credentials. What was said instead is not passed on: it can hold some.
+/// No provider returned credentials. Provider output is omitted because it may contain secrets.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error(
     "there are no AWS credentials{}: {why} (`aws sts get-caller-identity{}` says more)",
@@ -32,13 +32,13 @@ const EARLY: i64 = 300;
     .profile.as_ref().map(|name| format!(" --profile {name}")).unwrap_or_default()
 )]
 pub struct NoKeys {
-    /// The profile that is named.
+    /// The configured profile.
     profile: Option<String>,
-    /// In the library's words.
+    /// The SDK's error message.
     why: String,
 }
 
-/// The region of a profile, or of the one that the environment names.
+/// The region of `profile`, or of the profile that the environment selects.
 pub fn region(profile: Option<&str>) -> Option<String> {
     let mut named = ProfileFileRegionProvider::builder();
     if let Some(name) = profile {
@@ -49,8 +49,8 @@ pub fn region(profile: Option<&str>) -> Option<String> {
     found.flatten().map(|region| region.to_string())
 }
 
-/// The credentials of a profile and no others, or those that the chain finds: who gives them, and the
-/// first that were given.
+/// Returns a provider and its initial credentials: from `profile` alone if given, otherwise from
+/// the default chain.
 pub(crate) async fn found(
     profile: Option<&str>,
     region: &str,
@@ -59,7 +59,7 @@ pub(crate) async fn found(
         .with_region(Some(Region::new(region.to_owned())))
         .with_behavior_version(Some(BehaviorVersion::v2026_12_14()));
     let provider = match profile {
-        // It alone: the chain would ask the environment first, whatever is pinned.
+        // The default chain would prefer the environment to the pinned profile.
         Some(name) => {
             let provider = ProfileFileCredentialsProvider::builder().configure(&config);
             SharedCredentialsProvider::new(provider.profile_name(name).build())
@@ -75,29 +75,29 @@ pub(crate) async fn found(
     }
 }
 
-/// Credentials for the requests to a bucket, which last as long as the program.
+/// Credentials for bucket requests, refreshed for as long as the process runs.
 pub(crate) struct Keys(Arc<Shared>);
 
 struct Shared {
     profile: Option<String>,
     region: String,
     kept: Mutex<Kept>,
-    /// Whoever has it asks for others.
+    /// Held during a refresh.
     turn: Turn<()>,
 }
 
 #[derive(Clone)]
 struct Kept {
     keys: Arc<AwsCredential>,
-    /// In seconds since 1970; `i64::MAX` for those that stay.
+    /// Unix time in seconds; `i64::MAX` if they never expire.
     until: i64,
 }
 
 impl Keys {
-    /// Those of a profile, or of the chain.
+    /// Loads credentials from a profile, or from the default chain.
     ///
     /// # Errors
-    /// [`NoKeys`].
+    /// [`CredentialsNotFound`].
     pub(crate) async fn find(profile: Option<String>, region: String) -> Result<Self, NoKeys> {
         let (_, keys) = found(profile.as_deref(), &region).await?;
         let (kept, turn) = (Mutex::new(Kept::of(&keys)), Turn::new(()));
@@ -110,7 +110,7 @@ impl Shared {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Others, unless somebody has found some meanwhile.
+    /// Fetches new credentials, unless another task already has.
     async fn renewed(&self) -> Result<Arc<AwsCredential>, NoKeys> {
         let _turn = self.turn.lock().await;
         let kept = self.kept();
@@ -133,7 +133,7 @@ impl CredentialProvider for Keys {
         if kept.lasts(EARLY) {
             return Ok(kept.keys);
         }
-        // It goes on when nobody waits for this request any more: the next one finds what it found.
+        // Spawned so that the refresh survives a cancelled request and benefits the next one.
         let shared = Arc::clone(&self.0);
         let renew = || tokio::spawn(async move { shared.renewed().await });
         if kept.lasts(0) {
@@ -162,14 +162,14 @@ impl Kept {
         Self { keys: Arc::new(keys), until }
     }
 
-    /// Whether they are good for so many seconds more.
+    /// Whether they remain valid for `seconds` more.
     fn lasts(&self, seconds: i64) -> bool {
         Instant::now().unix_seconds().saturating_add(seconds) < self.until
     }
 }
 
 impl fmt::Debug for Keys {
-    /// Without credentials.
+    /// Omits the credentials.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Keys").field("profile", &self.0.profile).finish_non_exhaustive()
     }

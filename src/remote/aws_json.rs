@@ -1,5 +1,5 @@
-//! Requests to services of AWS that take JSON and are asked for a fact or two: the SDK of each would have more
-//! code than this program.
+//! A minimal client for the AWS JSON protocol, for services that need only a call or two. Each of
+//! their SDKs would be larger than this program.
 
 use std::time::{Duration, SystemTime};
 
@@ -8,9 +8,9 @@ use aws_sigv4::http_request::{SignableBody, SignableRequest, SigningSettings, si
 use aws_sigv4::sign::v4::SigningParams;
 use serde_json::Value;
 
-/// Longest wait for an answer.
+/// Request timeout.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// Most bytes of an answer.
+/// Maximum size of a response.
 const MOST: usize = 16 << 20;
 
 /// An operation of a service.
@@ -18,7 +18,7 @@ const MOST: usize = 16 << 20;
 pub(crate) struct Operation {
     /// Name of the service in signatures.
     pub(crate) service: &'static str,
-    /// First part of its address.
+    /// Host name prefix.
     pub(crate) host: &'static str,
     /// `X-Amz-Target`.
     pub(crate) target: &'static str,
@@ -26,16 +26,16 @@ pub(crate) struct Operation {
     pub(crate) json: &'static str,
 }
 
-/// Where it is asked.
+/// Where requests go and how they are signed.
 #[derive(Clone, Debug)]
 pub(crate) struct At {
     pub(crate) credentials: SharedCredentialsProvider,
     pub(crate) region: String,
-    /// Another address than that of AWS.
+    /// Overrides the default AWS URL.
     pub(crate) endpoint: Option<String>,
 }
 
-/// Asks, and gives the answer, or why there is none.
+/// Signs and sends a request. Returns the parsed response or an error message.
 pub(crate) async fn ask(operation: Operation, at: &At, body: &Value) -> Result<Value, String> {
     let Operation { service, host, target, json } = operation;
     let suffix = if at.region.starts_with("cn-") { ".cn" } else { "" };
@@ -82,7 +82,7 @@ pub(crate) async fn ask(operation: Operation, at: &At, body: &Value) -> Result<V
     let parsed = serde_json::from_slice::<Value>(&answer).ok();
     match (status.is_success(), parsed) {
         (true, Some(parsed)) => Ok(parsed),
-        (true, None) => Err("the answer is no JSON".to_owned()),
+        (true, None) => Err("the response is not JSON".to_owned()),
         (false, parsed) => {
             let text = |name: &str| parsed.as_ref()?.get(name)?.as_str().map(str::to_owned);
             let kind = text("__type").unwrap_or_else(|| status.to_string());

@@ -1,4 +1,4 @@
-//! What connections share: the thread of requests, and credentials. Nothing here knows of plans.
+//! The request runtime and credentials that connections share. Independent of plans.
 
 #[cfg(feature = "aws")]
 pub mod aws_credentials;

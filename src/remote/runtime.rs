@@ -1,5 +1,5 @@
-//! One thread on which every request of a connection runs. Whoever asks waits for its own answer
-//! only, on whatever thread it is: a lock is renewed while another request is slow.
+//! A single-threaded runtime for all requests of a connection. Callers on any thread block only on
+//! their own response, so a lock can be renewed while another request is slow.
 
 use std::future::Future;
 use std::sync::{Arc, mpsc};
@@ -25,31 +25,29 @@ impl Worker {
         let stopped = Arc::clone(&stop);
         let run = move || {
             runtime.block_on(stopped.notified());
-            // A name that is still being looked up has nobody who waits for it.
+            // Do not wait for pending DNS lookups; their results are no longer needed.
             runtime.shutdown_background();
         };
         let thread = std::thread::Builder::new().name("requests".to_owned()).spawn(run)?;
         Ok(Self { handle, stop, thread: Some(thread) })
     }
 
-    /// Runs one task to its end; `None` if it was broken off by a fault of this program. Never to be
-    /// called from a task: it would wait for itself.
+    /// Runs a task to completion; `None` if it panicked. Calling this from a task deadlocks.
     pub(crate) fn run<T: Send + 'static>(
         &self,
         task: impl Future<Output = T> + Send + 'static,
     ) -> Option<T> {
         let (answer, answered) = mpsc::sync_channel(1);
         self.handle.spawn(async move {
-            // Whoever asked waits below; a send cannot fail before that ends.
+            // Cannot fail: the caller holds the receiver until the result arrives.
             let _asked = answer.send(task.await);
         });
         answered.recv().ok()
     }
 
-    /// Begins a task, and does not wait for it. It is dropped unfinished if the thread ends before
-    /// it does.
+    /// Starts a task without waiting for it. It is cancelled if the runtime stops first.
     pub(crate) fn begin(&self, task: impl Future<Output = ()> + Send + 'static) {
-        // Whoever wants to know how it ended has the task say so.
+        // Detached: the task must report its own result.
         drop(self.handle.spawn(task));
     }
 }
@@ -58,9 +56,9 @@ impl Drop for Worker {
     fn drop(&mut self) {
         self.stop.notify_one();
         let Some(thread) = self.thread.take() else { return };
-        // The last user may have been a task, which cannot wait for its own thread to end.
+        // The last owner may be a task, which cannot join its own thread.
         if thread.thread().id() != std::thread::current().id() {
-            // It runs nothing that could have panicked, and there is nobody to tell.
+            // The thread itself runs nothing that panics, and `drop` cannot report errors.
             let _ended = thread.join();
         }
     }

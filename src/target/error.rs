@@ -1,4 +1,4 @@
-//! Why a target could not be observed, whatever its kind.
+//! Errors from observing a target of any kind.
 
 use std::any::Any;
 use std::error::Error;
@@ -7,39 +7,38 @@ use std::fmt;
 use crate::document::exit_code::Code;
 use crate::error_chain;
 
-/// What each kind of target says of its errors.
+/// Implemented by the error type of each kind of target.
 pub trait TargetError: Error + Any + Send + Sync {
-    /// Each reason on its own, in one line.
+    /// One line per problem.
     fn lines(&self) -> Vec<String>;
 
-    /// Whether the target is not the one that is pinned.
+    /// Whether the target differs from the pinned one.
     fn is_of_another_target(&self) -> bool {
         false
     }
 
-    /// What to do next; empty where the error says it.
+    /// What to do next; empty if the message already explains it.
     fn hint(&self) -> &'static str {
         ""
     }
 
-    /// Whether the state of the target is to blame, and not the reading of it: what was planned
-    /// cannot be done to what is there.
+    /// Whether the target was read, but its current state makes the planned change impossible.
     fn is_of_the_state(&self) -> bool {
         false
     }
 
-    /// The exit code, where the target could not be observed.
+    /// The exit code for this error.
     fn code(&self) -> Code {
         Code::Error
     }
 
-    /// Whether operations are to blame: the target itself could be read.
+    /// Whether the target was read and the problem lies in the operations.
     fn is_of_an_operation(&self) -> bool {
         false
     }
 }
 
-/// What was found, if nothing is wrong; `several` makes one error of more.
+/// Returns `found` if there are no errors. Multiple errors are combined with `several`.
 pub(crate) fn all_or<T, E>(mut wrong: Vec<E>, found: T, several: fn(Vec<E>) -> E) -> Result<T, E> {
     let Some(last) = wrong.pop() else { return Ok(found) };
     if wrong.is_empty() {
@@ -54,7 +53,7 @@ pub(crate) fn all_or<T, E>(mut wrong: Vec<E>, found: T, several: fn(Vec<E>) -> E
 pub struct ObserveError(Box<dyn TargetError>);
 
 impl ObserveError {
-    /// The error of one kind of target, if it is that.
+    /// The underlying error, if it has type `E`.
     pub fn downcast_ref<E: TargetError>(&self) -> Option<&E> {
         (&*self.0 as &dyn Any).downcast_ref()
     }
@@ -86,7 +85,7 @@ impl Error for ObserveError {
     }
 }
 
-/// Nothing says how to reach a target.
+/// The target has no usable connection.
 #[derive(Debug, thiserror::Error)]
 #[error("the target cannot be reached: {0}")]
 pub(crate) struct Unreachable(pub(crate) String);

@@ -1,5 +1,5 @@
-//! What the core knows of a target, whatever its kind: [`Model`] says what follows from the bytes of a
-//! plan, and [`Preview`] reads the live target. Who writes to it implements `apply::Execute`.
+//! The traits that every kind of target implements. [`Model`] derives information from the bytes of
+//! a plan, and [`Preview`] reads the live target. Writing is done by `apply::Execute`.
 
 mod error;
 mod texts;
@@ -26,18 +26,18 @@ pub(crate) use error::all_or;
 pub use error::{ObserveError, TargetError};
 pub use texts::{FileTexts, WrittenFile};
 
-/// Everything that a target said about a proposal.
+/// A proposal with everything that the target reported about it.
 #[derive(Debug)]
 pub struct Observed {
-    /// What was asked.
+    /// What was requested.
     pub proposal: Proposal,
     /// The target, as identified now.
     pub target: TargetIdentity,
     /// One per object that an operation names.
     pub changes: Vec<ObservedChange>,
-    /// Text of each file that a change touches, by path; `None` where there is none.
+    /// Contents of each affected file, by path; `None` if it does not exist.
     pub files: BTreeMap<String, Option<String>>,
-    /// The files with both texts, where somebody edited them; else empty.
+    /// Edited files with their old and new contents; empty unless planning from edits.
     pub edited: Vec<FileChange>,
     /// The stack, for CloudFormation.
     pub stack: Option<Stack>,
@@ -45,16 +45,16 @@ pub struct Observed {
     pub module: Option<RootModule>,
     /// Id of the key that masks the secrets among the changes; empty if there are none.
     pub masking: String,
-    /// Every other object that the target showed.
+    /// All other objects that were read from the target.
     pub surroundings: Surroundings,
-    /// Objects of which only those are parsed that the facts of the changes need.
+    /// Objects that are parsed on demand, when the facts of a change need them.
     pub related: Option<Box<dyn UnparsedObjects>>,
 }
 
-/// The members of a plan from which the others follow, but for the changes.
+/// The fields of a plan from which, together with the changes, the rest is derived.
 #[derive(Clone, Copy, Debug)]
 pub struct Basis<'a> {
-    /// What was asked.
+    /// What was requested.
     pub proposal: &'a Proposal,
     /// The target.
     pub target: &'a TargetIdentity,
@@ -62,14 +62,14 @@ pub struct Basis<'a> {
     pub stack: Option<&'a Stack>,
     /// The root module, for OpenTofu.
     pub module: Option<&'a RootModule>,
-    /// Texts of the files, for a folder.
+    /// File contents, for a directory.
     pub files: &'a FileTexts,
 }
 
-/// What follows from the bytes of a plan for one kind of target. Pure: whoever makes a plan and whoever
-/// reads one run this same code.
+/// Derives information from the bytes of a plan, for one kind of target. It is pure, and the same
+/// code runs when a plan is created and when it is opened.
 pub trait Model: fmt::Debug + Sync {
-    /// Pairs changes with operations and says what follows from each pair.
+    /// Pairs changes with operations, validates each pair and derives its fields.
     ///
     /// # Errors
     /// [`DeriveError`] for a change that contradicts its operation.
@@ -79,7 +79,7 @@ pub trait Model: fmt::Debug + Sync {
         changes: &'s [ObservedChange],
     ) -> Result<Vec<ValidatedChange<'s>>, DeriveError>;
 
-    /// Class, certainty and flags of each change, and the facts that they rest on.
+    /// Returns the class, certainty and flags of each change, and the facts they are based on.
     fn assess(
         &self,
         _basis: Basis<'_>,
@@ -90,10 +90,10 @@ pub trait Model: fmt::Debug + Sync {
         (facts, assessments)
     }
 
-    /// The files that the changes give, sorted by path.
+    /// The files that the changes produce, sorted by path.
     ///
     /// # Errors
-    /// [`DeriveError`] where texts and changes contradict each other.
+    /// [`DeriveError`] if the file contents contradict the changes.
     fn files(
         &self,
         _target: &TargetIdentity,
@@ -106,24 +106,24 @@ pub trait Model: fmt::Debug + Sync {
     /// The order of execution.
     ///
     /// # Errors
-    /// [`DeriveError`] where there is none.
+    /// [`DeriveError`] if no valid order exists.
     fn order(&self, changes: &[ValidatedChange<'_>]) -> Result<Vec<Vec<ResourceId>>, DeriveError> {
         let items: Vec<Item<'_>> = changes.iter().map(ValidatedChange::item).collect();
         Ok(waves::waves(&items)?)
     }
 
-    /// How two plans of one target differ in the target itself, in words.
+    /// Describes how the target itself differs between two plans.
     fn differences(&self, _planned: &Effect, _now: &Effect) -> Vec<String> {
         Vec::new()
     }
 
-    /// The target in a few words.
+    /// A short description of the target.
     fn describe(&self, target: &TargetIdentity) -> Vec<Part>;
 
-    /// What is written one by one: `file`, `object`.
+    /// The noun for one unit of writing, such as `file` or `object`.
     fn item(&self) -> &'static str;
 
-    /// What an apply waits for after it wrote an object of a kind; `None` if for nothing.
+    /// Describes what an apply waits for after writing an object of this kind, if anything.
     fn readiness(&self, _group: &str, _kind: &str) -> Option<&'static str> {
         None
     }
@@ -132,9 +132,9 @@ pub trait Model: fmt::Debug + Sync {
 /// A part of a description.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Part {
-    /// Our words.
+    /// Fixed text.
     Words(String),
-    /// A name that somebody gave.
+    /// A user-supplied name.
     Name(String),
 }
 
@@ -151,18 +151,18 @@ impl Part {
 /// The objects that belong to a set.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SetMembers {
-    /// Those that were found, with their uids. One object can be seen as two kinds.
+    /// The members, with their uids. One object may appear under two kinds.
     pub found: Vec<(ResourceRef, String)>,
     /// Kinds that the user may not list.
     pub unread: BTreeSet<String>,
 }
 
-/// An observation that was begun.
+/// An observation that has been started. Call it to get the result.
 pub type Begun<'a> = Box<dyn FnOnce(Proposal) -> Result<Observed, ObserveError> + 'a>;
 
 /// The connection to one target: reads it, and previews operations on it. Never writes.
 pub trait Preview: fmt::Debug {
-    /// Whether it is the target that is pinned, without a look at its objects.
+    /// Checks that this is the pinned target, without reading its objects.
     ///
     /// # Errors
     /// [`ObserveError`].
@@ -174,16 +174,16 @@ pub trait Preview: fmt::Debug {
     /// [`ObserveError`].
     fn observe(&self, proposal: Proposal) -> Result<Observed, ObserveError>;
 
-    /// Observes the target for a plan that is there already. Where an apply of it has begun (`resumes`),
-    /// `files` that it wrote count as they were before.
+    /// Observes the target for an existing plan. When an apply `resumes`, the `files` that it has
+    /// already written are treated as having their old contents.
     fn observe_again<'a>(&'a self, _files: &[FileChange], _resumes: bool) -> Begun<'a> {
         Box::new(|proposal| self.observe(proposal))
     }
 
-    /// Observes what edited files change, whether the edits stand in the target already or not.
+    /// Observes the effect of file edits, whether or not the target already contains them.
     ///
     /// # Errors
-    /// [`ObserveError`], also where the target has no files.
+    /// [`ObserveError`], including when the target has no files.
     fn observe_edits(
         &self,
         _proposal: Proposal,
@@ -192,7 +192,7 @@ pub trait Preview: fmt::Debug {
         Err(Unreachable("it has no files".to_owned()).into())
     }
 
-    /// Whether the target is made of any of these files, by their paths from the top of the repository.
+    /// Whether the target uses any of these files. Paths are relative to the repository root.
     ///
     /// # Errors
     /// [`ObserveError`].
@@ -200,7 +200,7 @@ pub trait Preview: fmt::Debug {
         Ok(true)
     }
 
-    /// Files that are neither as they were planned to be changed nor, if they may be, as changed.
+    /// Files that match neither their old contents in the plan nor, if `may_be_changed`, the new.
     ///
     /// # Errors
     /// [`ObserveError`].
@@ -212,8 +212,7 @@ pub trait Preview: fmt::Debug {
         Ok(Vec::new())
     }
 
-    /// Files that a target is made of and that are not as a plan has them, as far as reading files tells. No
-    /// program is asked.
+    /// Source files of the target that differ from the plan. Only reads files; runs no program.
     ///
     /// # Errors
     /// [`ObserveError`].
@@ -221,20 +220,20 @@ pub trait Preview: fmt::Debug {
         Ok(Vec::new())
     }
 
-    /// The objects that a label selector chooses.
+    /// The objects that match a label selector.
     ///
     /// # Errors
-    /// [`ObserveError`], also where the target has no such thing.
+    /// [`ObserveError`], including when the target does not support sets.
     fn members(&self, _selector: &str) -> Result<SetMembers, ObserveError> {
         Err(Unreachable("only a cluster has sets of objects".to_owned()).into())
     }
 
-    /// Whether related objects are read with [`Preview::lists`], once it is known which are needed.
+    /// Whether related objects are fetched on demand with [`Preview::list_related`].
     fn has_lists(&self) -> bool {
         false
     }
 
-    /// Related objects, without the `known` ones, those that change.
+    /// Lists related objects, excluding the `known` ones, which the plan changes.
     ///
     /// # Errors
     /// [`ObserveError`].
@@ -246,20 +245,20 @@ pub trait Preview: fmt::Debug {
         Ok(Surroundings::default())
     }
 
-    /// Whether whoever resumes an apply compares object by object, as some are written already.
+    /// Whether a resumed apply checks for drift per object, because some are already written.
     fn resumes_by_object(&self) -> bool {
         true
     }
 
-    /// What it says of its own state, for whoever is asked about it.
+    /// Gathers evidence about the target's current state.
     ///
     /// # Errors
-    /// [`ObserveError`]. What may not be read is missing in the answer.
+    /// [`ObserveError`]. Anything that the user may not read is left out of the result.
     fn evidence(&self, _question: &Question) -> Result<Gathered, ObserveError> {
         Ok(Gathered::default())
     }
 
-    /// What there is to say of a plan that is no part of it, as it may change at any moment.
+    /// Notes to show with a plan. They are not part of it because they can change at any time.
     fn notes(&self, _effect: &Effect) -> Vec<String> {
         Vec::new()
     }

@@ -1,23 +1,23 @@
-//! Texts of files, and what becomes of them.
+//! File contents before and after a change.
 
 use std::collections::BTreeMap;
 
 use crate::document::effect::FileChange;
 use crate::document::ids::ResourceId;
 
-/// Texts of the files that a plan changes.
+/// Contents of the files that a plan changes.
 #[derive(Debug)]
 pub enum FileTexts {
-    /// As they are; what they become is derived.
+    /// The old contents; the new ones are derived.
     Before(BTreeMap<String, Option<String>>),
-    /// As they are and what they become, by the word of a document of older rules.
+    /// Old and new contents, as stated by a plan that was made under older rules.
     Signed(Vec<FileChange>),
-    /// As they are and what somebody made of them, from which the changes follow.
+    /// Old and edited contents, from which the changes are derived.
     Edited(Vec<FileChange>),
 }
 
 impl FileTexts {
-    /// Whether there are none.
+    /// Whether there are no files.
     pub fn is_empty(&self) -> bool {
         match self {
             Self::Before(texts) => texts.is_empty(),
@@ -29,8 +29,8 @@ impl FileTexts {
 /// A file, and what changes in it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WrittenFile {
-    /// Its texts.
+    /// The old and new contents.
     pub change: FileChange,
-    /// Objects of it that change; none of a list of files.
+    /// The objects in it that change; empty for a file that only lists other files.
     pub ids: Vec<ResourceId>,
 }

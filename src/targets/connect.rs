@@ -1,4 +1,4 @@
-//! The connection to a target of whatever kind.
+//! Connects to a target of any kind.
 
 use std::borrow::Cow;
 use std::ffi::OsString;
@@ -20,7 +20,7 @@ use crate::document::ids::Label;
 use crate::document::proposal::Proposal;
 use crate::error_chain;
 
-/// How long one answer of an API is waited for.
+/// Timeout for a single API response.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
 /// What a connection needs besides the trusted configuration.
@@ -28,28 +28,28 @@ pub const PATIENCE: Duration = Duration::from_secs(60);
 pub struct Context<'a, 'c> {
     /// The project's folder.
     pub project: &'a Path,
-    /// Environment variables, which say where credentials are.
+    /// Environment variables, used to locate credentials.
     pub environment: &'c [(OsString, OsString)],
-    /// The folder from which relative paths count.
+    /// The base for relative paths.
     pub directory: &'c Path,
     /// The secrets that the proposal refers to.
     pub vault: Vault,
-    /// Set where somebody asks to stop.
+    /// Set when the user interrupts the command.
     pub interrupted: Arc<AtomicBool>,
-    /// The time.
+    /// The current time.
     pub now: Instant,
-    /// Namespace of objects that name none.
+    /// Default namespace for objects.
     pub namespace: Option<Label>,
     /// Whether the preview is going to be executed.
     pub executes: bool,
-    /// A folder of this user alone, for files that go with the command.
+    /// An owner-only folder for the command's temporary files.
     pub private: PathBuf,
-    /// Whether programs that a target brings run in a sandbox.
+    /// Whether programs supplied by the target run in a sandbox.
     pub sandboxed: bool,
 }
 
-/// The connection to the target of a proposal. Nothing is sent yet. `planned` is the target that a plan
-/// was made for: that of another kind is not connected.
+/// Prepares the connection to a proposal's target, without sending anything. `planned` is the
+/// target of an existing plan; a configured target of a different kind is not connected.
 pub fn connect<'a>(
     proposal: &Proposal,
     planned: Option<&TargetIdentity>,
@@ -60,7 +60,7 @@ pub fn connect<'a>(
     let (project, limits) = (context.project, &config.limits);
     if let Some(TargetIdentity::Directory { path, namespace, render: None, .. }) = planned {
         let known = found.ok().and_then(Target::as_directory);
-        // Its files can be looked at whatever the configuration says by now.
+        // The files can be read even if the configuration has changed since planning.
         let target = match known.filter(|known| known.path.as_str() == path) {
             Some(known) => Cow::Borrowed(known),
             None => match path.clone().try_into() {

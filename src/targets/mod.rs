@@ -1,4 +1,4 @@
-//! The kinds of targets, a folder each: `model` is pure, `preview` reads, `execute` writes, and `client`
+//! One folder per kind of target: `model` is pure, `preview` reads, `execute` writes, and `client`
 //! speaks the protocol. A new kind is listed here and in `connect`.
 
 pub mod cloudformation;
@@ -10,7 +10,7 @@ pub mod opentofu;
 use crate::document::effect::TargetIdentity;
 use crate::target::Model;
 
-/// What follows from the bytes of a plan for a target.
+/// The model for this kind of target.
 pub fn model(target: &TargetIdentity) -> &'static dyn Model {
     match target {
         TargetIdentity::Directory { .. } => &directory::model::Model,
