@@ -1,4 +1,4 @@
-//! Who approved, who is missing, who could: the lines of `status`, and the end of a review.
+//! Describes given and missing approvals, for `status` and reviews.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use crate::document::ids::Label;
 use crate::document::statement::Decision;
 use crate::trust::quorum::{Counted, Demand, Missing, Standing};
 
-/// An approval that is there and does not count.
+/// An approval that does not count towards the quorum.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SetAside {
     /// File that holds it.
@@ -18,31 +18,31 @@ pub struct SetAside {
     pub because: String,
 }
 
-/// Why somebody said yes or no, in their words.
+/// The reason that a person gave for a decision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reason {
-    /// Who.
+    /// Who decided.
     pub principal: Label,
-    /// Yes or no.
+    /// Approval or rejection.
     pub decision: Decision,
-    /// Why.
+    /// Their reason, verbatim.
     pub reason: String,
 }
 
-/// Where a plan stands with its approvers, and what is known beside that.
+/// The approval status of a plan.
 #[derive(Clone, Copy, Debug)]
 pub struct StandingView<'a> {
-    /// The count.
+    /// Progress towards the quorum.
     pub standing: &'a Standing,
     /// When the first of the counted approvals expires.
     pub expires: Option<Instant>,
-    /// Approvals that are there and do not count.
+    /// Approvals that do not count.
     pub set_aside: &'a [SetAside],
-    /// What those whose word counts say of it.
+    /// The reasons given with the decisions that count.
     pub reasons: &'a [Reason],
 }
 
-/// Who approved, who is missing, who refused. `open` says that the plan can be approved at all.
+/// Lists given and missing approvals, and rejections. `open` is whether the plan can be approved.
 pub(super) fn count(view: &StandingView<'_>, open: bool) -> Vec<Line> {
     let StandingView { standing, expires, set_aside: _, reasons: _ } = *view;
     let Standing { required, counted, missing, rejected } = standing;
@@ -75,7 +75,7 @@ pub(super) fn count(view: &StandingView<'_>, open: bool) -> Vec<Line> {
     lines
 }
 
-/// Why people decided as they did, and which approvals do not count.
+/// Lists the reasons for decisions, and the approvals that do not count.
 pub(super) fn statements(view: &StandingView<'_>) -> Vec<Line> {
     let reasons = view.reasons.iter().map(reason);
     let aside = view.set_aside.iter().map(|SetAside { file, because }| {
@@ -111,12 +111,12 @@ fn given(counted: &Counted) -> String {
 fn open_place(missing: &Missing) -> String {
     let Missing { role, count, could } = missing;
     match could.is_empty() {
-        true => format!("Missing: {count} {role}; nobody is left who could."),
+        true => format!("Missing: {count} {role}; no eligible approver is left."),
         false => format!("Missing: {count} {role} ({}).", labels::some_of(could, "or")),
     }
 }
 
-/// Everybody who could fill a place that is open, as words; empty if nobody could.
+/// Lists who could give a missing approval; empty if no one can.
 pub(super) fn who_could(view: &StandingView<'_>) -> String {
     let all = view.standing.missing.iter().flat_map(|missing| &missing.could);
     let names: BTreeSet<&Label> = all.collect();

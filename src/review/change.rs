@@ -1,5 +1,4 @@
-//! One change as it is shown: its class, what happens to which object, and what a person needs to
-//! know of it, the worst first.
+//! Prepares changes for display: their class, action, fields and notes.
 
 use std::collections::BTreeMap;
 
@@ -12,24 +11,24 @@ use crate::document::effect::{Certainty, Class, Flag};
 use crate::document::ids::{Label, ResourceId};
 use crate::policy::verdict::Finding;
 
-/// One change as it is shown.
+/// One change, prepared for display.
 #[derive(Clone, Debug)]
 pub struct Item {
     /// From 1, in the order shown.
     pub number: usize,
-    /// Its place in the plan, from 0.
+    /// Its index in the plan.
     pub index: usize,
     /// The object.
     pub id: ResourceId,
     /// The worst it may do.
     pub class: Class,
-    /// How sure that is.
+    /// How certain the class is.
     pub certainty: Certainty,
-    /// Security-relevant facts beside the class.
+    /// Security-relevant flags.
     pub flags: Vec<Flag>,
     /// What happens: `create`, `update`, `replace`, `delete`, `keep`.
     pub action: &'static str,
-    /// What is said on the same line; may be empty.
+    /// A short explanation for the heading line; may be empty.
     pub clause: Line,
     /// `BLOCKED`, `NO PREVIEW`, `DEFERRED`.
     pub state: Option<&'static str>,
@@ -39,13 +38,13 @@ pub struct Item {
     pub reasons: Vec<Line>,
     /// Fields that change.
     pub fields: Vec<Field>,
-    /// What the policies say of it: what denies first.
+    /// Policy findings, denials first.
     pub said: Vec<Said>,
-    /// Words of others.
+    /// Quoted untrusted text.
     pub quotes: Vec<Quote>,
-    /// Objects that do not change and that this one reaches.
+    /// Unchanged objects that depend directly on this one.
     pub reaches: Vec<ResourceId>,
-    /// Comments that its document loses.
+    /// The number of comments lost from its document.
     pub comments_lost: u32,
     denied: bool,
 }
@@ -56,13 +55,13 @@ impl Item {
         self.denied || self.state.is_some_and(|state| state != "DEFERRED")
     }
 
-    /// Whether it is named however many there are: it loses data, stops something, has a security
-    /// flag, or cannot be applied.
+    /// Whether it must be listed even in a large plan: it loses data, causes an outage, has a
+    /// security flag or cannot be applied.
     pub(super) fn is_grave(&self) -> bool {
         self.class >= Class::Outage || !self.flags.is_empty() || self.is_open()
     }
 
-    /// The less, the sooner somebody must read it.
+    /// A sort key that puts the most important changes first.
     pub(super) fn rank(&self) -> impl Ord + use<> {
         let flagged = !self.flags.is_empty();
         std::cmp::Reverse((self.is_open(), self.class, flagged, self.certainty))

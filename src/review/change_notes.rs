@@ -1,4 +1,4 @@
-//! What a person needs to know of one change, as sentences.
+//! Explanatory notes for one change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use crate::document::ids::{Label, Pointer, ResourceId};
 use crate::document::stack::STACK_GROUP;
 use crate::objects::assessment::{Assessment, Reason};
 
-/// What the first reason says, and what the others add.
+/// Returns the first reason for the heading, and the others as "Also:" lines.
 pub(super) fn clause(change: &Change, judgement: Option<&Assessment>) -> (Line, Vec<Line>) {
     let mut says: Vec<&str> = Vec::new();
     for reason in judgement.map(|judgement| judgement.reasons.as_slice()).unwrap_or_default() {
@@ -29,7 +29,7 @@ pub(super) fn clause(change: &Change, judgement: Option<&Assessment>) -> (Line, 
     (line, says.map(|piece| vec![Span::words("Also: "), piece, Span::words(".")]).collect())
 }
 
-/// By which rules it has its class, one line each.
+/// One line for each rule that classified the change.
 pub(super) fn reasons(judgement: &Assessment) -> Vec<Line> {
     let told = |reason: &Reason| {
         let Reason { rule, class, certainty, path, says } = reason;
@@ -46,7 +46,7 @@ pub(super) fn reasons(judgement: &Assessment) -> Vec<Line> {
     judgement.reasons.iter().map(told).collect()
 }
 
-/// How much a new object holds, where that is a number of keys.
+/// The number of keys in a new ConfigMap or Secret.
 fn size(change: &Change) -> Option<String> {
     let keys =
         |name| change.after.get(name).and_then(|data| data.as_object()).map(|data| data.len());
@@ -55,7 +55,7 @@ fn size(change: &Change) -> Option<String> {
     (holds && change.actions == [Step::Create]).then(|| labels::count(total as u64, "key"))
 }
 
-/// What there is to know of the preview.
+/// Notes on a blocked, deferred or unavailable preview.
 pub(super) fn preview(change: &Change, numbers: &BTreeMap<&ResourceId, usize>) -> Vec<Line> {
     if let Some(text) = awaits(change, numbers) {
         return vec![vec![Span::Words(text)]];
@@ -71,8 +71,8 @@ pub(super) fn preview(change: &Change, numbers: &BTreeMap<&ResourceId, usize>) -
         PreviewState::Deferred => {
             let by = change.preview.by.parse::<ResourceId>().ok();
             match by.and_then(|id| numbers.get(&id).copied()) {
-                Some(number) => format!("Shown as asked for; evaluated once [{number}] is made"),
-                None => "Shown as asked for; evaluated once what it needs is made".to_owned(),
+                Some(number) => format!("Shown as requested; evaluated once [{number}] is made"),
+                None => "Shown as requested; evaluated once what it needs is made".to_owned(),
             }
         }
     };
@@ -87,14 +87,14 @@ pub(super) fn preview(change: &Change, numbers: &BTreeMap<&ResourceId, usize>) -
     vec![line]
 }
 
-/// What a preview that is deferred waits for, where that is one of the known cases.
+/// Explains what a deferred preview waits for, if the cause is a known one.
 fn awaits(change: &Change, numbers: &BTreeMap<&ResourceId, usize>) -> Option<String> {
     if change.preview.state != PreviewState::Deferred {
         return None;
     }
     let by = change.preview.by.parse::<ResourceId>().ok()?;
     if by == change.id {
-        let told = "Shown as asked for; what the target adds is known once the old one is gone.";
+        let told = "Shown as requested; what the target adds is known once the old one is gone.";
         return Some(told.to_owned());
     }
     let what = match &change.preview.because {
@@ -107,10 +107,10 @@ fn awaits(change: &Change, numbers: &BTreeMap<&ResourceId, usize>) -> Option<Str
         | Because::Text(_) => return None,
     };
     let number = numbers.get(&by)?;
-    Some(format!("Shown as asked for; what the target adds is known once [{number}] made {what}."))
+    Some(format!("Shown as requested; what the target adds is known once [{number}] has created {what}."))
 }
 
-/// What there is to know of the object and of what the change does to it.
+/// Notes on replacement, deletion, field ownership and server-generated fields.
 pub(super) fn object(change: &Change, in_tree: bool, detail: Detail) -> Vec<Line> {
     let mut notes = Vec::new();
     if !change.replace_paths.is_empty() {
@@ -171,7 +171,7 @@ pub(super) fn object(change: &Change, in_tree: bool, detail: Detail) -> Vec<Line
     notes
 }
 
-/// Who needs the object, apart from what also changes.
+/// Notes on dependents that the plan does not change directly.
 pub(super) fn dependents(
     effect: &Effect,
     change: &Change,
@@ -203,7 +203,7 @@ fn pointers(paths: &[Pointer], detail: Detail) -> Line {
     some(paths, detail, |path| Span::name(path.to_string()))
 }
 
-/// What others say of a change.
+/// Quotes the target's warnings and the reason given for the operation.
 pub(super) fn quotes(
     reasons: &BTreeMap<&Label, &str>,
     change: &Change,

@@ -1,12 +1,12 @@
-//! What a plan costs a month, in a line or two. What has no price is named and counts as nothing.
+//! Summarizes a plan's monthly cost. Unpriced resources are listed but not added to the total.
 
 use super::span::{Line, NAMES, Span};
 use crate::policy::cost::{Cost, Quantity};
 
-/// Nothing smaller is a difference of an amount.
+/// Smaller differences count as zero.
 const LEAST: f64 = 1e-9;
 
-/// The lines: the difference, and what is not in it.
+/// Describes the cost difference and what it excludes.
 pub(super) fn lines(cost: &Cost) -> Vec<Line> {
     let changed: Vec<(&Quantity, f64)> = cost
         .units
@@ -72,7 +72,7 @@ pub(super) fn amount(hundredths: i64) -> String {
     format!("{}.{:02}", hundredths / 100, hundredths % 100)
 }
 
-/// By how much a quantity changes at its most, if it does.
+/// The larger change of a quantity's minimum and maximum; `None` if neither changes.
 fn difference(unit: &Quantity) -> Option<f64> {
     let ends = unit.after.iter().zip(&unit.before);
     let ends = ends.filter_map(|(after, before)| Some(after.as_f64()? - before.as_f64()?));
@@ -97,7 +97,7 @@ fn quantity(unit: &Quantity, by: f64) -> Line {
     line.into_iter().chain(size.into_iter().flatten()).collect()
 }
 
-/// Some of several, in one line; `None` if there are none.
+/// Lists the first few items on one line; `None` if there are none.
 fn list<T>(title: &str, all: &[T], show: impl Fn(&T) -> Line) -> Option<Line> {
     let mut line = vec![Span::words(title)];
     for (at, one) in all.iter().take(NAMES).enumerate() {

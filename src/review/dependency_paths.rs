@@ -1,5 +1,5 @@
-//! How a plan reaches what it does not change, as chains of who needs what: `Ingress shop/web ->
-//! Service shop/web -> 3 Deployments`. A pure function of the plan; what is alike stands once.
+//! Shows how a plan affects unchanged objects, as dependency chains with similar objects grouped:
+//! `Ingress shop/web -> Service shop/web -> 3 Deployments`. Depends only on the plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use crate::document::effect::{Change, Effect, Step};
 use crate::document::ids::ResourceId;
 use crate::objects::blast_radius;
 
-/// Every chain that leads to an object which is not among those told already, the longest first.
+/// The chains that contain a dependent not already in `told`, longest first.
 pub(super) fn lines(effect: &Effect, told: &BTreeSet<&ResourceId>, detail: Detail) -> Vec<Line> {
     let most = if detail == Detail::Full { usize::MAX } else { NAMES };
     let further: BTreeSet<&ResourceId> =
@@ -36,7 +36,7 @@ pub(super) fn lines(effect: &Effect, told: &BTreeSet<&ResourceId>, detail: Detai
     lines
 }
 
-/// Which objects are how many needs away from a change, and whom they need there.
+/// For each dependent, its dependencies that are one step closer to a change.
 struct Steps<'a> {
     needs: BTreeMap<&'a ResourceId, BTreeSet<&'a ResourceId>>,
     needed: BTreeSet<&'a ResourceId>,
@@ -69,7 +69,7 @@ impl<'a> Steps<'a> {
         Self { needs, needed }
     }
 
-    /// Objects that nothing else is reached through: those of a kind that need the same together.
+    /// The outermost dependents, grouped by kind and dependencies.
     fn ends(&self) -> BTreeMap<(&str, &str, &BTreeSet<&'a ResourceId>), BTreeSet<&'a ResourceId>> {
         let mut ends: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
         for (id, needs) in self.needs.iter().filter(|(id, _)| !self.needed.contains(*id)) {
@@ -79,7 +79,7 @@ impl<'a> Steps<'a> {
         ends
     }
 
-    /// From an end to the changes.
+    /// Follows dependencies from a group of leaves to the changes.
     fn chain(&self, end: BTreeSet<&'a ResourceId>) -> Vec<BTreeSet<&'a ResourceId>> {
         let mut chain = vec![end];
         while let Some(next) = chain.last().map(|last| {
@@ -105,7 +105,7 @@ fn line(chain: &[BTreeSet<&ResourceId>]) -> Line {
     line
 }
 
-/// One object by its name, several by their kind.
+/// Shows a single object by name, and several by count and kind.
 fn named(step: &BTreeSet<&ResourceId>) -> Line {
     let mut kinds: BTreeMap<(&str, &str), Vec<&ResourceId>> = BTreeMap::new();
     for id in step {
@@ -131,7 +131,7 @@ fn named(step: &BTreeSet<&ResourceId>) -> Line {
     line
 }
 
-/// The objects that go together with the one that a change deletes.
+/// The objects that are deleted along with the object of `change`.
 pub(super) fn along<'a>(effect: &'a Effect, change: &Change) -> BTreeSet<&'a ResourceId> {
     if !change.actions.contains(&Step::Delete) {
         return BTreeSet::new();
@@ -140,7 +140,7 @@ pub(super) fn along<'a>(effect: &'a Effect, change: &Change) -> BTreeSet<&'a Res
     edges.filter(|edge| blast_radius::goes_along(change, edge)).map(|edge| &edge.from).collect()
 }
 
-/// Direct dependents of each object among those that the plan reaches.
+/// The direct dependents of each object, within the blast radius.
 pub(super) fn direct(effect: &Effect) -> BTreeMap<&ResourceId, BTreeSet<&ResourceId>> {
     let reached: BTreeSet<&ResourceId> = effect.impact.dependents.iter().collect();
     let mut direct: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
@@ -155,7 +155,7 @@ pub(super) fn direct(effect: &Effect) -> BTreeMap<&ResourceId, BTreeSet<&Resourc
     direct
 }
 
-/// Services that the plan reaches together, each with each workload that it selects.
+/// Pairs each affected Service with each workload that it selects.
 pub(super) fn selecting(effect: &Effect) -> impl Iterator<Item = (&ResourceId, &ResourceId)> {
     let reached: BTreeSet<&ResourceId> = effect.impact.dependents.iter().collect();
     effect.facts.selections.iter().flat_map(move |selection| {

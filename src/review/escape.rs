@@ -1,4 +1,4 @@
-//! Harmless text in the formats that have markup of their own: Markdown, HTML and JSON.
+//! Escapes untrusted text for Markdown, HTML and JSON.
 
 use std::fmt::Write as _;
 
@@ -6,18 +6,18 @@ use serde_json::Value;
 
 use super::sanitize::{goes_on_as_command, is_hidden, is_mark, terminal};
 
-/// Text for a Markdown document, whole: one code span, in which no Markdown, HTML, link, mention
-/// or reference is alive. It can stand anywhere in a line, but not inside a block of HTML.
+/// Sanitizes text and wraps it in a code span, which disables Markdown, HTML, links, mentions and
+/// references. Safe anywhere in a line, but not inside an HTML block.
 pub fn markdown(text: &str) -> String {
     code_span(&terminal(text))
 }
 
-/// Text for an HTML document, whole: for element content and for quoted attributes.
+/// Sanitizes and escapes text for HTML element content and quoted attributes.
 pub fn html(text: &str) -> String {
     markup(&terminal(text))
 }
 
-/// The same of text that is harmless already.
+/// HTML-escapes text that is already sanitized.
 pub(super) fn markup(line: &str) -> String {
     let mut out = String::with_capacity(line.len());
     for c in line.chars() {
@@ -34,8 +34,8 @@ pub(super) fn markup(line: &str) -> String {
     out
 }
 
-/// A code span around text that is one line already. CommonMark 6.1: it ends at the first run of
-/// exactly as many backticks, and loses one space on both sides if it has one on both.
+/// Wraps one line in a code span. Per CommonMark 6.1, a span ends at the first backtick run of the
+/// same length, and loses one space on each side if both sides have one.
 pub fn code_span(line: &str) -> String {
     if line.is_empty() {
         return code_span("\"\"");
@@ -54,17 +54,16 @@ pub(super) fn longest_run(text: &str, wanted: char) -> usize {
     text.split(|c| c != wanted).map(str::len).max().unwrap_or_default() / wanted.len_utf8()
 }
 
-/// Indented JSON in which every invisible character is an escape, so that a terminal shows it, and
-/// nothing is a command to the log of a pipeline.
+/// Pretty-prints JSON, escaping invisible characters and CI log commands.
 pub fn json(value: &Value) -> String {
-    // By their names, however `serde_json` is built.
+    // Sort keys regardless of the features that `serde_json` is built with.
     let mut value = value.clone();
     value.sort_all_objects();
     let text = format!("{value:#}");
     let mut out = String::with_capacity(text.len() + 1);
     let mut rest = text.chars();
     while let Some(c) = rest.next() {
-        // Line feeds and spaces here are those of the layout: JSON escapes them within strings.
+        // A raw line feed can only be formatting, because JSON escapes it within strings.
         let seen = c.is_ascii_graphic() || c == '\n' || !(is_hidden(c) || is_mark(c));
         if seen && !(c == '#' && goes_on_as_command(rest.as_str())) {
             out.push(c);

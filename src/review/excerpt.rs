@@ -1,5 +1,5 @@
-//! A line that is too long to be read is shown by what changes in it: those parts with some
-//! characters around them, and the length and SHA-256 of the whole.
+//! Shortens very long lines to the parts that change, with some context, plus the length and
+//! SHA-256 of the full text.
 
 use std::ops::Range;
 
@@ -11,23 +11,23 @@ use super::sanitize::{Kind, sanitize};
 use crate::document::ids::Digest;
 use crate::manifest::{Limits, read};
 
-/// Columns up to which a line is shown whole: five lines of a terminal.
+/// Lines up to this width (five terminal rows) are shown in full.
 const LONG: usize = 400;
-/// Characters that are shown before and after a part that changes.
+/// Characters shown before and after a changed part.
 const AROUND: usize = 40;
-/// Characters that are shown of a part that changes.
+/// Characters shown from the start of a changed part.
 const PART: usize = 160;
-/// Parts that are shown.
+/// Maximum number of changed parts to show.
 const PARTS: usize = 4;
-/// Pieces that are compared one by one; a line of more changes as one part.
+/// A line with more tokens to compare is treated as one changed part.
 const PIECES: usize = 20_000;
 
-/// What is shown of a text, and what is said of the whole where it is cut.
+/// Possibly shortened text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Excerpt {
-    /// Harmless text.
+    /// The sanitized text.
     pub(super) text: String,
-    /// `2400 characters, sha256 …`; `None` where the text is whole.
+    /// Describes the full text (`2400 characters, sha256 …`) if it was shortened.
     pub(super) whole: Option<String>,
 }
 
@@ -41,18 +41,18 @@ pub(super) fn is_long(text: &str) -> bool {
         })
 }
 
-/// The start of a long text that does not change, or the whole of another.
+/// Excerpts an unchanged line: only its start, if it is long.
 pub(super) fn start(text: &str) -> Excerpt {
     let most = if is_long(text) { LONG / 4 } else { usize::MAX };
     Excerpt { text: sanitize(text, Kind::Source, most).text, whole: None }
 }
 
-/// The same of a text that comes or goes, which nothing else says more of.
+/// Excerpts an added or removed line: like [`prefix`], with its length and digest.
 pub(super) fn alone(text: &str) -> Excerpt {
     Excerpt { whole: is_long(text).then(|| describe_line(text)), ..start(text) }
 }
 
-/// Both sides of a change, the long ones by the parts that differ.
+/// Excerpts both sides of a change, reducing long ones to the parts that differ.
 pub(super) fn pair(old: &str, new: &str) -> [Excerpt; 2] {
     let (before, after): (Vec<_>, Vec<_>) = edits(old, new).into_iter().unzip();
     [(old, before), (new, after)].map(|(text, parts)| match is_long(text) {
@@ -66,7 +66,7 @@ fn describe(text: &str) -> String {
     format!("{} characters, sha256 {}", text.chars().count(), Digest::of(text.as_bytes()))
 }
 
-/// The same of a line: of the value, where the line is a field and its value.
+/// Length and digest of a line, or of just the value in a `field: value` line.
 fn describe_line(line: &str) -> String {
     let line = line.trim();
     let read = read::documents(line, &Limits::default()).ok();
@@ -80,7 +80,7 @@ fn describe_line(line: &str) -> String {
     }
 }
 
-/// The one text that a value holds.
+/// The string in a value that contains nothing else.
 fn only_text(value: &Value) -> Option<&str> {
     match value {
         Value::String(text) => Some(text),
@@ -92,7 +92,7 @@ fn only_text(value: &Value) -> Option<&str> {
     }
 }
 
-/// What differs, as ranges of bytes in both texts.
+/// The byte ranges that differ, in both texts.
 fn edits(old: &str, new: &str) -> Vec<(Range<usize>, Range<usize>)> {
     let alike = |pair: &(char, char)| pair.0 == pair.1;
     let length = |pair: (char, char)| pair.0.len_utf8();
@@ -116,7 +116,7 @@ fn edits(old: &str, new: &str) -> Vec<(Range<usize>, Range<usize>)> {
         let old = bytes(&old_at, operation.old_range());
         let new = bytes(&new_at, operation.new_range());
         match edits.last_mut() {
-            // What lies this close together is read together.
+            // Merge nearby edits.
             Some((before, after)) if old.start.saturating_sub(before.end) < AROUND => {
                 before.end = old.end;
                 after.end = new.end;
@@ -127,15 +127,14 @@ fn edits(old: &str, new: &str) -> Vec<(Range<usize>, Range<usize>)> {
     edits
 }
 
-/// A text without its last bytes, in pieces that a person would call one thing; at most one more
-/// than are compared.
+/// Splits `text`, minus its last `without` bytes, into at most `MAX_TOKENS + 1` word-like tokens.
 fn pieces(text: &str, without: usize) -> Vec<&str> {
     let text = text.get(..text.len().saturating_sub(without)).unwrap_or_default();
     let ends = |c: char| !c.is_alphanumeric() && !"_-./+=".contains(c);
     text.split_inclusive(ends).take(PIECES + 1).collect()
 }
 
-/// Where each piece begins, and where the last one ends.
+/// The start offset of each token, followed by the end of the last.
 fn places(pieces: &[&str], start: usize) -> Vec<usize> {
     let ends = pieces.iter().scan(start, |at, piece| {
         *at += piece.len();
@@ -144,7 +143,7 @@ fn places(pieces: &[&str], start: usize) -> Vec<usize> {
     std::iter::once(start).chain(ends).collect()
 }
 
-/// A long text by these parts of it.
+/// Renders the given ranges of a long text, with context.
 fn parts_of(text: &str, parts: &[Range<usize>]) -> String {
     let mut writer = Parts { out: String::new(), raw: String::new() };
     let mut at = 0;
@@ -173,24 +172,24 @@ fn parts_of(text: &str, parts: &[Range<usize>]) -> String {
     out
 }
 
-/// Bytes that the first characters take.
+/// The byte offset after the first `characters` characters.
 fn first(text: &str, characters: usize) -> usize {
     text.char_indices().nth(characters).map_or(text.len(), |(at, _)| at)
 }
 
-/// Where the last characters begin.
+/// The byte offset of the last `characters` characters.
 fn last(text: &str, characters: usize) -> usize {
     text.char_indices().rev().take(characters).last().map_or(text.len(), |(at, _)| at)
 }
 
 struct Parts {
     out: String,
-    /// What follows, as it is in the text.
+    /// Pending text, not yet sanitized.
     raw: String,
 }
 
 impl Parts {
-    /// Leaves this out, with a count, unless the count is as long.
+    /// Replaces `text` with a character count, unless it is short.
     fn skip(&mut self, text: &str) {
         let count = text.chars().count();
         if count <= AROUND {

@@ -1,5 +1,5 @@
-//! A changed field in a few words: the shortest name that no other changed field of the object
-//! shares, and values that cannot be taken for words of ours.
+//! Formats a changed field with the shortest label that is unique among the object's changes, and
+//! with values that cannot be mistaken for Countersign's own text.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +12,8 @@ use crate::document::effect::Change;
 use crate::document::ids::Pointer;
 use crate::plan::diff::{self, FieldChange};
 
-/// Members whose own members have names that anybody chooses: a field beneath one is never named
-/// without it, so that an annotation `image` does not read as an image.
+/// Maps with user-chosen keys. A label always includes the map's name, so that an annotation
+/// called `image` does not look like a container image.
 const FREE: [&str; 14] = [
     "Outputs",
     "Parameters",
@@ -31,29 +31,29 @@ const FREE: [&str; 14] = [
     "tags",
 ];
 
-/// Members of an item that say what its name stands for, such as a variable.
+/// The value members of name/value items such as environment variables.
 const VALUES: [&str; 3] = ["Value", "value", "valueFrom"];
 
-/// A changed field, in raw text that still has to be made harmless.
+/// A changed field. Its text is not yet sanitized.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Field {
-    /// Where it stands.
+    /// Its path in the object.
     pub path: Pointer,
     /// Short name, such as `image` or `containers[web].image`.
     pub label: String,
-    /// What was there, as text.
+    /// The old value.
     pub before: String,
-    /// What will be there, as text.
+    /// The new value.
     pub after: String,
 }
 
 impl Field {
-    /// The label, harmless.
+    /// The sanitized label.
     pub(super) fn show_label(&self) -> String {
         Untrusted::name(&self.label).to_string()
     }
 
-    /// What was there and what will be there, harmless; long values by what changes in them.
+    /// The sanitized old and new values. A folded page excerpts long ones.
     pub(super) fn show_values(&self, detail: Detail) -> [Excerpt; 2] {
         let (before, after) = (self.before.as_str(), self.after.as_str());
         if detail == Detail::Folded && (excerpt::is_long(before) || excerpt::is_long(after)) {
@@ -64,8 +64,7 @@ impl Field {
     }
 }
 
-/// The changed fields of a change that has an object on both sides; empty for others. What only
-/// the target decides is left out.
+/// The changed fields, excluding server-generated ones; empty for a creation or deletion.
 pub(super) fn changed(change: &Change) -> Vec<Field> {
     let Change { before, after, unknown, sensitive, .. } = change;
     if before.is_null() || after.is_null() {
@@ -90,10 +89,10 @@ pub(super) fn changed(change: &Change) -> Vec<Field> {
     fields.collect()
 }
 
-/// One step of a pointer as a person reads it.
+/// One segment of a label.
 struct Segment {
     text: String,
-    /// Whether it stands in brackets behind the one before it.
+    /// Whether it is written as `[text]` rather than `.text`.
     bracket: bool,
 }
 
@@ -123,7 +122,7 @@ fn labels(changes: &[FieldChange], before: &Value, after: &Value) -> Vec<String>
     }
 }
 
-/// The steps of a pointer, and how many of the last ones a label needs at least.
+/// The segments of a path, and the minimum number of trailing ones that its label needs.
 fn segments(change: &FieldChange, root: &Value) -> (Vec<Segment>, usize) {
     let names: Vec<String> = change.path.segments().collect();
     let (mut at, mut path, mut first) = (Some(root), Vec::new(), None);
@@ -133,7 +132,7 @@ fn segments(change: &FieldChange, root: &Value) -> (Vec<Segment>, usize) {
             Some(Value::Array(items)) => {
                 let item = name.parse::<usize>().ok().and_then(|index| items.get(index));
                 let text = item.and_then(diff::name).unwrap_or(name).to_owned();
-                // The one item of a list needs no name, unless it is what changes, or a name with its value.
+                // Name a list's only item just if it changes as a whole or is a name/value pair.
                 let pair = names.get(index + 1).is_some_and(|name| VALUES.contains(&name.as_str()));
                 if (items.len() > 1 || is_last || pair) && first.is_none() {
                     first = index.checked_sub(1);
@@ -170,7 +169,7 @@ fn label(path: &[Segment], length: usize) -> String {
     out
 }
 
-/// A value in one line. A string stands bare only where it can be nothing else.
+/// Formats a value on one line. Strings are unquoted only if that is unambiguous.
 fn spelled(value: &Value) -> String {
     match value {
         Value::String(text) if text.starts_with("hmac-sha256:") => masked(value),
@@ -192,8 +191,8 @@ fn is_bare(text: &str) -> bool {
         && serde_json::from_str::<Value>(text).is_err()
 }
 
-/// A value that nobody may read: that it is there, which secret it is, and the start of the keyed
-/// digest, so that a change of it can be seen.
+/// Formats a sensitive value as the secret's name and a prefix of its keyed digest, which shows
+/// that it changed without revealing it.
 fn masked(value: &Value) -> String {
     let start = |text: &str| -> String {
         text.strip_prefix("hmac-sha256:").unwrap_or_default().chars().take(8).collect()

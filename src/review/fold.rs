@@ -1,5 +1,5 @@
-//! What is shown of a large plan: as much as there is room for, the worst first, and of the rest
-//! its names or its number. What loses data, stops something or has a security flag is always named.
+//! Fits a large plan into limited space: the worst changes in full, the rest by name or count.
+//! Changes that lose data, cause an outage or have a security flag are always named.
 
 use std::collections::BTreeMap;
 
@@ -12,43 +12,43 @@ use crate::document::effect::{Certainty, Class, Flag};
 use crate::document::ids::ResourceId;
 use crate::plan::diff::Side;
 
-/// So many changes stand in the order of their numbers; of more, the gravest come first.
+/// Up to this many changes are listed in numerical order; more are sorted by severity.
 const FEW: usize = 10;
-/// Fields that are told once for many changes.
+/// Maximum number of shared field changes shown for a group.
 const COMMON: usize = 3;
 
-/// Changes that are alike, and told together.
+/// The properties by which similar changes are grouped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Alike<'i> {
     /// The worst they may do.
     pub(super) class: Class,
-    /// How sure that is.
+    /// How certain the class is.
     pub(super) certainty: Certainty,
     /// What happens to each.
     pub(super) action: &'static str,
     /// `DEFERRED` and the like.
     pub(super) state: Option<&'static str>,
-    /// What each has besides.
+    /// The flags they share.
     pub(super) flags: &'i [Flag],
 }
 
 impl Alike<'_> {
-    /// Whether each of them is named, however many there are.
+    /// Whether every change in the group must be named.
     pub(super) fn is_grave(&self) -> bool {
         self.class >= Class::Outage || !self.flags.is_empty()
     }
 }
 
-/// What is shown of the changes.
+/// The changes, split by how much detail they get.
 #[derive(Debug, Default)]
 pub(super) struct Changes<'i> {
-    /// Those that are told with everything there is to say of them.
+    /// Changes shown in full.
     pub(super) whole: Vec<&'i Item>,
-    /// The others, the worst first.
+    /// The remaining changes in groups, worst first.
     pub(super) alike: Vec<(Alike<'i>, Vec<&'i Item>)>,
 }
 
-/// Chooses what has room; `size` says how much a change takes.
+/// Chooses the changes that fit in `room`, as measured by `size`.
 pub(super) fn changes<'i>(
     items: &'i [Item],
     room: usize,
@@ -62,7 +62,7 @@ pub(super) fn changes<'i>(
     ranked.sort_by_key(|item| item.rank());
     let mut count = fitting(&ranked, room, |item| size(item));
     if count < ranked.len() {
-        // Half of the room is for the names of the others.
+        // Reserve half the space for naming the rest.
         count = fitting(&ranked, room / 2, |item| size(item));
     }
     let rest = ranked.split_off(count);
@@ -85,8 +85,8 @@ pub(super) fn changes<'i>(
     Changes { whole, alike: alike.into_iter().map(|(key, items)| (key.0, items)).collect() }
 }
 
-/// The fields that all of these change in the same way, if they change nothing else: one edit of a
-/// base that many objects share. None if there are more than a few.
+/// The field changes, if they are few and identical in all `items`, as after editing a shared
+/// base. Otherwise empty.
 pub(super) fn common_fields<'i>(items: &[&'i Item]) -> &'i [Field] {
     let Some((first, others)) = items.split_first() else { return &[] };
     let same = |other: &&Item| {
@@ -99,7 +99,7 @@ pub(super) fn common_fields<'i>(items: &[&'i Item]) -> &'i [Field] {
     }
 }
 
-/// How many of the first things have room together.
+/// How many leading items fit in `room`.
 fn fitting<T>(things: &[T], room: usize, size: impl Fn(&T) -> usize) -> usize {
     let mut used: usize = 0;
     let fits = |thing: &&T| {
@@ -109,7 +109,7 @@ fn fitting<T>(things: &[T], room: usize, size: impl Fn(&T) -> usize) -> usize {
     things.iter().take_while(fits).count()
 }
 
-/// Objects by their kinds, `ConfigMap shop/a, shop/b; Secret shop/c`, harmless; at most so many.
+/// Lists up to `most` objects by kind, sanitized: `ConfigMap shop/a, shop/b; Secret shop/c`.
 pub(super) fn listing(ids: &[&ResourceId], most: usize) -> String {
     let mut kinds: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for id in ids.iter().take(most) {
@@ -127,8 +127,8 @@ pub(super) fn listing(ids: &[&ResourceId], most: usize) -> String {
     }
 }
 
-/// How much of a room each of several things gets: the small ones all they need, the large ones the
-/// same share. Where that would be less than `least`, the last ones get nothing.
+/// Divides `room` among items: small ones get what they need, large ones get equal shares.
+/// Drops items from the end until those shares are at least `least`.
 pub(super) fn share(sizes: &[usize], room: usize, least: usize) -> Vec<usize> {
     let mut count = sizes.len();
     loop {
@@ -158,8 +158,8 @@ fn fair(sizes: &[usize], room: usize) -> Vec<usize> {
     shares.into_iter().map(|(_, share)| share).collect()
 }
 
-/// The lines of a diff that have room: of many lines that come or go together the first ones, and of
-/// many places the first ones. What is left out is counted.
+/// Fits a diff in `room` by shortening long runs of lines, then dropping later hunks. Omissions
+/// are counted.
 pub(super) fn diff(
     lines: &[DiffLine],
     room: usize,
@@ -180,21 +180,21 @@ pub(super) fn diff(
     let more = shown.iter().skip(kept).filter(places).count();
     shown.truncate(kept);
     shown.push(DiffLine::Meta(match more {
-        0 => "\\ The rest of this text is folded.".to_owned(),
-        1 => "\\ 1 more place that changes is folded.".to_owned(),
-        more => format!("\\ {more} more places that change are folded."),
+        0 => "\\ The rest of this diff is folded.".to_owned(),
+        1 => "\\ 1 more hunk is folded.".to_owned(),
+        more => format!("\\ {more} more hunks are folded."),
     }));
     shown
 }
 
-/// The lines, with at most `most` of each run of lines that come or go.
+/// Shortens each run of lines on the same side to about `most`.
 fn runs(lines: &[DiffLine], most: usize) -> Vec<DiffLine> {
     let mut shown = Vec::new();
     let mut rest = lines;
     while let Some(first) = rest.first() {
         let same = |line: &&DiffLine| match (line, first) {
             (DiffLine::Text(side, _), DiffLine::Text(first, _)) => side == first,
-            // What is said of a line goes with it.
+            // An annotation stays with its line.
             (DiffLine::Meta(text), DiffLine::Text(..)) => text.starts_with('\\'),
             (_, DiffLine::Meta(_)) => false,
         };
@@ -218,7 +218,7 @@ fn runs(lines: &[DiffLine], most: usize) -> Vec<DiffLine> {
                 .cloned(),
         );
         if let more @ 1.. = count - kept {
-            let verb = if *side == Side::Before { "go" } else { "come" };
+            let verb = if *side == Side::Before { "removed" } else { "added" };
             shown.push(DiffLine::Meta(format!("\\ {more} more lines {verb}")));
         }
     }
@@ -249,11 +249,11 @@ mod tests {
         let shown = diff(&lines, 60, |_| 1);
         assert!(shown.len() <= 60, "{}", shown.len());
         assert_eq!(shown.iter().filter(|line| **line == lines[0]).count(), 2);
-        assert!(shown.contains(&DiffLine::Meta("\\ 993 more lines go".to_owned())), "{shown:?}");
+        assert!(shown.contains(&DiffLine::Meta("\\ 993 more lines removed".to_owned())), "{shown:?}");
         assert_eq!(diff(&lines, 5_000, |_| 1), lines);
         let long = |n| [line(Side::Before, n), DiffLine::Meta("\\ 467 characters".to_owned())];
         let shown = diff(&(0..100).flat_map(long).collect::<Vec<_>>(), 20, |_| 1);
-        assert!(shown.contains(&DiffLine::Meta("\\ 94 more lines go".to_owned())), "{shown:?}");
+        assert!(shown.contains(&DiffLine::Meta("\\ 94 more lines removed".to_owned())), "{shown:?}");
         let shown = diff(&lines, 5, |_| 1);
         assert_eq!(shown.len(), 5, "{shown:?}");
     }

@@ -1,4 +1,4 @@
-//! The page as one JSON document, for programs: members are always present, texts are raw.
+//! Renders a review as JSON for programs. Members are always present, and strings are raw.
 
 use serde_json::{Value, json};
 
@@ -8,8 +8,8 @@ use crate::document::effect::{Change, Class};
 use crate::document::plan::PlanDocument;
 use crate::plan::diff;
 
-/// The page as a document of kind `Review`. Texts of others are in it as they are: printed, it goes
-/// through [`super::escape::json`].
+/// Builds a document of kind `Review`. It contains untrusted text verbatim, so print it with
+/// [`super::escape::json`].
 pub fn json(page: &Page<'_>) -> Value {
     let (items, _, brief) = page.changes(Detail::Full);
     let PlanDocument { api_version, kind: _, rules, proposal, effect } = page.plan;
@@ -85,7 +85,7 @@ fn fields(change: &Change) -> Vec<Value> {
         .filter(|field| !change.unknown.iter().any(|path| field.path.is_within(path)))
         .map(|field| {
             let diff::FieldChange { path, before, after } = field;
-            // An absent side is left out, so that it is not taken for null.
+            // Omit an absent side to distinguish it from null.
             let mut value = json!({"path": path});
             if let Some(members) = value.as_object_mut() {
                 members.extend(before.map(|before| ("before".to_owned(), before)));

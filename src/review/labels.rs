@@ -1,11 +1,11 @@
-//! The words that stand for what a plan holds. Each state has one word, which a person can look up.
+//! Display labels for the values in a plan. Each state has exactly one term, so it is searchable.
 
 use super::span::NAMES;
 use crate::document::effect::{Certainty, Change, Class, Flag, PreviewState, Step};
 use crate::document::operation::Propagation;
 use crate::document::statement::{Fate, Outcome};
 
-/// The class in capitals, as it heads a change.
+/// The class in capitals, for a change's heading.
 pub(super) fn class(class: Class) -> &'static str {
     match class {
         Class::DataLoss => "DATA-LOSS",
@@ -17,7 +17,7 @@ pub(super) fn class(class: Class) -> &'static str {
     }
 }
 
-/// What is said beside a class that is not certain.
+/// The qualifier for an uncertain class.
 pub(super) fn certainty(certainty: Certainty) -> Option<&'static str> {
     match certainty {
         Certainty::Certain => None,
@@ -37,7 +37,7 @@ pub(super) fn action(actions: &[Step]) -> &'static str {
     }
 }
 
-/// A preview that is not one.
+/// The label for a change that could not be previewed.
 pub(super) fn preview(state: PreviewState) -> Option<&'static str> {
     match state {
         PreviewState::Server | PreviewState::Local => None,
@@ -89,7 +89,7 @@ pub(super) fn flag_name(of: Flag) -> &'static str {
     flag(of).split_once(' ').map_or("", |(name, _)| name)
 }
 
-/// What a deletion does to dependents, where that is not the plain case.
+/// What a deletion does to dependents, if it sets a propagation policy.
 pub(super) fn propagation(change: &Change) -> Option<&'static str> {
     Some(match change.propagation? {
         Propagation::Orphan => "What it owns stays, without an owner.",
@@ -111,7 +111,7 @@ pub(super) fn outcome(outcome: Outcome) -> &'static str {
     }
 }
 
-/// What became of one item.
+/// The outcome of one receipt item.
 pub(super) fn fate(fate: Fate) -> &'static str {
     match fate {
         Fate::Written => "written",
@@ -121,7 +121,7 @@ pub(super) fn fate(fate: Fate) -> &'static str {
     }
 }
 
-/// Several of a kind: `Deployments`, `Ingresses`, `NetworkPolicies`.
+/// The plural of a kind: `Deployments`, `Ingresses`, `NetworkPolicies`.
 pub(super) fn plural(kind: &str) -> String {
     match kind.strip_suffix('y') {
         Some(stem) if !stem.ends_with(['a', 'e', 'o', 'u']) => format!("{stem}ies"),
@@ -150,7 +150,7 @@ pub(super) fn list(items: &[String], last: &str) -> String {
     }
 }
 
-/// As [`list`], where there may be a whole company of them.
+/// Like [`list`], but replaces all except the first few items with a count.
 pub(super) fn some_of<T: ToString>(items: &[T], last: &str) -> String {
     let mut names: Vec<String> = items.iter().take(NAMES).map(ToString::to_string).collect();
     if let more @ 1.. = items.len().saturating_sub(NAMES) {

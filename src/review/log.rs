@@ -1,5 +1,5 @@
-//! Receipts as `log` shows them: what was applied, by whom, how it ended, and whether the chain of
-//! them holds.
+//! Renders receipts for `log`: what was applied, by whom, the outcome, and whether the receipt
+//! chain is intact.
 
 use super::approvals::{self, Reason};
 use super::labels;
@@ -10,34 +10,34 @@ use crate::document::ids::Digest;
 use crate::document::statement::{Fate, Outcome, Receipt, ReceiptItem};
 use crate::manifest::object;
 
-/// How a receipt hangs on the one before it.
+/// How a receipt links to its predecessor.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Link {
-    /// It names none, and none is known.
+    /// It references no predecessor, and none is known.
     First,
-    /// It names the one before it.
+    /// It references the previous receipt.
     Follows,
-    /// It does not, or its signature does not hold; this is why.
+    /// The link or the signature is invalid, for this reason.
     Broken(String),
 }
 
 /// One receipt of a chain.
 #[derive(Clone, Debug)]
 pub struct Entry<'a> {
-    /// Name of the plan, where its folder is known; else empty.
+    /// Name of the plan; empty if its folder is unknown.
     pub name: &'a str,
     /// Digest of the plan.
     pub plan: Digest,
-    /// What apply signed.
+    /// The signed receipt.
     pub receipt: &'a Receipt,
-    /// Its place in the chain of its target.
+    /// Its link in the target's receipt chain.
     pub link: Link,
-    /// Why people approved it, as far as their statements are there.
+    /// The approvers' reasons, where their statements are available.
     pub reasons: Vec<Reason>,
 }
 
-/// Receipts in the order given, and why people rejected the plan. With `style.reasons`, every item;
-/// else those that were not written or are not ready.
+/// Renders receipts in the given order, then rejections. Lists every item with `style.reasons`,
+/// and otherwise only those that were not written or are not ready.
 pub fn receipts(entries: &[Entry<'_>], rejections: &[Reason], style: Style) -> String {
     let mut sheet = Sheet::new(style);
     for entry in entries {

@@ -1,5 +1,4 @@
-//! Counts the comments that a change loses where a document is written anew, from the texts in the
-//! plan alone.
+//! Counts the comments lost when a document is rewritten, using only the files in the plan.
 
 use std::collections::BTreeMap;
 
@@ -8,21 +7,20 @@ use crate::document::ids::ResourceId;
 use crate::document::operation::ResourceRef;
 use crate::manifest::{Limits, parallel, read};
 
-/// Comments that stand in the texts before and not after.
+/// The number of comments that a plan drops.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Losses {
-    /// By object that stays.
+    /// By object, for objects that still exist afterwards.
     pub objects: BTreeMap<ResourceId, u32>,
-    /// By path, of documents that no single object is; `None` where a text cannot be read.
+    /// By path, for documents that are not a single object; `None` if the file does not parse.
     pub files: BTreeMap<String, Option<u32>>,
 }
 
-/// What the change of these files loses. A document that goes takes its comments along, and that
-/// is no loss.
+/// Counts lost comments. Comments in a deleted document do not count.
 pub fn lost(files: &[FileChange]) -> Losses {
     let mut losses = Losses::default();
     let counts = parallel::each(files, |file| match (&file.before, &file.after) {
-        // Almost every change keeps them, and that can be seen without reading YAML.
+        // Fast path: almost every change keeps its comments, so avoid parsing YAML.
         (Some(before), Some(after)) if keeps_comments(before, after) => None,
         (Some(before), Some(after)) => Some((counted(before), counted(after))),
         (None, _) | (_, None) => None,

@@ -1,5 +1,5 @@
-//! The pages of several plans as one Markdown document, for a comment on a pull request. What is
-//! not ours stands in code spans or in a fenced block, where nothing of it is alive.
+//! Renders plans as one Markdown document, for a pull request comment. Untrusted text goes in code
+//! spans or fenced blocks, where it is not interpreted.
 
 mod changes;
 mod texts;
@@ -13,14 +13,13 @@ use super::span::{self, NAMES, Span};
 use super::view_model::{Brief, Page, Quote, Said, Shown};
 use crate::document::ids::ResourceId;
 
-/// Bytes of a folded document. A comment on GitHub takes 65,536 characters, and whoever posts it
-/// adds some.
+/// Budget for a folded document. GitHub allows 65,536 characters, and the poster may add some.
 const COMMENT: usize = 60_000;
-/// Bytes of a section, at least; with fewer, a plan has one line.
+/// With less space than this, a plan gets one line.
 const SECTION: usize = 3_000;
-/// Bytes of a plan in one line, at least; with fewer, it is only counted.
+/// With less space than this, the remaining plans are only counted.
 const LINE: usize = 400;
-/// Bytes that are kept free for what ends a section.
+/// Space reserved for the end of a section.
 const FOOT: usize = 700;
 
 /// All pages in one document, in the order given.
@@ -47,7 +46,7 @@ pub fn markdown(pages: &[Page<'_>], detail: Detail) -> String {
     out.text
 }
 
-/// A document that grows.
+/// Builds a Markdown document line by line.
 struct Document {
     text: String,
     detail: Detail,
@@ -71,7 +70,7 @@ impl Document {
         span::markdown(line, self.detail)
     }
 
-    /// Adds as many lines of another document as have room, and says whether that is all.
+    /// Appends the lines of `other` that fit in `room`, and returns whether all of them did.
     fn add(&mut self, other: &Self, room: usize) -> bool {
         let end = self.text.len().saturating_add(room);
         for line in other.text.split_inclusive('\n') {
@@ -150,7 +149,7 @@ fn remarks(of: &Document, shown: &Shown) -> Document {
     part
 }
 
-/// What others say, who asked, and what is known beside the plan's bytes.
+/// Quotes, the requester, and information that is not part of the plan.
 fn others(of: &Document, shown: &Shown) -> Document {
     let mut part = of.another();
     for said in &shown.quotes {
@@ -160,7 +159,7 @@ fn others(of: &Document, shown: &Shown) -> Document {
     part.line(&of.span(&shown.asked));
     if !shown.brief.beside.is_empty() {
         part.line("");
-        part.line("Beside the plan, and not part of its bytes:");
+        part.line("Additional information (not part of the plan):");
         part.line("");
         for line in &shown.brief.beside {
             part.line(&format!("- {}", of.span(line)));
@@ -189,7 +188,7 @@ fn quote(of: &Document, quote: &Quote) -> String {
     line + &share(ids)
 }
 
-/// Of whom it is said, where many changes share it.
+/// Lists the changes that share a finding or quote.
 fn share(ids: &[ResourceId]) -> String {
     if ids.is_empty() {
         return String::new();

@@ -1,10 +1,10 @@
-//! A message of one line, such as an error: our words and names of others, mixed.
+//! Formats one-line messages, such as errors, that may contain untrusted names.
 
 use super::sanitize::terminal;
 use super::wrap::{Sheet, Style, Tone};
 
-/// The message behind its lead, harmless. For a terminal of so many columns it is broken here, and
-/// marked where it goes on: broken by the terminal, a part of it could pass for a line of its own.
+/// Sanitizes `text` and prefixes it with `lead`. Wraps at `columns` and marks continuation lines:
+/// if the terminal wrapped it, untrusted text could pass for a separate line.
 pub fn message(lead: &str, text: &str, columns: Option<usize>) -> String {
     let mut sheet = Sheet::new(Style { width: columns.unwrap_or(usize::MAX), ..Style::default() });
     sheet.marked(0, Tone::Plain, lead, "  | ", &terminal(text));

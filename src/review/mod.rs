@@ -1,4 +1,4 @@
-//! Plans, verdicts and receipts become text for people. Text of others is made harmless here.
+//! Renders plans, verdicts and receipts for people, and sanitizes untrusted text.
 
 pub mod approvals;
 pub mod change;
@@ -41,14 +41,13 @@ pub use untrusted::{Untrusted, typed};
 pub use view_model::Page;
 pub use wrap::Style;
 
-/// What renders a plan for an approver, as approvals name it. Another number is another way of
-/// showing the same plan.
+/// Identifies the renderer in approvals. The version changes when plans are presented differently.
 pub const RENDERER: &str = "countersign-text/2";
 
 /// How much is shown of a large plan.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Detail {
-    /// What can be read: the worst in full, and of the rest the names or the number.
+    /// The worst changes in full, and the rest by name or count.
     #[default]
     Folded,
     /// Everything.

@@ -1,4 +1,4 @@
-//! What there is to know of a plan besides its changes.
+//! Notes about a plan as a whole.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use crate::document::effect::{Effect, Flag, Step, UnreadFile};
 use crate::document::ids::ResourceId;
 use crate::document::stack::Stack;
 
-/// Every remark, a line each.
+/// Returns one line per note.
 pub(super) fn of(
     effect: &Effect,
     changes: &[Item],
@@ -24,7 +24,7 @@ pub(super) fn of(
     remarks.extend(flags(changes));
     remarks.extend(stack.as_ref().into_iter().flat_map(how).map(|says| vec![Span::words(says)]));
     if !impact.unresolved.is_empty() {
-        let mut line = vec![Span::words("Not readable, and needed: ")];
+        let mut line = vec![Span::words("Needed but not readable: ")];
         line.extend(some(&impact.unresolved, detail, |what| Span::prose(what)));
         remarks.push(line);
     }
@@ -65,11 +65,11 @@ pub(super) fn of(
     remarks
 }
 
-/// What is unusual in how a stack would be changed.
+/// Notes on non-default deployment options of a stack.
 fn how(stack: &Stack) -> impl Iterator<Item = &'static str> {
     let express = (!stack.waits()).then_some(
-        "Express mode: it counts as done once the resources are configured, and whether they get \
-         ready nobody waits to see.",
+        "Express mode: it counts as done once the resources are configured, without waiting \
+         for them to be ready.",
     );
     let keeps =
         stack.keeps().then_some("If it fails, what was done stays: nothing is rolled back.");
@@ -84,7 +84,7 @@ fn flags(changes: &[Item]) -> Option<Line> {
     (!told.is_empty()).then(|| vec![Span::words(format!("Flags: {}.", told.join(", ")))])
 }
 
-/// Files that lose comments which no object can be named for; many of them in one line.
+/// Lists files with lost comments that cannot be attributed to an object.
 fn lost(losses: &lost_comments::Losses, detail: Detail) -> Vec<Line> {
     let (counted, unread): (Vec<_>, Vec<_>) =
         losses.files.iter().map(|(path, loss)| (path, *loss)).partition(|(_, loss)| loss.is_some());

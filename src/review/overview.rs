@@ -1,4 +1,4 @@
-//! What a plan is, in a few lines: its target, how many changes of which class, what they touch.
+//! A short overview of a plan: its target, change counts, classes and namespaces.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::policy::verdict::Verdict;
 use crate::target::Part;
 use crate::targets;
 
-/// The lines, each of which begins with what it is about.
+/// The overview, as labelled lines.
 pub(super) fn lines(plan: &PlanDocument, changes: &[Item]) -> Vec<Line> {
     let mut lines = vec![target(plan), counts(&plan.effect), classes(changes)];
     lines.extend(namespaces(&plan.effect));
@@ -78,7 +78,7 @@ fn classes(changes: &[Item]) -> Line {
 
 fn namespaces(effect: &Effect) -> Option<Line> {
     let names = &effect.impact.namespaces;
-    // A stack is no namespace, and its line says which one it is.
+    // Stacks have no namespaces, and the stack is named on its own line.
     if names.is_empty() || effect.stack.is_some() {
         return None;
     }
@@ -88,13 +88,13 @@ fn namespaces(effect: &Effect) -> Option<Line> {
     Some(line)
 }
 
-/// What the policies decide, as numbers.
+/// Counts the policy findings.
 pub(super) fn policies(verdict: &Verdict) -> Line {
     let Verdict { plan: _, policy: _, deny, warn, require_approval, rules, cost: _ } = verdict;
     let mut told = format!("Policies: {} deny, {} warn", deny.len(), warn.len());
     if !require_approval.is_empty() {
         told.push_str(&format!(", {} asking for approvals", require_approval.len()));
     }
-    told.push_str(&format!(", of {} asked.", labels::count((*rules).into(), "rule")));
+    told.push_str(&format!(", of {} evaluated.", labels::count((*rules).into(), "rule")));
     vec![Span::words(told)]
 }

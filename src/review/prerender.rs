@@ -1,5 +1,5 @@
-//! The part of a page that rests on the plan alone, and takes longest: it can be made while the
-//! policies still decide.
+//! The slowest part of rendering. It depends only on the plan, so it can run while the policies
+//! are being evaluated.
 
 use std::sync::Arc;
 
@@ -10,24 +10,23 @@ use super::text_diff::{self, Texts};
 use crate::document::plan::PlanDocument;
 use crate::manifest::parallel;
 
-/// See the module.
+/// The precomputed field changes, lost comments and diffs of a plan.
 #[derive(Clone, Debug)]
 pub struct Prerendered<'p> {
-    /// Of which plan: a page of another one does not show it.
+    /// The source plan; pages of other plans ignore this data.
     plan: &'p PlanDocument,
-    /// For which detail the texts were compared; `None`: they were not.
+    /// The detail level of the diffs; `None` if they were not computed.
     pub(super) detail: Option<Detail>,
-    /// The fields that each change changes, in the order of the plan.
+    /// The changed fields of each change, in plan order.
     pub(super) fields: Vec<Vec<Field>>,
-    /// The comments that it loses.
+    /// The lost comments.
     pub(super) losses: Losses,
-    /// The texts that change.
+    /// The diffs.
     pub(super) texts: Arc<Texts>,
 }
 
 impl<'p> Prerendered<'p> {
-    /// What a page shows of this plan, whatever else is known of it; without a detail, not the texts
-    /// that change.
+    /// Precomputes the data for `plan`. Skips the diffs if `detail` is `None`.
     pub fn of(plan: &'p PlanDocument, detail: Option<Detail>) -> Self {
         let texts = detail.map(|detail| text_diff::of(&plan.effect, detail)).unwrap_or_default();
         Self {
@@ -39,7 +38,7 @@ impl<'p> Prerendered<'p> {
         }
     }
 
-    /// Itself, if it is of this plan.
+    /// Returns `self` if it was computed from `plan`.
     pub(super) fn of_same(&self, plan: &PlanDocument) -> Option<&Self> {
         std::ptr::eq(self.plan, plan).then_some(self)
     }

@@ -9,13 +9,13 @@ use crate::document::operation::{Operation, Wait};
 use crate::document::plan::PlanDocument;
 use crate::targets;
 
-/// A line for each longest wait, shortest first, and one for what is not waited for. Nothing for a
-/// target that has no objects that run.
+/// One line per timeout, shortest first, and one for objects that are not waited for. Empty for
+/// targets without readiness checks.
 pub(super) fn lines(plan: &PlanDocument) -> Vec<Line> {
     let model = targets::model(&plan.effect.target);
     let operations: BTreeMap<&Label, &Operation> =
         plan.proposal.operations.iter().map(|operation| (&operation.id, operation)).collect();
-    // By seconds, those without a wait last; then by kind, each with its rule.
+    // Keyed by timeout (no wait sorts last), then by kind, with the kind's readiness rule.
     let mut waits: BTreeMap<u32, BTreeMap<&str, &str>> = BTreeMap::new();
     for change in &plan.effect.changes {
         let Some(operation) = operations.get(&change.operation) else { continue };

@@ -1,4 +1,4 @@
-//! What is said of many changes in the same words is told once, with some of their names.
+//! Merges findings and quotes that repeat across many changes, so that each is shown once.
 
 use std::collections::BTreeMap;
 
@@ -9,10 +9,10 @@ use super::view_model::{Quote, Said};
 use crate::document::ids::ResourceId;
 use crate::manifest::object;
 
-/// From so many changes on.
+/// How many changes must share a text for it to be merged.
 const MANY: usize = 3;
 
-/// Takes the findings and quotations out of the changes that many of them share.
+/// Removes repeated findings and quotes from `items`, and returns each once.
 pub(super) fn take(items: &mut [Item]) -> (Vec<Said>, Vec<Quote>) {
     let said = shared(items, |item| &item.said, finding);
     let quotes = shared(items, |item| &item.quotes, |quote, _| words(quote));
@@ -26,7 +26,7 @@ pub(super) fn take(items: &mut [Item]) -> (Vec<Said>, Vec<Quote>) {
     (said, quotes)
 }
 
-/// What many changes share: where it stands first, and of which objects it is said.
+/// For each repeated text: the index of its first change, the text, and the objects that share it.
 type Shared<T> = BTreeMap<String, (usize, T, Vec<ResourceId>)>;
 
 fn shared<T: Clone>(
@@ -52,7 +52,7 @@ fn in_order<T>(shared: Shared<T>) -> Vec<(T, Vec<ResourceId>)> {
     all.into_iter().map(|(_, one, ids)| (one, ids)).collect()
 }
 
-/// A finding without the name of the object that it is about.
+/// A grouping key: the finding without the name of its object.
 fn finding(said: &Said, id: &ResourceId) -> String {
     let Said { word, rule, message, of: _ } = said;
     let text = plain(message, Detail::Full);

@@ -1,7 +1,6 @@
-//! Untrusted text becomes text that is only read. What comes out is one line without a control
-//! character, an invisible character, anything that moves other text, or a command that a log of a
-//! pipeline would obey. Nothing is left out without a count, and whatever is escaped can be told
-//! from text that only looks like an escape.
+//! Makes untrusted text safe to display. The result is one line with no control characters,
+//! invisible characters, characters that reorder other text, or CI log commands. Truncation is
+//! always reported, and real escapes can be distinguished from text that looks like an escape.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -9,39 +8,37 @@ use std::fmt::Write as _;
 use unicode_security::{GeneralSecurityProfile as _, MixedScript as _, skeleton};
 use unicode_width::UnicodeWidthChar as _;
 
-/// Combining marks that one letter may carry; the rest of a pile is escaped.
+/// Combining marks allowed on one letter; any more are escaped.
 const MARKS: usize = 3;
 
-/// What a text is, which says how much it may look like.
+/// The role of a text, which determines how strictly it is escaped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// A name: only printable ASCII without spaces stays as it is, and a name that looks like
-    /// another is followed by what it looks like.
+    /// A name. Everything but printable, non-space ASCII is escaped, and a confusable name is
+    /// followed by the name that it resembles.
     Name,
-    /// A value beside words of ours: letters of right-to-left scripts and rows of spaces, which
-    /// would move those words, and letters that pass for ASCII ones are escaped.
+    /// A value shown next to our own text. Escapes ASCII lookalikes, and right-to-left letters
+    /// and runs of spaces, which could displace that text.
     Value,
-    /// Sentences of a person, a model or a server: letters that pass for ASCII ones are escaped
-    /// where a word mixes scripts, and several spaces become one, because they could move the rest
-    /// to where a line of ours begins.
+    /// Sentences from a person, a model or a server. Escapes ASCII lookalikes in mixed-script
+    /// words. Collapses runs of spaces, which could push text to the start of the next line.
     Prose,
-    /// A line of a file: as prose, with all its spaces. Tabs at its beginning are shown as `\t`.
+    /// A line of a file. Like prose, but keeps spaces and shows leading tabs as `\t`.
     Source,
 }
 
-/// A text that was made harmless.
+/// Text that is safe to display.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sanitized {
     /// The text, one line.
     pub text: String,
-    /// Characters of the original that it leaves out, which it also says itself.
+    /// The number of characters truncated, which `text` also states.
     pub cut: usize,
 }
 
-/// Makes `text` harmless. At most `columns` columns of it are shown, followed by a count of the
-/// characters that are left out.
+/// Sanitizes `text`. Anything beyond `columns` is replaced with a character count.
 pub fn sanitize(text: &str, kind: Kind, columns: usize) -> Sanitized {
-    // A column takes a letter and its marks at most: no more than this is looked at.
+    // A column holds at most one letter and its marks, which bounds the input to examine.
     let most = columns.saturating_add(1).saturating_mul(MARKS + 1);
     let end = text.char_indices().nth(most).map_or(text.len(), |(at, _)| at);
     let head = text.get(..end).unwrap_or_default();
@@ -63,12 +60,12 @@ pub fn sanitize(text: &str, kind: Kind, columns: usize) -> Sanitized {
     Sanitized { text: out, cut }
 }
 
-/// Text of a person, a model or a server as one whole line.
+/// Sanitizes prose without truncating it.
 pub fn terminal(text: &str) -> String {
     sanitize(text, Kind::Prose, usize::MAX).text
 }
 
-/// The line, unless it begins like a command to GitHub's log: then it begins with an escape.
+/// Escapes the first colon of a line that GitHub Actions would treat as a workflow command.
 pub(super) fn no_command(line: &str) -> Cow<'_, str> {
     match line.split_once("::").filter(|_| begins_command(line)) {
         Some((before, after)) => format!("{before}\\u{{3a}}:{after}").into(),
@@ -76,20 +73,20 @@ pub(super) fn no_command(line: &str) -> Cow<'_, str> {
     }
 }
 
-/// Whether a line that begins like this is a command to GitHub's log: `::set-output name=x::y`.
+/// Whether the line starts like a GitHub Actions workflow command: `::set-output name=x::y`.
 fn begins_command(line: &str) -> bool {
     let name = line.trim_start().strip_prefix("::");
     name.is_some_and(|name| name.starts_with(|c: char| c.is_ascii_alphabetic()))
 }
 
-/// Whether `#`, followed by this, is a command to the log of a pipeline, which is one wherever it
-/// stands in a line: `##[group]`, `##vso[…]`, `##teamcity[…]`.
+/// Whether `#` followed by `rest` is a CI log command. These work anywhere in a line: `##[group]`,
+/// `##vso[…]`, `##teamcity[…]`.
 pub(super) fn goes_on_as_command(rest: &str) -> bool {
     let name = rest.strip_prefix('#').map(|rest| rest.trim_start_matches(char::is_alphabetic));
     name.is_some_and(|rest| rest.starts_with('['))
 }
 
-/// Words with the spaces before them.
+/// Splits text into words, each with its leading whitespace.
 fn words(text: &str) -> impl Iterator<Item = &str> {
     let mut rest = text;
     std::iter::from_fn(move || {
@@ -106,14 +103,14 @@ struct Writer {
     used: usize,
     columns: usize,
     taken: usize,
-    /// Marks since the last letter; at the limit where there is no letter to carry one.
+    /// Combining marks since the last letter; set to the limit if there is no base letter.
     marks: usize,
-    /// Whether nothing but blanks was written.
+    /// Whether only whitespace has been written so far.
     indents: bool,
 }
 
 impl Writer {
-    /// Writes a word, and says whether all of it had room.
+    /// Writes a word, and returns whether all of it fit.
     fn word(&mut self, word: &str, kind: Kind) -> bool {
         let suspect = !word.is_ascii() && {
             let mixed = !word.trim().is_single_script();
@@ -142,7 +139,7 @@ impl Writer {
                 Kind::Prose | Kind::Source => false,
             };
             let passes = suspect && !c.is_ascii() && ascii_twin(c).is_some();
-            // Otherwise text could hold an escape that nothing was escaped for.
+            // Escape the backslash, or the text could forge an escape.
             let fake = c == '\\'
                 && (rest.as_str().starts_with("u{") || (indents && rest.as_str().starts_with('t')));
             let obeyed = (c == ':' && command && self.out.trim_start().is_empty())
@@ -154,7 +151,7 @@ impl Writer {
         true
     }
 
-    /// Of several spaces the last stays, and none at either end.
+    /// Keeps the last space of a run, and none at either end.
     fn keeps_space(&self, rest: &str) -> bool {
         !self.out.is_empty() && !rest.is_empty() && !rest.starts_with(' ')
     }
@@ -183,8 +180,8 @@ impl Writer {
     }
 }
 
-/// Whether a character is seen as nothing, as a blank other than the space, or as whatever a font
-/// makes of it: controls, formats, fillers, selectors, tags, private use.
+/// Whether a character is invisible, non-space whitespace or font-dependent: control and format
+/// characters, fillers, variation selectors, tags and private use.
 pub(super) fn is_hidden(c: char) -> bool {
     c.is_control()
         || (c.is_whitespace() && c != ' ')
@@ -200,19 +197,19 @@ pub(super) fn is_hidden(c: char) -> bool {
         || (is_mark(c) && !c.identifier_allowed())
 }
 
-/// Whether a character takes no column of its own.
+/// Whether a character has zero width.
 pub(super) fn is_mark(c: char) -> bool {
     c.width() == Some(0)
 }
 
-/// Letters that are written from right to left and take what stands beside them along.
+/// Whether a character is in a right-to-left script, which can reorder adjacent text.
 fn is_right_to_left(c: char) -> bool {
     matches!(c,
         '\u{590}'..='\u{8ff}' | '\u{fb1d}'..='\u{fdff}' | '\u{fe70}'..='\u{fefe}'
         | '\u{10800}'..='\u{10fff}' | '\u{1e800}'..='\u{1efff}')
 }
 
-/// The ASCII text that a character passes for (UTS #39, 4); the character itself where it is ASCII.
+/// The ASCII text that a character is confusable with (UTS #39, section 4). ASCII maps to itself.
 fn ascii_twin(c: char) -> Option<String> {
     if c.is_ascii() {
         return Some(c.to_string());
@@ -221,12 +218,12 @@ fn ascii_twin(c: char) -> Option<String> {
     (!twin.is_empty() && twin.is_ascii()).then_some(twin)
 }
 
-/// The ASCII name that a name is mistaken for, if it has characters that are not ASCII.
+/// The ASCII name that a non-ASCII name could be mistaken for.
 fn looks_like(name: &str) -> Option<String> {
     if name.is_ascii() {
         return None;
     }
-    // What is not seen does not keep a name from looking like another.
+    // Invisible characters do not make a name look different.
     let twin: String = name
         .chars()
         .filter(|c| !is_hidden(*c) && !is_mark(*c))

@@ -1,5 +1,4 @@
-//! A line is made of spans, each of which says whose words it holds, so that no line can carry text
-//! that nobody looked at.
+//! Lines are made of spans that record where their text came from, so none can bypass sanitizing.
 
 use super::Detail;
 use super::escape::code_span;
@@ -11,9 +10,9 @@ use crate::manifest::object;
 /// A part of a line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Span {
-    /// Our words.
+    /// Countersign's own text.
     Words(String),
-    /// Text of somebody else.
+    /// Text from any other source.
     Other(Untrusted),
     /// An object, as `Kind namespace/name`.
     Object(ResourceId),
@@ -21,26 +20,26 @@ pub enum Span {
     Command(String),
 }
 
-/// What is read as one line, however a renderer breaks it.
+/// A logical line, which a renderer may wrap.
 pub type Line = Vec<Span>;
 
 impl Span {
-    /// Our words.
+    /// Countersign's own text.
     pub(super) fn words(text: impl Into<String>) -> Self {
         Self::Words(text.into())
     }
 
-    /// A name out of the plan.
+    /// An untrusted name from the plan.
     pub(super) fn name(text: impl Into<String>) -> Self {
         Self::Other(Untrusted::name(text))
     }
 
-    /// Sentences of somebody else.
+    /// Untrusted sentences.
     pub(super) fn prose(text: impl Into<String>) -> Self {
         Self::Other(Untrusted::prose(text))
     }
 
-    /// The harmless text. Our own words go through as well: they may quote a number or a label.
+    /// Sanitizes the span. Our own text is sanitized too, since it may include a number or label.
     pub(super) fn show(&self, detail: Detail) -> Sanitized {
         match self {
             Self::Words(text) | Self::Command(text) => sanitize(text, Kind::Source, usize::MAX),
@@ -49,13 +48,13 @@ impl Span {
         }
     }
 
-    /// Whether it is sentences of somebody else.
+    /// Whether it is untrusted prose.
     pub(super) fn is_prose(&self) -> bool {
         matches!(self, Self::Other(text) if text.is_prose())
     }
 }
 
-/// `Kind namespace/name`, each part harmless.
+/// `Kind namespace/name`, with each part sanitized.
 fn object_name(id: &ResourceId, detail: Detail) -> Sanitized {
     let IdParts { group, kind, namespace, name } = &**id;
     let mut left_out = 0;
@@ -76,10 +75,10 @@ fn object_name(id: &ResourceId, detail: Detail) -> Sanitized {
     Sanitized { text: object::words(&harmless.into()), cut: left_out }
 }
 
-/// Things by name that a folded page lists before the rest is a number.
+/// How many names a folded page lists before it counts the rest.
 pub(super) const NAMES: usize = 6;
 
-/// Some of several things, or all of them, with commas between them.
+/// Joins items with commas, limited to [`MAX_NAMES`] on a folded page.
 pub(super) fn some<T>(all: &[T], detail: Detail, span: impl Fn(&T) -> Span) -> Line {
     let most = if detail == Detail::Full { usize::MAX } else { NAMES };
     let mut line = Line::new();
@@ -93,7 +92,7 @@ pub(super) fn some<T>(all: &[T], detail: Detail, span: impl Fn(&T) -> Span) -> L
     line
 }
 
-/// A whole line as plain text: sentences of others stand in quotes.
+/// Renders a line as plain text, with untrusted prose in quotes.
 pub(super) fn plain(line: &[Span], detail: Detail) -> String {
     let span = |span: &Span| match span {
         Span::Command(_) => format!("`{}`", span.show(detail).text),
@@ -103,7 +102,7 @@ pub(super) fn plain(line: &[Span], detail: Detail) -> String {
     line.iter().map(span).collect()
 }
 
-/// A whole line as Markdown: what is not ours stands in code spans.
+/// Renders a line as Markdown, with untrusted text in code spans.
 pub(super) fn markdown(line: &[Span], detail: Detail) -> String {
     let span = |span: &Span| match span {
         Span::Words(_) => span.show(detail).text,

@@ -1,4 +1,4 @@
-//! In which state a plan is, and what comes next.
+//! Determines a plan's state and the next step.
 
 use std::collections::BTreeSet;
 
@@ -9,25 +9,25 @@ use super::span::{Line, NAMES, Span};
 use crate::document::effect::{Effect, PreviewState};
 use crate::policy::verdict::Verdict;
 
-/// A state of the plan as a whole, in capitals beside its name. Worst first.
+/// An overall state of a plan, shown next to its name. Ordered worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum State {
     /// The target refuses a change, or cannot say what it would do.
     Blocked,
-    /// It can be looked at and never applied.
+    /// It can be reviewed but not applied.
     Incomplete,
     /// A policy refuses it.
     Denied,
-    /// A person who could have approved it said no.
+    /// An eligible approver rejected it.
     Rejected,
     /// Approvals are missing.
     NotApproved,
-    /// Nothing is missing.
+    /// The quorum is met.
     Approved,
 }
 
 impl State {
-    /// The word.
+    /// The display label.
     pub fn word(self) -> &'static str {
         match self {
             Self::Blocked => "BLOCKED",
@@ -40,7 +40,7 @@ impl State {
     }
 }
 
-/// Every state that holds.
+/// Every state that applies to the plan.
 pub(super) fn of(
     effect: &Effect,
     verdict: Option<&Verdict>,
@@ -70,22 +70,22 @@ pub(super) fn of(
     states
 }
 
-/// What comes after the approval of edited files, which are there already.
-pub const MERGE: &str = "commit the plan, and merge the request.";
+/// The next step after approving edits that are already in the work tree.
+pub const MERGE: &str = "commit the plan, and merge the pull request.";
 
-/// How an approved plan comes to be applied.
+/// How an approved plan gets applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Applied {
-    /// By a command.
+    /// By running `countersign apply`.
     Hand,
-    /// By the merge of what was edited, which is not in a request yet.
+    /// By merging edits that are not in a pull request yet.
     Merge,
-    /// By the merge of the request that the plan is read beside.
+    /// By merging the pull request under review.
     Request,
 }
 
-/// What a person does now; nothing where nothing is known beside the plan. `judged`: the policies
-/// were asked.
+/// The user's next step; `None` if nothing beyond the plan is known. `judged` is whether the
+/// policies were evaluated.
 pub(super) fn next(
     (place, applied): (&str, Applied),
     states: &BTreeSet<State>,
@@ -94,7 +94,7 @@ pub(super) fn next(
     standing: Option<&StandingView<'_>>,
 ) -> Option<Line> {
     let command = |verb: &str| Span::Command(format!("countersign {verb} {place}"));
-    // Judged, with nothing against it, and nobody has counted approvals yet.
+    // If the policies pass and approvals were not counted, assume that they are missing.
     let first = states.first().or(judged.then_some(&State::NotApproved))?;
     Some(match first {
         State::Blocked | State::Incomplete | State::Denied => {
@@ -109,10 +109,10 @@ pub(super) fn next(
                 (false, 0) => labels::list(some, "and"),
                 (false, more) => format!("{} and {more} more", some.join(", ")),
             };
-            vec![Span::words(format!("settle {what}, then plan again."))]
+            vec![Span::words(format!("resolve {what}, then plan again."))]
         }
         State::Rejected => vec![Span::words(
-            "talk to whoever rejected it: only they can withdraw that, or plan something else.",
+            "talk to the person who rejected it: only they can withdraw that, or plan something else.",
         )],
         State::NotApproved => {
             let who = standing.map(approvals::who_could).unwrap_or_default();
@@ -122,7 +122,7 @@ pub(super) fn next(
                 Applied::Request => vec![
                     runs,
                     Span::Command("countersign approve --push".to_owned()),
-                    Span::words(" on the request's branch."),
+                    Span::words(" on the pull request's branch."),
                 ],
                 Applied::Merge | Applied::Hand => {
                     vec![runs, command("approve"), Span::words(".")]
@@ -130,7 +130,7 @@ pub(super) fn next(
             }
         }
         State::Approved => match applied {
-            Applied::Request => vec![Span::words("merge the request.")],
+            Applied::Request => vec![Span::words("merge the pull request.")],
             Applied::Merge => vec![Span::words(MERGE)],
             Applied::Hand => vec![command("apply")],
         },

@@ -1,5 +1,5 @@
-//! The page for a terminal: a summary that fits on one screen, then the changes, the most dangerous
-//! first. Words carry the meaning and colour repeats it; the digest is always on the last line.
+//! Renders a plan for a terminal: a one-screen summary, then the changes, most dangerous first.
+//! Colour never carries meaning on its own. The digest is always on the last line.
 
 mod changes;
 mod summary;
@@ -19,11 +19,11 @@ use crate::document::effect::{Class, FileChange};
 use crate::document::ids::ResourceId;
 use crate::policy::verdict::Verdict;
 
-/// Lines of a screen.
+/// The assumed terminal height.
 const SCREEN: usize = 24;
-/// Lines of a folded page, unless there is more that must be named.
+/// Target length of a folded page; exceeded if more changes must be named.
 const PAGE: usize = 185;
-/// Findings about the plan as a whole that a folded page shows.
+/// Plan-level findings shown on a folded page.
 const FINDINGS: usize = 12;
 
 /// A page as text.
@@ -35,7 +35,7 @@ pub struct Rendered {
     pub whole: bool,
 }
 
-/// The page for a terminal.
+/// Renders the page for a terminal.
 pub fn terminal(page: &Page<'_>, style: Style) -> Rendered {
     let shown = page.shown(style.detail);
     let sheet = Sheet::new(style);
@@ -72,7 +72,7 @@ pub fn terminal(page: &Page<'_>, style: Style) -> Rendered {
     Rendered { text: out.finish(), whole }
 }
 
-/// How files differ that are no part of a plan, such as those that manifests are built from.
+/// Renders diffs of files outside the plan, such as the sources that manifests are built from.
 pub fn differences(files: &[FileChange], style: Style) -> String {
     let sheet = Sheet::new(style);
     let texts = text_diff::of_files(files);
@@ -80,8 +80,7 @@ pub fn differences(files: &[FileChange], style: Style) -> String {
     texts::Rows::of(&sheet, &texts).write(&sheet, room).0.finish()
 }
 
-/// The changes of class outage or worse once more, for the end of what an approver reads; empty if
-/// there are none.
+/// Repeats the changes of class outage or worse, to end an approver's review; empty if none.
 pub fn gravest(page: &Page<'_>, style: Style) -> String {
     let (items, _, _) = page.changes(Detail::Folded);
     let grave: Vec<&Item> = items.iter().filter(|item| item.class >= Class::Outage).collect();
@@ -90,7 +89,7 @@ pub fn gravest(page: &Page<'_>, style: Style) -> String {
     sheet.finish()
 }
 
-/// What `status` says of a plan: its state, the verdict, the approvals and what comes next.
+/// The output of `status`: state, verdict, approvals and next step.
 pub fn status(page: &Page<'_>, style: Style) -> String {
     let brief = page.brief();
     let mut sheet = Sheet::new(style);
@@ -105,7 +104,7 @@ pub fn status(page: &Page<'_>, style: Style) -> String {
     sheet.finish()
 }
 
-/// What `policy check` says of a plan.
+/// The output of `policy check`.
 pub fn verdict(place: &str, verdict: &Verdict, style: Style) -> String {
     let Verdict { plan: _, policy, deny, warn, require_approval, rules, cost } = verdict;
     let mut sheet = Sheet::new(style);
@@ -135,7 +134,7 @@ fn title(sheet: &mut Sheet, brief: &Brief) {
     sheet.apart(&title, &words.join("   "), &painted.join("   "));
 }
 
-/// What policies say of the plan as a whole, or of many changes.
+/// Findings about the whole plan or shared by many changes.
 fn findings(sheet: &Sheet, shown: &Shown) -> Sheet {
     let mut part = sheet.another();
     let most = if sheet.detail() == Detail::Full { usize::MAX } else { FINDINGS };
@@ -153,7 +152,7 @@ fn findings(sheet: &Sheet, shown: &Shown) -> Sheet {
     part
 }
 
-/// What else there is to know of the plan.
+/// Notes about the whole plan.
 fn remarks(sheet: &Sheet, shown: &Shown) -> Sheet {
     let mut part = sheet.another();
     for line in &shown.remarks {
@@ -162,7 +161,7 @@ fn remarks(sheet: &Sheet, shown: &Shown) -> Sheet {
     part
 }
 
-/// What others say, who asked, and what is known besides.
+/// Quotes, the requester, and information that is not part of the plan.
 fn foot(sheet: &Sheet, shown: &Shown) -> Sheet {
     let mut part = sheet.another();
     for said in &shown.quotes {
@@ -171,7 +170,7 @@ fn foot(sheet: &Sheet, shown: &Shown) -> Sheet {
     part.sentence(0, &shown.asked, 2);
     if !shown.brief.beside.is_empty() {
         part.gap();
-        part.line("Beside the plan, and not part of its bytes:");
+        part.line("Additional information (not part of the plan):");
         for line in &shown.brief.beside {
             part.sentence(2, line, 2);
         }
@@ -188,10 +187,10 @@ fn coverage(sheet: &mut Sheet, (named, folded): (usize, usize), place: Option<&s
     }
     if folded > 0 {
         let verb = if folded == 1 { "is" } else { "are" };
-        parts.push(format!("{} {verb} not shown whole", labels::count(folded as u64, "text")));
+        parts.push(format!("{} {verb} not shown in full", labels::count(folded as u64, "diff")));
     }
     if parts.is_empty() {
-        parts.push("long lines are shown by what changes in them".to_owned());
+        parts.push("long lines show only the changed parts".to_owned());
     }
     let command = format!("countersign review {} --full", place.unwrap_or("PLAN"));
     sheet.text(0, Tone::Plain, "", &format!("Folded: {}.", parts.join(", ")));
@@ -208,7 +207,7 @@ fn tell(sheet: &mut Sheet, indent: usize, said: &Said) {
     share(sheet, indent + 5, of);
 }
 
-/// Of whom it is said, where many changes share it.
+/// Lists the changes that share a finding or quote.
 fn share(sheet: &mut Sheet, indent: usize, of: &[ResourceId]) {
     if !of.is_empty() {
         let ids: Vec<_> = of.iter().collect();

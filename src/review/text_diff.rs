@@ -1,5 +1,4 @@
-//! The texts that a plan changes, line by line: the files of a directory, and of other targets
-//! each object as YAML.
+//! Line diffs of a plan: of the files for a directory target, and otherwise of each object as YAML.
 
 use std::collections::BTreeMap;
 
@@ -12,15 +11,15 @@ use crate::document::effect::{Change, Class, Effect, FileChange};
 use crate::manifest::{emit, parallel};
 use crate::plan::diff::{self, Hunk, Side};
 
-/// Texts that a folded page compares at most; the rest of a large plan is only counted.
+/// Diffs computed for a folded page; the rest are only counted.
 const MOST: usize = 100;
 
-/// The change of one text.
+/// The diff of one file or object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FileDiff {
-    /// Lines of the diff, in the order of `diff -u`. Harmless already.
+    /// The sanitized lines, in the order of `diff -u`.
     pub lines: Vec<DiffLine>,
-    /// Whether a line is shown by parts of it.
+    /// Whether any long line was excerpted.
     pub cut: bool,
 }
 
@@ -33,16 +32,16 @@ pub enum DiffLine {
     Text(Side, String),
 }
 
-/// The texts that change.
+/// The diffs of a plan.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Texts {
-    /// Those that were compared: all of them, or of a large plan some.
+    /// The computed diffs; only some for a large plan.
     pub files: Vec<FileDiff>,
-    /// How many were not.
+    /// How many were omitted.
     pub more: usize,
 }
 
-/// All of them in the plan's order, or of a large plan those first that matter most.
+/// Diffs everything in plan order, or only the most important parts of a large plan.
 pub(super) fn of(effect: &Effect, detail: Detail) -> Texts {
     let most = if detail == Detail::Full { usize::MAX } else { MOST };
     let grave = |change: &&Change| change.class >= Class::Outage || !change.flags.is_empty();
@@ -67,16 +66,16 @@ pub(super) fn of(effect: &Effect, detail: Detail) -> Texts {
     }
 }
 
-/// The text of one file.
+/// Diffs one file.
 pub(super) fn of_file(file: &FileChange, detail: Detail) -> FileDiff {
     one(&file.path, file.before.as_deref(), file.after.as_deref(), detail)
 }
 
-/// One object as YAML.
+/// Diffs one object as YAML.
 pub(super) fn of_change(change: &Change, detail: Detail) -> FileDiff {
     let text = |value: &Value| (!value.is_null()).then(|| emit::document(value));
     let (before, after) = (text(&change.before), text(&change.after));
-    // A start script is read whole, or nobody knows what it runs.
+    // Never shorten a startup script: the reviewer must see everything that it runs.
     let script = |value: &Value| value.to_string().contains("\"Fn::Base64\"");
     let whole = detail == Detail::Full || script(&change.before) || script(&change.after);
     let detail = if whole { Detail::Full } else { detail };
@@ -84,14 +83,14 @@ pub(super) fn of_change(change: &Change, detail: Detail) -> FileDiff {
     one(id.trim_start_matches('/'), before.as_deref(), after.as_deref(), detail)
 }
 
-/// The texts of files that are no part of a plan.
+/// Diffs files that are not part of a plan.
 pub(super) fn of_files(files: &[FileChange]) -> Texts {
     let more = files.len().saturating_sub(MOST);
     let shown = files.iter().take(MOST).map(|file| of_file(file, Detail::Folded));
     Texts { files: shown.collect(), more }
 }
 
-/// As many as are to be compared, and how many are left.
+/// Keeps the first `most` items by priority, and returns how many were dropped.
 fn chosen<T, K: Ord>(mut all: Vec<T>, most: usize, matters: impl Fn(&T) -> K) -> (Vec<T>, usize) {
     let more = all.len().saturating_sub(most);
     if more > 0 {
@@ -127,7 +126,7 @@ fn one(path: &str, before: Option<&str>, after: Option<&str>, detail: Detail) ->
     FileDiff { lines, cut }
 }
 
-/// What is shown of the lines that are too long to be read, by their place.
+/// Excerpts of the overlong lines, by index in the hunk.
 fn excerpts(hunk: &Hunk<'_>) -> BTreeMap<usize, Excerpt> {
     let long: Vec<usize> = (0..hunk.lines.len())
         .filter(|at| hunk.lines.get(*at).is_some_and(|line| excerpt::is_long(line.text)))
@@ -136,7 +135,7 @@ fn excerpts(hunk: &Hunk<'_>) -> BTreeMap<usize, Excerpt> {
     if long.is_empty() {
         return shown;
     }
-    // A long line becomes the one that begins like it: the same field, with another value.
+    // Pair each removed line with the added line for the same field.
     let mut come: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
     for (at, line) in hunk.lines.iter().enumerate().rev() {
         if line.side == Side::After {
@@ -161,7 +160,7 @@ fn excerpts(hunk: &Hunk<'_>) -> BTreeMap<usize, Excerpt> {
     shown
 }
 
-/// What tells a field of YAML, or a member of JSON, from the others.
+/// The text before the first `:` or `=`, which identifies a YAML or JSON field.
 fn beginning(line: &str) -> &str {
     let line = line.trim_start();
     let end = line.char_indices().take(80).find(|(_, c)| matches!(c, ':' | '='));

@@ -1,19 +1,19 @@
-//! Text that somebody else wrote: names, values, messages, reasons. Whatever prints it goes through
-//! this type, and so through [`super::sanitize`].
+//! A wrapper for untrusted names, values, messages and reasons, which can only be printed through
+//! [`super::sanitize`].
 
 use std::fmt;
 
 use super::Detail;
 use super::sanitize::{Kind, Sanitized, sanitize};
 
-/// Columns of a name that a folded page shows; Kubernetes allows 253.
+/// Width of a name on a folded page; Kubernetes allows 253.
 const NAME: usize = 300;
-/// Columns of a value that a folded page shows.
+/// Width of a value on a folded page.
 const VALUE: usize = 400;
-/// Columns of sentences that a folded page shows.
+/// Width of prose on a folded page.
 const PROSE: usize = 1_000;
 
-/// See the module. Printed with `{}`, it is one harmless line.
+/// Untrusted text. `Display` prints it as one sanitized line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Untrusted {
     text: String,
@@ -21,27 +21,27 @@ pub struct Untrusted {
 }
 
 impl Untrusted {
-    /// A name: of an object, a file, a rule, a field.
+    /// The name of an object, file, rule or field.
     pub fn name(text: impl Into<String>) -> Self {
         Self { text: text.into(), kind: Kind::Name }
     }
 
-    /// A value beside words of ours.
+    /// A value shown next to our own text.
     pub fn value(text: impl Into<String>) -> Self {
         Self { text: text.into(), kind: Kind::Value }
     }
 
-    /// Sentences of a person, a model, a policy or a server.
+    /// Sentences from a person, a model, a policy or a server.
     pub fn prose(text: impl Into<String>) -> Self {
         Self { text: text.into(), kind: Kind::Prose }
     }
 
-    /// Whether it is sentences, which could pass for ours where nothing marks them.
+    /// Whether it is prose, which could be mistaken for our own text unless it is marked.
     pub(super) fn is_prose(&self) -> bool {
         self.kind == Kind::Prose
     }
 
-    /// The harmless text, cut where the page is folded.
+    /// The sanitized text, truncated on a folded page.
     pub(super) fn show(&self, detail: Detail) -> Sanitized {
         let most = match (detail, self.kind) {
             (Detail::Full, _) => usize::MAX,
@@ -59,14 +59,14 @@ impl fmt::Display for Untrusted {
     }
 }
 
-/// Harmless text between quotes that it cannot end: as a string of Rust or JSON is written.
+/// Quotes sanitized text, escaping quotes and backslashes as Rust and JSON do.
 pub(super) fn quoted(line: &str) -> String {
     let mut out = String::from("\"");
     let mut rest = line;
     while let Some(at) = rest.find(['"', '\\']) {
         let (before, mark) = rest.split_at_checked(at).unwrap_or((rest, ""));
         out.push_str(before);
-        // What was escaped for being harmful stays an escape.
+        // Keep the sanitizer's escapes as they are.
         if !mark.starts_with("\\u{") {
             out.push('\\');
         }
@@ -76,7 +76,7 @@ pub(super) fn quoted(line: &str) -> String {
     out + rest + "\""
 }
 
-/// A path or name as a person types it to a shell, and as it can stand in a sentence.
+/// Sanitizes a path or name, and quotes it for a shell if necessary.
 pub fn typed(path: &str) -> String {
     let plain = |c: char| c.is_alphanumeric() || "_-./@%+=:,~".contains(c);
     let line = sanitize(path, Kind::Source, usize::MAX).text;

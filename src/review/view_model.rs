@@ -1,5 +1,5 @@
-//! What a person is shown of a plan, before anybody decides how it is laid out. What is said of
-//! the plan is a pure function of its bytes; what is known besides is kept apart.
+//! The content of a review, independent of output format. The description of the plan is a pure
+//! function of its bytes; all other information is kept separate.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,35 +22,35 @@ use crate::objects::assessment::Assessment;
 use crate::plan::Plan;
 use crate::policy::verdict::{Finding, Verdict};
 
-/// Lines of a quotation that a folded page shows.
+/// Lines shown per quote on a folded page.
 const QUOTED: usize = 20;
 
-/// Everything that a review is made of.
+/// The inputs of a review.
 #[derive(Clone, Copy, Debug)]
 pub struct Page<'a> {
     /// The plan.
     pub plan: &'a PlanDocument,
     /// SHA-256 of its bytes.
     pub digest: Digest,
-    /// What the rules make of each change, in the plan's order: the clause beside it. A pure
-    /// function of the plan. Empty: no clauses.
+    /// The assessment of each change, in plan order; derived from the plan alone. If empty,
+    /// changes are shown without explanations.
     pub judgements: &'a [Assessment],
-    /// What the policies say; not part of the plan.
+    /// The policy verdict; not part of the plan.
     pub verdict: Option<&'a Verdict>,
-    /// Where the approvals stand; not part of the plan.
+    /// The approval status; not part of the plan.
     pub standing: Option<&'a StandingView<'a>>,
-    /// The plan's folder as the person would type it, for the next command; `None`: none is named.
+    /// The plan's folder as the user would type it, for suggested commands.
     pub place: Option<&'a str>,
-    /// Whether it is read beside the request that brings the plan, and applied by its merge.
+    /// Whether the plan is reviewed in a pull request, and applied by merging it.
     pub in_request: bool,
-    /// What else the command has to say; not part of the plan.
+    /// Extra notes from the command; not part of the plan.
     pub notes: &'a [String],
-    /// What was drawn before the rest was known; `None`: it is drawn with the page.
+    /// Precomputed data; if `None`, it is computed during rendering.
     pub drawn: Option<&'a Prerendered<'a>>,
 }
 
 impl<'a> Page<'a> {
-    /// What the bytes of a plan say alone.
+    /// A page of just the plan, without a verdict or approvals.
     pub fn of(plan: &'a Plan, place: Option<&'a str>) -> Self {
         Self {
             plan: plan.document(),
@@ -66,65 +66,65 @@ impl<'a> Page<'a> {
     }
 }
 
-/// Sentences of somebody else, line by line.
+/// Quoted untrusted text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Quote {
-    /// Whose they are, in our words.
+    /// Our label for its source.
     pub by: String,
     /// The lines.
     pub lines: Vec<Untrusted>,
-    /// Lines that are left out.
+    /// The number of omitted lines.
     pub more: usize,
-    /// The objects that they are about, if many share them.
+    /// The objects that it applies to, if many share it.
     pub of: Vec<ResourceId>,
 }
 
-/// A `deny` or `warn` as it is shown.
+/// A policy finding, prepared for display.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Said {
     /// `DENY`, `WARN` or `NEEDS`.
     pub word: &'static str,
-    /// The rule and where it stands.
+    /// The rule's name and location.
     pub rule: Line,
-    /// What it says; empty if nothing.
+    /// The message; may be empty.
     pub message: Line,
-    /// The objects that it is said of, if many share it.
+    /// The objects that it applies to, if many share it.
     pub of: Vec<ResourceId>,
 }
 
-/// The page as it is shown.
+/// The content of a page, ready for a renderer.
 #[derive(Clone, Debug)]
 pub struct Shown {
-    /// Where the plan stands.
+    /// The plan's status.
     pub brief: Brief,
-    /// What the plan is, in a few lines.
+    /// A short overview of the plan.
     pub overview: Vec<Line>,
-    /// What policies say of the plan as a whole, or of many of its changes.
+    /// Findings about the whole plan or shared by many changes.
     pub said: Vec<Said>,
     /// The changes, the most dangerous first.
     pub changes: Vec<Item>,
-    /// What else there is to know of the plan.
+    /// Notes about the whole plan.
     pub remarks: Vec<Line>,
-    /// What others say of the plan as a whole, or of many of its changes.
+    /// Quotes about the whole plan or shared by many changes.
     pub quotes: Vec<Quote>,
-    /// Who asked, who planned.
+    /// Who requested the change and who planned it.
     pub asked: Line,
-    /// The texts that change.
+    /// The diffs.
     pub texts: Arc<Texts>,
 }
 
-/// Where a plan stands, without its changes.
+/// A plan's status, without its changes.
 #[derive(Clone, Debug)]
 pub struct Brief {
     /// Name of the plan.
     pub name: String,
     /// Environment.
     pub environment: String,
-    /// In the order of their words.
+    /// The states, worst first.
     pub states: BTreeSet<State>,
     /// The verdict of the policies, and who approved and who can.
     pub standing: Vec<Line>,
-    /// What else is known beside the plan's bytes.
+    /// Other information that is not part of the plan.
     pub beside: Vec<Line>,
     /// What to do now.
     pub next: Option<Line>,
@@ -133,10 +133,10 @@ pub struct Brief {
 }
 
 impl Page<'_> {
-    /// Where the plan stands: of what is shown, the part that needs no look at each change.
+    /// The plan's status, which is cheaper to compute than the full content.
     pub fn brief(&self) -> Brief {
         let states = self.states();
-        // Changes are named only where one of them is in the way.
+        // The changes are needed only if one of them may block the apply.
         let changes = match states.iter().all(|state| *state > State::Denied) {
             true => Vec::new(),
             false => change::items(self, &Losses::default(), Detail::Folded),
@@ -159,7 +159,7 @@ impl Page<'_> {
             .into_iter()
             .collect();
         beside.extend(standing.map(approvals::statements).unwrap_or_default());
-        // Where nothing else is known, they say why.
+        // Without a verdict or approvals, the notes explain why those are missing.
         let nothing = known.is_empty();
         let known_or_beside = if nothing { &mut known } else { &mut beside };
         known_or_beside.extend(notes.iter().map(|note| vec![Span::words(note)]));
@@ -181,12 +181,12 @@ impl Page<'_> {
         }
     }
 
-    /// What was drawn of this plan before.
+    /// The precomputed data, if it belongs to this plan.
     pub(super) fn drawn(&self) -> Option<&Prerendered<'_>> {
         self.drawn.and_then(|drawn| drawn.of_same(self.plan))
     }
 
-    /// Every change, the most dangerous first, and where the plan stands.
+    /// The changes (most dangerous first), the lost comments and the status.
     pub(super) fn changes(&self, detail: Detail) -> (Vec<Item>, Losses, Brief) {
         let losses = match self.drawn() {
             Some(drawn) => drawn.losses.clone(),
@@ -197,12 +197,12 @@ impl Page<'_> {
         (changes, losses, brief)
     }
 
-    /// What is shown.
+    /// Builds the content to display.
     pub fn shown(&self, detail: Detail) -> Shown {
         let PlanDocument { api_version: _, kind: _, rules: _, proposal, effect } = self.plan;
         let (mut changes, losses, mut brief) = self.changes(detail);
         let cost = self.verdict.and_then(|verdict| verdict.cost.as_ref()).map(cost::lines);
-        // After the decision of the same policies.
+        // The cost follows the policy summary line.
         let after = brief.standing.len().min(1);
         brief.standing.splice(after..after, cost.unwrap_or_default());
         let mut remarks = notes::of(effect, &changes, &losses, detail);
@@ -233,7 +233,7 @@ impl Page<'_> {
 }
 
 impl Said {
-    /// A finding under its word.
+    /// A finding labelled with `word`.
     pub(super) fn of(word: &'static str, finding: &Finding) -> Self {
         let Finding { rule, message, change: _, file, line } = finding;
         let rule = vec![
@@ -246,7 +246,7 @@ impl Said {
         Self { word, rule, message, of: Vec::new() }
     }
 
-    /// A finding that stands with none of the changes, and says so if it names one.
+    /// A finding shown at plan level, which mentions the change that it refers to, if any.
     fn of_plan(word: &'static str, finding: &Finding) -> Self {
         let mut said = Self::of(word, finding);
         if !finding.change.is_empty() {
@@ -257,7 +257,7 @@ impl Said {
     }
 }
 
-/// What policies say of the plan as a whole.
+/// The findings that are not shown with a change.
 fn of_plan(verdict: &Verdict, effect: &Effect) -> Vec<Said> {
     let known: BTreeSet<String> =
         effect.changes.iter().map(|change| change.id.to_string()).collect();
@@ -297,6 +297,6 @@ fn asked(proposal: &Proposal) -> Line {
     let planner = &proposal.planner;
     vec![Span::words(match &proposal.requested_by {
         Some(person) => format!("Requested by {person}, planned by {planner}."),
-        None => format!("Planned by {planner}; nobody is named as the one who asked."),
+        None => format!("Planned by {planner}; no requester is recorded."),
     })]
 }

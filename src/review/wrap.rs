@@ -1,5 +1,5 @@
-//! Lines of bounded width. Harmless text is broken here and nowhere else, so that no text of others
-//! begins a line of the terminal.
+//! Wraps sanitized text. All wrapping happens here, so that untrusted text never starts a terminal
+//! line.
 
 use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 
@@ -7,19 +7,19 @@ use super::Detail;
 use super::sanitize::no_command;
 use super::span::{Span, plain};
 
-/// Narrower than this is laid out as if it were this wide.
+/// Narrower terminals are treated as this wide.
 const LEAST: usize = 40;
 
 /// How a terminal page looks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Style {
-    /// Whether colour repeats what the words say.
+    /// Whether to use colour.
     pub colour: bool,
-    /// Columns.
+    /// The width in columns.
     pub width: usize,
     /// How much is shown of a large plan.
     pub detail: Detail,
-    /// Whether each change says by which rules it has its class, and a receipt names every item.
+    /// Whether to show the rules behind each class, and every item of a receipt.
     pub reasons: bool,
 }
 
@@ -29,22 +29,22 @@ impl Default for Style {
     }
 }
 
-/// What colour repeats.
+/// The meaning that a colour conveys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Tone {
-    /// Nothing.
+    /// No colour.
     Plain,
-    /// Cannot be taken back, or refuses.
+    /// Irreversible or refused.
     Grave,
-    /// Interrupts, or stands before something.
+    /// An outage, a failure or removed text.
     Bad,
-    /// Needs a look.
+    /// Needs attention.
     Careful,
-    /// Only changes.
+    /// A non-disruptive change.
     Calm,
-    /// Adds, or is as it should be.
+    /// An addition or a success.
     Good,
-    /// Less than the rest.
+    /// Less important.
     Faint,
 }
 
@@ -62,7 +62,7 @@ impl Tone {
     }
 }
 
-/// A page that grows line by line.
+/// Builds terminal output line by line.
 pub(super) struct Sheet {
     out: String,
     style: Style,
@@ -73,12 +73,12 @@ impl Sheet {
         Self { out: String::new(), style: Style { width: style.width.max(LEAST), ..style } }
     }
 
-    /// An empty sheet that looks the same.
+    /// An empty writer with the same style.
     pub(super) fn another(&self) -> Self {
         Self { out: String::new(), style: self.style }
     }
 
-    /// Adds what stands on another sheet.
+    /// Appends the output of another writer.
     pub(super) fn add(&mut self, other: &Self) {
         self.out.push_str(&other.out);
     }
@@ -88,7 +88,7 @@ impl Sheet {
         self.out.lines().count()
     }
 
-    /// Leaves the first `most` lines, the last of which says that it goes on.
+    /// Truncates to `most` lines, ending with an ellipsis.
     pub(super) fn clip(&mut self, most: usize) {
         if self.rows() <= most {
             return;
@@ -100,7 +100,7 @@ impl Sheet {
         self.out = kept.join("\n") + " …\n";
     }
 
-    /// How much it shows.
+    /// The detail level.
     pub(super) fn detail(&self) -> Detail {
         self.style.detail
     }
@@ -115,12 +115,12 @@ impl Sheet {
         plain(line, self.style.detail)
     }
 
-    /// Columns of a line.
+    /// The width in columns.
     pub(super) fn width(&self) -> usize {
         self.style.width
     }
 
-    /// The text in its colour, if there is colour.
+    /// Colours the text, if colour is enabled.
     pub(super) fn paint(&self, tone: Tone, text: &str) -> String {
         match tone.code().filter(|_| self.style.colour && !text.is_empty()) {
             Some(code) => format!("\u{1b}[{code}m{text}\u{1b}[0m"),
@@ -128,26 +128,25 @@ impl Sheet {
         }
     }
 
-    /// A line that fits, whatever colour is in it. None is a command to the log of a pipeline,
-    /// wherever a longer text was broken.
+    /// Writes a line without wrapping. Escapes any CI command that wrapping moved to its start.
     pub(super) fn line(&mut self, text: &str) {
         self.out.push_str(&no_command(text.trim_end_matches(' ')));
         self.out.push('\n');
     }
 
-    /// A line between two parts; never two in a row.
+    /// Writes a blank line, but never two in a row.
     pub(super) fn gap(&mut self) {
         if !self.out.is_empty() && !self.out.ends_with("\n\n") {
             self.out.push('\n');
         }
     }
 
-    /// Text behind `lead`, broken where it is too long; its other lines stand under its first.
+    /// Writes `lead` and wrapped `text`, with continuation lines aligned under the text.
     pub(super) fn text(&mut self, indent: usize, tone: Tone, lead: &str, text: &str) {
         self.hanging(indent, tone, lead, text, lead.width().min(12));
     }
 
-    /// As `text`, its other lines `hang` columns further in than `lead`.
+    /// Like `text`, but indents continuation lines by `hang` columns relative to `lead`.
     pub(super) fn hanging(
         &mut self,
         indent: usize,
@@ -168,8 +167,8 @@ impl Sheet {
         }
     }
 
-    /// A line of spans. Sentences of others stand in quotes where the whole fits, and else on lines
-    /// of their own, each of them marked: broken like ours, they could pass for ours.
+    /// Writes a line of spans. Untrusted prose is quoted inline if everything fits. Otherwise it
+    /// gets its own marked lines, so that it cannot be mistaken for our own text.
     pub(super) fn sentence(&mut self, indent: usize, line: &[Span], hang: usize) {
         let text = self.plain(line);
         let fits = indent + text.width() <= self.width();
@@ -185,18 +184,18 @@ impl Sheet {
         for span in prose {
             self.quoted(indent + 2, &span.show(self.style.detail).text);
         }
-        // A mere full stop has nothing to end any more.
+        // Drop a lone trailing full stop.
         if self.plain(after).len() > 1 {
             self.sentence(indent, after, hang);
         }
     }
 
-    /// Text of others, marked on every line that comes of it.
+    /// Writes untrusted text with `> ` on every line.
     pub(super) fn quoted(&mut self, indent: usize, text: &str) {
         self.marked(indent, Tone::Plain, "> ", "> ", text);
     }
 
-    /// Text that is broken at spaces, behind `first` on its first line and `rest` on the others.
+    /// Wraps text at spaces, prefixing the first line with `first` and the others with `rest`.
     pub(super) fn marked(
         &mut self,
         indent: usize,
@@ -213,7 +212,7 @@ impl Sheet {
         }
     }
 
-    /// A line of a diff: never broken at a space, and marked where it goes on.
+    /// Writes a diff line, wrapped at the exact width and with continuation lines marked.
     pub(super) fn diff(&mut self, indent: usize, tone: Tone, sign: char, text: &str) {
         let room = self.width().saturating_sub(indent + 1).max(LEAST / 2);
         let mut rest = text;
@@ -225,13 +224,13 @@ impl Sheet {
             if more.is_empty() {
                 return;
             }
-            // No line of a diff begins with it but the notice about a missing line feed.
+            // Only annotations start with a backslash, so this cannot pass for a diff line.
             "\\ ".clone_into(&mut sign);
             rest = more;
         }
     }
 
-    /// Two texts, the second at the right edge, or below where there is no room.
+    /// Writes `left` and right-aligned `right`, which moves to the next line if it does not fit.
     pub(super) fn apart(&mut self, left: &str, right: &str, painted: &str) {
         let gap = self.width().checked_sub(left.width() + right.width()).filter(|gap| *gap > 1);
         match gap {
@@ -249,7 +248,7 @@ impl Sheet {
     }
 }
 
-/// Text that takes no more than `room` columns; where it is longer, it ends with `…`.
+/// Truncates text to `room` columns, ending with `…` if it was longer.
 pub(super) fn clipped(text: &str, room: usize) -> String {
     let text = text.trim_end();
     match text.width() > room {
@@ -258,7 +257,7 @@ pub(super) fn clipped(text: &str, room: usize) -> String {
     }
 }
 
-/// The longest start of `text` that takes no more than `room` columns, at least one character.
+/// Splits off the longest prefix that fits in `room` columns, but at least one character.
 fn split(text: &str, room: usize) -> (&str, &str) {
     let mut used = 0;
     for (at, c) in text.char_indices() {
@@ -270,8 +269,8 @@ fn split(text: &str, room: usize) -> (&str, &str) {
     (text, "")
 }
 
-/// Breaks text at spaces, and inside a word only where that fills a line alone. The space at a
-/// break is the only character that is not repeated.
+/// Wraps at spaces, splitting a word only if it is longer than a line. Drops nothing but the space
+/// at each break.
 fn wrap(text: &str, first: usize, rest: usize) -> Vec<String> {
     let mut lines = Vec::new();
     let (mut left, mut room) = (text, first);

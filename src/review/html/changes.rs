@@ -1,5 +1,5 @@
-//! The changes, the most dangerous first: a line each, which opens to everything there is to say of it. What is
-//! alike stands in a group of its own, so that thousands of changes remain a short list.
+//! Renders changes as expandable rows, most dangerous first. Similar changes are grouped, so the
+//! list stays short even with thousands of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,26 +19,26 @@ use crate::document::ids::ResourceId;
 use crate::document::operation::ResourceRef;
 use crate::manifest::{Limits, parallel, read};
 
-/// Bytes of details that a page has at most, unless all of them are wanted.
+/// Budget for change details on a folded page.
 const DETAILS: usize = 600_000;
-/// Changes with a line of their own; of a larger plan, groups are fetched when somebody opens them. A browser
-/// takes seconds for tens of thousands of lines.
+/// Beyond this many rows, groups are fetched on demand: browsers take seconds to lay out tens of
+/// thousands of rows.
 const ROWS: usize = 400;
-/// The same where they lose data or stop something.
+/// The row limit for changes that lose data, cause an outage or block the apply.
 const GRAVE: usize = 2_000;
-/// Changes that are fetched together.
+/// Rows returned by one on-demand request.
 const PART: usize = 200;
-/// Changes of a class that are listed without groups.
+/// A class with at most this many changes is not grouped.
 const FEW: usize = 12;
-/// Changes that make a group.
+/// Minimum number of similar changes that form a group.
 const ALIKE: usize = 4;
-/// Fields that are named on the line of a change.
+/// Fields shown in a collapsed row.
 const ON_LINE: usize = 2;
-/// Characters of a value on that line.
+/// Length of a value in a collapsed row.
 const SHORT: usize = 32;
 /// Fields in the table of a change.
 const FIELDS: usize = 40;
-/// Files in which the objects are looked for.
+/// With more files than this, objects are not matched to their files.
 const FILES: usize = 500;
 
 /// The changes of one class.
@@ -48,12 +48,12 @@ struct OfClass<'i> {
     groups: Vec<Group<'i>>,
 }
 
-/// Changes below each other; with a heading, they are alike.
+/// Consecutive rows, under a heading if they are similar or folded.
 struct Group<'i> {
-    /// Its place among all groups.
+    /// Its index among all groups.
     number: usize,
     heading: Option<Heading>,
-    /// Empty where they are fetched, or only named.
+    /// Empty if the changes are fetched on demand or only named.
     rows: Vec<Row<'i>>,
     names: String,
 }
@@ -63,9 +63,9 @@ struct Heading {
     count: usize,
     kind: String,
     namespace: String,
-    /// What all of them change.
+    /// Field changes shared by the group.
     fields: Vec<ShortField>,
-    /// What all of them have.
+    /// Flags shared by the group.
     flags: Vec<&'static str>,
     open: bool,
 }
@@ -83,7 +83,7 @@ struct Row<'i> {
     name: String,
     clause: Html,
     fields: Vec<ShortField>,
-    /// `None`: it is fetched when somebody opens it.
+    /// `None` if it is fetched on demand.
     body: Option<Html>,
     open: bool,
 }
@@ -94,11 +94,11 @@ struct Changes<'c> {
     id: &'c str,
     more: Option<&'c str>,
     classes: Vec<OfClass<'c>>,
-    /// Whether some have no line of their own.
+    /// Whether some changes have no row.
     folds: bool,
 }
 
-/// What one change is made of.
+/// The details of one change.
 #[derive(Template)]
 #[template(path = "change.html")]
 struct Change<'c> {
@@ -118,7 +118,8 @@ struct WholeField {
     values: [Excerpt; 2],
 }
 
-/// The list, and whether every change has its details in it. `placed` gets the files that stand with a change.
+/// Renders the list, and returns whether it includes the details of every change. Files shown with
+/// a change are added to `placed`.
 pub(super) fn write<'e>(
     effect: &'e Effect,
     items: &[Item],
@@ -134,7 +135,7 @@ pub(super) fn write<'e>(
     ranked.sort_by_key(|item| item.rank());
     let mut left = if detail == Detail::Full { usize::MAX } else { DETAILS };
     let mut bodies: BTreeMap<usize, Html> = BTreeMap::new();
-    // As many at once as there are cores to write them.
+    // Render in parallel batches until the budget is used up.
     for some in ranked.chunks(64) {
         if left == 0 {
             break;
@@ -178,8 +179,8 @@ pub(super) fn write<'e>(
     (Html::of(&page), whole)
 }
 
-/// Changes with a line of their own: those of the groups that have room, the worst first. What loses data, stops
-/// something or is in the way of an apply has one in any case.
+/// The numbers of the changes that get a row: whole groups, worst first, as long as they fit.
+/// Critical groups have a higher limit.
 fn listed(groups: &[(Class, bool, Vec<&Item>)], detail: Detail) -> BTreeSet<usize> {
     let mut listed = BTreeSet::new();
     for (class, _, of) in groups {
@@ -192,17 +193,17 @@ fn listed(groups: &[(Class, bool, Vec<&Item>)], detail: Detail) -> BTreeSet<usiz
     listed
 }
 
-/// One change alone, whole.
+/// Renders one change in full.
 pub(super) fn alone(effect: &Effect, item: &Item) -> Html {
     body(effect, item, &BTreeMap::new(), Detail::Full)
 }
 
-/// Which changes are asked for.
+/// Selects changes to fetch.
 #[derive(Clone, Copy, Debug)]
 pub enum Wanted<'w> {
-    /// Those of a group, by its place in the page.
+    /// The group with this index.
     Group(usize),
-    /// Those that have all of these words.
+    /// Changes that contain all of these words.
     Text(&'w str),
 }
 
@@ -212,12 +213,12 @@ struct Part<'s> {
     more: &'s str,
     rows: Vec<Row<'s>>,
     count: usize,
-    /// Where the next ones begin, and how many are left.
+    /// The offset of the next batch, and the number of rows left.
     next: Option<(usize, usize)>,
     query: String,
 }
 
-/// Some of the changes, from one place on. `more` is the address of the list.
+/// Renders a batch of matching rows, starting at `from`. `more` is the URL of the list.
 pub(super) fn some(items: &[Item], wanted: Wanted<'_>, from: usize, more: &str) -> Html {
     let (all, query): (Vec<&Item>, String) = match wanted {
         Wanted::Group(number) => {
@@ -240,7 +241,7 @@ pub(super) fn some(items: &[Item], wanted: Wanted<'_>, from: usize, more: &str) 
     Html::of(&Part { more, rows: rows.collect(), count: all.len(), next, query })
 }
 
-/// What a change is found by.
+/// The text that searches are matched against.
 fn searched(item: &Item) -> String {
     let flags = item.flags.iter().map(|flag| labels::flag_name(*flag));
     let fields = item.fields.iter().map(|field| field.label.as_str());
@@ -250,7 +251,7 @@ fn searched(item: &Item) -> String {
     format!("[{}] {class} {} {object} {more}", item.number, item.action).to_lowercase()
 }
 
-/// All changes in groups, the worst class first, and whether those of a group are alike.
+/// Groups the changes, worst class first. The flag says whether a group's changes are similar.
 fn groups(items: &[Item]) -> Vec<(Class, bool, Vec<&Item>)> {
     let mut groups = Vec::new();
     for class in Class::ALL.into_iter().rev() {
@@ -281,7 +282,7 @@ fn groups(items: &[Item]) -> Vec<(Class, bool, Vec<&Item>)> {
 fn heading(items: &[&Item], is_alike: bool) -> Heading {
     let first = items.first();
     let named = |text: &str| Untrusted::name(text).to_string();
-    // What loses data or stops something is in sight, also in a group.
+    // Critical groups start expanded.
     let worst = items.iter().any(|item| item.class >= Class::Outage || item.is_open());
     let flags = first.map(|item| item.flags.as_slice()).unwrap_or_default();
     let flags = flags.iter().filter(|flag| items.iter().all(|item| item.flags.contains(flag)));
@@ -302,7 +303,7 @@ fn heading(items: &[&Item], is_alike: bool) -> Heading {
     }
 }
 
-/// Names of changes that have no line of their own.
+/// Names of changes that have no row.
 fn names(items: &[&Item]) -> String {
     let ids: Vec<&ResourceId> = items.iter().map(|item| &item.id).collect();
     fold::listing(&ids, usize::MAX)
@@ -372,7 +373,7 @@ fn body(
     })
 }
 
-/// The file of each object that is the only changed one in its file.
+/// Maps each object to its file, if it is the only changed object in that file.
 fn files(effect: &Effect) -> BTreeMap<ResourceId, &FileChange> {
     if effect.target.folder().is_none() || effect.files.len() > FILES {
         return BTreeMap::new();
@@ -382,7 +383,7 @@ fn files(effect: &Effect) -> BTreeMap<ResourceId, &FileChange> {
         let texts = [file.before.as_deref(), file.after.as_deref()];
         let mut ids = BTreeSet::new();
         for text in texts.into_iter().flatten() {
-            // Of a file that cannot be read, nobody knows what is in it.
+            // Skip files that do not parse: they could contain any object.
             for document in read::documents(text, &Limits::default()).ok()? {
                 ids.extend(ResourceRef::of(&document.value).map(|object| object.id()));
             }
@@ -397,7 +398,7 @@ fn files(effect: &Effect) -> BTreeMap<ResourceId, &FileChange> {
         if let (Some(only), None) = (here.next(), here.next())
             && found.insert(only.clone(), file).is_some()
         {
-            // An object that moves from a file to another.
+            // The object moves from one file to another.
             twice.insert(only);
         }
     }
@@ -411,7 +412,7 @@ impl OfClass<'_> {
         match self.class {
             Class::DataLoss => "Stored data is lost.",
             Class::Outage => "Something stops for longer than a restart.",
-            Class::Disruptive => "Processes are restarted, evicted or fewer.",
+            Class::Disruptive => "Processes are restarted, evicted or scaled down.",
             Class::Mutating => "Configuration changes, and nothing is interrupted.",
             Class::Additive => "Only new objects.",
             Class::None => "No effective difference.",

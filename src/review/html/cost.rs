@@ -1,4 +1,4 @@
-//! What each change costs a month, the largest difference first. The totals stand with the verdict.
+//! The monthly cost of each change, largest difference first. Totals are shown with the verdict.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use super::super::untrusted::Untrusted;
 use super::text::Html;
 use crate::policy::cost::{Cost, CostLine};
 
-/// Changes that are listed.
+/// Maximum number of changes to list.
 const MOST: usize = 20;
 
 /// A change whose cost is known.
@@ -31,11 +31,11 @@ struct Costs<'c> {
     more: usize,
 }
 
-/// The table; `None` where no change has a price that differs.
+/// Renders the table; `None` if no cost changes.
 pub(super) fn write(cost: &Cost, items: &[Item], id: &str) -> Option<Html> {
     let known: BTreeMap<String, &Item> =
         items.iter().map(|item| (item.id.to_string(), item)).collect();
-    // Where an autoscaler decides, the most that it may cost is compared.
+    // Compare the maximum cost of autoscaled workloads.
     let difference = |line: &CostLine| {
         let ([_, before], [_, after]) = (line.before, line.after);
         after.saturating_sub(before)

@@ -1,5 +1,4 @@
-//! A text that changes, in a form that a style sheet lays out side by side or below each other, with the words
-//! that differ marked.
+//! Renders a diff with changed words highlighted. CSS lays it out side by side or unified.
 
 use std::collections::BTreeMap;
 
@@ -10,23 +9,23 @@ use super::super::text_diff::{DiffLine, FileDiff};
 use super::text::Html;
 use crate::plan::diff::Side;
 
-/// Lines that are compared word by word; of longer runs whole lines are marked.
+/// Longer runs of changed lines get no word-level highlighting.
 const COMPARED: usize = 400;
 
 /// Lines that belong together.
 enum Part {
-    /// Where the next lines stand.
+    /// A hunk header.
     Place(String),
-    /// Lines that stay.
+    /// Unchanged lines.
     Same(String),
-    /// Lines that go, and lines that come.
+    /// Removed and added lines.
     Changed { gone: Vec<Marked>, new: Vec<Marked> },
 }
 
-/// A line, with the parts that are not in its other version.
+/// A line split into changed and unchanged pieces.
 struct Marked {
     pieces: Vec<(bool, String)>,
-    /// What is said of the line.
+    /// Annotations on the line.
     notes: Vec<String>,
 }
 
@@ -37,14 +36,14 @@ struct Diff<'d> {
     parts: Vec<Part>,
 }
 
-/// The text with its changes; `label` names it for who cannot see it.
+/// Renders a diff. `label` names it for screen readers.
 pub(super) fn write(diff: &FileDiff, label: &str) -> Html {
     Html::of(&Diff { label, parts: parts(&diff.lines) })
 }
 
 fn parts(lines: &[DiffLine]) -> Vec<Part> {
     let mut parts = Vec::new();
-    // The names of both texts are said beside the diff.
+    // Skip the file headers; the name is shown next to the diff.
     let named = |line: &&DiffLine| matches!(line, DiffLine::Meta(text) if text.starts_with("--- ") || text.starts_with("+++ "));
     let named = lines.iter().take(2).take_while(named).count();
     let mut rest = lines.get(named..).unwrap_or_default();
@@ -123,7 +122,7 @@ fn changed(run: &[DiffLine]) -> Part {
     Part::Changed { gone: marked(&mut of_gone, gone), new: marked(&mut of_new, new) }
 }
 
-/// Which line becomes which: one that begins like it, else the one in its place.
+/// Pairs removed and added lines by field name, or else by position.
 fn twins(gone: &[(&str, Vec<String>)], new: &[(&str, Vec<String>)]) -> BTreeMap<usize, usize> {
     let key = |text: &str| {
         let end = text.find([':', '=']).unwrap_or(text.len());
@@ -145,7 +144,7 @@ fn twins(gone: &[(&str, Vec<String>)], new: &[(&str, Vec<String>)]) -> BTreeMap<
     found
 }
 
-/// Both lines in pieces, with those marked that differ; `None` where almost nothing is the same.
+/// Splits both lines into changed and unchanged pieces; `None` if they have little in common.
 fn words(before: &str, after: &str) -> Option<[Vec<(bool, String)>; 2]> {
     let (old, new) = (pieces(before), pieces(after));
     let operations = capture_diff_slices(Algorithm::Myers, &old, &new);
@@ -174,7 +173,7 @@ fn words(before: &str, after: &str) -> Option<[Vec<(bool, String)>; 2]> {
     (same * 4 >= longest).then_some(sides)
 }
 
-/// Words, and every other character by itself.
+/// Splits text into words and single non-word characters.
 fn pieces(text: &str) -> Vec<&str> {
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
     let mut found = Vec::new();
@@ -192,7 +191,7 @@ fn pieces(text: &str) -> Vec<&str> {
 }
 
 impl Marked {
-    /// The line as HTML. It is harmless already.
+    /// Renders the line, which is already sanitized.
     fn html(&self) -> Html {
         Html::join(self.pieces.iter().map(|(differs, text)| match differs {
             true => Html::of(&Mark { text }),

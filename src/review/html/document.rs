@@ -1,4 +1,4 @@
-//! Pages of plans as one file that needs nothing else: for an artifact of a pipeline, or for a mail.
+//! Renders plans as one self-contained HTML file, for a CI artifact or an email.
 
 use askama::Template;
 use base64::Engine as _;
@@ -7,9 +7,9 @@ use sha2::{Digest as _, Sha256};
 
 use super::text::Html;
 
-/// The style of every page.
+/// The style sheet of every page.
 pub const STYLE: &str = include_str!("../../../templates/style.css");
-/// What a page does where scripts run; it is whole without.
+/// Optional enhancements; pages are complete without JavaScript.
 pub const SCRIPT: &str = include_str!("../../../templates/page.js");
 
 #[derive(Template)]
@@ -18,7 +18,7 @@ struct Document<'d> {
     title: &'d str,
     style: Html,
     script: Html,
-    /// Digests of both: nothing else in the file has a style or runs.
+    /// Hashes of both, for a Content Security Policy that allows no other styles or scripts.
     digests: [String; 2],
     articles: &'d [Html],
 }

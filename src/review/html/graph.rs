@@ -1,5 +1,5 @@
-//! The blast radius as a picture: what changes, who uses it, and where data is stored. Objects that are alike
-//! share a box where there are many, so that hundreds of them stay readable.
+//! Draws the blast radius: what changes, what depends on it and where data is stored. Similar
+//! objects share a node, so that the graph stays readable with hundreds of them.
 
 mod layout;
 
@@ -15,29 +15,29 @@ use super::text::Html;
 use crate::document::effect::{Class, Effect};
 use crate::document::ids::ResourceId;
 
-/// Boxes of a picture that can still be read at a glance.
+/// How many nodes can still be read at a glance.
 const BOXES: usize = 26;
-/// Boxes below each other.
+/// Maximum number of nodes per column.
 const TALL: usize = 9;
-/// Grave changes that keep a box of their own among many others.
+/// If there are at most this many critical changes, each keeps its own node.
 const GRAVE: usize = 6;
-/// Objects of a box that are listed.
+/// Maximum number of objects listed for a node.
 const NAMED: usize = 200;
-/// Steps from what is used to who uses it that are told apart.
+/// Deeper dependents share the last column.
 const STEPS: usize = 4;
 
-/// One object of the picture.
+/// One object in the graph.
 #[derive(Clone, Copy)]
 struct Object<'i> {
     /// `None`: it does not change.
     change: Option<&'i Item>,
     /// Whether it holds or mounts data.
     stateful: bool,
-    /// How many others lie between it and what needs nothing of the picture.
+    /// Its distance from an object with no dependencies in the graph.
     step: usize,
 }
 
-/// By what objects share a box.
+/// Objects with the same key share a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Key {
     step: usize,
@@ -48,10 +48,10 @@ struct Key {
     name: String,
 }
 
-/// A box: an object, or several that are alike.
+/// A box that represents one object or several similar ones.
 pub(super) struct Node {
     step: usize,
-    /// `None`: what is in it does not change.
+    /// `None` if its objects do not change.
     class: Option<Class>,
     action: &'static str,
     stateful: bool,
@@ -65,7 +65,7 @@ pub(super) struct Node {
     y: usize,
 }
 
-/// Who uses what, as places in the list of boxes.
+/// A dependency between two node indices.
 struct Use {
     from: usize,
     to: usize,
@@ -83,8 +83,7 @@ struct Graph<'g> {
     truncated: bool,
 }
 
-/// The picture; `None` where a plan reaches nothing and changes only one object. `id` begins the anchors of
-/// the changes.
+/// Draws the graph; `None` if it would have fewer than two objects. `id` prefixes the anchors.
 pub(super) fn draw(effect: &Effect, items: &[Item], id: &str) -> Option<Html> {
     let mut objects = objects(effect, items);
     if objects.len() < 2 {
@@ -114,7 +113,8 @@ fn objects<'i>(effect: &'i Effect, items: &'i [Item]) -> BTreeMap<&'i ResourceId
     reached.chain(changes).collect()
 }
 
-/// Who needs whom, among these objects. What a change needs and leaves as it is is not reached by it.
+/// The dependencies among `objects`. Edges from a change to an unchanged object are omitted,
+/// because a change does not affect what it depends on.
 fn needs<'e>(
     effect: &'e Effect,
     objects: &BTreeMap<&ResourceId, Object<'_>>,
@@ -129,7 +129,7 @@ fn needs<'e>(
     edges.chain(dependency_paths::selecting(effect)).filter(reached).collect()
 }
 
-/// Puts whoever needs something behind it. Where objects need each other, the worst change comes first.
+/// Places each object after its dependencies. Cycles are broken at the worst change.
 fn steps<'i>(
     objects: &mut BTreeMap<&'i ResourceId, Object<'i>>,
     needs: &BTreeSet<(&'i ResourceId, &'i ResourceId)>,
@@ -166,7 +166,7 @@ fn steps<'i>(
     }
 }
 
-/// As many boxes as can be read, and in which of them each object is.
+/// Groups objects until the graph is readable. Returns the nodes and each object's node index.
 fn boxes<'i>(
     objects: &BTreeMap<&'i ResourceId, Object<'i>>,
 ) -> (Vec<Node>, BTreeMap<&'i ResourceId, usize>) {
@@ -258,7 +258,7 @@ impl Node {
         self.class.map_or_else(|| "reached".to_owned(), |class| class.to_string())
     }
 
-    /// What happens to it, for people.
+    /// Its class and action, for display.
     fn word(&self) -> String {
         match (self.class, self.action) {
             (None, _) => "does not change".to_owned(),
@@ -267,7 +267,7 @@ impl Node {
         }
     }
 
-    /// As many of them as the picture's list names; the changes among them have a list of their own.
+    /// The members to list with the graph. Changes also appear in the change list.
     fn listed(&self) -> &[String] {
         self.members.get(..NAMED.min(self.members.len())).unwrap_or_default()
     }
@@ -288,7 +288,7 @@ impl Node {
 }
 
 impl Graph<'_> {
-    /// Who uses what is in a box.
+    /// The dependents of a node.
     fn users(&self, at: &usize) -> Vec<String> {
         let users = self.uses.iter().filter(|one| one.to == *at);
         let users = users.filter_map(|one| self.nodes.get(one.from));
@@ -296,7 +296,7 @@ impl Graph<'_> {
     }
 }
 
-/// The start and the end of a name that is too long for its box.
+/// Replaces the middle of a long name with an ellipsis.
 fn short(text: &str, most: usize) -> String {
     let count = text.chars().count();
     if count <= most {

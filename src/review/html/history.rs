@@ -1,4 +1,4 @@
-//! What was applied, from the receipts.
+//! Renders receipts as HTML.
 
 use askama::Template;
 
@@ -27,11 +27,11 @@ struct Receipt<'r> {
     items: Vec<(&'static str, String, Html)>,
     outputs: Vec<Html>,
     broken: Option<Html>,
-    /// The page of its plan.
+    /// The URL of its plan.
     plan: Option<&'r str>,
 }
 
-/// One receipt; `plan`: the address of its plan, if that is here.
+/// Renders one receipt. `plan` is the URL of its plan, if available.
 pub fn receipt(entry: &Entry<'_>, plan: Option<&str>) -> Html {
     let receipt = entry.receipt;
     let word = labels::outcome(receipt.outcome);

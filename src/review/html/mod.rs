@@ -1,5 +1,5 @@
-//! The page of a plan as HTML, for a browser: a pure function of the plan's bytes, with the verdict, the
-//! approvals and the texts of the rules beside it. The same page is one file, or a part of the local web page.
+//! Renders a plan as HTML: a pure function of the plan, the verdict, the approvals and the policy
+//! sources. Used both for standalone files and in the local web interface.
 
 mod changes;
 mod cost;
@@ -31,33 +31,33 @@ pub use history::receipt;
 pub use policies::RuleTexts;
 pub use text::Html;
 
-/// Changes up to which every list of a page is whole.
+/// Plans with at most this many changes have no lists shortened.
 const FEW: usize = 300;
-/// Bytes of the texts of files that a page has at most, unless all are wanted.
+/// Budget for file diffs on a folded page.
 const TEXTS: usize = 400_000;
-/// Files whose text it has at most.
+/// Maximum number of file diffs on a folded page.
 const FILES: usize = 100;
 
-/// What a page gets besides the plan and what is known of it.
+/// HTML-specific inputs for rendering a [`Page`].
 #[derive(Clone, Copy, Debug)]
 pub struct Extras<'e> {
-    /// Begins the anchors of the page: several plans may be in one document.
+    /// Prefix for anchors, because one document may hold several plans.
     pub id: &'e str,
     /// The policies, to show the rule of a finding.
     pub rules: &'e RuleTexts,
-    /// What a person can do about the plan here.
+    /// Buttons for acting on the plan.
     pub actions: &'e Html,
-    /// The address of the changes that a large page leaves out; `None`: there is nobody to ask for them.
+    /// The URL for fetching omitted changes; `None` if there is no server.
     pub more: Option<&'e str>,
 }
 
-/// A number of changes of a class.
+/// The number of changes in a class.
 struct Count {
     class: Class,
     count: usize,
 }
 
-/// A text that a page shows apart from the changes.
+/// A file diff shown separately from the changes.
 struct File {
     name: String,
     text: Html,
@@ -69,7 +69,7 @@ struct Plan<'p> {
     id: &'p str,
     shown: &'p Shown,
     tone: &'static str,
-    /// Whether a policy refuses it: that is read first.
+    /// Whether a policy denies the plan; if so, that is shown first.
     denied: bool,
     standing: Vec<Html>,
     next: Option<Html>,
@@ -82,7 +82,7 @@ struct Plan<'p> {
     cost: Option<Html>,
     changes: Html,
     files: Vec<File>,
-    /// Files whose text is left out.
+    /// The number of omitted file diffs.
     more: usize,
     remarks: Vec<Html>,
     quotes: Vec<Html>,
@@ -92,7 +92,7 @@ struct Plan<'p> {
     place: &'p str,
 }
 
-/// Everything that there is to show of a plan, as one element.
+/// Renders a plan as one HTML element.
 pub fn article(page: &Page<'_>, detail: Detail, extras: &Extras<'_>) -> Html {
     let effect = &page.plan.effect;
     let lists = if effect.changes.len() <= FEW { Detail::Full } else { detail };
@@ -136,29 +136,29 @@ pub fn article(page: &Page<'_>, detail: Detail, extras: &Extras<'_>) -> Html {
     })
 }
 
-/// The changes of a plan, of which a page asks for some.
+/// The changes of a plan, for rendering on demand.
 #[derive(Clone, Debug)]
 pub struct Listed(Vec<Item>);
 
 impl Listed {
-    /// Those of this plan.
+    /// Collects the changes of `page`.
     pub fn of(page: &Page<'_>) -> Self {
         Self(page.changes(Detail::Full).0)
     }
 
-    /// Everything about one change; `None` where there is none of this number.
+    /// Renders the details of one change; `None` if there is no such number.
     pub fn change(&self, effect: &Effect, number: usize) -> Option<Html> {
         let item = self.0.iter().find(|item| item.number == number)?;
         Some(changes::alone(effect, item))
     }
 
-    /// A line for each of some changes, from one place on; `more` is the address of the list.
+    /// Renders a batch of matching rows, starting at `from`. `more` is the URL of the list.
     pub fn some(&self, wanted: Wanted<'_>, from: usize, more: &str) -> Html {
         changes::some(&self.0, wanted, from, more)
     }
 }
 
-/// The texts of files that stand with none of the changes, and how many more there are.
+/// Renders the file diffs not shown with a change, and returns how many were omitted.
 fn files(effect: &Effect, placed: &BTreeSet<&str>, detail: Detail) -> (Vec<File>, usize) {
     let rest = effect.files.iter().filter(|file| !placed.contains(file.path.as_str()));
     let rest: Vec<_> = rest.collect();
@@ -177,7 +177,7 @@ fn files(effect: &Effect, placed: &BTreeSet<&str>, detail: Detail) -> (Vec<File>
     (files, more)
 }
 
-/// For the style sheet.
+/// The CSS class for a state.
 fn tone(state: Option<State>) -> &'static str {
     match state {
         Some(State::Blocked | State::Incomplete | State::Denied | State::Rejected) => "bad",
@@ -187,7 +187,7 @@ fn tone(state: Option<State>) -> &'static str {
     }
 }
 
-/// An object as a person reads it, harmless.
+/// The sanitized display name of an object.
 fn object_text(id: &ResourceId) -> String {
     Span::Object(id.clone()).show(Detail::Folded).text
 }
@@ -196,11 +196,11 @@ fn object_text(id: &ResourceId) -> String {
 #[template(path = "quote.html")]
 struct Quoted<'q> {
     quote: &'q Quote,
-    /// The objects that it is about, where many share it.
+    /// The objects that it applies to, if many share it.
     of: Vec<String>,
 }
 
-/// Sentences of somebody else, set apart so that nobody takes them for ours.
+/// Renders untrusted text, set apart so that it cannot be mistaken for Countersign's own.
 fn quote(quote: &Quote) -> Html {
     Html::of(&Quoted { quote, of: quote.of.iter().map(object_text).collect() })
 }

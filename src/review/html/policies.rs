@@ -1,4 +1,4 @@
-//! What the policies say, rule by rule, each with the lines of its file that say it.
+//! Renders policy findings by rule, each with the rule's source.
 
 use std::collections::BTreeMap;
 
@@ -10,29 +10,29 @@ use super::super::untrusted::Untrusted;
 use super::text::Html;
 use crate::policy::verdict::{Finding, Verdict};
 
-/// Lines of a rule that are shown.
+/// Source lines shown per rule.
 const LINES: usize = 40;
-/// Messages of one rule that are shown.
+/// Messages shown per rule.
 const MESSAGES: usize = 100;
 
-/// Texts of policy files by their names, as findings name them.
+/// The source of each policy file, keyed by `bundle/path`.
 pub type RuleTexts = BTreeMap<String, String>;
 
-/// What one rule says.
+/// The findings of one rule.
 struct Rule {
     /// `DENY`, `NEEDS` or `WARN`.
     word: &'static str,
     tone: &'static str,
     name: String,
     place: String,
-    /// Whom it asks for.
+    /// The approvers that it requires.
     role: String,
     messages: Vec<Message>,
     more: usize,
     source: Vec<SourceLine>,
 }
 
-/// What it says of one change, or of the plan.
+/// A rule's message about one change or the whole plan.
 struct Message {
     text: Html,
     /// The change, by its number and its object.
@@ -42,7 +42,7 @@ struct Message {
 struct SourceLine {
     number: usize,
     text: String,
-    /// Whether the finding names it.
+    /// Whether the finding points at this line.
     named: bool,
 }
 
@@ -54,7 +54,7 @@ struct Policies<'p> {
     asked: u32,
 }
 
-/// Every finding, under its rule: what refuses the plan first.
+/// Renders the findings grouped by rule, denials first.
 pub(super) fn write(verdict: &Verdict, items: &[Item], texts: &RuleTexts, id: &str) -> Html {
     let objects: BTreeMap<String, &Item> =
         items.iter().map(|item| (item.id.to_string(), item)).collect();
@@ -100,7 +100,7 @@ fn source(text: &str, line: u32) -> Vec<SourceLine> {
     }
     let is_comment = |line: &&&str| line.starts_with('#');
     let above = lines.get(..at).unwrap_or_default().iter().rev().take_while(is_comment).count();
-    // A rule ends at the first line that closes what it opened, or where the next one begins.
+    // A rule ends at an unindented closing bracket, or where the next rule begins.
     let rest = lines.get(at + 1..).unwrap_or_default();
     let inner = |line: &&&str| line.starts_with([' ', '\t']) || line.is_empty();
     let mut below = rest.iter().take_while(inner).count();

@@ -1,5 +1,5 @@
-//! Text in HTML. Whatever a page says goes through this file or through a template, which escapes by itself:
-//! text of others is made harmless as for a terminal, and then escaped.
+//! Safe HTML text. All page content goes through this module or an auto-escaping template.
+//! Untrusted text is sanitized as for a terminal, then escaped.
 
 use std::fmt::{self, Display, Formatter, Write as _};
 
@@ -11,42 +11,42 @@ use super::super::escape::markup;
 use super::super::sanitize::terminal;
 use super::super::span::Span;
 
-/// A piece of a document that a template or this module wrote, and that needs no escaping any more.
+/// An HTML fragment, produced by a template or this module, that needs no further escaping.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Html(String);
 
 impl Html {
-    /// What a template gives. Writing to a text cannot fail.
+    /// Renders a template. Writing to a string cannot fail.
     pub fn of(template: &impl Template) -> Self {
         Self(template.render().unwrap_or_default())
     }
 
-    /// One of several pieces after the other.
+    /// Concatenates fragments.
     pub fn join(pieces: impl IntoIterator<Item = Self>) -> Self {
         Self(pieces.into_iter().map(|piece| piece.0).collect())
     }
 
-    /// A text of this program's own, such as its style sheet.
+    /// Wraps built-in content, such as the style sheet, without escaping it.
     pub(super) fn own(text: &'static str) -> Self {
         Self(text.to_owned())
     }
 
-    /// Text of anybody.
+    /// Sanitizes and escapes untrusted text.
     pub fn text(text: &str) -> Self {
         Self(markup(&terminal(text)))
     }
 
-    /// Text that is harmless already.
+    /// Escapes text that is already sanitized.
     pub(super) fn escaped(text: &str) -> Self {
         Self(markup(text))
     }
 
-    /// What is to be sent.
+    /// Returns the markup.
     pub fn into_string(self) -> String {
         self.0
     }
 
-    /// How many bytes it has.
+    /// The length in bytes.
     pub(super) fn len(&self) -> usize {
         self.0.len()
     }
@@ -65,7 +65,7 @@ impl Display for Html {
 
 impl HtmlSafe for Html {}
 
-/// A line with what is not ours set apart, so that it can neither pass for words of ours nor move them.
+/// Renders a line, isolating untrusted spans so that they cannot imitate or reorder our own text.
 pub(super) fn line(line: &[Span], detail: Detail) -> Html {
     let mut out = String::new();
     for span in line {

@@ -1,4 +1,4 @@
-//! The changes as a list: those that have room with everything there is to say, the others by name.
+//! Lists changes in Markdown: in full while they fit, then by name.
 
 use super::super::change::Item;
 use super::super::escape::code_span;
@@ -9,9 +9,9 @@ use super::super::span::{NAMES, Span};
 use super::super::{Detail, labels};
 use super::{Document, quote, tell};
 
-/// Fields of a change that a folded document shows.
+/// Fields shown per change in a folded document.
 const FIELDS: usize = 12;
-/// Names of changes that are alike: all of them, or fewer where there is no room.
+/// Limits on names per group, tried in order until the list fits.
 const NAMED: [usize; 6] = [usize::MAX, 300, 100, 30, NAMES, 0];
 
 /// The list, and how many of the changes are only named.

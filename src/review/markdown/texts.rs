@@ -1,4 +1,4 @@
-//! The texts that change as fenced blocks, as far as they have room, behind a summary that opens.
+//! Renders the diffs that fit as fenced blocks in a collapsible section.
 
 use super::super::escape::longest_run;
 use super::super::text_diff::{DiffLine, Texts};
@@ -6,12 +6,12 @@ use super::super::{fold, labels};
 use super::Document;
 use crate::plan::diff::Side;
 
-/// Bytes of a text that is not shown whole, at least: with fewer, it is only counted.
+/// A diff that would be cut to less than this is only counted.
 const LEAST: usize = 600;
-/// Bytes around the lines of a text.
+/// Allowance for the fences around a diff.
 const FRAME: usize = 40;
 
-/// The blocks, and how many texts are not there as a whole.
+/// Renders the blocks, and returns how many diffs were shortened or omitted.
 pub(super) fn blocks(of: &Document, texts: &Texts, room: usize) -> (Document, usize) {
     let mut part = of.another();
     let Texts { files, more } = texts;
@@ -38,17 +38,17 @@ pub(super) fn blocks(of: &Document, texts: &Texts, room: usize) -> (Document, us
                 DiffLine::Text(side, text) => body.line(&format!("{}{text}", side.sign())),
             }
         }
-        // CommonMark 4.5: a fence ends at one that is as long.
+        // CommonMark 4.5: a block ends at a fence that is at least as long.
         let fence = "`".repeat((longest_run(&body.text, '`') + 1).max(3));
         let block = format!("{fence}diff\n{}{fence}\n\n", body.text);
-        // A long fence is not foreseen.
+        // An unusually long fence can exceed the allowance.
         match block.len() > room.saturating_sub(part.text.len()) {
             true => folded += usize::from(share >= size_of),
             false => part.text.push_str(&block),
         }
     }
     if left > 0 {
-        part.line(&format!("and {}", labels::count(left as u64, "more text")));
+        part.line(&format!("and {}", labels::count(left as u64, "more diff")));
         part.line("");
     }
     part.line("</details>");
@@ -58,7 +58,7 @@ pub(super) fn blocks(of: &Document, texts: &Texts, room: usize) -> (Document, us
 
 fn heading(texts: &Texts) -> String {
     let Texts { files, more } = texts;
-    let count = labels::count((files.len() + more) as u64, "text");
+    let count = labels::count((files.len() + more) as u64, "diff");
     if *more > 0 {
         return count;
     }
@@ -66,7 +66,7 @@ fn heading(texts: &Texts) -> String {
         let lines = files.iter().flat_map(|file| &file.lines);
         lines.filter(|line| matches!(line, DiffLine::Text(side, _) if *side == wanted)).count()
     };
-    format!("{count}: {} lines come, {} go", lines(Side::After), lines(Side::Before))
+    format!("{count}: {} lines added, {} removed", lines(Side::After), lines(Side::Before))
 }
 
 fn size(line: &DiffLine) -> usize {

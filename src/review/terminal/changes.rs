@@ -1,4 +1,4 @@
-//! The changes: those that have room with everything there is to say, the others by their names.
+//! Lists changes for a terminal: in full while they fit, then by name.
 
 use unicode_width::UnicodeWidthStr as _;
 
@@ -11,28 +11,28 @@ use super::super::wrap::{Sheet, Tone, clipped};
 use super::super::{Detail, excerpt::Excerpt};
 use super::{class_tone, quote, tell};
 
-/// Fields of a change that a folded page shows.
+/// Fields shown per change on a folded page.
 const FIELDS: usize = 12;
-/// Names of changes that are alike: all of them, or fewer where there is no room.
+/// Limits on names per group, tried in order until the list fits.
 const NAMED: [usize; 5] = [usize::MAX, 100, 30, NAMES, 0];
 
-/// Where the parts of a heading stand.
+/// The column layout of a heading.
 #[derive(Clone, Copy)]
 struct Columns {
     /// Digits of the largest number.
     digits: usize,
-    /// Where what is said beside an object begins.
+    /// The column where the explanation starts.
     clause: usize,
 }
 
 impl Columns {
-    /// Under the class.
+    /// The indent that aligns with the class.
     fn indent(self) -> usize {
         self.digits + 3
     }
 }
 
-/// Writes them within this room, and says how many are only named.
+/// Renders the changes within `room` rows, and returns how many are only named.
 pub(super) fn write(sheet: &Sheet, items: &[Item], room: usize) -> (Sheet, usize) {
     let digits = items.len().to_string().len();
     let chosen = fold::changes(items, room, |item| {
@@ -70,7 +70,7 @@ pub(super) fn write(sheet: &Sheet, items: &[Item], room: usize) -> (Sheet, usize
     (part, named)
 }
 
-/// The first line of each of these, of so many.
+/// Writes the heading of each item. `of` is the total number of changes.
 pub(super) fn headings(sheet: &mut Sheet, items: &[&Item], of: usize) {
     let digits = of.to_string().len();
     for item in items {
@@ -79,7 +79,7 @@ pub(super) fn headings(sheet: &mut Sheet, items: &[&Item], of: usize) {
     }
 }
 
-/// A change of so many in one line, cut where it is too long.
+/// Formats a change as one line, truncated to fit. `of` is the total number of changes.
 pub(super) fn one_line(sheet: &Sheet, item: &Item, of: usize) -> String {
     let flags = item.flags.iter().map(|flag| labels::flag_name(*flag));
     let about: Vec<&str> = item.state.into_iter().chain(flags).collect();
@@ -94,7 +94,7 @@ fn whole(sheet: &mut Sheet, item: &Item, columns: Columns) {
     details(sheet, item, columns.indent());
 }
 
-/// Changes that are alike, by their names; those that are grave all of them.
+/// Writes a group of similar changes by name. Critical groups ignore the limit `most`.
 fn alike(sheet: &mut Sheet, kind: Alike<'_>, items: &[&Item], columns: Columns, most: usize) {
     if let [one] = items {
         return heading(sheet, one, Columns { clause: 0, ..columns });

@@ -1,18 +1,17 @@
-//! The first screen: what the plan is, the worst of its changes by name, the verdict, who has to
-//! approve, and what comes next.
+//! The first screen: overview, worst changes, verdict, required approvers and next step.
 
 use super::super::change::Item;
 use super::super::view_model::Shown;
 use super::super::wrap::{Sheet, Tone};
 use super::{SCREEN, changes, title};
 
-/// Lines that the verdict, the approvals and the next step take at most.
+/// Space for the verdict, the approvals and the next step.
 const STANDING: usize = 9;
 
-/// Changes that are named where none is grave.
+/// How many changes are listed even if none is critical.
 const FEW: usize = 4;
 
-/// Writes it; with `objects` it names the worst changes, which do not follow on the same screen.
+/// Renders the summary. `objects` adds the worst changes, for when the full list is off screen.
 pub(super) fn write(sheet: &Sheet, shown: &Shown, objects: bool) -> Sheet {
     let mut top = sheet.another();
     title(&mut top, &shown.brief);
@@ -46,7 +45,7 @@ pub(super) fn write(sheet: &Sheet, shown: &Shown, objects: bool) -> Sheet {
     top
 }
 
-/// As many of the worst changes as have room, a line each, and a few where none of them is grave.
+/// One line for each critical change that fits, or for the worst few if none is critical.
 fn worst(sheet: &Sheet, items: &[Item], room: usize) -> Sheet {
     let mut ranked: Vec<&Item> = items.iter().collect();
     ranked.sort_by_key(|item| item.rank());

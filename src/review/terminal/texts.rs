@@ -1,4 +1,4 @@
-//! The texts that change, line by line, as far as they have room.
+//! Renders diffs for a terminal, within a row budget.
 
 use unicode_width::UnicodeWidthStr as _;
 
@@ -8,10 +8,10 @@ use super::super::text_diff::{DiffLine, Texts};
 use super::super::wrap::{Sheet, Tone};
 use crate::plan::diff::Side;
 
-/// Lines of a text that is not shown whole, at least: with fewer, it is only counted.
+/// A diff that would be cut to less than this is only counted.
 const LEAST: usize = 24;
 
-/// The texts, and how many lines of the terminal each takes.
+/// The diffs, and the terminal rows that each needs.
 pub(super) struct Rows<'t> {
     texts: &'t Texts,
     sizes: Vec<usize>,
@@ -23,12 +23,12 @@ impl<'t> Rows<'t> {
         Self { texts, sizes: texts.files.iter().map(|file| size(&file.lines) + 1).collect() }
     }
 
-    /// How many lines they take together.
+    /// The total number of rows.
     pub(super) fn rows(&self) -> usize {
         self.sizes.iter().sum()
     }
 
-    /// Writes them within this room, and says how many are not there as a whole.
+    /// Renders the diffs within `room` rows, and returns how many were shortened or omitted.
     pub(super) fn write(self, sheet: &Sheet, room: usize) -> (Sheet, usize) {
         let Self { texts, sizes } = self;
         let shares = fold::share(&sizes, room, LEAST);
@@ -49,7 +49,7 @@ impl<'t> Rows<'t> {
         }
         if let more @ 1.. = texts.more + texts.files.len().saturating_sub(shares.len()) {
             part.gap();
-            part.line(&format!("and {}", labels::count(more as u64, "more text")));
+            part.line(&format!("and {}", labels::count(more as u64, "more diff")));
         }
         (part, folded)
     }
@@ -62,7 +62,7 @@ fn rows(sheet: &Sheet, line: &DiffLine) -> usize {
 
 fn write(sheet: &mut Sheet, line: &DiffLine) {
     match line {
-        // What is said of the line above it.
+        // An annotation on the previous line.
         DiffLine::Meta(text) if text.starts_with('\\') => {
             let text = text.trim_start_matches(['\\', ' ']);
             sheet.marked(2, Tone::Faint, "\\ ", "\\ ", text);

@@ -1,21 +1,21 @@
-//! Where the boxes of a picture stand, and the lines between them.
+//! Positions the nodes and edges of the graph.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Node;
 
-/// Size of a box.
+/// Width of a node.
 pub(super) const WIDTH: usize = 212;
-/// See [`WIDTH`].
+/// Height of a node.
 pub(super) const HEIGHT: usize = 56;
-/// Room between columns.
+/// Space between columns.
 const GAP: usize = 64;
-/// Room between boxes.
+/// Space between rows.
 const ROW: usize = 14;
-/// Columns of boxes that nothing is between.
+/// Columns in the grid of unconnected nodes.
 const COLUMNS: usize = 4;
 
-/// Puts every box into its place; gives the size of the picture, and the line of each use.
+/// Positions the nodes. Returns the width, the height and the SVG path of each edge.
 pub(super) fn place(
     nodes: &mut [Node],
     uses: &BTreeSet<(usize, usize)>,
@@ -29,7 +29,7 @@ pub(super) fn place(
     untangle(&mut columns, uses);
     let tall = columns.iter().map(Vec::len).max().unwrap_or_default();
     for (x, column) in columns.iter().enumerate() {
-        // A short column stands in the middle.
+        // Centre short columns vertically.
         let free = (tall - column.len()) * (HEIGHT + ROW) / 2;
         for (y, at) in column.iter().enumerate() {
             put(nodes, *at, x * (WIDTH + GAP), free + y * (HEIGHT + ROW));
@@ -53,7 +53,7 @@ fn put(nodes: &mut [Node], at: usize, x: usize, y: usize) {
     }
 }
 
-/// Orders each column by where its neighbours stand, there and back, so that few lines cross.
+/// Sorts each column by the mean row of each node's neighbours, sweeping in both directions.
 fn untangle(columns: &mut [Vec<usize>], uses: &BTreeSet<(usize, usize)>) {
     let mut neighbours: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
     for (from, to) in uses {
@@ -82,13 +82,13 @@ fn untangle(columns: &mut [Vec<usize>], uses: &BTreeSet<(usize, usize)>) {
     }
 }
 
-/// From what is used, on the left, to who uses it.
+/// The SVG path from a dependency on the left to its dependent.
 fn line(from: Option<&Node>, to: Option<&Node>) -> String {
     let (Some(from), Some(to)) = (from, to) else { return String::new() };
     let (x, y) = (to.x + WIDTH, to.y + HEIGHT / 2);
     let (end, at) = (from.x, from.y + HEIGHT / 2);
     if end <= to.x {
-        // Objects that need each other stand in one column: the line goes around.
+        // Mutually dependent objects share a column, so the edge loops around.
         let (side, out) = (from.x + WIDTH, from.x + WIDTH + GAP / 2);
         return format!("M{x} {y}C{out} {y} {out} {at} {side} {at}");
     }
