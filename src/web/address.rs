@@ -13,15 +13,15 @@ use crate::error_chain;
 use crate::files;
 use crate::workflow::WorkflowError;
 
-/// How long a browser may take to read its answer once the server ends.
+/// How long in-flight requests have to finish at shutdown.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// Where the page is served.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Place {
-    /// This port of the loopback address; 0 for a free one.
+    /// A loopback port; 0 picks a free one.
     Port(u16),
-    /// A Unix socket, whose folder is its owner's alone.
+    /// A Unix socket in a folder that only its owner can access.
     Socket(PathBuf),
 }
 
@@ -31,17 +31,17 @@ impl Default for Place {
     }
 }
 
-/// An open place.
+/// A bound TCP or Unix socket.
 pub(super) enum Listener {
     Port(std::net::TcpListener, u16),
     Socket(std::os::unix::net::UnixListener, PathBuf),
 }
 
 impl Listener {
-    /// Opens it.
+    /// Binds to the address.
     ///
     /// # Errors
-    /// It is taken, or others could open the socket.
+    /// The address is in use, or other users could open the socket.
     pub(super) fn open(place: &Place) -> Result<Self, WorkflowError> {
         let failed = |error: std::io::Error| WorkflowError::of(Code::Error, &error);
         match place {
@@ -51,7 +51,7 @@ impl Listener {
                     let message = format!("port {port} of 127.0.0.1 cannot be used");
                     WorkflowError::new(Code::Error, message)
                         .because(error.to_string())
-                        .hint("name another, or none for a free one")
+                        .hint("choose another port, or omit it to use a free one")
                 })?;
                 listener.set_nonblocking(true).map_err(failed)?;
                 let port = listener.local_addr().map_err(failed)?.port();
@@ -73,7 +73,7 @@ impl Listener {
         }
     }
 
-    /// The port, if it is one.
+    /// The TCP port; `None` for a Unix socket.
     pub(super) fn port(&self) -> Option<u16> {
         match self {
             Self::Port(_, port) => Some(*port),
@@ -81,11 +81,10 @@ impl Listener {
         }
     }
 
-    /// Answers until `stop` ends. What is being answered then is answered, but nobody waits for a browser that
-    /// does not listen.
+    /// Serves until `stop` completes, then gives in-flight requests [`SHUTDOWN_TIMEOUT`] to finish.
     ///
     /// # Errors
-    /// The system refuses.
+    /// The socket cannot be registered with the runtime.
     pub(super) async fn serve<S>(
         self,
         router: Router,
@@ -109,7 +108,7 @@ impl Listener {
                 let listener = tokio::net::UnixListener::from_std(listener).map_err(failed)?;
                 let server = axum::serve(listener, router).with_graceful_shutdown(stop());
                 first(server.into_future(), late).await;
-                // Whoever took it away was faster.
+                // The socket may already have been removed.
                 let _gone = std::fs::remove_file(path);
             }
         }
@@ -117,7 +116,7 @@ impl Listener {
     }
 }
 
-/// Until one of both ends.
+/// Waits until either future completes.
 async fn first<T>(one: impl Future<Output = T>, other: impl Future<Output = ()>) {
     let (mut one, mut other) = (std::pin::pin!(one), std::pin::pin!(other));
     std::future::poll_fn(|context| {
@@ -129,7 +128,7 @@ async fn first<T>(one: impl Future<Output = T>, other: impl Future<Output = ()>)
     .await;
 }
 
-/// Between its making and its mode, a socket is open to whoever can reach its folder.
+/// Requires a private folder: between `bind` and `chmod`, only the folder protects the socket.
 fn private(path: &Path) -> Result<(), WorkflowError> {
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
     let folder = parent.unwrap_or(Path::new("."));
@@ -137,7 +136,7 @@ fn private(path: &Path) -> Result<(), WorkflowError> {
         let message = format!("others can open the folder of {}", path.display());
         WorkflowError::new(Code::Error, message)
             .because(cause)
-            .hint("make one that is yours alone: `mkdir -m 700 DIR`")
+            .hint("create a private folder: `mkdir -m 700 DIR`")
     };
     let checked = files::open_folder(folder).and_then(|folder| folder.check_private());
     checked.map_err(|error| refused(error_chain::line(&error)))?;

@@ -1,5 +1,5 @@
-//! Applies that were begun here: each is a process of its own, which goes on when the page is closed and when this
-//! server ends. What it says goes to a file, which the page follows.
+//! Starts applies from the browser. Each runs in a separate process that outlives the page and the
+//! server, and writes to a log file that the page polls.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -24,21 +24,21 @@ use crate::review::html::Html;
 use crate::workflow::apply::process;
 use crate::workflow::{Session, State as Standing, WorkflowError, outward, state_fault};
 
-/// Bytes of what an apply says that a page shows.
+/// Maximum size of a log that the page shows.
 const MOST: u64 = 1 << 20;
 
-/// An apply that was begun.
+/// A running or finished apply.
 #[derive(Clone)]
 struct Run {
     digest: Digest,
     began: Instant,
-    /// What it says.
+    /// The log file.
     file: PathBuf,
-    /// How it ended, if it did: the code, and after how many seconds.
+    /// The exit code and duration in seconds, once it has finished.
     end: Option<(Option<i32>, u64)>,
 }
 
-/// See the module.
+/// The latest apply that this server started for each plan.
 #[derive(Default)]
 pub(super) struct Applies(Arc<Mutex<BTreeMap<Label, Run>>>);
 
@@ -57,17 +57,17 @@ struct Apply<'a> {
     digest: String,
     run: Option<&'a Run>,
     lines: Vec<Html>,
-    /// Whether an apply can be begun.
+    /// Whether to show the apply button.
     offers: bool,
     state: &'static str,
 }
 
 fn without() -> WorkflowError {
-    WorkflowError::new(Code::Error, "this page applies nothing")
-        .hint("`countersign web --apply` starts one that does, and `countersign apply PLAN` works at a terminal")
+    WorkflowError::new(Code::Error, "applying is disabled on this server")
+        .hint("`countersign web --apply` enables it, and `countersign apply PLAN` works at a terminal")
 }
 
-/// The button, or how far the apply is.
+/// Shows the apply button or the progress of the apply.
 pub(super) fn follow(server: &Arc<Server>, plan: &Label) -> Result<Reply, WorkflowError> {
     let applies = server.applies.as_ref().ok_or_else(without)?;
     let run = applies.of(plan);
@@ -76,7 +76,7 @@ pub(super) fn follow(server: &Arc<Server>, plan: &Label) -> Result<Reply, Workfl
     let digest = known.status.digest.map(|digest| digest.to_string()).unwrap_or_default();
     let said = run.as_ref().map(|run| files::read_path(&run.file, MOST).unwrap_or_default());
     let said = String::from_utf8_lossy(&said.unwrap_or_default()).into_owned();
-    // An earlier plan of this name was applied, and this is another one.
+    // Ignore a successful apply of an earlier plan with the same name.
     let is_past = |run: &Run| run.word() == "applied" && run.digest.to_string() != digest;
     let run = run.filter(|run| !is_past(run));
     let is_at_work = run.as_ref().is_some_and(|run| run.end.is_none());
@@ -98,7 +98,7 @@ pub(super) fn follow(server: &Arc<Server>, plan: &Label) -> Result<Reply, Workfl
     })
 }
 
-/// Another text once the apply has said more.
+/// A version string that changes when the apply writes output or exits.
 pub(super) fn version(server: &Server, plan: &str) -> String {
     let run = plan.parse().ok().and_then(|plan| server.applies.as_ref()?.of(&plan));
     run.map_or_else(String::new, |run| {
@@ -107,7 +107,7 @@ pub(super) fn version(server: &Server, plan: &str) -> String {
     })
 }
 
-/// Begins an apply of the plan that the page showed.
+/// Starts applying the plan that the page showed.
 pub(super) fn begin(
     server: &Arc<Server>,
     plan: &Label,
@@ -119,7 +119,7 @@ pub(super) fn begin(
         field(fields, "digest").parse().map_err(|error| WorkflowError::of(Code::Usage, &error))?;
     let mut visitor = Visitor::reading();
     let session = &mut Session::new(&context, &mut visitor);
-    // The process is told where trust comes from, and asks no more.
+    // Check now: the child gets the trusted side explicitly and will not ask for confirmation.
     outward::confirmed(&session.trusted(true)?.config, session)?;
     let failed = |error: std::io::Error| WorkflowError::of(Code::Error, &error);
     let state = State::made(&context.state()?).map_err(|error| state_fault(Code::Error, &error))?;
@@ -155,14 +155,14 @@ pub(super) fn begin(
 }
 
 impl Run {
-    /// How it ended, for people; empty while it is at work.
+    /// Describes the outcome; empty while the apply is running.
     fn word(&self) -> &'static str {
         match self.end {
             None => "",
             Some((Some(0), _)) => "applied",
             Some((Some(10..=18), _)) => "refused, and nothing was changed",
-            Some((Some(_), _)) => "did not end well",
-            Some((None, _)) => "was ended from outside",
+            Some((Some(_), _)) => "failed",
+            Some((None, _)) => "was killed by a signal",
         }
     }
 

@@ -1,5 +1,5 @@
-//! What is known of the plans: it is found out again where something has changed, so that a page of a large plan
-//! comes at once. Nothing is decided by it: whoever signs or applies has everything checked anew.
+//! Caches plan status until files change, so that pages of large plans load quickly. The cache is
+//! only for display: signing and applying check everything again.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -19,46 +19,46 @@ use crate::workflow::status::every_plan;
 use crate::workflow::view::{rule_texts, shown};
 use crate::workflow::{self, Context, PlanStatus, Session, WorkflowError, keys};
 
-/// How long what was found out is believed without a look at the ledger, the clock and the keys.
+/// How long a status is used before rechecking the ledger, the clock and the keys.
 const FRESH: Duration = Duration::from_secs(30);
-/// How often the files are looked at.
+/// Minimum time between checks for changed files.
 const LOOK: Duration = Duration::from_millis(900);
 
-/// A plan as it was found.
+/// The cached status and pages of one plan.
 pub(super) struct Known {
     pub(super) status: PlanStatus,
-    /// Of the files of its folder, and of all others.
+    /// Fingerprints of the plan's folder and of the project files outside `plans/`.
     mark: (u64, u64),
     made: Instant,
     /// Its changes, for pages that show some of them.
     listed: OnceLock<Listed>,
-    /// Pages of it that were made.
+    /// Rendered pages, by name.
     pages: Mutex<BTreeMap<String, Html>>,
 }
 
-/// All plans at one time.
+/// The state of all plans at one point in time.
 pub(super) struct Snapshot {
     pub(super) plans: Vec<Arc<Known>>,
     /// Folders whose plan cannot be read at all, and why.
     pub(super) unread: Vec<(String, WorkflowError)>,
     pub(super) rules: RuleTexts,
-    /// Who sits here, by the key that would sign.
+    /// The current user, identified by their signing key.
     pub(super) person: Option<Label>,
-    /// Another number once a page would say something else.
+    /// Changes whenever the content of a page would change.
     pub(super) version: String,
     looked: Instant,
 }
 
-/// See the module.
+/// Holds the latest [`Snapshot`].
 #[derive(Default)]
 pub(super) struct Board {
     kept: Mutex<Option<Arc<Snapshot>>>,
-    /// Whether everything is being found out anew.
+    /// Whether a background refresh is running.
     renews: AtomicBool,
 }
 
 impl Known {
-    /// A page of this plan, made once.
+    /// Returns the cached page, rendering it on first use.
     pub(super) fn page(&self, name: &str, make: impl FnOnce() -> Html) -> Html {
         if let Some(page) = self.pages.lock().unwrap_or_else(PoisonError::into_inner).get(name) {
             return page.clone();
@@ -69,7 +69,7 @@ impl Known {
         page
     }
 
-    /// Its changes; `None` if it is no plan.
+    /// The plan's changes; `None` if the plan is invalid.
     pub(super) fn listed(&self) -> Option<(&Listed, &Effect)> {
         let examined = self.status.examined.as_deref()?;
         let listed = || shown(examined, None, Listed::of);
@@ -94,14 +94,14 @@ impl Snapshot {
 }
 
 impl Board {
-    /// The plans as they are now. What only a ledger, the clock or the keys could have changed is looked at
-    /// meanwhile, and the next page has it.
+    /// Returns the current plans. Changes caused only by the ledger, the clock or the keys are
+    /// picked up in the background and appear on a later request.
     ///
     /// # Errors
     /// The trusted side does not load.
     pub(super) fn look(server: &Arc<Server>) -> Result<Arc<Snapshot>, WorkflowError> {
         let board = &server.board;
-        // Whoever comes meanwhile waits for the same answer.
+        // Concurrent requests wait for this result.
         let mut kept = board.kept.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(known) = kept.as_ref().filter(|known| known.looked.elapsed() < LOOK) {
             return Ok(Arc::clone(known));
@@ -116,7 +116,7 @@ impl Board {
             std::thread::spawn(move || {
                 let renewed = found(&server.context(), Some(&before), true);
                 let mut kept = server.board.kept.lock().unwrap_or_else(PoisonError::into_inner);
-                // Unless a page found out more in the meantime.
+                // Discard the result if a request has seen newer files in the meantime.
                 if let (Ok(renewed), Some(known)) = (renewed, kept.as_ref())
                     && known.marks() == renewed.marks()
                 {
@@ -128,13 +128,13 @@ impl Board {
         Ok(snapshot)
     }
 
-    /// From now on, nothing that is known counts.
+    /// Clears the cache.
     pub(super) fn forget(&self) {
         *self.kept.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
 }
 
-/// `renews`: also where no file has changed.
+/// Loads all plans, reusing unchanged ones from `before` unless `renews`.
 fn found(
     context: &Arc<Context>,
     before: Option<&Snapshot>,
@@ -159,7 +159,7 @@ fn found(
             unread.push((typed.display().to_string(), fault));
             Vec::new()
         }) {
-            // Pages are kept where nothing that they say is new.
+            // Keep rendered pages whose content is unchanged.
             let same =
                 known.filter(|known| known.mark == mark && says(&known.status) == says(&status));
             let pages = same
@@ -191,7 +191,7 @@ impl Snapshot {
     }
 }
 
-/// Everything that a page says of where a plan stands.
+/// The digest and status text of a plan, for detecting changes.
 fn says(status: &PlanStatus) -> String {
     format!("{:?}{}", status.digest, status.text(Style::default(), false))
 }

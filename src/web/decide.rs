@@ -1,5 +1,5 @@
-//! Approving and rejecting: the questions of the terminal as a form. The same workflow signs, with the same keys;
-//! a passphrase never enters the page.
+//! The approve and reject forms. They use the same questions, workflow and keys as the command
+//! line. A passphrase is never entered in the browser.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -24,12 +24,12 @@ use crate::workflow::{
     WorkflowError, keys,
 };
 
-/// Hours that an approval can hold.
+/// The validity periods that the form offers.
 const HOURS: [i64; 5] = [1, 8, 24, 72, 168];
-/// What the command line takes where nothing is said.
+/// Matches the command line's default.
 const USUAL: i64 = 8;
 
-/// What somebody wants to say.
+/// Which form to show.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Wish {
     Approve,
@@ -43,20 +43,20 @@ struct Asked<'a> {
     form: &'a str,
     plan: &'a Label,
     wish: Wish,
-    /// What they read: the start, which is typed, and the rest.
+    /// The reviewed digest, split into the prefix to type and the rest.
     digest: [String; 2],
     /// The changes in a few words.
     changes: String,
-    /// Whether the plan is another one by now.
+    /// Whether the plan has changed since it was reviewed.
     changed: bool,
     questions: Vec<Question>,
-    /// Who signs, with which key; else why nobody can.
+    /// The signer and key, or why signing is not possible.
     signer: Result<Signer, Html>,
     hours: Vec<i64>,
     /// The branch that would get the signature.
     branch: Option<String>,
     reason: &'a str,
-    /// What was wrong with the form before.
+    /// The error from the previous submission.
     fault: Html,
 }
 
@@ -66,12 +66,12 @@ struct Signer {
     place: String,
 }
 
-/// The folder of a plan, as a person types it in the project.
+/// The plan's folder, relative to the project.
 fn folder(plan: &Label) -> PathBuf {
     Path::new("plans").join(plan.as_str())
 }
 
-/// The key that the user named for this program, if they did.
+/// The key set in the environment, if any.
 fn key(context: &Context) -> Option<String> {
     context.variable("COUNTERSIGN_KEY")
 }
@@ -83,7 +83,7 @@ fn command(wish: Wish, plan: &Label) -> String {
     }
 }
 
-/// The form.
+/// Shows the form.
 pub(super) fn ask(
     server: &Arc<Server>,
     plan: &Label,
@@ -105,7 +105,7 @@ fn asked(
     let known = find(&found, plan)?;
     let examined = known.status.examined.as_ref();
     let sealed = examined.map(|examined| examined.plan());
-    let sealed = sealed.ok_or_else(|| WorkflowError::new(Code::Error, "this is no plan"))?;
+    let sealed = sealed.ok_or_else(|| WorkflowError::new(Code::Error, "this is not a valid plan"))?;
     let now = sealed.digest().to_string();
     let read = match field(fields, "digest") {
         "" => now.clone(),
@@ -215,7 +215,7 @@ pub(super) fn reject(
     }
 }
 
-/// The form once more, with what was wrong. Answers are typed again: each is a look at the plan.
+/// Shows the form again with an error. Answers must be retyped: each confirms a look at the plan.
 fn again(
     server: &Arc<Server>,
     plan: &Label,

@@ -1,5 +1,5 @@
-//! How a browser gets in: through a file that only its owner can read. It leads to an address whose token works
-//! once and becomes a cookie; the file then has the next one.
+//! Browser login through a redirect file that only its owner can read. Its token works once and is
+//! exchanged for a cookie; the file is then rewritten with a new token.
 
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
@@ -12,39 +12,39 @@ use crate::document::ids::Digest;
 use crate::files::{Folder, Mode};
 use crate::workflow::{Context, WorkflowError, state_fault};
 
-/// What a browser opens.
+/// What a browser opens to log in.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Invitation {
-    /// The file, which leads to the page.
+    /// The file that redirects to the login URL.
     pub file: PathBuf,
-    /// The same address, for a browser that does not see the file. It works once.
+    /// The single-use login URL, for a browser that cannot read the file.
     pub address: String,
 }
 
-/// See the module.
+/// The login token, session cookie and CSRF token of one server.
 pub(super) struct Door {
-    /// `http://127.0.0.1:PORT`; a socket is reached by whatever port somebody forwards to it.
+    /// `http://127.0.0.1:PORT`. For a Unix socket, the port is whichever the user forwards to it.
     origin: String,
-    /// Begins every path. Cookies do not tell ports apart: other servers of this machine would get this one if
-    /// they knew its path.
+    /// A random prefix of every path. Cookies are not isolated by port, so other local servers
+    /// could obtain the cookie if they knew its path.
     root: String,
     /// Value of the cookie.
     cookie: String,
-    /// What every form has.
+    /// Included in every form.
     form: String,
     folder: Folder,
     file: String,
     token: Mutex<String>,
 }
 
-/// 256 random bits as a text.
+/// 256 random bits, hex-encoded.
 fn secret() -> Result<String, WorkflowError> {
     let bytes = random::bytes::<32>().map_err(|error| WorkflowError::of(Code::Error, &error))?;
     Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
 }
 
 impl Door {
-    /// Writes the file.
+    /// Generates the tokens and writes the redirect file.
     ///
     /// # Errors
     /// The state folder cannot be used.
@@ -70,12 +70,12 @@ impl Door {
         Ok(door)
     }
 
-    /// What begins the path of every page.
+    /// The path prefix of every page.
     pub(super) fn root(&self) -> &str {
         &self.root
     }
 
-    /// What every form must send.
+    /// The token that every form must submit.
     pub(super) fn form(&self) -> &str {
         &self.form
     }
@@ -85,13 +85,13 @@ impl Door {
         Digest::of(self.cookie.as_bytes())
     }
 
-    /// The header that gives the cookie to a browser. Without `Secure`, which some browsers refuse on loopback.
+    /// The `Set-Cookie` value. Omits `Secure`, which some browsers reject on loopback.
     pub(super) fn set_cookie(&self) -> String {
         let Self { cookie, root, .. } = self;
         format!("{}={cookie}; Path={root}/; HttpOnly; SameSite=Strict", super::guard::COOKIE_NAME)
     }
 
-    /// What a browser opens next.
+    /// The current login link.
     pub(super) fn invitation(&self) -> Invitation {
         let token = self.token.lock().unwrap_or_else(PoisonError::into_inner);
         Invitation { file: self.folder.path().join(&self.file), address: self.address(&token) }
@@ -112,13 +112,13 @@ impl Door {
         written.map_err(|error| WorkflowError::of(Code::Error, &error))
     }
 
-    /// Whether this is the token. It is used up by that.
+    /// Returns whether `given` is the login token, and replaces the token if so.
     ///
     /// # Errors
-    /// The next one cannot be written.
+    /// The next token cannot be generated or written.
     pub(super) fn enter(&self, given: &str) -> Result<bool, WorkflowError> {
         let mut token = self.token.lock().unwrap_or_else(PoisonError::into_inner);
-        // The digests are compared, so the time that it takes says nothing about the token.
+        // Compare digests, so that timing reveals nothing about the token.
         if Digest::of(given.as_bytes()) != Digest::of(token.as_bytes()) {
             return Ok(false);
         }
@@ -127,9 +127,9 @@ impl Door {
         Ok(true)
     }
 
-    /// Takes the file away.
+    /// Removes the redirect file.
     pub(super) fn close(&self) {
-        // It leads to nobody any more, whether it is there or not.
+        // A leftover file is harmless once the server has stopped.
         let _left = self.folder.remove(&self.file);
     }
 }

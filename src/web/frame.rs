@@ -1,4 +1,4 @@
-//! What stands around every page: its headers, the way to the other pages, and how an error looks.
+//! The layout shared by all pages: security headers, navigation and error display.
 
 use askama::Template;
 use axum::http::header::{self, HeaderName, HeaderValue};
@@ -9,11 +9,11 @@ use super::Server;
 use crate::review::html::Html;
 use crate::workflow::WorkflowError;
 
-/// No script, style or picture but this server's own, no frame, and forms go nowhere else.
+/// Allows only same-origin scripts, styles, images and form targets, and forbids framing.
 const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src 'self'; \
      form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
-/// The headers of every answer.
+/// The security headers of every response.
 pub(super) fn headers() -> HeaderMap {
     const CROSS_ORIGIN_OPENER: HeaderName = HeaderName::from_static("cross-origin-opener-policy");
     const CROSS_ORIGIN_RESOURCE: HeaderName =
@@ -22,7 +22,7 @@ pub(super) fn headers() -> HeaderMap {
         (header::CONTENT_SECURITY_POLICY, POLICY),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (header::X_FRAME_OPTIONS, "DENY"),
-        // With `no-referrer`, browsers would not say where a form comes from.
+        // With `no-referrer`, browsers would hide the origin of form submissions.
         (header::REFERRER_POLICY, "same-origin"),
         (header::CACHE_CONTROL, "no-store"),
         (CROSS_ORIGIN_OPENER, "same-origin"),
@@ -33,7 +33,7 @@ pub(super) fn headers() -> HeaderMap {
     .collect()
 }
 
-/// Which of the main pages one belongs to.
+/// The navigation tab that a page belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Tab {
     Plans,
@@ -46,9 +46,9 @@ pub(super) struct Reply {
     pub(super) title: String,
     pub(super) tab: Tab,
     pub(super) body: Html,
-    /// What `version` says as long as the page is not out of date; `None`: it is never renewed.
+    /// The page refreshes when the polled version differs from this; `None` disables polling.
     pub(super) version: Option<String>,
-    /// What `version` is asked about, and how often, in milliseconds.
+    /// The URL to poll, and the interval in milliseconds.
     pub(super) watch: (String, u32),
 }
 
@@ -58,7 +58,7 @@ impl Reply {
         Self { status: StatusCode::OK, title: title.into(), tab, body, version: None, watch }
     }
 
-    /// A page that follows what happens.
+    /// Makes the page refresh when `version` changes.
     #[must_use]
     pub(super) fn live(self, version: String) -> Self {
         Self { version: Some(version), ..self }
@@ -76,22 +76,22 @@ struct Frame<'f> {
 #[template(path = "web/fault.html")]
 struct Fault<'f> {
     fault: &'f WorkflowError,
-    /// What can be typed instead.
+    /// A command to run instead.
     command: &'f str,
 }
 
-/// What went wrong, why, and what to do next, as the command line says it.
+/// Renders an error with its causes and hints, as on the command line.
 pub(super) fn fault(fault: &WorkflowError, command: &str) -> Html {
     Html::of(&Fault { fault, command })
 }
 
-/// The page of an error.
+/// Builds an error page.
 pub(super) fn failed(error: &WorkflowError) -> Reply {
     let reply = Reply::new("Error", Tab::Plans, fault(error, ""));
     Reply { status: StatusCode::UNPROCESSABLE_ENTITY, ..reply }
 }
 
-/// The answer with a page in it.
+/// Wraps a page in the shared layout.
 pub(super) fn framed(server: &Server, reply: &Reply) -> Response {
     let page = Html::of(&Frame { root: server.door.root(), reply }).into_string();
     let kind = (header::CONTENT_TYPE, "text/html; charset=utf-8");

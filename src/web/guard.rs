@@ -1,5 +1,4 @@
-//! Who is answered: the browser that was let in, for a page of this server, that it was asked for by that very
-//! page. Every request is checked, before anything else is done with it.
+//! Checks the host, origin and session cookie of every request before it is handled.
 
 use axum::http::header::{COOKIE, HOST, HeaderMap, HeaderName, ORIGIN};
 use axum::http::{Method, StatusCode};
@@ -13,14 +12,14 @@ pub(super) const COOKIE_NAME: &str = "countersign";
 
 const SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
-/// Why a request is not answered.
+/// Why a request is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Refusal {
-    /// It is for another name, which somebody lets lead to this machine.
+    /// The `Host` header is not this server, as in DNS rebinding.
     Host,
-    /// Another page made the browser send it.
+    /// The request was triggered by another origin.
     Foreign,
-    /// It comes from a browser that was not let in.
+    /// The browser has not logged in.
     Stranger,
 }
 
@@ -35,17 +34,17 @@ impl Refusal {
     pub(super) fn text(self) -> &'static str {
         match self {
             Self::Host => "This server answers only to 127.0.0.1 and localhost.",
-            Self::Foreign => "Another page asked for this. Open it from the page of Countersign.",
+            Self::Foreign => "Cross-origin request refused. Open this from the Countersign page.",
             Self::Stranger => {
-                "This browser was not let in, or the server was started again since. `countersign web` opens the page."
+                "This browser is not logged in, or the server has restarted. `countersign web` opens the page."
             }
         }
     }
 }
 
-/// See the module.
+/// The port, cookie and path prefix that requests must match.
 pub(super) struct Guard {
-    /// `None`: any port, for a socket that somebody forwards.
+    /// `None` accepts any port, for a forwarded Unix socket.
     port: Option<u16>,
     cookie: Digest,
     root: String,
@@ -56,10 +55,10 @@ impl Guard {
         Self { port: listener.port(), cookie: door.cookie(), root: format!("{}/", door.root()) }
     }
 
-    /// Checks the head of a request.
+    /// Checks a request's method, path and headers.
     ///
     /// # Errors
-    /// The first thing that is wrong.
+    /// The first check that fails.
     pub(super) fn check(
         &self,
         method: &Method,
@@ -67,11 +66,11 @@ impl Guard {
         headers: &HeaderMap,
     ) -> Result<(), Refusal> {
         let host = only(headers, &HOST).filter(|host| self.is_own(host)).ok_or(Refusal::Host)?;
-        // The file that lets a browser in is of no site; its token is the proof.
+        // The redirect file has no origin; its token authenticates the request.
         if path.starts_with("/enter/") && method == Method::GET {
             return Ok(());
         }
-        // What a browser says of where a request comes from. Older ones do not say it.
+        // Older browsers do not send `Sec-Fetch-Site`.
         if headers.contains_key(&SITE)
             && !only(headers, &SITE).is_some_and(|site| site == "same-origin" || site == "none")
         {
@@ -90,7 +89,7 @@ impl Guard {
     }
 
     fn is_own(&self, host: &str) -> bool {
-        // Browsers leave the port of HTTP out.
+        // Browsers omit the default HTTP port.
         let (name, port) = host.rsplit_once(':').unwrap_or((host, "80"));
         let port = port.parse::<u16>().ok();
         matches!(name, "127.0.0.1" | "localhost")
@@ -107,7 +106,7 @@ impl Guard {
     }
 }
 
-/// The value of a header that stands there once.
+/// The value of a header that occurs exactly once.
 fn only<'h>(headers: &'h HeaderMap, name: &HeaderName) -> Option<&'h str> {
     let mut values = headers.get_all(name).iter();
     let value = values.next()?.to_str().ok()?;

@@ -1,4 +1,4 @@
-//! What was applied: the receipts of every ledger, the newest first.
+//! The history page: receipts from every ledger, newest first.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::review::log::Entry;
 use crate::workflow::log::every_log;
 use crate::workflow::{Session, WorkflowError};
 
-/// Receipts of a page.
+/// Maximum number of receipts on the page.
 const MOST: usize = 200;
 
 #[derive(Template)]
@@ -33,7 +33,7 @@ struct History<'h> {
     faults: Vec<Html>,
 }
 
-/// The receipts that are asked for.
+/// Lists the receipts that match the filters.
 pub(super) fn page(server: &Arc<Server>, fields: &Fields) -> Result<Reply, WorkflowError> {
     let context = server.context();
     let found = Board::look(server)?;

@@ -1,5 +1,5 @@
-//! The local web page: it shows plans, signs decisions with the user's own key and, where it was started so,
-//! applies. It listens on this machine alone, and answers only the browser that was let in.
+//! The local web interface. It shows plans, signs decisions with the user's key and, if enabled,
+//! applies plans. It listens only locally and serves only browsers that have logged in.
 
 mod address;
 mod apply;
@@ -31,9 +31,9 @@ use crate::workflow::{Context, WorkflowError};
 pub use address::Place;
 pub use door::Invitation;
 
-/// Pages that are made at once; more wait.
+/// Further requests wait.
 const AT_ONCE: usize = 4;
-/// How often the server looks whether it is asked to stop.
+/// How often the server checks for an interrupt.
 const LOOK: Duration = Duration::from_millis(200);
 
 /// How the page is served.
@@ -41,33 +41,33 @@ const LOOK: Duration = Duration::from_millis(200);
 pub struct Settings {
     /// Where it listens.
     pub place: Place,
-    /// Whether it applies what people approved.
+    /// Whether approved plans can be applied from the browser.
     pub applies: bool,
 }
 
-/// What every request works with.
+/// State shared by all requests.
 struct Server {
     context: Arc<Context>,
     guard: Guard,
     door: Door,
     board: Board,
     upstream: Upstream,
-    /// Those it began; `None` where it may begin none.
+    /// The applies it started; `None` if applying is disabled.
     applies: Option<Applies>,
     turns: Semaphore,
 }
 
 impl Server {
-    /// A context in which nothing is known yet: each request asks anew.
+    /// A fresh context, so that nothing is cached between requests.
     fn context(&self) -> Arc<Context> {
         Arc::new(self.context.renewed())
     }
 }
 
-/// Serves until somebody asks to stop. `tell` is called once a browser can connect.
+/// Serves until interrupted. `tell` is called once a browser can connect.
 ///
 /// # Errors
-/// There is no project, the place is taken, or the file that lets a browser in cannot be written.
+/// There is no project, the address is in use, or the login file cannot be written.
 pub fn serve(
     context: &Context,
     settings: &Settings,
@@ -90,18 +90,18 @@ pub fn serve(
         turns: Semaphore::new(AT_ONCE),
         context: Arc::clone(&context),
     });
-    // The first page finds the plans read.
+    // Warm the cache for the first request.
     let first = Arc::clone(&server);
     std::thread::spawn(move || Board::look(&first).map(drop));
     let router = routes::router(&server);
     let served = runtime.block_on(listener.serve(router, || stopped(Arc::clone(&context))));
     server.door.close();
-    // Waits for what is being signed or pushed.
+    // Waits for any signing or pushing in progress.
     drop(runtime);
     served
 }
 
-/// Ends when somebody asks to stop.
+/// Completes when the process is interrupted.
 async fn stopped(context: Arc<Context>) {
     while !context.is_interrupted() {
         tokio::time::sleep(LOOK).await;

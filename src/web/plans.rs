@@ -28,10 +28,10 @@ struct Row<'r> {
     changes: usize,
     /// Who approved.
     given: Vec<String>,
-    /// Which places are open, and who could fill them.
+    /// The missing approvals, and who could give them.
     open: Vec<String>,
     rejected: Vec<String>,
-    /// Whether the person who sits here could approve it.
+    /// Whether the current user could approve it.
     own: bool,
     next: String,
 }
@@ -63,7 +63,7 @@ const STATES: [State; 9] = [
     State::Abandoned,
 ];
 
-/// All plans, what waits for whoever sits here first.
+/// Lists all plans, starting with those that await the current user.
 pub(super) fn list(server: &Arc<Server>, fields: &Fields) -> Result<Reply, WorkflowError> {
     let found = Board::look(server)?;
     let (text, state) = (field(fields, "text"), field(fields, "state"));
@@ -89,14 +89,14 @@ pub(super) fn list(server: &Arc<Server>, fields: &Fields) -> Result<Reply, Workf
     Ok(Reply::new("Plans", Tab::Plans, Html::of(&list)).live(version(server, &found)))
 }
 
-/// Another text once the list would say something else.
+/// A version string that changes whenever the list would change.
 pub(super) fn version(server: &Arc<Server>, found: &Snapshot) -> String {
     let news = server.upstream.news(server);
     let commit = news.map(|news| news.commit.as_str().to_owned()).unwrap_or_default();
     format!("{}{commit}", found.version)
 }
 
-/// Takes over what others pushed.
+/// Pulls upstream commits and shows the list.
 pub(super) fn update(server: &Arc<Server>, fields: &Fields) -> Result<Reply, WorkflowError> {
     server.upstream.update(server)?;
     list(server, fields)
@@ -131,7 +131,7 @@ fn row<'r>(known: &'r Known, found: &'r Snapshot) -> Row<'r> {
             true => missing
                 .iter()
                 .map(|one| match one.could.is_empty() {
-                    true => format!("{} {}: nobody is left who could", one.count, one.role),
+                    true => format!("{} {}: no eligible approver is left", one.count, one.role),
                     false => format!("{} {}: {}", one.count, one.role, names(&one.could)),
                 })
                 .collect(),
@@ -162,7 +162,7 @@ impl Row<'_> {
         id(self.state)
     }
 
-    /// Whether it stands in the way.
+    /// The CSS class for its state.
     fn tone(&self) -> &'static str {
         tone(self.state)
     }
@@ -198,7 +198,7 @@ fn tone(state: State) -> &'static str {
     }
 }
 
-/// What can be done about a plan, and what is known of it besides.
+/// The buttons and status notes on a plan's page.
 #[derive(Template)]
 #[template(path = "web/actions.html")]
 struct Actions<'a> {
@@ -214,7 +214,7 @@ struct Actions<'a> {
     applies: bool,
 }
 
-/// A plan that was looked for by its name.
+/// Looks up a plan by name.
 pub(super) fn find(found: &Snapshot, plan: &Label) -> Result<Arc<Known>, WorkflowError> {
     if let Some((_, fault)) =
         found.unread.iter().find(|(typed, _)| typed.ends_with(&format!("/{plan}")))
@@ -223,11 +223,11 @@ pub(super) fn find(found: &Snapshot, plan: &Label) -> Result<Arc<Known>, Workflo
     }
     found.plan(plan).cloned().ok_or_else(|| {
         WorkflowError::new(Code::Error, format!("there is no plan {plan}"))
-            .hint("the list has those of the branch that is checked out")
+            .hint("only plans on the checked-out branch are listed")
     })
 }
 
-/// Everything about one plan.
+/// The page of one plan.
 pub(super) fn one(
     server: &Arc<Server>,
     plan: &Label,
@@ -248,9 +248,9 @@ pub(super) fn one(
             let causes = fault.causes().iter().chain(fault.hints());
             (Html::text(fault.message()), causes.map(|text| Html::text(text)).collect())
         };
-        // What the page says by itself is not said twice.
+        // The page already explains refusals in the other states.
         let says = matches!(status.state, State::Stale | State::Broken);
-        // Only whoever rejected it can take that back, by an approval.
+        // Only the person who rejected it can withdraw the rejection, by approving.
         let is_rejected = status.state == State::Refused
             && examined.verdict().is_some_and(|verdict| verdict.passes());
         let actions = Html::of(&Actions {
@@ -269,7 +269,7 @@ pub(super) fn one(
         let extras = Extras { id: "", rules: &found.rules, actions: &actions, more: Some(&more) };
         let detail = if full { Detail::Full } else { Detail::Folded };
         match status.state {
-            // Its approvals are spent, and nobody decides about it any more.
+            // Its approvals have been used, so there is nothing left to decide.
             State::Applied | State::Begun | State::RolledBack | State::Abandoned => {
                 html::article(&Page::of(examined.plan(), None), detail, &extras)
             }
@@ -305,7 +305,7 @@ pub(super) fn change(
     Ok(Reply::new(format!("{plan} [{number}]"), Tab::Plans, page))
 }
 
-/// Some changes of a large plan: a group of them, or those with some words.
+/// Lists part of a large plan: one group of changes, or those that match a search.
 pub(super) fn changes(
     server: &Arc<Server>,
     plan: &Label,
@@ -345,7 +345,7 @@ impl Actions<'_> {
             .or_else(|| status.attempt.as_ref().map(|one| format!("begun at {}", one.started_at)))
     }
 
-    /// What comes next, where no button says it.
+    /// The next step, unless a button already offers it.
     fn next(&self) -> Html {
         match self.state {
             State::Waiting | State::Stale | State::Broken => Html::default(),

@@ -1,4 +1,4 @@
-//! Every address of the page, and what stands before all of them.
+//! The routes and the middleware that guards them.
 
 use std::sync::Arc;
 
@@ -18,27 +18,27 @@ use crate::document::ids::Label;
 use crate::review::html::{Html, SCRIPT, STYLE};
 use crate::workflow::WorkflowError;
 
-/// Bytes of a form.
+/// Maximum size of a request body.
 const MOST: usize = 64 << 10;
 
 const ICON: &str = r##"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16"><rect width="16" height="16" rx="3" fill="#0a53be"/><path d="M4 8.5l3 3 5.5-7" fill="none" stroke="#fff" stroke-width="2"/></svg>"##;
 
-/// Names and values of a form or of an address.
+/// The fields of a form or query string.
 pub(super) type Fields = Vec<(String, String)>;
 
 type Shared = State<Arc<Server>>;
 
-/// The first value of a name; empty without one.
+/// The first value of a field, or an empty string.
 pub(super) fn field<'f>(fields: &'f Fields, name: &str) -> &'f str {
     fields.iter().find(|(known, _)| known == name).map_or("", |(_, value)| value)
 }
 
-/// All pages.
+/// Builds the router.
 pub(super) fn router(server: &Arc<Server>) -> Router {
     let text = |kind: &'static str, text: &'static str| {
         get(move || async move { ([(header::CONTENT_TYPE, kind)], text) })
     };
-    // Whole paths: the cookie is only for those below the first part.
+    // Use full paths: the cookie is sent only below the root prefix.
     let at = |path: &str| format!("{}{path}", server.door.root());
     let of_plan = |path: &str| at(&format!("/plans/{{plan}}{path}"));
     Router::new()
@@ -62,7 +62,7 @@ pub(super) fn router(server: &Arc<Server>) -> Router {
         .with_state(Arc::clone(server))
 }
 
-/// Refuses what the guard refuses, before anything is read or done.
+/// Runs the guard before the body is read, and adds the security headers to every response.
 async fn guarded(State(server): Shared, request: Request, next: Next) -> Response {
     let checked = server.guard.check(request.method(), request.uri().path(), request.headers());
     let mut answer = match checked {
@@ -79,8 +79,8 @@ struct Entered<'e> {
     root: &'e str,
 }
 
-/// Lets a browser in. The next page is asked for by this one: with a redirect, the browser would still say that a
-/// file asks, and keep the cookie to itself.
+/// Logs a browser in. Returns a page that navigates onward: after an HTTP redirect, the browser
+/// would still treat the file as the initiator and withhold the `SameSite` cookie.
 async fn enter(State(server): Shared, Path(token): Path<String>) -> Response {
     match server.door.enter(&token) {
         Ok(true) => {
@@ -89,14 +89,14 @@ async fn enter(State(server): Shared, Path(token): Path<String>) -> Response {
             ([kind, (header::SET_COOKIE, server.door.set_cookie())], page).into_response()
         }
         Ok(false) => {
-            let text = "This address was used already: each works once. Open the file again that `countersign web` names.\n";
+            let text = "This address was used already: each works once. Reopen the file that `countersign web` printed.\n";
             (StatusCode::FORBIDDEN, text).into_response()
         }
         Err(fault) => (StatusCode::INTERNAL_SERVER_ERROR, fault.lines(None)).into_response(),
     }
 }
 
-/// Makes a page on a thread of its own, so that others are answered meanwhile.
+/// Renders a page on a blocking thread, so that other requests are not held up.
 async fn page(
     server: Arc<Server>,
     make: impl FnOnce(&Arc<Server>) -> Result<Reply, WorkflowError> + Send + 'static,
@@ -111,20 +111,20 @@ async fn page(
 }
 
 fn broken() -> WorkflowError {
-    WorkflowError::new(Code::Error, "the page was broken off by a fault of this program")
+    WorkflowError::new(Code::Error, "the page failed with an internal error")
 }
 
 async fn work<T: Send + 'static>(
     server: &Arc<Server>,
     make: impl FnOnce(&Arc<Server>) -> T + Send + 'static,
 ) -> Option<T> {
-    // Never closed.
+    // The semaphore is never closed.
     let _turn = server.turns.acquire().await.ok()?;
     let of = Arc::clone(server);
     tokio::task::spawn_blocking(move || make(&of)).await.ok()
 }
 
-/// A form of this server's own page.
+/// Checks the CSRF token, then handles the form.
 async fn sent(
     server: Arc<Server>,
     fields: Fields,
@@ -133,7 +133,7 @@ async fn sent(
     use crate::document::ids::Digest;
 
     if Digest::of(field(&fields, "form").as_bytes()) != Digest::of(server.door.form().as_bytes()) {
-        let text = "This form is not of a page of this server. Open the page again.\n";
+        let text = "This form did not come from this server. Open the page again.\n";
         return (StatusCode::FORBIDDEN, text).into_response();
     }
     page(server, move |server| make(server, &fields)).await
@@ -146,7 +146,7 @@ async fn list(State(server): Shared, Query(fields): Query<Fields>) -> Response {
 async fn update(State(server): Shared, Form(fields): Form<Fields>) -> Response {
     let root = format!("{}/", server.door.root());
     let answer = sent(server, fields, plans::update).await;
-    // The list has an address of its own, which can be loaded again.
+    // Redirect, so that reloading does not resubmit the form.
     if answer.status() == StatusCode::OK { Redirect::to(&root).into_response() } else { answer }
 }
 
@@ -154,7 +154,7 @@ async fn past(State(server): Shared, Query(fields): Query<Fields>) -> Response {
     page(server, move |server| history::page(server, &fields)).await
 }
 
-/// Another text once a page would say something else.
+/// Returns the version string that pages poll to know when to reload.
 async fn version(State(server): Shared, Query(fields): Query<Fields>) -> Response {
     let found = work(&server, move |server| match field(&fields, "apply") {
         "" => Board::look(server).map(|found| plans::version(server, &found)),

@@ -1,4 +1,4 @@
-//! Asks now and then, while somebody looks at a page, what others pushed.
+//! Polls the Git remote for new commits while a page is open.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -8,7 +8,7 @@ use super::visitor::Visitor;
 use crate::request::News;
 use crate::workflow::{Session, WorkflowError, upstream};
 
-/// How often the remote is asked.
+/// Minimum time between checks of the remote.
 const OFTEN: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
@@ -17,12 +17,12 @@ struct Known {
     asked: Option<Instant>,
 }
 
-/// What was heard last.
+/// The result of the latest check.
 #[derive(Default)]
 pub(super) struct Upstream(Mutex<Known>);
 
 impl Upstream {
-    /// What is known. Where that is old, the remote is asked meanwhile, and the next page has the answer.
+    /// Returns the cached result, and refreshes it in the background if it is old.
     pub(super) fn news(&self, server: &Arc<Server>) -> Option<News> {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if known.asked.is_none_or(|asked| asked.elapsed() > OFTEN) {
@@ -30,7 +30,7 @@ impl Upstream {
             let server = Arc::clone(server);
             std::thread::spawn(move || {
                 let mut visitor = Visitor::reading();
-                // Without a remote, or without a way to it, there is nothing to tell.
+                // A missing or unreachable remote counts as no new commits.
                 let news = upstream::news(&mut Session::new(&server.context(), &mut visitor));
                 let mut known = server.upstream.0.lock().unwrap_or_else(PoisonError::into_inner);
                 known.news = news.ok().flatten();
@@ -39,7 +39,7 @@ impl Upstream {
         known.news.clone()
     }
 
-    /// Takes them over.
+    /// Updates the checkout to the new commits.
     ///
     /// # Errors
     /// As [`upstream::update`].
@@ -49,7 +49,7 @@ impl Upstream {
         let mut visitor = Visitor::reading();
         let updated = upstream::update(&news, &mut Session::new(&server.context(), &mut visitor));
         server.board.forget();
-        // Whether there is more is asked at once.
+        // Check the remote again on the next request.
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Known::default();
         updated
     }

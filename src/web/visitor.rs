@@ -1,5 +1,4 @@
-//! Whoever sits at the browser, as the user of a workflow: the answers are those of the form that they sent, and
-//! nothing is asked while it is worked on.
+//! Adapts the person at the browser to the workflow `User` trait.
 
 use std::collections::VecDeque;
 use std::io::{Empty, Read, empty};
@@ -8,21 +7,21 @@ use std::sync::Arc;
 use crate::review::Page;
 use crate::workflow::{Event, Teller, User, WorkflowError};
 
-/// See the module.
+/// A non-interactive user whose answers come from a submitted form.
 pub(super) struct Visitor {
     answers: VecDeque<String>,
-    /// What they must hear of.
+    /// Warnings to show on the result page.
     pub(super) warnings: Vec<String>,
     input: Empty,
 }
 
 impl Visitor {
-    /// One who answers so, in the order of the questions.
+    /// A user with these answers, in question order.
     pub(super) fn answering(answers: Vec<String>) -> Self {
         Self { answers: answers.into(), warnings: Vec::new(), input: empty() }
     }
 
-    /// One who only reads.
+    /// A user who answers no questions.
     pub(super) fn reading() -> Self {
         Self::answering(Vec::new())
     }
@@ -35,7 +34,7 @@ impl User for Visitor {
         }
     }
 
-    /// Nobody types a passphrase here: no page may ever ask for one.
+    /// Always `false`: a page must never ask for a passphrase.
     fn answers(&self) -> bool {
         false
     }
@@ -45,7 +44,7 @@ impl User for Visitor {
         answer.ok_or_else(|| WorkflowError::unanswered(question, flag))
     }
 
-    /// They read it before they sent the form.
+    /// The user reviewed the plan before submitting the form.
     fn review(&mut self, _: &Page<'_>) -> bool {
         true
     }
