@@ -1,5 +1,5 @@
-//! One generated rule asks every entry once, and each answer has exactly the shape that is written
-//! down, or it is an error which names the rule.
+//! Generates one rule that evaluates every entry point, and parses its results. A result that
+//! does not have the documented shape is an error that names the rule.
 
 use std::collections::BTreeSet;
 
@@ -15,10 +15,10 @@ use crate::manifest::diagnostic::Problem;
 /// The path to evaluate.
 pub(super) const RULE: &str = "data.__countersign.result";
 
-/// The generated module: a list with one item per entry, each the list of the one value that the
-/// entry has. One evaluation, since the engine forgets everything between two of them; a list
-/// around each, so that one entry without a value cannot make the whole undefined. The last item is the cost,
-/// if `costs`.
+/// Generates a module whose result has one item per entry point, followed by the cost if `costs`.
+///
+/// Everything is evaluated at once because the engine caches nothing between evaluations. Each
+/// value is wrapped in a list, so one undefined entry point cannot make the whole result undefined.
 pub(super) fn module(catalogue: &Catalogue, costs: bool) -> String {
     let mut text = format!("package {AGGREGATOR}\n\nresult := [\n");
     for Entry { package, name, .. } in &catalogue.entries {
@@ -31,7 +31,7 @@ pub(super) fn module(catalogue: &Catalogue, costs: bool) -> String {
     text
 }
 
-/// The cost among what the rule gave.
+/// Extracts the cost from the generated rule's result.
 pub(super) fn cost(catalogue: &Catalogue, result: &Value) -> Result<Option<Cost>, Problem> {
     let lists = result.as_array().ok();
     let Some(last) = lists.and_then(|lists| lists.get(catalogue.entries.len())) else {
@@ -43,7 +43,7 @@ pub(super) fn cost(catalogue: &Catalogue, result: &Value) -> Result<Option<Cost>
     }
 }
 
-/// Reads what the rule gave. `changes` are the ids of the plan's changes.
+/// Parses the generated rule's result. `changes` are the ids of the plan's changes.
 pub(super) fn read(
     catalogue: &Catalogue,
     result: &Value,
@@ -54,7 +54,7 @@ pub(super) fn read(
     for (entry, list) in answers(catalogue, result)? {
         let set = list.first().filter(|_| list.len() == 1).and_then(|value| value.as_set().ok());
         let Some(set) = set else {
-            problems.push(wrong(entry, "", "it is no set".to_owned()));
+            problems.push(wrong(entry, "", "it is not a set".to_owned()));
             continue;
         };
         for element in set.iter() {
@@ -71,7 +71,7 @@ pub(super) fn read(
     if problems.is_empty() { Ok(judged) } else { Err(problems) }
 }
 
-/// Each entry with the values that it has: one, or none.
+/// Pairs each entry point with its value, as a list that is empty if the value is undefined.
 pub(super) fn answers<'a>(
     catalogue: &'a Catalogue,
     result: &'a Value,
@@ -86,7 +86,7 @@ pub(super) fn answers<'a>(
     Ok(answers.map(|(entry, list)| (entry, values(list).unwrap_or_default())).collect())
 }
 
-/// The approval that a rule asks for because of an object.
+/// Parses a `require_approval` result for the object of `change`.
 pub(super) fn raise(entry: &Entry, element: &Value, change: &str) -> Result<Raise, Problem> {
     match answer(entry, element, &BTreeSet::from([change]))? {
         Answer::Raise(mut raise) => {
@@ -114,7 +114,7 @@ fn answer(entry: &Entry, element: &Value, changes: &BTreeSet<&str>) -> Result<An
             for (name, value) in members.iter() {
                 let name = name.as_string().map(|name| name.to_string()).unwrap_or_default();
                 let text = value.as_string().map(|text| &**text);
-                let not_text = || wrong(entry, id, format!("its `{name}` is no text"));
+                let not_text = || wrong(entry, id, format!("its `{name}` is not a string"));
                 match (name.as_str(), entry.kind) {
                     ("msg", _) => message = text.map_err(|_| not_text())?,
                     ("id", _) => id = text.map_err(|_| not_text())?,
@@ -127,11 +127,11 @@ fn answer(entry: &Entry, element: &Value, changes: &BTreeSet<&str>) -> Result<An
                     ("count", Kind::RequireApproval) => {
                         let number = value.as_u32().ok().filter(|number| *number > 0);
                         count = number.ok_or_else(|| {
-                            wrong(entry, id, "its `count` is no whole number above 0".to_owned())
+                            wrong(entry, id, "its `count` is not a positive integer".to_owned())
                         })?;
                     }
                     (_, _) => {
-                        let message = format!("it has a member {name:?} that means nothing here");
+                        let message = format!("it has an unknown member {name:?}");
                         return Err(wrong(entry, id, message));
                     }
                 }
@@ -143,7 +143,7 @@ fn answer(entry: &Entry, element: &Value, changes: &BTreeSet<&str>) -> Result<An
         | Value::Array(_)
         | Value::Set(_)
         | Value::Undefined => {
-            return Err(wrong(entry, "", "it is neither a text nor an object".to_owned()));
+            return Err(wrong(entry, "", "it is neither a string nor an object".to_owned()));
         }
     }
     if message.trim().is_empty() {
@@ -154,11 +154,11 @@ fn answer(entry: &Entry, element: &Value, changes: &BTreeSet<&str>) -> Result<An
         return Err(wrong(
             entry,
             "",
-            format!("its id {id:?} has more than letters, digits, _ and -"),
+            format!("its id {id:?} may contain only letters, digits, _ and -"),
         ));
     }
     if !change.is_empty() && !changes.contains(change) {
-        return Err(wrong(entry, id, format!("its change {change:?} is no change of this plan")));
+        return Err(wrong(entry, id, format!("its change {change:?} is not in this plan")));
     }
     let (file, line) = place(entry, id);
     let rule =
@@ -172,7 +172,7 @@ fn answer(entry: &Entry, element: &Value, changes: &BTreeSet<&str>) -> Result<An
     }
 }
 
-/// The definition that a finding comes from: the one whose source mentions its id, else the first.
+/// Locates a finding's definition: the one whose source mentions its id, or else the first.
 fn place(entry: &Entry, id: &str) -> (String, u32) {
     let quoted = format!("\"{id}\"");
     let named = entry
@@ -186,15 +186,15 @@ fn place(entry: &Entry, id: &str) -> (String, u32) {
 pub(super) fn wrong(entry: &Entry, id: &str, what: String) -> Problem {
     let (file, line) = place(entry, id);
     let Entry { package, name, .. } = entry;
-    let message = format!("an answer of data.{package}.{name} cannot be used: {what}");
+    let message = format!("a result of data.{package}.{name} cannot be used: {what}");
     let hint = match entry.kind {
         Kind::Deny | Kind::Warn => {
-            "answer a text, or an object with `msg` and, if you like, `id` and `change`"
+            "return a string, or an object with `msg` and optionally `id` and `change`"
         }
         Kind::RequireApproval => {
-            "answer an object with `msg`, `role` and, if you like, `count`, `id` and `change`"
+            "return an object with `msg`, `role` and optionally `count`, `id` and `change`"
         }
-        Kind::Exception => "answer a list of names: `foo` for `deny_foo`, an empty text for `deny`",
+        Kind::Exception => "return a list of names: `foo` for `deny_foo`, an empty string for `deny`",
     };
     Problem::of_line(file, line, message).hint(hint)
 }

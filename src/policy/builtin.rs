@@ -1,6 +1,6 @@
-//! The built-in bundle: the files of `policies/`, embedded in the program as they were at build.
+//! The built-in bundle: the files in `policies/`, embedded at build time.
 
-/// Name of the built-in bundle in findings and digests. No bundle of a user may have it.
+/// The reserved name of the built-in bundle in findings and digests.
 pub const NAME: &str = "builtin";
 
 /// Path and text of every file, sorted by path.

@@ -1,5 +1,5 @@
-//! A bundle is every file that counts, read once: nothing in its folders is passed over in silence,
-//! and its digest covers all of it, the built-in bundle, and the engine.
+//! Loads policy files once and computes a digest that covers all of them, the built-in bundle and
+//! the engine version.
 
 use std::collections::BTreeMap;
 
@@ -16,13 +16,13 @@ use crate::files::{FileError, Folder};
 use crate::manifest::diagnostic::Problem;
 use crate::manifest::{self, Limits, text};
 
-/// Largest file of rules, in bytes: the engine's own limit.
+/// Maximum size of a Rego file; this is the engine's own limit.
 const MOST_RULES: u64 = 1 << 20;
-/// Largest file of data, in bytes.
+/// Maximum size of a data file.
 const MOST_DATA: u64 = 16 << 20;
-/// Most files of one bundle.
+/// Maximum number of files across all bundles.
 const MOST_FILES: usize = 10_000;
-/// Deepest folder of one bundle.
+/// Maximum folder depth in a bundle.
 const MOST_DEPTH: usize = 16;
 
 /// Why the policies could not be loaded.
@@ -33,10 +33,10 @@ pub enum BundleError {
     File {
         /// The bundle.
         bundle: String,
-        /// Why.
+        /// The underlying error.
         source: FileError,
     },
-    /// A file that would be neither rules nor data.
+    /// A file is neither rules nor data.
     #[error("{file} is neither .rego nor .json nor .yaml, so nothing would read it")]
     Stray {
         /// `bundle/path`.
@@ -62,40 +62,40 @@ pub enum BundleError {
         /// The bundle.
         bundle: String,
     },
-    /// Files that can be read and do not hold what they should.
+    /// Files have invalid content.
     #[error("{}", super::evaluate::listed(.0))]
     Content(Vec<Problem>),
-    /// The digest could not be taken.
+    /// The digest could not be computed.
     #[error("the policies have no digest")]
     Digest(#[from] CanonicalError),
 }
 
-/// What a file is to the engine.
+/// How the engine uses a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
     /// Rules.
     Rules,
-    /// Tests, `*_test.rego`: never loaded when a plan is judged.
+    /// Tests (`*_test.rego`), never loaded when a plan is evaluated.
     Tests,
     /// A data document.
     Data,
 }
 
-/// A folder with the files of a bundle, and what they are for.
+/// A bundle's folder and settings.
 #[derive(Debug)]
 pub struct BundleFolder {
-    /// The name that the bundle is known by.
+    /// Name of the bundle.
     pub name: String,
     /// The folder.
     pub folder: Folder,
-    /// What its rules judge.
+    /// What its rules receive as `input`.
     pub input: PolicyInput,
-    /// Packages whose rules are asked, `*` standing for anything; empty for all.
+    /// Packages to evaluate, with `*` as a wildcard; empty for all.
     pub namespaces: Vec<String>,
 }
 
 impl BundleFolder {
-    /// A bundle whose rules judge plans.
+    /// A bundle whose rules take the plan as `input`.
     pub fn of_plans(name: impl Into<String>, folder: Folder) -> Self {
         Self { name: name.into(), folder, input: PolicyInput::Plan, namespaces: Vec::new() }
     }
@@ -106,11 +106,11 @@ impl BundleFolder {
 pub struct BundleFile {
     /// Name of the bundle.
     pub bundle: String,
-    /// What its rules judge.
+    /// What its rules receive as `input`.
     pub input: PolicyInput,
-    /// Path beneath it, `/`-separated.
+    /// Path within the bundle, `/`-separated.
     pub path: String,
-    /// What it is.
+    /// Rules, tests or data.
     pub role: Role,
     /// Its text.
     pub text: String,
@@ -123,14 +123,14 @@ impl BundleFile {
     }
 }
 
-/// All that judges a plan, besides the engine.
+/// All rules and data that a plan is evaluated against.
 #[derive(Clone, Debug)]
 pub struct Bundle {
     /// Sorted by bundle and path.
     files: Vec<BundleFile>,
-    /// In the same order: those of rules for plans, and those of rules for objects.
+    /// Data files in the same order, per input: plan, object, Terraform plan.
     data: [Vec<DataFile>; 3],
-    /// Patterns of each bundle that has some.
+    /// Package patterns, by bundle.
     namespaces: BTreeMap<String, Vec<String>>,
     digest: Digest,
 }
@@ -177,8 +177,8 @@ impl Bundle {
     }
 
     /// SHA-256 over the JCS of `[[bundle, path, sha256], …]`, sorted: every file, the built-in
-    /// bundle's digest or its absence, the engine's name and version, and for each bundle that judges
-    /// objects the packages it asks.
+    /// bundle's digest or its absence, the engine's name and version, and the package patterns of
+    /// each bundle whose input is not the plan.
     pub fn digest(&self) -> Digest {
         self.digest
     }
@@ -197,13 +197,13 @@ impl Bundle {
         }
     }
 
-    /// Patterns of the packages that are asked in a bundle; empty for all.
+    /// Patterns of the packages to evaluate in a bundle; empty for all.
     pub(super) fn namespaces(&self, bundle: &str) -> &[String] {
         self.namespaces.get(bundle).map_or(&[], Vec::as_slice)
     }
 }
 
-/// Stands where a bundle's name would in the row of the engine.
+/// Placeholder bundle name for the engine's row in the digest.
 const ENGINE: &str = "engine";
 
 fn builtin_files() -> impl Iterator<Item = BundleFile> {
@@ -247,7 +247,7 @@ fn read(
             continue;
         }
         let Some(role) = role(&path) else {
-            // A folder of conftest has its documentation and its samples beside the rules.
+            // Conftest folders keep documentation and samples next to the rules.
             if of.input != PolicyInput::Plan {
                 continue;
             }
@@ -260,7 +260,7 @@ fn read(
             Role::Rules | Role::Tests => MOST_RULES,
             Role::Data => MOST_DATA,
         };
-        // A checkout may have other line ends than the repository: the digest is the same.
+        // Normalize line endings, so that the digest is the same in every checkout.
         let bytes = with_lf(folder.read(&entry.name, most).map_err(failed)?);
         let text = text::decode(&bytes).map_err(|problem| {
             let file = format!("{bundle}/{path}");
@@ -325,8 +325,8 @@ fn data_files(files: &[BundleFile], input: PolicyInput) -> Result<Vec<DataFile>,
     if problems.is_empty() { Ok(found) } else { Err(problems) }
 }
 
-/// The data of a file. A folder of conftest may hold samples for its rules too, which are none:
-/// manifests, and several documents in one file.
+/// Parses a data file. Returns `None` for sample inputs in a conftest folder, such as manifests
+/// and multi-document files.
 fn parse(file: &BundleFile) -> Result<Option<Value>, Problem> {
     let may_be_sample = file.input != PolicyInput::Plan;
     let wrong = |line, message: String| Problem::of_line(file.name(), line, message);
@@ -366,7 +366,7 @@ fn parse(file: &BundleFile) -> Result<Option<Value>, Problem> {
     if may_be_sample && (is_manifest || !value.is_object()) {
         return Ok(None);
     }
-    // The rules compare numbers: one that another reader would round is refused, as in a plan.
+    // Rules compare numbers, so reject any that another parser would round, as plans do.
     canonical::to_jcs(&value).map_err(|error| wrong(0, error.to_string()))?;
     if !value.is_object() {
         return Err(wrong(0, "data must be an object of values by name".to_owned()));

@@ -1,4 +1,4 @@
-//! What a plan costs a month, as the built-in rules compute it from its bytes and the prices of the settings.
+//! A plan's monthly cost, computed by the built-in rules from the plan and the configured prices.
 
 use std::collections::BTreeSet;
 
@@ -14,36 +14,36 @@ pub(super) const FILE: &str = "builtin/cost.rego";
 /// The rule in it.
 pub(super) const RULE: &str = "data.countersign.cost.report";
 
-/// The cost before and after a plan. Money is in hundredths of the currency, and each pair has the least and
-/// the most: they differ where an autoscaler decides.
+/// The cost before and after a plan, in hundredths of the currency. Each pair is a minimum and a
+/// maximum, which differ for autoscaled workloads.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Cost {
-    /// Currency of the prices; empty if the settings name none.
+    /// Currency of the prices; empty if not configured.
     pub currency: String,
-    /// The day of the prices; empty if the settings name none.
+    /// Date of the prices; empty if not configured.
     pub as_of: String,
-    /// Of everything that the plan changes and that has a price, as it is.
+    /// Current cost of all priced resources that the plan changes.
     pub before: [i64; 2],
-    /// The same as it will be.
+    /// Their cost after the apply.
     pub after: [i64; 2],
-    /// The changes that hold something.
+    /// One line per change that uses resources.
     pub lines: Vec<CostLine>,
-    /// What is held in all, with a price or without.
+    /// Total resource usage, priced or not.
     pub units: Vec<Quantity>,
-    /// What a plan does not say the size of.
+    /// Kinds whose usage cannot be determined from the plan.
     pub uncounted: BTreeSet<Uncounted>,
 }
 
-/// The cost of what one change is about.
+/// The cost of one changed object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct CostLine {
     /// Id of the change.
     pub change: String,
-    /// As it is.
+    /// The current cost.
     pub before: [i64; 2],
-    /// As it will be.
+    /// The cost after the apply.
     pub after: [i64; 2],
 }
 
@@ -51,7 +51,7 @@ pub struct CostLine {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Quantity {
-    /// `cpu_core`, `memory_gib`, `storage_gib`, `load_balancer`, or a type of resources.
+    /// `cpu_core`, `memory_gib`, `storage_gib`, `load_balancer`, or a resource type.
     pub unit: String,
     /// Its size or class; empty if it has none.
     pub size: String,
@@ -63,19 +63,19 @@ pub struct Quantity {
     pub priced: bool,
 }
 
-/// A kind of object that costs something which the plan does not say.
+/// A kind of object whose cost cannot be determined from the plan.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Uncounted {
     /// The kind.
     pub kind: String,
-    /// Why.
+    /// Why the cost is unknown.
     pub because: String,
 }
 
-/// Reads what the rule gave.
+/// Parses the result of the cost rule.
 pub(super) fn read(value: &Value) -> Result<Cost, Problem> {
     let text = value.to_json_str().map_err(engine::problem)?;
     serde_json::from_str(&text)
-        .map_err(|error| Problem::of_line(FILE, 1, format!("{RULE} has another form: {error}")))
+        .map_err(|error| Problem::of_line(FILE, 1, format!("{RULE} has an unexpected format: {error}")))
 }

@@ -1,5 +1,5 @@
-//! Data documents: each file stands beneath its folder, no two of them disagree, and a setting of
-//! the built-in bundle is overridden by name and type or not at all.
+//! Merges data files. Each is nested under its folder path, no two may set the same value, and an
+//! override of a built-in setting must match its name and type.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -9,7 +9,7 @@ use crate::manifest::diagnostic::Problem;
 /// Root of the settings: `data.settings`.
 pub(super) const SETTINGS: &str = "settings";
 
-/// One data file, its content already beneath the folder that holds it.
+/// One data file, with its content already nested under its folder path.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(super) struct DataFile {
@@ -27,7 +27,7 @@ pub(super) fn rooted(path: &str, value: Value) -> Value {
     folders.fold(value, |inner, folder| Value::Object(Map::from_iter([(folder.to_owned(), inner)])))
 }
 
-/// The one document that all files make.
+/// Merges all files into one data document.
 pub(super) fn merge(files: &[DataFile]) -> Result<Value, Vec<Problem>> {
     let mut whole = Map::new();
     let mut problems = Vec::new();
@@ -91,7 +91,7 @@ fn override_settings(
     }
 }
 
-/// What a setting must be, if `value` is not that: the type of its default.
+/// Describes the expected type if `value` does not match the type of `default`.
 fn wanted(default: &Value, value: &Value) -> Option<&'static str> {
     let texts = |list: &[Value]| list.iter().all(Value::is_string);
     let (right, name) = match default {
@@ -99,14 +99,14 @@ fn wanted(default: &Value, value: &Value) -> Option<&'static str> {
         Value::Bool(_) => (value.is_boolean(), "true or false"),
         // Thresholds are counts: a fraction or a negative number is a mistake.
         Value::Number(_) => (value.is_u64(), "a whole number, 0 or more"),
-        Value::String(_) => (value.is_string(), "a text"),
-        Value::Array(_) => (value.as_array().is_some_and(|list| texts(list)), "a list of texts"),
+        Value::String(_) => (value.is_string(), "a string"),
+        Value::Array(_) => (value.as_array().is_some_and(|list| texts(list)), "a list of strings"),
         Value::Object(_) => (value.is_object(), "an object"),
     };
     (!right).then_some(name)
 }
 
-/// Deep merge; a place with two values is a problem even if they are equal.
+/// Merges recursively. Setting a path twice is an error, even to the same value.
 fn join(
     into: &mut Map<String, Value>,
     members: Map<String, Value>,
@@ -123,7 +123,7 @@ fn join(
             (Some(Value::Object(old)), Value::Object(new)) => join(old, new, file, at, problems),
             (Some(_), _) => {
                 let message = format!("data.{} is set by another file too", at.join("."));
-                let hint = "give each piece of data one place";
+                let hint = "set each value in only one file";
                 problems.push(Problem::of_line(&file.file, 0, message).hint(hint));
             }
         }
@@ -131,7 +131,7 @@ fn join(
     }
 }
 
-/// The name that is most like `name`, if one is near enough to be meant.
+/// The closest known name, if `name` is a plausible typo of it.
 pub(super) fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     known
         .map(|known| (strsim::damerau_levenshtein(name, known), known))

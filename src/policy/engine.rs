@@ -1,5 +1,5 @@
-//! The engine, set up one way only: strict, deterministic, bounded. Nothing outside the room
-//! `policy` sees it.
+//! Configures the Rego engine to be strict, deterministic and bounded. The engine is private to
+//! the `policy` module.
 
 use std::num::NonZeroU32;
 use std::time::Duration;
@@ -16,11 +16,11 @@ pub const ENGINE_NAME: &str = "regorus";
 /// Version of the engine, part of the policy digest; its semantics change between versions.
 pub const ENGINE_VERSION: &str = "0.14.1";
 
-/// An engine without policies, which stops by itself after `limit`.
+/// Creates an engine with no policies and a time limit.
 pub(super) fn bare(limit: Duration) -> Result<Engine, Problem> {
     let mut engine = Engine::new();
     engine.set_strict_builtin_errors(true);
-    // What a policy prints is dropped: the worker's two streams belong to the protocol.
+    // Capture `print` output: the worker's stdout and stderr are reserved for the protocol.
     engine.set_gather_prints(true);
     let check_interval = NonZeroU32::new(1000).unwrap_or(NonZeroU32::MIN);
     engine.set_execution_timer_config(ExecutionTimerConfig { limit, check_interval });
@@ -28,9 +28,9 @@ pub(super) fn bare(limit: Duration) -> Result<Engine, Problem> {
     Ok(engine)
 }
 
-/// Parses a file of rules into the engine: Rego v1, or v0 where it is no v1.
+/// Parses a file into the engine as Rego v1, falling back to v0.
 ///
-/// A file that is neither is told what is wrong with the version that reads more of it.
+/// If both fail, reports the error from the version that got further.
 pub(super) fn add_module(engine: &mut Engine, file: &str, text: &str) -> Result<(), Problem> {
     let mut add = |v0: bool| {
         engine.set_rego_v0(v0);
@@ -39,7 +39,7 @@ pub(super) fn add_module(engine: &mut Engine, file: &str, text: &str) -> Result<
         added.map(drop).map_err(problem)
     };
     let Err(mut found) = add(false) else { return Ok(()) };
-    // The engine takes the words of v1 in a file of v0, where they have no meaning.
+    // The engine accepts v1 keywords in v0 mode, but does not treat them as keywords.
     if !words::speaks_v1(text) {
         let Err(of_v0) = add(true) else { return Ok(()) };
         if of_v0.line > found.line {
@@ -58,11 +58,10 @@ pub(super) fn add_data(engine: &mut Engine, data: &serde_json::Value) -> Result<
     engine.add_data(data).map_err(|error| vec![problem(error)])
 }
 
-/// What the engine says, with the place it names.
+/// Converts an engine error to a diagnostic with a file and line.
 ///
-/// Its texts are `\n--> file:line:column`, the line, a caret, and `error: message`; the innermost
-/// place is the first. Only the version that is pinned is read this way, and a text of another form
-/// is passed on whole.
+/// The pinned engine version prints `\n--> file:line:column`, the source line, a caret and
+/// `error: message`, innermost location first. Any other text is passed through unchanged.
 pub(super) fn problem<E: std::fmt::Display>(error: E) -> Problem {
     let text = error.to_string();
     let place = text.lines().find_map(|line| {
@@ -73,7 +72,7 @@ pub(super) fn problem<E: std::fmt::Display>(error: E) -> Problem {
     let said = text.lines().find_map(|line| line.strip_prefix("error: "));
     let (file, line) = place.unwrap_or_default();
     if text.contains("execution exceeded time limit") {
-        // Its own text holds the nanoseconds it took.
+        // The engine's message includes the elapsed nanoseconds, so it differs between runs.
         let hint = "look for a loop over a large product, such as two lists of changes";
         return Problem::of_line(file, line, "the rules took too long and were stopped").hint(hint);
     }

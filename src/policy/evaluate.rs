@@ -1,5 +1,5 @@
-//! The caller's side: a worker is started with an empty environment, fed, timed and ended. Whatever
-//! it does but answer in time is an error with a name of its own.
+//! Runs a policy worker with an empty environment and a timeout. Every outcome other than a valid,
+//! timely response is a distinct error.
 
 use std::io::{Read, Write};
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
@@ -22,22 +22,22 @@ use crate::document::plan::{PlanDocument, RULES};
 use crate::manifest::diagnostic::Problem;
 use crate::plan::Plan;
 
-/// Largest answer, in bytes.
+/// Maximum size of a worker's response.
 const MOST_ANSWER: u64 = 256 << 20;
-/// How much of what a worker writes to stderr is quoted, in bytes.
+/// How much of a worker's stderr is quoted in errors.
 const MOST_SAID: u64 = 4 << 10;
-/// How long a worker may take to end once it has answered, in steps of [`PAUSE`].
+/// How many [`POLL_INTERVAL`]s a worker has to exit after responding.
 const FAREWELL: u32 = 200;
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// What a worker may use.
+/// Resource limits of a worker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WorkerLimits {
-    /// Processor time, in seconds; also the engine's own limit on one evaluation, by the clock.
+    /// CPU time; also the engine's wall-clock limit for one evaluation.
     pub cpu_seconds: u64,
     /// Address space, in bytes.
     pub memory_bytes: u64,
-    /// Time by the clock until the worker is ended, in seconds.
+    /// Wall-clock time after which the worker is killed.
     pub wall_seconds: u64,
 }
 
@@ -51,13 +51,13 @@ impl Default for WorkerLimits {
 /// Why there is no verdict. None of these is a pass.
 #[derive(Debug, Error)]
 pub enum PolicyError {
-    /// The policies are wrong, or failed on this plan.
+    /// The policies are invalid, or failed on this plan.
     #[error("{}", listed(.0))]
     Refused(Vec<Problem>),
     /// There is no test to run.
     #[error("the policies have no tests: no rule named test_… in a file that ends in _test.rego")]
     NoTests,
-    /// What these rules make of an older plan cannot be written.
+    /// An older plan could not be serialized after deriving it with the current rules.
     #[error("the plan cannot be given to the policies")]
     Document(#[source] CanonicalError),
     /// The worker could not be started.
@@ -65,22 +65,22 @@ pub enum PolicyError {
     Start {
         /// The program.
         program: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
-    /// The worker did not end in time and was ended.
+    /// The worker timed out and was killed.
     #[error("the policies did not decide within {seconds} s, and were stopped")]
     Time {
         /// The limit.
         seconds: u64,
     },
-    /// The worker used up its processor time.
+    /// The worker exceeded its CPU time limit.
     #[error("the policies used more than {seconds} s of processor time, and were stopped")]
     Processor {
         /// The limit.
         seconds: u64,
     },
-    /// The worker was ended by a signal.
+    /// The worker was killed by a signal.
     #[error("the policy worker was ended by signal {signal}{}", quoted(.said))]
     Signal {
         /// The signal.
@@ -88,7 +88,7 @@ pub enum PolicyError {
         /// What it wrote to stderr, shortened.
         said: String,
     },
-    /// The worker ended with a code.
+    /// The worker exited with a non-zero code.
     #[error("the policy worker ended with code {code}{}", quoted(.said))]
     Code {
         /// The code.
@@ -96,19 +96,19 @@ pub enum PolicyError {
         /// What it wrote to stderr, shortened.
         said: String,
     },
-    /// The answer is longer than any verdict.
+    /// The response exceeds the size limit.
     #[error("the policies answered more than {MOST_ANSWER} bytes")]
     TooLarge,
-    /// The worker ended well and answered nothing.
-    #[error("the policy worker answered nothing")]
+    /// The worker exited successfully without a response.
+    #[error("the policy worker returned no response")]
     Silent,
-    /// The answer cannot be read.
+    /// The response could not be parsed.
     #[error("the policy worker gave an answer that cannot be read")]
     Garbage(#[source] serde_json::Error),
-    /// The answer is to another question.
-    #[error("the policy worker answered another question than it was asked")]
+    /// The response is for a different task.
+    #[error("the policy worker returned the wrong kind of response")]
     Mismatch,
-    /// The worker's answer could not be received.
+    /// Reading the response failed.
     #[error("the policy worker's answer cannot be received")]
     Pipe(#[source] std::io::Error),
 }
@@ -127,7 +127,7 @@ fn quoted(said: &str) -> String {
 }
 
 impl PolicyError {
-    /// Each thing that is wrong with the policies; empty for an error of another kind.
+    /// The problems in the policies; empty for other kinds of error.
     pub fn problems(&self) -> &[Problem] {
         match self {
             Self::Refused(problems) => problems,
@@ -147,8 +147,8 @@ impl PolicyError {
     }
 }
 
-/// Asks the policies about a plan. One of older rules is judged twice, as it was signed and as these
-/// rules see it, and everything that either gives counts.
+/// Evaluates the policies against a plan. A plan made with older classification rules is evaluated
+/// twice, as signed and as derived with the current rules, and the findings are merged.
 ///
 /// # Errors
 /// [`PolicyError`]: there is no verdict.
@@ -167,8 +167,8 @@ pub fn judge_plan(
     Ok(signed.and(judge(program, bundle, &bytes, limits)?))
 }
 
-/// Asks the policies of `bundle` about `plan`, the bytes of a `plan.json`, in a worker process: the
-/// program at `program`, which is Countersign itself. `input` is the plan and nothing else.
+/// Evaluates `bundle` in a worker process. `program` is the Countersign executable. `plan` holds
+/// the bytes of a `plan.json`, and is the only source of `input`.
 ///
 /// # Errors
 /// [`PolicyError`]: there is no verdict.
@@ -208,7 +208,7 @@ fn modules(bundle: &Bundle, input: PolicyInput, task: Task) -> Vec<ModuleFile> {
     let modules = files.filter_map(|file| {
         let tests = match file.role {
             Role::Rules => false,
-            // Those of conftest may use functions that only its own tests have.
+            // Conftest tests may call functions that only `conftest verify` provides.
             Role::Tests if input != PolicyInput::Plan && task == Task::Judge => return None,
             Role::Tests => true,
             Role::Data => return None,
@@ -225,7 +225,7 @@ fn modules(bundle: &Bundle, input: PolicyInput, task: Task) -> Vec<ModuleFile> {
     modules.collect()
 }
 
-/// One question, one answer.
+/// Spawns a worker, sends one request and returns its response.
 pub(super) fn ask(
     program: &Path,
     request: &Request,
@@ -246,7 +246,7 @@ pub(super) fn ask(
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
-        // A group of its own: what it starts ends with it, and holds no pipe open.
+        // Its own process group, so that any children are killed with it and release the pipes.
         .process_group(0)
         .spawn()
         .map_err(start)?;
@@ -254,7 +254,7 @@ pub(super) fn ask(
     std::thread::scope(|scope| {
         let (sender, receiver) = mpsc::channel();
         scope.spawn(move || {
-            // A worker that ends early closes the pipe; how it ended says more than that.
+            // A worker that exits early closes the pipe; its exit status is the better error.
             if let Some(mut stdin) = stdin {
                 let _seen_by_its_end = stdin
                     .write_all(&length)
@@ -263,13 +263,13 @@ pub(super) fn ask(
             }
         });
         scope.spawn(move || {
-            // Nobody receives any more if the time is over.
+            // The result is not needed after a timeout.
             let _late = sender.send(stdout.map_or(Ok(Vec::new()), |from| read(from, MOST_ANSWER)));
         });
         let said = scope.spawn(move || {
             let Some(mut stderr) = stderr else { return String::new() };
             let said = read(&mut stderr, MOST_SAID).unwrap_or_default();
-            // The engine writes warnings there, and would end where nobody takes them.
+            // Keep draining: the engine writes warnings here and would die on a closed pipe.
             let _dropped = std::io::copy(&mut stderr, &mut std::io::sink());
             String::from_utf8_lossy(&said).trim().to_owned()
         });
@@ -310,8 +310,8 @@ fn ended(status: ExitStatus, said: String, limits: WorkerLimits) -> Result<(), P
     }
 }
 
-/// Whether a worker that has closed its output ends. It is not reaped here, so that its number
-/// stays its own until its group has been ended.
+/// Waits briefly for the worker to exit, and returns whether it did. Does not reap it, so its PID
+/// cannot be reused before its process group is killed.
 fn exits(child: &Child) -> bool {
     let Some(pid) = pid(child) else { return false };
     let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
@@ -325,10 +325,10 @@ fn exits(child: &Child) -> bool {
     false
 }
 
-/// Ends the worker's process group, which it leads and which holds nobody else.
+/// Kills the worker's process group, which contains only the worker and its children.
 fn kill(child: &Child) {
     if let Some(group) = pid(child) {
-        // Gone already is what is wanted.
+        // The group may already be gone.
         let _gone = rustix::process::kill_process_group(group, Signal::KILL);
     }
 }

@@ -1,9 +1,9 @@
-//! A plan and a policy bundle become a verdict. The engine runs in a process of its own; its death
-//! or silence is an error and never a pass.
+//! Evaluates a policy bundle against a plan to produce a verdict. The engine runs in a separate
+//! process; a crash or a timeout is an error, never a pass.
 //!
-//! A [`bundle::Bundle`] is every file that counts, read once and digested. [`evaluate::judge`] hands it with
-//! the bytes of a plan to a worker process ([`worker::serve`]), which checks the rules before it asks
-//! them. [`test::run_tests`] runs the tests of a bundle in the same way.
+//! A [`bundle::Bundle`] holds the policy files and their digest. [`evaluate::evaluate_bytes`] sends
+//! it with a plan to a worker ([`worker::serve`]), which lints the rules and then evaluates them.
+//! [`test::run_tests`] runs a bundle's tests in the same way.
 
 mod aggregate;
 pub mod builtin;

@@ -1,5 +1,5 @@
-//! What rules say of one object, as conftest reads it: texts or objects with `msg`, less what an
-//! `exception` takes out.
+//! Parses the results for one object as conftest does: strings or objects with `msg`, subject to
+//! `exception` rules.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use super::protocol::Judged;
 use super::verdict::Finding;
 use crate::manifest::diagnostic::Problem;
 
-/// Reads what the generated rule gave for the object of a change.
+/// Parses the generated rule's result for the object of `change`.
 pub(super) fn read(
     catalogue: &Catalogue,
     result: &Value,
@@ -25,7 +25,7 @@ pub(super) fn read(
         if entry.kind == Kind::Exception {
             continue;
         }
-        // No value: a rule that gives a list, and has none for this object.
+        // A list-valued rule can be undefined for this object.
         let Some(value) = list.first() else { continue };
         let Some(elements) = elements(value) else {
             problems.push(wrong(entry, "", "it is neither a set nor a list".to_owned()));
@@ -64,7 +64,7 @@ fn elements(value: &Value) -> Option<Vec<&Value>> {
     }
 }
 
-/// Package and name of every rule that does not count for this object.
+/// The package and name of every rule that this object is exempt from.
 fn exceptions<'a>(
     answers: &[(&'a Entry, Vec<&'a Value>)],
     problems: &mut Vec<Problem>,
@@ -77,14 +77,14 @@ fn exceptions<'a>(
             });
             match names {
                 Some(names) => found.extend(names.into_iter().map(|name| (&*entry.package, name))),
-                None => problems.push(wrong(entry, "", "it is no list of names".to_owned())),
+                None => problems.push(wrong(entry, "", "it is not a list of names".to_owned())),
             }
         }
     }
     found
 }
 
-/// What an `exception` calls a rule: its name without `deny_`, `violation_` or `warn_`.
+/// The name by which an `exception` refers to a rule: without `deny_`, `violation_` or `warn_`.
 fn suffix(name: &str) -> &str {
     if matches!(name, "deny" | "violation" | "warn") {
         return "";
@@ -106,14 +106,14 @@ fn finding(entry: &Entry, element: &Value, change: &str) -> Result<Finding, Prob
         | Value::Array(_)
         | Value::Set(_)
         | Value::Undefined => {
-            return Err(wrong(entry, "", "it is neither a text nor an object".to_owned()));
+            return Err(wrong(entry, "", "it is neither a string nor an object".to_owned()));
         }
     };
     let message = message.filter(|message| !message.trim().is_empty());
     let Some(message) = message else {
-        return Err(wrong(entry, "", "its `msg` is missing or no text".to_owned()));
+        return Err(wrong(entry, "", "its `msg` is missing or not a string".to_owned()));
     };
-    // The definition that holds the text, else the first.
+    // Use the definition that contains the message, or else the first.
     let said = entry.definitions.iter().find(|definition| definition.source.contains(message));
     let definition = said.or(entry.definitions.first());
     Ok(Finding {
@@ -125,8 +125,8 @@ fn finding(entry: &Entry, element: &Value, change: &str) -> Result<Finding, Prob
     })
 }
 
-/// What an exception took out is shown, and refuses nothing.
+/// Marks a finding as exempt. It is still shown, but does not deny the plan.
 fn excused(finding: Finding) -> Finding {
-    let message = format!("does not count, by an exception: {}", finding.message);
+    let message = format!("waived by an exception: {}", finding.message);
     Finding { message, ..finding }
 }

@@ -1,5 +1,5 @@
-//! What the two processes say to each other. The request is its length as eight bytes, big-endian,
-//! then that many bytes of JSON, then the plan's bytes to the end; the answer is one JSON document.
+//! The protocol between Countersign and its policy worker. A request is an 8-byte big-endian
+//! length, that many bytes of JSON, then the plan until EOF. The response is one JSON document.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +14,7 @@ use crate::manifest::diagnostic::Problem;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) enum Task {
-    /// Judge the plan that follows.
+    /// Evaluate the plan that follows.
     Judge,
     /// Run tests; no plan follows.
     Test,
@@ -26,23 +26,23 @@ pub(super) enum Task {
 pub(super) struct ModuleFile {
     /// `bundle/path`.
     pub(super) file: String,
-    /// Whether it is of the built-in bundle.
+    /// Whether it belongs to the built-in bundle.
     pub(super) builtin: bool,
     /// Whether it holds tests.
     pub(super) tests: bool,
     /// Whether its tests are to be run.
     pub(super) run: bool,
-    /// Packages whose rules are asked, `*` standing for anything; empty for all.
+    /// Packages to evaluate, with `*` as a wildcard; empty for all.
     pub(super) namespaces: Vec<String>,
     /// Its text.
     pub(super) text: String,
 }
 
-/// Rules that see each other, and nothing else.
+/// Rules and data that are evaluated together, isolated from other sets.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(super) struct RuleSet {
-    /// What they judge.
+    /// What the rules receive as `input`.
     pub(super) input: PolicyInput,
     /// Rules and tests, sorted by file.
     pub(super) modules: Vec<ModuleFile>,
@@ -58,23 +58,23 @@ pub(super) struct Request {
     pub(super) task: Task,
     /// At most one for each kind of input.
     pub(super) sets: Vec<RuleSet>,
-    /// Bytes of the plan that follow.
+    /// Length of the plan that follows.
     pub(super) plan_bytes: u64,
 }
 
-/// What the worker answers.
+/// The worker's response.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) enum Answer {
-    /// The policies decided.
+    /// The plan was evaluated.
     Judged(Box<Judged>),
     /// The tests ran.
     Tested(Vec<TestResult>),
-    /// The policies are wrong, or failed on this plan.
+    /// The policies are invalid, or failed on this plan.
     Refused(Vec<Problem>),
 }
 
-/// What the policies decided.
+/// The results of evaluating the policies.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(super) struct Judged {
@@ -84,14 +84,14 @@ pub(super) struct Judged {
     pub(super) warn: Vec<Finding>,
     /// Sorted.
     pub(super) require_approval: Vec<Raise>,
-    /// How many rules were asked.
+    /// The number of rules evaluated.
     pub(super) rules: u32,
-    /// What the plan costs, if the built-in rules were asked.
+    /// The plan's cost, if the built-in rules are enabled.
     pub(super) cost: Option<Cost>,
 }
 
 impl Judged {
-    /// Adds what other rules decided, or the same of something else.
+    /// Adds the results for another rule set or object.
     pub(super) fn append(&mut self, other: Self) {
         let Self { deny, warn, require_approval, rules, cost } = other;
         self.deny.extend(deny);
@@ -101,7 +101,7 @@ impl Judged {
         self.cost = self.cost.take().or(cost);
     }
 
-    /// Brings everything into its order.
+    /// Sorts the findings.
     pub(super) fn sort(&mut self) {
         self.deny.sort();
         self.warn.sort();

@@ -1,5 +1,4 @@
-//! Tests of policies: a test passes if it is exactly `true`. False, undefined, an error, and no
-//! tests at all are four ways not to pass.
+//! Runs policy tests. A test passes only if it is exactly `true`. Having no tests is a failure.
 
 use std::path::Path;
 use std::time::Duration;
@@ -25,7 +24,7 @@ pub enum Outcome {
     Failed,
     /// Its name begins with `todo_`.
     Skipped,
-    /// It could not be decided, and why.
+    /// It could not be evaluated, for this reason.
     Error(String),
 }
 
@@ -52,8 +51,7 @@ pub struct TestReport {
 }
 
 impl TestReport {
-    /// Whether every test passed; one that was skipped does not count against it, but one at least
-    /// must have run.
+    /// Whether at least one test passed and none failed. Skipped tests are ignored.
     pub fn passes(&self) -> bool {
         let mut ran = 0_usize;
         let mut failed = 0_usize;
@@ -68,11 +66,11 @@ impl TestReport {
     }
 }
 
-/// Runs the tests of a bundle in a worker process, the program at `program`. The built-in bundle's
-/// own tests are run only where it is the only one: its thresholds are the user's elsewhere.
+/// Runs a bundle's tests in a worker started from `program`. The built-in tests run only if there
+/// is no other bundle, because another bundle may override the thresholds that they assume.
 ///
 /// # Errors
-/// [`PolicyError`], also where there is no test.
+/// [`PolicyError`], including when there are no tests.
 pub fn run_tests(
     program: &Path,
     bundle: &Bundle,
@@ -93,7 +91,7 @@ pub fn run_tests(
     }
 }
 
-/// The worker's side.
+/// Runs the tests inside the worker.
 pub(super) fn run(request: &Request, limit: Duration) -> Result<Vec<TestResult>, Vec<Problem>> {
     let results: Result<Vec<_>, _> = request.sets.iter().map(|set| run_set(set, limit)).collect();
     Ok(results?.into_iter().flatten().collect())

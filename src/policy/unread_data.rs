@@ -1,4 +1,4 @@
-//! Data of a user's bundle that nothing reads. A limit that stands in the wrong place limits nothing.
+//! Finds data in user bundles that no rule reads, such as a misplaced limit that has no effect.
 
 use serde_json::Value;
 
@@ -10,8 +10,8 @@ use crate::manifest::diagnostic::Problem;
 /// Name of the finding about data that no rule reads.
 const RULE: &str = "data.unread";
 
-/// A problem for each setting that stands outside of `settings`, and a warning for every other member
-/// that no rule reads. A rule that has its name somewhere counts as reading it.
+/// Reports an error for each setting outside `settings`, and a warning for any other unused
+/// member. A member counts as used if its name appears anywhere in a user's Rego file.
 pub(super) fn look(
     files: &[DataFile],
     modules: &[ModuleFile],
@@ -33,14 +33,14 @@ pub(super) fn look(
             });
             match misplaced {
                 Some((name, known)) => problems.push(
-                    Problem::of_line(&file.file, 0, format!("`{name}` stands where nothing reads it"))
+                    Problem::of_line(&file.file, 0, format!("`{name}` is misplaced, so nothing reads it"))
                         .hint(format!(
                             "to set the limit of the built-in rules, write {{\"{SETTINGS}\": {{\"{known}\": …}}}}"
                         )),
                 ),
                 None => findings.push(Finding {
                     rule: RULE.to_owned(),
-                    message: format!("no rule reads data.{name}, so it decides nothing"),
+                    message: format!("no rule reads data.{name}, so it has no effect"),
                     change: String::new(),
                     file: file.file.clone(),
                     line: 1,

@@ -1,4 +1,4 @@
-//! What the policies say of a plan.
+//! The result of evaluating policies against a plan.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use crate::document::ids::{Digest, Label};
 pub struct Finding {
     /// Name of the rule: the package without `data.`, and the `id` of the finding where it has one.
     pub rule: String,
-    /// What it says. Text of the policy's author, who may quote the plan: untrusted.
+    /// The rule's message. Untrusted, because it may quote the plan.
     pub message: String,
     /// Id of the change it is about; empty for the plan as a whole.
     pub change: String,
@@ -29,9 +29,9 @@ pub struct Finding {
 pub struct Raise {
     /// The role.
     pub role: Label,
-    /// How many people of it, at least one.
+    /// How many people with that role must approve; at least one.
     pub count: u32,
-    /// Who asks for it, and why.
+    /// The rule that requires it, and why.
     pub finding: Finding,
 }
 
@@ -39,30 +39,30 @@ pub struct Raise {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Verdict {
-    /// Digest of the plan that was judged.
+    /// Digest of the evaluated plan.
     pub plan: Digest,
-    /// Digest of the policies that judged it.
+    /// Digest of the policies.
     pub policy: Digest,
-    /// What refuses it, sorted.
+    /// Findings that deny the plan, sorted.
     pub deny: Vec<Finding>,
-    /// What a person should know, sorted.
+    /// Warnings, sorted.
     pub warn: Vec<Finding>,
-    /// What raises the quorum, sorted.
+    /// Additional approval requirements, sorted.
     pub require_approval: Vec<Raise>,
-    /// How many rules were asked.
+    /// The number of rules evaluated.
     pub rules: u32,
-    /// What the plan costs, if the built-in rules were asked.
+    /// The plan's cost, if the built-in rules are enabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cost: Option<Cost>,
 }
 
 impl Verdict {
-    /// Whether nothing refuses it.
+    /// Whether no rule denies the plan.
     pub fn passes(&self) -> bool {
         self.deny.is_empty()
     }
 
-    /// Everything that this verdict or another one on the same plan says.
+    /// Merges in the findings of another verdict on the same plan.
     #[must_use]
     pub(super) fn and(mut self, other: Self) -> Self {
         fn union<T: Ord>(mine: &mut Vec<T>, theirs: Vec<T>) {

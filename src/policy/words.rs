@@ -1,10 +1,9 @@
-//! Tells the versions of Rego apart by their words.
+//! Distinguishes Rego v1 from v0 by its keywords.
 
 use std::iter::Peekable;
 use std::str::Chars;
 
-/// Whether a file uses `if` or `contains` as a word of the language, without the import that Rego v0
-/// needs for them.
+/// Whether a file uses `if` or `contains` as a keyword without the import that Rego v0 needs.
 pub(super) fn speaks_v1(text: &str) -> bool {
     let bare = bare(text);
     let mut words = bare.split_whitespace().peekable();
@@ -19,7 +18,7 @@ pub(super) fn speaks_v1(text: &str) -> bool {
     speaks
 }
 
-/// The text without comments and quoted texts.
+/// Removes comments and string literals.
 fn bare(text: &str) -> String {
     let mut out = String::new();
     let mut rest = text.chars().peekable();

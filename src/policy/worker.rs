@@ -1,5 +1,5 @@
-//! The worker's side: limits first, then one request, one answer, and the end. It opens no file
-//! and no connection, and inherits no environment.
+//! The worker process: sets resource limits, handles one request and exits. It opens no files or
+//! connections, and inherits no environment.
 
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
@@ -14,16 +14,16 @@ use super::{aggregate, cost, data, engine, lint, objects, test, unread_data};
 use crate::config::PolicyInput;
 use crate::manifest::diagnostic::Problem;
 
-/// The hidden command that makes a process a worker. Its two arguments are the limits on processor
-/// time, in seconds, and on memory, in bytes.
+/// The hidden subcommand that runs a worker. Its arguments are the CPU limit in seconds and the
+/// memory limit in bytes.
 pub const COMMAND: &str = "__policy-worker";
 
-/// Largest JSON part of a request, in bytes.
+/// Maximum size of the JSON part of a request.
 const MOST_REQUEST: u64 = 512 << 20;
 
-/// Serves one request and ends. The answer is on `stdout`, whole, or the code is not 0.
+/// Handles one request. Succeeds only if the complete response was written to `stdout`.
 ///
-/// This binds the whole process to the limits; a program calls it as the last thing it does.
+/// The resource limits apply to the whole process, so the caller must exit afterwards.
 pub fn serve(arguments: &[String], stdin: &mut dyn Read, stdout: &mut dyn Write) -> ExitCode {
     match answer(arguments, stdin) {
         Ok(answer) => match serde_json::to_writer(&mut *stdout, &answer) {
@@ -31,7 +31,7 @@ pub fn serve(arguments: &[String], stdin: &mut dyn Read, stdout: &mut dyn Write)
             Ok(()) | Err(_) => ExitCode::FAILURE,
         },
         Err(message) => {
-            // The one place where a worker speaks of itself; its parent quotes it.
+            // The parent quotes this in its error.
             let _nobody_listens = std::io::stderr().write_all(message.as_bytes());
             ExitCode::FAILURE
         }
@@ -62,7 +62,7 @@ fn answer(arguments: &[String], stdin: &mut dyn Read) -> Result<Answer, String> 
     if u64::try_from(plan.len()).ok() != Some(request.plan_bytes) {
         return Err("the plan was cut short".to_owned());
     }
-    // A little less than the hard limit, so that a loop ends with an error that says where.
+    // Just below the hard limit, so that a runaway loop fails with a source location.
     let limit = Duration::from_secs(cpu_seconds);
     Ok(match request.task {
         Task::Judge => match judge(&request, plan, limit) {
@@ -88,11 +88,11 @@ fn judge(request: &Request, plan: Vec<u8>, limit: Duration) -> Result<Judged, Ve
     Ok(judged)
 }
 
-/// Asks one set of rules about the plan.
+/// Evaluates one rule set against the plan.
 fn ask(set: &RuleSet, plan: &Value, limit: Duration) -> Result<Judged, Vec<Problem>> {
     let one = |problem: Problem| vec![problem];
     let merged = data::merge(&set.data)?;
-    // Tests are checked with the rest, so that a rule among them is noticed, and not loaded.
+    // Test files are linted, to catch misplaced rules, but not loaded for evaluation.
     let mut checked = engine::bare(limit).map_err(one)?;
     let catalogue = lint::check(&mut checked, set, &merged)?;
     drop(checked);
@@ -129,7 +129,7 @@ fn ask(set: &RuleSet, plan: &Value, limit: Duration) -> Result<Judged, Vec<Probl
                     let found = objects::read(&catalogue, &eval(document)?, "")?;
                     Judged { rules: judged.rules, ..found }
                 }
-                // A plan of another kind of target.
+                // The plan is for another kind of target.
                 None => judged,
             }
         }
@@ -151,7 +151,7 @@ fn not_json(error: &dyn std::fmt::Display) -> Vec<Problem> {
     vec![Problem::new(format!("the plan cannot be read by the engine: {error}"))]
 }
 
-/// Each change's id, and the object as it will be.
+/// Each change's id and its object after the change.
 fn changes(plan: &Value) -> Vec<(&str, &Value)> {
     let changes = get(plan, "effect").and_then(|effect| get(effect, "changes"));
     let changes = changes.and_then(|changes| changes.as_array().ok());
@@ -167,22 +167,22 @@ fn get<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
     value.as_object().ok()?.get(&Value::from(name))
 }
 
-/// Binds this process. Nothing of the input has been read yet.
+/// Sets this process's resource limits. Called before any input is read.
 fn bind(cpu_seconds: u64, memory: u64) -> rustix::io::Result<()> {
-    // macOS accounts address space in a way that no process could live with; data is what it limits.
+    // An address space limit is unusable on macOS, so limit the data segment there.
     let space = if cfg!(target_os = "macos") { Resource::Data } else { Resource::As };
     let limits = [
-        // The engine stops by itself at `cpu_seconds` of the clock; this is for a single call of a
-        // function that it cannot interrupt.
+        // The engine stops itself after `cpu_seconds` of wall-clock time. This limit catches a
+        // single built-in call, which the engine cannot interrupt.
         (Resource::Cpu, cpu_seconds.saturating_add(1)),
         (space, memory),
         (Resource::Fsize, 0),
         (Resource::Core, 0),
-        // The three streams are open already; there will be no others.
+        // Only the standard streams, which are already open.
         (Resource::Nofile, 3),
     ];
     for (resource, most) in limits {
-        // A limit of the machine that is lower stays.
+        // Keep an existing lower limit.
         let hard = getrlimit(resource).maximum.map_or(most, |hard| hard.min(most));
         setrlimit(resource, Rlimit { current: Some(hard), maximum: Some(hard) })?;
     }

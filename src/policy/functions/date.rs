@@ -1,4 +1,4 @@
-//! `time.add_date`, which always has an answer: a year after February 29th is March 1st.
+//! `time.add_date`, which normalizes overflowing days: a year after February 29 is March 1.
 
 use regorus::Value;
 use time::{Date, Duration, Month, OffsetDateTime};
@@ -12,7 +12,7 @@ pub(super) fn add_date(arguments: &[Value]) -> Result<Value, CallError> {
         let number = arguments.get(index).and_then(|value| value.as_number().ok()?.as_i64());
         number.ok_or(CallError::Operand(index + 1, "a whole number (a time in UTC)"))
     };
-    let range = || CallError::Operand(1, "within the years that a time can have");
+    let range = || CallError::Operand(1, "within the supported range of years");
     let start = i128::from(whole(0)?);
     let begin = OffsetDateTime::from_unix_timestamp_nanos(start).map_err(|_| range())?.date();
     let months = whole(1)?

@@ -1,4 +1,4 @@
-//! Globs with the syntax and the results of Open Policy Agent, as regular expressions.
+//! OPA-compatible globs, translated to regular expressions.
 //! Source: `github.com/gobwas/glob` 1.1.
 
 use std::iter::Peekable;
@@ -9,7 +9,7 @@ use regorus::Value;
 
 use super::{CallError, regex, text};
 
-/// Characters that are no text in a pattern.
+/// Glob metacharacters.
 const SPECIAL: &[char] = &['*', '?', '\\', '[', ']', '{', '}'];
 
 static KEPT: regex::Kept = Mutex::new(None);
@@ -84,7 +84,7 @@ fn translate(pattern: &str, delimiters: &[char]) -> Result<String, &'static str>
     Ok(out)
 }
 
-/// One range, or a set of characters.
+/// Translates a bracket expression: one range or a set of characters.
 fn class(rest: &mut Peekable<Chars<'_>>, out: &mut String) -> Result<(), &'static str> {
     const OPEN: &str = "a bracket is not closed";
     out.push('[');
@@ -95,7 +95,7 @@ fn class(rest: &mut Peekable<Chars<'_>>, out: &mut String) -> Result<(), &'stati
     if rest.next_if_eq(&'-').is_some() {
         let last = rest.next().ok_or(OPEN)?;
         if last < first {
-            return Err("a range is upside down");
+            return Err("a range is reversed");
         }
         out.push_str(&format!("{}-{}", literal(first), literal(last)));
         return match rest.next() {

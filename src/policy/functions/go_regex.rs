@@ -1,8 +1,8 @@
-//! Patterns of Go's `regexp`, written in the syntax of the crate `regex`.
+//! Translates Go `regexp` patterns to the syntax of the `regex` crate.
 //!
-//! The two agree on what a construct means and not on which there are: for Go `\d \w \s \b` are about
-//! ASCII, a brace that is no repetition is a brace, and a class has no `&&`. Every character is
-//! therefore read by Go's rules and written in a way that has one meaning only.
+//! The syntaxes differ: in Go, `\d \w \s \b` are ASCII-only, a brace that does not start a
+//! repetition is a literal, and classes have no `&&`. So every character is parsed by Go's rules
+//! and written in an unambiguous form.
 //! Source: `regexp/syntax/parse.go` of Go 1.26.
 
 /// Names within `[:` and `:]`.
@@ -11,10 +11,10 @@ const CLASSES: [&str; 14] = [
     "space", "upper", "word", "xdigit",
 ];
 
-/// The same pattern for the crate.
+/// Returns the equivalent pattern for the `regex` crate.
 ///
 /// # Errors
-/// Why Go refuses it, or that it names a character that no text has.
+/// Go would reject the pattern, or it contains an invalid code point.
 pub(super) fn translate(pattern: &str) -> Result<String, &'static str> {
     let mut reader = Reader { rest: pattern, out: String::new() };
     let mut repeated = false;
@@ -36,12 +36,12 @@ pub(super) fn translate(pattern: &str) -> Result<String, &'static str> {
     Ok(reader.out)
 }
 
-/// Length of `{2}`, `{2,}` or `{2,3}` at the start; `None` if the brace is only a brace.
+/// Length of a leading `{2}`, `{2,}` or `{2,3}`; `None` if the brace is a literal.
 fn repetition(text: &str) -> Result<Option<usize>, &'static str> {
     let Some((inner, _)) = text.get(1..).and_then(|text| text.split_once('}')) else {
         return Ok(None);
     };
-    // No number of Go's begins with a zero that means nothing.
+    // Go does not allow leading zeros.
     let number = |text: &str| {
         let plain = text.bytes().all(|c| c.is_ascii_digit()) && !text.is_empty();
         plain && (text == "0" || !text.starts_with('0'))
@@ -67,7 +67,7 @@ impl Reader<'_> {
         self.rest = self.rest.get(length..).unwrap_or_default();
     }
 
-    /// Takes so many bytes as they are. What is copied is no repetition.
+    /// Copies `length` bytes verbatim. Returns `false`, meaning "not a repetition".
     fn copy(&mut self, length: usize) -> bool {
         self.out.push_str(self.rest.get(..length).unwrap_or_default());
         self.skip(length);
@@ -147,7 +147,7 @@ impl Reader<'_> {
         Ok(false)
     }
 
-    /// `\d` and its like, and `\p{Greek}`, as a class.
+    /// Translates a named class such as `\d` or `\p{Greek}`.
     fn named(&mut self) -> Result<Option<String>, &'static str> {
         let class = match self.rest.as_bytes() {
             [b'\\', b'd', ..] => "[0-9]",
@@ -180,7 +180,7 @@ impl Reader<'_> {
         negated ^= inner.is_some();
         let name = inner.unwrap_or(name);
         if name.is_empty() || !name.chars().all(|c| c.is_ascii_alphabetic() || "_- ".contains(c)) {
-            return Err("a class of characters has no name that Go knows");
+            return Err("unknown character class");
         }
         let class = format!("\\{}{{{name}}}", if negated { 'P' } else { 'p' });
         self.skip(length);
@@ -212,7 +212,7 @@ impl Reader<'_> {
             '0'..='7' => {
                 let more = digits(self.rest, 8).min(2);
                 if escaped != '0' && more == 0 {
-                    return Err("Go has no references to groups");
+                    return Err("Go does not support backreferences");
                 }
                 let text = format!("{escaped}{}", self.rest.get(..more).unwrap_or_default());
                 self.skip(more);
@@ -247,7 +247,7 @@ impl Reader<'_> {
                 && let Some((name, _)) = self.rest.get(2..).and_then(|rest| rest.split_once(":]"))
             {
                 if !CLASSES.contains(&name.strip_prefix('^').unwrap_or(name)) {
-                    return Err("a class of characters has no name that Go knows");
+                    return Err("unknown character class");
                 }
                 self.copy(name.len() + 4);
                 continue;
@@ -268,7 +268,7 @@ impl Reader<'_> {
     }
 }
 
-/// Writes a character that means itself.
+/// Writes a literal character, escaped if necessary.
 fn write(out: &mut String, character: char) {
     if character.is_ascii_alphanumeric() || !character.is_ascii() {
         out.push(character);

@@ -1,5 +1,5 @@
-//! Functions that answer as Open Policy Agent does, where the engine's own answer is another or there is
-//! none, and functions that are refused.
+//! OPA-compatible versions of built-ins that the engine lacks or implements differently, and the
+//! list of banned built-ins.
 
 mod date;
 mod glob;
@@ -18,8 +18,8 @@ use thiserror::Error;
 use super::engine::problem;
 use crate::manifest::diagnostic::Problem;
 
-/// Functions whose answer is not decided by the plan and the bundle, with their arity. The static
-/// check refuses them by name; the engine refuses them again if a call gets that far.
+/// Non-deterministic functions, with their arity. The linter rejects them by name, and the engine
+/// fails any call that gets past it.
 pub(super) const BANNED: &[(&str, u8)] = &[
     ("http.send", 1),
     ("net.lookup_ip_addr", 1),
@@ -31,7 +31,7 @@ pub(super) const BANNED: &[(&str, u8)] = &[
 
 type Function = fn(&[Value]) -> Result<Value, CallError>;
 
-/// Functions that the engine does not have, or answers otherwise, with their arity.
+/// Functions that the engine lacks or implements differently, with their arity.
 const OWN: &[(&str, u8, Function)] = &[
     ("count", 1, texts::size),
     ("glob.match", 3, glob::matches),
@@ -60,7 +60,7 @@ const OWN: &[(&str, u8, Function)] = &[
     ("upper", 1, texts::upper),
 ];
 
-/// Functions of Rego v0 alone, with their arity.
+/// Functions that exist only in Rego v0, with their arity.
 const OLD: &[(&str, u8, Function)] = &[
     ("all", 1, old::all),
     ("any", 1, old::any),
@@ -68,10 +68,10 @@ const OLD: &[(&str, u8, Function)] = &[
     ("set_diff", 2, old::set_diff),
 ];
 
-/// Why a call has no value. It ends the evaluation: undefined would be a pass.
+/// A failed call. It aborts the evaluation, because an undefined result would let the plan pass.
 #[derive(Debug, Error)]
 pub(super) enum CallError {
-    #[error("{0} is not available: its answer is not decided by the plan")]
+    #[error("{0} is not available: its result is not determined by the plan")]
     Banned(&'static str),
     #[error("a range of more than {} numbers", range::MOST)]
     Range,
@@ -79,13 +79,13 @@ pub(super) enum CallError {
     Step,
     #[error("operand {0} must be {1}")]
     Operand(usize, &'static str),
-    #[error("sprintf has no {0} here")]
+    #[error("sprintf does not support {0}")]
     Format(String),
-    #[error("{pattern:?} is no pattern: {why}")]
+    #[error("{pattern:?} is not a valid pattern: {why}")]
     Pattern { pattern: String, why: String },
 }
 
-/// Gives an engine all of them.
+/// Registers all of these functions with the engine.
 pub(super) fn add(engine: &mut Engine) -> Result<(), Problem> {
     for (name, arity) in BANNED {
         let call =
@@ -106,18 +106,18 @@ pub(super) fn old_arity(name: &str) -> Option<u8> {
     OLD.iter().find(|(known, _, _)| *known == name).map(|(_, arity, _)| *arity)
 }
 
-/// Whether the function is one of these: the engine takes no further argument for the result then.
+/// Whether this module implements the function. If so, it takes no extra output argument.
 pub(super) fn is_own(name: &str) -> bool {
     OWN.iter().chain(OLD).any(|(known, _, _)| *known == name)
 }
 
-/// The engine's own error type, which it does not re-export, made from ours: `_like` is any of its
-/// functions that can fail.
+/// Converts to the engine's error type, which is not re-exported. `_like` is any fallible engine
+/// function, and only serves to infer that type.
 fn call_error<T, E: From<CallError>>(_like: fn(&str) -> Result<T, E>, error: CallError) -> E {
     E::from(error)
 }
 
 fn text(arguments: &[Value], index: usize) -> Result<&str, CallError> {
     let text = arguments.get(index).and_then(|value| value.as_string().ok());
-    text.map(|text| &**text).ok_or(CallError::Operand(index + 1, "a text"))
+    text.map(|text| &**text).ok_or(CallError::Operand(index + 1, "a string"))
 }

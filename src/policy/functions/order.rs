@@ -1,5 +1,5 @@
-//! Functions that put values in order. OPA and the engine agree on it but for sets and objects, of which
-//! each has the other first.
+//! `sort`, `min` and `max`. OPA and the engine disagree on whether sets sort before objects, so
+//! mixing the two is an error.
 
 use regorus::Value;
 

@@ -1,5 +1,4 @@
-//! `json.remove` and `json.filter`: a path that leads through a value without members takes nothing out
-//! and lets the value stay.
+//! `json.remove` and `json.filter`. A path that continues past a scalar leaves the scalar in place.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +6,7 @@ use regorus::Value;
 
 use super::CallError;
 
-/// Members by name; without any, all of the value is meant.
+/// A tree of paths. A leaf selects the whole value.
 #[derive(Debug, Default)]
 struct Paths(BTreeMap<Value, Paths>);
 
@@ -43,7 +42,7 @@ impl Paths {
         }
         let known = self.0.contains_key(first);
         let inner = self.0.entry(first.clone()).or_default();
-        // A shorter path means all of it already.
+        // A shorter path already selects the whole value.
         if !known || !inner.0.is_empty() {
             inner.add(rest);
         }
@@ -65,7 +64,7 @@ pub(super) fn remove(arguments: &[Value]) -> Result<Value, CallError> {
     Ok(if paths.0.is_empty() { object.clone() } else { without(object, &paths) })
 }
 
-/// What is left of a value without the members that the paths name.
+/// Returns `value` without the selected members.
 fn without(value: &Value, paths: &Paths) -> Value {
     let left = |value: &Value, paths: Option<&Paths>| match paths {
         None => Some(value.clone()),
@@ -100,7 +99,7 @@ pub(super) fn filter(arguments: &[Value]) -> Result<Value, CallError> {
     Ok(if paths.0.is_empty() { Value::new_object() } else { only(object, &paths) })
 }
 
-/// The members of a value that the paths name.
+/// Returns only the selected members of `value`.
 fn only(value: &Value, paths: &Paths) -> Value {
     if paths.0.is_empty() {
         return value.clone();

@@ -1,10 +1,10 @@
-//! Ranges of numbers, bounded: one call of the engine's own function cannot be interrupted.
+//! `numbers.range` with a size limit, because the engine cannot interrupt a built-in call.
 
 use regorus::Value;
 
 use super::CallError;
 
-/// Most elements of a range.
+/// Maximum number of elements in a range.
 pub(super) const MOST: i64 = 1_000_000;
 
 pub(super) fn range(arguments: &[Value]) -> Result<Value, CallError> {

@@ -1,4 +1,4 @@
-//! Regular expressions with the syntax and the results of Go.
+//! Go-compatible regular expression functions.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -8,19 +8,19 @@ use regorus::Value;
 
 use super::{CallError, go_regex, text};
 
-/// Largest compiled pattern, in bytes.
+/// Maximum size of a compiled pattern.
 const MOST_SIZE: usize = 1 << 20;
-/// Most patterns that are kept compiled.
+/// Maximum number of cached patterns.
 const MOST_KEPT: usize = 256;
 
-/// Compiled patterns. A rule asks the same few for every object.
+/// Compiled patterns. Rules use the same few for every object.
 ///
-/// They are shared, not cloned: a clone has to learn again what the first one learned while it searched.
+/// They are shared rather than cloned, because a clone starts with an empty search cache.
 pub(super) type Kept = Mutex<Option<HashMap<String, Arc<Regex>>>>;
 
 static GO: Kept = Mutex::new(None);
 
-/// Compiles a pattern, which `translate` gives in the syntax of the crate, unless it is kept under `key`.
+/// Returns the regex cached under `key`, or compiles and caches the output of `translate`.
 pub(super) fn compile(
     kept: &Kept,
     (key, pattern): (&str, &str),
@@ -49,7 +49,7 @@ fn go(pattern: &str) -> Result<Arc<Regex>, CallError> {
     compile(&GO, (pattern, pattern), || go_regex::translate(pattern).map_err(wrong))
 }
 
-/// How many are wanted: all for a negative number.
+/// The maximum number of matches; a negative argument means all.
 fn most(arguments: &[Value]) -> Result<usize, CallError> {
     let number = arguments.get(2).and_then(|value| value.as_number().ok()?.as_i64());
     let number = number.ok_or(CallError::Operand(3, "a whole number"))?;
@@ -87,7 +87,7 @@ pub(super) fn replace(arguments: &[Value]) -> Result<Value, CallError> {
     Ok(Value::from(&*regex.replace_all(text(arguments, 0)?, text(arguments, 2)?)))
 }
 
-/// As `Regexp.Split` of Go: an empty match at the start splits nothing off.
+/// Like Go's `Regexp.Split`: an empty match at the start does not produce an empty part.
 pub(super) fn split(arguments: &[Value]) -> Result<Value, CallError> {
     let (pattern, whole) = (text(arguments, 0)?, text(arguments, 1)?);
     let regex = go(pattern)?;
@@ -109,7 +109,7 @@ pub(super) fn split(arguments: &[Value]) -> Result<Value, CallError> {
     Ok(texts(parts.into_iter()))
 }
 
-/// A text with patterns between delimiters, which may be nested: `urn:{.*}`.
+/// Matches a template with patterns between possibly nested delimiters: `urn:{.*}`.
 pub(super) fn template_match(arguments: &[Value]) -> Result<Value, CallError> {
     let template = text(arguments, 0)?;
     let delimiter = |index: usize| {

@@ -1,4 +1,4 @@
-//! `sprintf` with the results of Go, which people read in messages. What is rare is refused by name.
+//! Go-compatible `sprintf`, for policy messages. Rarely used verbs and flags are explicit errors.
 
 use std::iter::Peekable;
 use std::str::Chars;
@@ -7,10 +7,10 @@ use regorus::Value;
 
 use super::{CallError, text};
 
-/// Widest field and longest fraction.
+/// Maximum width and precision.
 const MOST: usize = 1000;
 
-/// One `%…` of a format.
+/// The flags, width and precision of one `%…` directive.
 #[derive(Clone, Copy, Debug, Default)]
 struct Verb {
     left: bool,
@@ -68,7 +68,7 @@ pub(super) fn sprintf(arguments: &[Value]) -> Result<Value, CallError> {
     Ok(Value::from(out))
 }
 
-/// The digits that come next; 0 without any.
+/// Parses a width or precision; 0 if there are no digits.
 fn size(rest: &mut Peekable<Chars<'_>>) -> Result<usize, CallError> {
     let mut digits = String::from("0");
     while let Some(digit) = rest.next_if(char::is_ascii_digit) {
@@ -146,7 +146,7 @@ impl Verb {
                 let text = format!("{:.*}", self.precision.unwrap_or(6), number.abs());
                 digits(text, number < 0.0)
             }
-            // Go says what does not fit, and goes on.
+            // Go prints the type mismatch inline and continues.
             's' | 'd' | 't' | 'f' | 'F' | 'g' | 'q' | 'c'
                 if self.is_plain() && (texts || name != 'q') =>
             {
@@ -186,7 +186,7 @@ fn kind(value: &Value) -> &'static str {
     }
 }
 
-/// A value as `%v` shows it: texts bare, everything else as in Rego.
+/// Formats like `%v`: strings unquoted, everything else as Rego.
 fn plain(value: &Value) -> String {
     value.as_string().map_or_else(|_| shown(value), |text| text.to_string())
 }
@@ -214,7 +214,7 @@ fn shown(value: &Value) -> String {
     }
 }
 
-/// The shortest digits, with an exponent below 1e-4 and from 1e21.
+/// The shortest representation, with an exponent below 1e-4 and from 1e21.
 fn float(number: f64) -> String {
     let text = format!("{number:e}");
     let (digits, exponent) = text.split_once('e').unwrap_or((&text, "0"));
@@ -227,7 +227,7 @@ fn float(number: f64) -> String {
     }
 }
 
-/// A text in quotes, with Go's escapes.
+/// Quotes a string with Go's escapes.
 fn quoted(text: &str) -> String {
     let mut out = "\"".to_owned();
     for character in text.chars() {

@@ -1,16 +1,16 @@
-//! Functions on texts whose results the engine takes from Rust and OPA from Go.
+//! String functions for which Rust (the engine) and Go (OPA) give different results.
 
 use regorus::Value;
 
 use super::{CallError, text};
 
-/// Letter by letter: `ß` stays `ß`, and a final sigma is no other letter.
+/// Maps one character at a time, like Go: `ß` stays `ß`, and a final sigma is not special.
 pub(super) fn upper(arguments: &[Value]) -> Result<Value, CallError> {
     let upper = |letter: char| {
         let mut letters = letter.to_uppercase();
         let first = letters.next().filter(|_| letters.next().is_none());
         first.unwrap_or_else(|| match letter {
-            // Greek letters with an iota have a capital of their own.
+            // Greek letters with an iota subscript have a single-character capital.
             '\u{1f80}'..='\u{1faf}' => char::from_u32(u32::from(letter) | 8).unwrap_or(letter),
             '\u{1fb3}' | '\u{1fc3}' | '\u{1ff3}' => {
                 char::from_u32(u32::from(letter) + 9).unwrap_or(letter)
@@ -26,27 +26,27 @@ pub(super) fn lower(arguments: &[Value]) -> Result<Value, CallError> {
     Ok(Value::from(text(arguments, 0)?.chars().map(lower).collect::<String>()))
 }
 
-/// How many letters, elements or members a value has.
+/// The number of characters, elements or members.
 pub(super) fn size(arguments: &[Value]) -> Result<Value, CallError> {
     let size = match arguments.first() {
         Some(Value::String(text)) => text.chars().count(),
         Some(Value::Array(list)) => list.len(),
         Some(Value::Set(set)) => set.len(),
         Some(Value::Object(members)) => members.len(),
-        Some(_) | None => return Err(CallError::Operand(1, "a text, a list, a set or an object")),
+        Some(_) | None => return Err(CallError::Operand(1, "a string, a list, a set or an object")),
     };
     Ok(Value::from(size))
 }
 
-/// How often a text holds another; an empty one stands before, between and behind all letters.
+/// Counts occurrences of a substring. An empty one matches at every character boundary.
 pub(super) fn count(arguments: &[Value]) -> Result<Value, CallError> {
     let (whole, part) = (text(arguments, 0)?, text(arguments, 1)?);
     Ok(Value::from(whole.matches(part).count()))
 }
 
-/// All at once: what was put in is not replaced again. The first name that fits counts.
+/// Replaces in one pass, so replacements are not replaced again. The first matching key wins.
 pub(super) fn replace_n(arguments: &[Value]) -> Result<Value, CallError> {
-    const WANTED: &str = "an object of texts by text, none of them empty";
+    const WANTED: &str = "an object that maps non-empty strings to strings";
     let wrong = || CallError::Operand(1, WANTED);
     let pairs = arguments.first().and_then(|value| value.as_object().ok()).ok_or_else(wrong)?;
     let text_of = |value: &Value| value.as_string().ok().map(|text| text.to_string());
@@ -71,7 +71,7 @@ pub(super) fn replace_n(arguments: &[Value]) -> Result<Value, CallError> {
 }
 
 pub(super) fn to_number(arguments: &[Value]) -> Result<Value, CallError> {
-    const WANTED: &str = "a number, or a text that is one";
+    const WANTED: &str = "a number or a numeric string";
     match arguments.first() {
         Some(Value::Null) => Ok(Value::from(0_i64)),
         Some(Value::Bool(truth)) => Ok(Value::from(i64::from(*truth))),
@@ -86,11 +86,11 @@ pub(super) fn to_number(arguments: &[Value]) -> Result<Value, CallError> {
     }
 }
 
-/// JSON as Go writes it: safe within HTML.
+/// Serializes like Go, which escapes HTML characters.
 pub(super) fn to_json(arguments: &[Value]) -> Result<Value, CallError> {
     let value = arguments.first().unwrap_or(&Value::Null);
     let text =
-        serde_json::to_string(value).map_err(|_| CallError::Operand(1, "a value that JSON has"))?;
+        serde_json::to_string(value).map_err(|_| CallError::Operand(1, "representable as JSON"))?;
     let mut out = String::new();
     for character in text.chars() {
         match character {

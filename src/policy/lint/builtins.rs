@@ -1,14 +1,14 @@
-//! The functions that the engine brings along.
+//! Looks up the engine's built-in functions.
 
 use super::super::functions::{self, BANNED};
 
-/// What is known of a function by its full name.
+/// The result of looking up a function by its full name.
 pub(super) enum Builtin {
-    /// It takes so many arguments.
+    /// It takes this many arguments.
     Arity(usize),
     /// It takes any number of arguments.
     Any,
-    /// It takes so many, and exists in Rego v0 only.
+    /// It takes this many arguments, and exists only in Rego v0.
     Old(usize),
     /// It exists in Rego and is refused here.
     Banned,
@@ -20,7 +20,7 @@ pub(super) fn builtin(name: &str) -> Builtin {
     if BANNED.iter().any(|(banned, _)| *banned == name) {
         return Builtin::Banned;
     }
-    // An internal function of the engine, to be called by nobody.
+    // Policies may not call the engine's internal functions.
     if name.starts_with("__") {
         return Builtin::Unknown;
     }
@@ -34,7 +34,7 @@ pub(super) fn builtin(name: &str) -> Builtin {
     }
 }
 
-/// The names of all of them.
+/// The names of all built-in functions.
 pub(super) fn names() -> impl Iterator<Item = &'static str> {
     regorus::unstable::BUILTINS.keys().copied()
 }

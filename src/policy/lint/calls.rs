@@ -1,5 +1,5 @@
-//! Calls: each is of a function that exists, with as many arguments as it takes, and whose answer
-//! the plan and the bundle decide; also where `with` puts another in its place.
+//! Checks that every called function exists, is deterministic and gets the right number of
+//! arguments. Also checks functions substituted by `with`.
 
 use regorus::unstable::{Expr, Span, WithModifier};
 
@@ -14,7 +14,7 @@ impl Walk<'_, '_> {
     pub(super) fn call(&mut self, span: &Span, function: &Expr, given: usize) {
         let chain = chain(function);
         let (Some(name), true) = (chain.variable(), chain.is_static()) else {
-            self.wrong(span, "a call of something that is no function".to_owned(), "");
+            self.wrong(span, "a call of something that is not a function".to_owned(), "");
             return;
         };
         let dotted = [vec![name.to_owned()], chain.known()].concat().join(".");
@@ -36,7 +36,7 @@ impl Walk<'_, '_> {
                     self.need_rule(&path, false);
                     self.reads.insert(path);
                 }
-                _ => self.wrong(span, format!("{dotted} is no function"), ""),
+                _ => self.wrong(span, format!("{dotted} is not a function"), ""),
             }
             return;
         }
@@ -50,7 +50,7 @@ impl Walk<'_, '_> {
                 self.wrong(span, format!("Rego v1 has no function {name}"), "");
             }
             Builtin::Arity(arity) | Builtin::Old(arity) => {
-                // One more takes the result, of the engine's own functions.
+                // The engine's own functions accept an extra output argument.
                 let more = usize::from(!functions::is_own(name));
                 if let Some(given) = given
                     && given != arity
@@ -63,7 +63,7 @@ impl Walk<'_, '_> {
             Builtin::Banned => {
                 let message = format!("{name} is not available");
                 let hint =
-                    "its answer is not decided by the plan; put what it is for in a data file";
+                    "its result is not determined by the plan; put the values you need in a data file";
                 self.wrong(span, message, hint);
             }
             Builtin::Unknown => {
@@ -85,7 +85,7 @@ impl Walk<'_, '_> {
         let target = chain(&with.refr);
         if let Some(name) = target.variable() {
             if self.is_global(name) {
-                // `with input.x` and `with data.x`: the place must exist, or it changes nothing.
+                // `with input.x` and `with data.x` have no effect unless the path exists.
                 self.reference(with.refr.span(), name, &target);
             } else {
                 let dotted = [vec![name.to_owned()], target.known()].concat().join(".");

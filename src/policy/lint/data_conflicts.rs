@@ -1,11 +1,11 @@
-//! Data and rules never stand at the same place: the engine would let the data win in silence.
+//! Rejects data and rules at the same path, where the engine would silently prefer the data.
 
 use serde_json::Value;
 
 use super::symbols::Index;
 use crate::manifest::diagnostic::Problem;
 
-/// Notes every rule whose path is equal to, beneath, or above a value of the data.
+/// Reports every rule whose path is at, below or above a data value.
 pub(super) fn overlaps(index: &Index<'_>, data: &Value, problems: &mut Vec<Problem>) {
     for (path, named) in &index.rules {
         let mut at = data;

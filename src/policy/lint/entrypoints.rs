@@ -1,6 +1,6 @@
-//! The rules that are asked: of a plan exactly `deny`, `warn` and `require_approval`, each a set; of
-//! an object also what conftest asks. A name that is nearly one of them would be passed over, so it is
-//! an error; so is a test in the wrong file.
+//! Finds the rules to evaluate: the sets `deny`, `warn` and `require_approval`, plus conftest's
+//! names for objects. A misspelled name or a test in the wrong file would be silently skipped, so
+//! both are errors.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,16 +12,16 @@ use super::syntax::{arity, chain, head};
 use crate::config::PolicyInput;
 use crate::manifest::diagnostic::Problem;
 
-/// What a rule's answers do.
+/// The effect of an entry point's results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in super::super) enum Kind {
     /// Refuses the plan.
     Deny,
-    /// Tells a person.
+    /// Warns the reviewer.
     Warn,
     /// Raises the quorum.
     RequireApproval,
-    /// Names rules that do not count for an object.
+    /// Exempts an object from the named rules.
     Exception,
 }
 
@@ -38,7 +38,7 @@ impl Kind {
         }
     }
 
-    /// What a rule of this name does.
+    /// Classifies a rule by name; `None` if it is not an entry point.
     pub(super) fn of(name: &str, input: PolicyInput) -> Option<Self> {
         let exact = Self::ALL.into_iter().find(|kind| kind.name() == name);
         if exact.is_some() || input == PolicyInput::Plan {
@@ -57,31 +57,31 @@ impl Kind {
     }
 }
 
-/// One definition of an entry.
+/// One definition of an entry point.
 #[derive(Debug)]
 pub(in super::super) struct Definition {
     /// `bundle/path`.
     pub(in super::super) file: String,
     /// Line of its head.
     pub(in super::super) line: u32,
-    /// Its source, to find the id of a finding in.
+    /// Its source text, searched for the id of a finding.
     pub(in super::super) source: String,
 }
 
-/// All rules of one kind in one package.
+/// A rule to evaluate, with all its definitions in one package.
 #[derive(Debug)]
 pub(in super::super) struct Entry {
     /// The package, without `data.`.
     pub(in super::super) package: String,
     /// Its name in the package.
     pub(in super::super) name: String,
-    /// What its answers do.
+    /// The effect of its results.
     pub(in super::super) kind: Kind,
     /// In the order of files and lines; never empty.
     pub(in super::super) definitions: Vec<Definition>,
 }
 
-/// One rule whose name begins with `test_` or `todo_test_`, in a file of tests that is to be run.
+/// A `test_` or `todo_test_` rule in a file whose tests are run.
 #[derive(Debug)]
 pub(in super::super) struct TestCase {
     /// Package and name, without `data.`.
@@ -92,11 +92,11 @@ pub(in super::super) struct TestCase {
     pub(in super::super) line: u32,
     /// Why it cannot be run; empty if it can.
     pub(in super::super) unfit: &'static str,
-    /// Whether it is only announced.
+    /// Whether it is a `todo_test_`, which is skipped.
     pub(in super::super) todo: bool,
 }
 
-/// Finds entries and tests. `uses` says which rules are a part of others.
+/// Collects entry points and tests. `uses` identifies helper rules that other rules read.
 pub(super) fn catalogue(
     index: &Index<'_>,
     uses: &Uses,
@@ -126,7 +126,7 @@ pub(super) fn catalogue(
             }
             if is_test {
                 let message =
-                    format!("{name} would never run: it does not stand in a file of tests");
+                    format!("{name} would never run: it is not in a test file");
                 let hint = "move it to a file that ends in _test.rego";
                 problems.push(at(module, rule, message).hint(hint));
             }
@@ -171,7 +171,7 @@ fn at(module: &Parsed<'_>, rule: &Rule, message: String) -> Problem {
     Problem::of_line(&module.file.file, head(rule).span.line, message)
 }
 
-/// `name contains x`, and nothing else of that name.
+/// Whether the rule has the form `name contains x`.
 fn is_set(rule: &Rule) -> bool {
     match rule {
         Rule::Spec { head: RuleHead::Set { refr, key, .. }, .. } => {
@@ -182,7 +182,7 @@ fn is_set(rule: &Rule) -> bool {
     }
 }
 
-/// `name := [ … ]` and its like, whose value may be a list.
+/// Whether the rule has the form `name := …` with a value that may be a list.
 fn is_list(rule: &Rule) -> bool {
     let (name, value) = match rule {
         Rule::Spec { head: RuleHead::Compr { refr, assign: Some(assign), .. }, .. } => {
@@ -204,14 +204,14 @@ fn is_list(rule: &Rule) -> bool {
     !never_a_list && matches!(name.as_ref(), Expr::Var { .. })
 }
 
-/// Whether the rules of a package are asked.
+/// Whether the module's package is selected for evaluation.
 pub(super) fn is_asked(module: &Parsed<'_>) -> bool {
     let package = module.package.join(".");
     let patterns = &module.file.namespaces;
     patterns.is_empty() || patterns.iter().any(|pattern| stands_for(pattern, &package))
 }
 
-/// Whether a pattern, in which `*` stands for anything, is this text.
+/// Whether `text` matches a pattern with `*` wildcards.
 fn stands_for(pattern: &str, text: &str) -> bool {
     match pattern.split_once('*') {
         None => pattern == text,
@@ -222,7 +222,7 @@ fn stands_for(pattern: &str, text: &str) -> bool {
     }
 }
 
-/// A set that nothing reads and whose name is nearly one that is asked: conftest would pass it over.
+/// Reports an unused set named almost like an entry point, which conftest would silently skip.
 fn near_object_rule(module: &Parsed<'_>, rule: &Rule, name: &str, problems: &mut Vec<Problem>) {
     let folded = name.to_lowercase();
     let known = ["deny", "warn", "violation", "exception"];
@@ -231,13 +231,13 @@ fn near_object_rule(module: &Parsed<'_>, rule: &Rule, name: &str, problems: &mut
         Kind::of(&folded, PolicyInput::Object).filter(|_| folded != name).map(Kind::name)
     });
     if let Some(meant) = meant {
-        let message = format!("nothing asks `{name}`; it looks like `{meant}`");
+        let message = format!("nothing evaluates `{name}`; it looks like `{meant}`");
         let hint = "the names are `deny`, `violation` and `warn`, alone or with `_` and a name";
         problems.push(at(module, rule, message).hint(hint));
     }
 }
 
-/// Whether a rule gathers values by key: what somebody would write who means an entry.
+/// Whether the rule defines a partial set or object, as an intended entry point would.
 pub(super) fn gathers(rule: &Rule) -> bool {
     match rule {
         Rule::Spec { head, .. } => match head {
@@ -256,7 +256,7 @@ fn near_miss(module: &Parsed<'_>, rule: &Rule, name: &str, problems: &mut Vec<Pr
         return;
     }
     let folded = name.to_lowercase().replace('-', "_");
-    // What conftest asks of an object is silent here.
+    // Conftest's rule names are not evaluated for plans.
     let prefixed = ["deny_", "warn_", "require_approval_", "violation_"]
         .iter()
         .any(|prefix| folded.starts_with(prefix));
@@ -278,18 +278,18 @@ fn near_miss(module: &Parsed<'_>, rule: &Rule, name: &str, problems: &mut Vec<Pr
         None if foreign => Kind::Deny.name(),
         None => return,
     };
-    let message = format!("nothing asks `{name}`; it looks like `{meant}`");
+    let message = format!("nothing evaluates `{name}`; it looks like `{meant}`");
     let hint = if foreign {
         format!("name it `{meant}`, or {FOR_OBJECTS}")
     } else {
-        format!("name it `{meant}`, or something less like it if it is only a part")
+        format!("name it `{meant}`, or choose a less similar name if it is a helper rule")
     };
     problems.push(at(module, rule, message).hint(hint));
 }
 
-/// What to do with a bundle of conftest.
+/// Hint for configuring a conftest bundle.
 pub(super) const FOR_OBJECTS: &str =
-    "give a bundle of conftest its objects: {path = \"…\", input = \"object\"} in countersign.toml";
+    "declare it as a conftest bundle: {path = \"…\", input = \"object\"} in countersign.toml";
 
 fn refuse_entry_in_tests(
     module: &Parsed<'_>,
@@ -299,7 +299,7 @@ fn refuse_entry_in_tests(
 ) {
     if Kind::ALL.iter().any(|kind| kind.name() == name) {
         let message =
-            format!("`{name}` stands in a file of tests, which is not loaded with a plan");
+            format!("`{name}` is in a test file, which is not loaded with a plan");
         problems.push(at(module, rule, message).hint("move it to a file of rules"));
     }
 }

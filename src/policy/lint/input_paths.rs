@@ -1,5 +1,5 @@
-//! A path into `input` leads to a member that every plan has, as the schema of the plan says: a
-//! misspelt one would be undefined, and its rule silent.
+//! Checks paths into `input` against the plan schema. A misspelled path would be undefined, and its
+//! rule would never fire.
 
 use std::collections::BTreeSet;
 
@@ -15,12 +15,12 @@ impl Shape {
         Self(schemars::schema_for!(PlanDocument).to_value())
     }
 
-    /// The first step that leads nowhere: its name, and what it could have been.
+    /// Returns the first unknown member in a path, and the valid names at that position.
     pub(super) fn missing(&self, steps: &[Option<String>]) -> Option<(String, Vec<String>)> {
         self.step(&self.0, steps)
     }
 
-    /// The texts that the member at a path can have; `None` where it can have any.
+    /// The strings allowed at a path; `None` if unrestricted.
     pub(super) fn texts(&self, steps: &[Option<String>]) -> Option<BTreeSet<String>> {
         self.texts_at(&self.0, steps)
     }
@@ -32,7 +32,7 @@ impl Shape {
         }
         for choice in ["oneOf", "anyOf"] {
             if let Some(branches) = at.get(choice).and_then(Value::as_array) {
-                // A branch without the member adds nothing; one that takes any text says all.
+                // Skip branches without the member. One unrestricted branch allows any string.
                 let with = branches.iter().filter(|branch| self.step(branch, steps).is_none());
                 let all: Option<Vec<_>> = with.map(|branch| self.texts_at(branch, steps)).collect();
                 return Some(all?.into_iter().flatten().collect());
@@ -65,7 +65,7 @@ impl Shape {
         }
         for choice in ["oneOf", "anyOf"] {
             if let Some(branches) = at.get(choice).and_then(Value::as_array) {
-                // One branch that has it is enough: which one holds is known only with a plan.
+                // One matching branch is enough: which one applies depends on the plan.
                 let all: Vec<_> = branches.iter().map(|branch| self.step(branch, steps)).collect();
                 return all.into_iter().collect::<Option<Vec<_>>>()?.into_iter().next();
             }

@@ -1,4 +1,4 @@
-//! Comparisons of a member of the plan with a text that it never has: their rule would never be true.
+//! Finds comparisons of a plan member with a string that it can never equal.
 
 use regorus::unstable::{AssignOp, BoolOp, Expr};
 
@@ -8,14 +8,14 @@ use super::resolve::Walk;
 use super::syntax::text;
 use crate::config::PolicyInput;
 
-/// What to do with a rule that looks for an object in the place of the plan.
+/// Hint for a rule that treats the plan as a Kubernetes object.
 const PLAN: &str = "input is a plan; its objects are input.effect.changes[_].after, and null where one \
                     is deleted; or give the rules each object as `input`: {path = \"…\", input = \
                     \"object\"} in countersign.toml";
 
 impl Walk<'_, '_> {
-    /// Looks at `input.kind == "Deployment"` and its like, written in any way. Whether it was one, or
-    /// gives a member a name, which is looked at where that is used.
+    /// Checks comparisons such as `input.kind == "Deployment"`. Returns whether `expr` is one, or
+    /// is an assignment, whose variable is checked where it is used.
     pub(super) fn comparison(&mut self, expr: &Expr) -> bool {
         let mut compared = matches!(expr, Expr::AssignExpr { op: AssignOp::ColEq, .. });
         if let Expr::BoolExpr { op: BoolOp::Eq, lhs, rhs, .. }
@@ -28,7 +28,7 @@ impl Walk<'_, '_> {
                 }
             }
         }
-        // Always true, which is no rule that stays silent.
+        // At worst always true, which cannot silently disable a rule.
         if let Expr::BoolExpr { op: BoolOp::Ne, lhs, rhs, .. } = expr {
             compared = text(lhs).is_some() || text(rhs).is_some();
         }
@@ -44,8 +44,8 @@ impl Walk<'_, '_> {
         compared
     }
 
-    /// Notes a member that is the same in every plan, such as `input.kind`: whoever asks it of anything
-    /// but its value means an object.
+    /// Reports a member that is the same in every plan, such as `input.kind`. Using it outside a
+    /// comparison suggests that the rule expects an object.
     pub(super) fn constant(&mut self, member: &Expr) {
         if self.index.input != PolicyInput::Plan {
             return;
@@ -59,7 +59,7 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// Notes a problem if the member has none of these texts in any plan.
+    /// Reports a member that can never equal any of `literals`.
     fn one_of(&mut self, member: &Expr, literals: &[String]) {
         let Some(place) = self.place(member) else { return };
         if self.index.input != PolicyInput::Plan {

@@ -1,5 +1,5 @@
-//! The look at a bundle before it is asked: what the engine would find out only when a rule is
-//! reached, or never, is an error here that names the place.
+//! Static checks that run before evaluation. They report, with file and line, mistakes that the
+//! engine would notice only when it reaches a rule, or never.
 
 mod builtins;
 mod calls;
@@ -24,12 +24,12 @@ use crate::manifest::diagnostic::Problem;
 
 pub(super) use entrypoints::{Entry, Kind, TestCase};
 
-/// First part of the packages that belong to the built-in bundle.
+/// Root package of the built-in bundle.
 pub(super) const OWN: &str = "countersign";
 /// Package of the generated module, which no bundle may define.
 pub(super) const AGGREGATOR: &str = "__countersign";
 
-/// What there is to ask, once nothing is wrong.
+/// The entry points and tests of a valid rule set.
 #[derive(Debug, Default)]
 pub(super) struct Catalogue {
     /// One per package and kind, sorted.
@@ -39,7 +39,7 @@ pub(super) struct Catalogue {
 }
 
 impl Catalogue {
-    /// How many rules are asked.
+    /// The number of rule definitions to evaluate.
     pub(super) fn rules(&self) -> u32 {
         let asked = self.entries.iter().filter(|entry| entry.kind != Kind::Exception);
         let rules: usize = asked.map(|entry| entry.definitions.len()).sum();
@@ -47,7 +47,7 @@ impl Catalogue {
     }
 }
 
-/// Parses every module into `engine`, and looks at all of them together.
+/// Parses every module into `engine` and checks them together.
 pub(super) fn check(
     engine: &mut Engine,
     set: &RuleSet,
@@ -59,7 +59,7 @@ pub(super) fn check(
             problems.push(found);
         }
     }
-    // Without all modules, every name of a missing one would look undefined.
+    // Stop here: every name from a module that failed to parse would look undefined.
     if !problems.is_empty() {
         return Err(problems);
     }
@@ -71,7 +71,7 @@ pub(super) fn check(
     recursion::recursion(&index, &uses, &mut problems);
     if catalogue.entries.is_empty() && problems.is_empty() {
         let message =
-            "no package defines `deny`, `warn` or `require_approval`: nothing would be asked";
+            "no package defines `deny`, `warn` or `require_approval`: nothing would be evaluated";
         problems.push(Problem::new(message));
     }
     if problems.is_empty() {

@@ -1,8 +1,8 @@
-//! Rules for objects that no object can make true: what they need is in a Terraform plan, a
-//! Dockerfile, a request of an admission controller, or nowhere.
+//! Finds object rules that can never be true, for example because they expect a Terraform plan, a
+//! Dockerfile or an admission request.
 //!
-//! A bundle may hold rules for several of these, and functions that take more than one of them. So only
-//! a rule that is asked is refused, if every way through it needs what no object has.
+//! A bundle may mix such rules, and its functions may handle several kinds of input. So only entry
+//! points are rejected, and only if every body needs something that no object has.
 
 use std::collections::BTreeMap;
 
@@ -10,12 +10,12 @@ use super::entrypoints::Kind;
 use super::symbols::{Index, Path};
 use crate::manifest::diagnostic::Problem;
 
-/// What a line of a body needs to be true.
+/// What a statement needs in order to be true.
 #[derive(Clone, Debug)]
 pub(super) enum Need {
-    /// Something that is never there.
+    /// Something that never exists.
     Never(Problem),
-    /// A value of a rule or function; `member`: of what it gathers.
+    /// The value of a rule or function, or one of its elements if `member`.
     Rule { path: Path, member: bool },
 }
 
@@ -24,23 +24,23 @@ pub(super) enum Need {
 pub(super) struct Definition {
     /// The rule.
     pub(super) path: Path,
-    /// Whether it gathers values: without any, it is empty and not undefined.
+    /// Whether it is a partial rule, which is empty rather than undefined if nothing matches.
     pub(super) gathers: bool,
     /// Whether it is a default.
     pub(super) default: bool,
-    /// Whether its package is asked, and not a file of tests.
+    /// Whether it is in a selected package and outside test files.
     pub(super) asked: bool,
-    /// By body, and at least one.
+    /// The preconditions of each body; there is at least one body.
     pub(super) bodies: Vec<Vec<Need>>,
 }
 
-/// Notes every rule that is asked and can never answer.
+/// Reports every entry point that can never produce a result.
 pub(super) fn look(index: &Index<'_>, definitions: &[Definition], problems: &mut Vec<Problem>) {
     let mut rules: BTreeMap<&Path, Vec<&Definition>> = BTreeMap::new();
     for definition in definitions {
         rules.entry(&definition.path).or_default().push(definition);
     }
-    // Each round may show that more rules have no value; most bundles need one.
+    // Iterate to a fixed point; most bundles need one pass.
     let mut dead: BTreeMap<&Path, Problem> = BTreeMap::new();
     loop {
         let before = dead.len();
@@ -69,7 +69,7 @@ pub(super) fn look(index: &Index<'_>, definitions: &[Definition], problems: &mut
     }
 }
 
-/// Why a definition never holds, if so.
+/// Why a definition can never be true; `None` if it can.
 fn reason(
     definition: &Definition,
     rules: &BTreeMap<&Path, Vec<&Definition>>,

@@ -1,21 +1,21 @@
-//! What no object has: members of the other documents that conftest reads, and metadata that
-//! Kubernetes does not know. An object is a Kubernetes object or a resource of a stack.
+//! Recognizes paths that no Kubernetes object or stack resource has: members of other conftest
+//! inputs, and unknown metadata fields.
 
 use super::super::data::nearest;
 
-/// Members of other documents, and what those are. No kind of Kubernetes has any of them.
+/// Members that no Kubernetes kind has, and the type of document each belongs to.
 const OTHERS: &[(&str, &str)] = &[
     ("AWSTemplateFormatVersion", TEMPLATE),
     ("Outputs", TEMPLATE),
     ("Parameters", TEMPLATE),
     ("Resources", TEMPLATE),
-    ("effect", "the plan; leave out `input = \"object\"` for rules that judge it"),
+    ("effect", "the plan; leave out `input = \"object\"` for rules that check it"),
     ("format_version", TERRAFORM),
     ("locals", TERRAFORM),
     ("output_changes", TERRAFORM),
     ("planned_values", TERRAFORM),
     ("prior_state", TERRAFORM),
-    ("proposal", "the plan; leave out `input = \"object\"` for rules that judge it"),
+    ("proposal", "the plan; leave out `input = \"object\"` for rules that check it"),
     ("request", "a request of an admission controller"),
     ("resource", TERRAFORM),
     ("resource_changes", TERRAFORM),
@@ -26,9 +26,9 @@ const OTHERS: &[(&str, &str)] = &[
 ];
 const TEMPLATE: &str = "a whole template; a resource has `Type` and `Properties`";
 const TERRAFORM: &str = "Terraform";
-/// Members of the items of a list, where conftest gives a list.
+/// Item members of the inputs that conftest passes as a list.
 const OF_ITEMS: &[&str] = &["Cmd", "contents", "path"];
-/// Fields of ObjectMeta, of all versions.
+/// Fields of `ObjectMeta` in any version.
 const METADATA: &[&str] = &[
     "annotations",
     "clusterName",
@@ -49,13 +49,13 @@ const METADATA: &[&str] = &[
     "uid",
 ];
 
-/// Why no object has something at this place, and what to do.
+/// Returns a message and a hint if no object can have this path.
 pub(super) fn missing(place: &[Option<String>]) -> Option<(String, String)> {
     let mut steps = place.iter().map(Option::as_deref);
     let advice = "remove the rule, or name the packages for objects in `namespaces`";
     match (steps.next()?, steps.next()) {
         (None, Some(Some(name))) if OF_ITEMS.contains(&name) => {
-            Some(("`input` is one object and no list".to_owned(), advice.to_owned()))
+            Some(("`input` is one object, not a list".to_owned(), advice.to_owned()))
         }
         (Some("metadata"), Some(Some(name))) if !METADATA.contains(&name) => {
             let near = nearest(name, METADATA.iter().copied());
@@ -63,11 +63,11 @@ pub(super) fn missing(place: &[Option<String>]) -> Option<(String, String)> {
             Some((format!("no object has `{name}` in its metadata"), hint))
         }
         (Some(name @ ("kind" | "apiVersion")), Some(_)) => {
-            Some((format!("`{name}` is a text"), String::new()))
+            Some((format!("`{name}` is a string"), String::new()))
         }
         (Some(name), _) => {
             let (_, other) = OTHERS.iter().find(|(other, _)| *other == name)?;
-            Some((format!("no object has `{name}`: that is of {other}"), advice.to_owned()))
+            Some((format!("no object has `{name}`: it belongs to {other}"), advice.to_owned()))
         }
         (None, _) => None,
     }

@@ -1,4 +1,4 @@
-//! No rule and no function needs itself, by whatever way: the engine ends its process there.
+//! Rejects direct and indirect recursion, which would abort the engine's process.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use crate::manifest::diagnostic::Problem;
 /// What each rule reads.
 pub(super) type Uses = BTreeMap<Path, BTreeSet<Path>>;
 
-/// Notes the rules that need themselves. Iterative, so that a long chain of rules is no danger.
+/// Reports recursive rules. Iterative, so a long chain of rules cannot overflow the stack.
 pub(super) fn recursion(index: &Index<'_>, uses: &Uses, problems: &mut Vec<Problem>) {
     let mut readers: BTreeMap<&Path, Vec<&Path>> = BTreeMap::new();
     let mut open: BTreeMap<&Path, usize> = BTreeMap::new();
@@ -31,7 +31,7 @@ pub(super) fn recursion(index: &Index<'_>, uses: &Uses, problems: &mut Vec<Probl
             }
         }
     }
-    // What is left needs itself, or needs something that does. Follow it into the circle.
+    // Every remaining rule is in a cycle or depends on one.
     while let Some(start) = open.keys().next().copied() {
         let circle = circle(start, uses, &open);
         if let Some(named) = circle.first().and_then(|first| index.rules.get(*first)) {
@@ -40,7 +40,7 @@ pub(super) fn recursion(index: &Index<'_>, uses: &Uses, problems: &mut Vec<Probl
             let message = format!("recursion: {}", names.join(" needs "));
             problems.push(Problem::of_line(&named.file, named.line, message));
         }
-        // One circle is reported for all that lead to it; the next run shows the next.
+        // Report one cycle per run.
         open.clear();
     }
 }

@@ -1,5 +1,5 @@
-//! Follows every expression of every rule: each name it uses has a meaning, each call a function
-//! with that many arguments, each variable a value. Notes which rule reads which.
+//! Visits every expression to check that names resolve, calls have the right arity and variables
+//! are bound. Records the dependencies between rules.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ use super::syntax::{Chain, Place, chain, head, parts};
 use crate::config::PolicyInput;
 use crate::manifest::diagnostic::Problem;
 
-/// Looks at every rule.
+/// Checks every rule and returns the dependency graph.
 pub(super) fn walk(index: &Index<'_>, problems: &mut Vec<Problem>) -> Uses {
     let mut uses = Uses::new();
     let mut definitions = Vec::new();
@@ -63,16 +63,16 @@ fn imports(index: &Index<'_>, module: &Parsed<'_>, problems: &mut Vec<Problem>) 
         let chain = chain(&import.refr);
         let needed = index.input == PolicyInput::Plan;
         if needed && chain.variable() == Some("data") && !index.exists(&chain.known()) {
-            let message = format!("nothing stands at {}", import.refr.span().text());
+            let message = format!("nothing is defined at {}", import.refr.span().text());
             problems.push(Problem::of_line(&module.file.file, import.span.line, message));
         }
     }
 }
 
-/// Members of `show -json` that are another value each time, and so no part of a plan.
+/// Members of `show -json` that vary between runs, and so are left out of plans.
 const ABSENT: [&str; 3] = ["relevant_attributes", "resource_drift", "timestamp"];
 
-/// One rule on the way.
+/// The state for checking one rule.
 pub(super) struct Walk<'a, 'p> {
     pub(super) index: &'a Index<'a>,
     pub(super) module: &'a Parsed<'a>,
@@ -82,9 +82,9 @@ pub(super) struct Walk<'a, 'p> {
     pub(super) scopes: Vec<Scope>,
     /// What each body of the rule needs.
     bodies: Vec<Vec<Need>>,
-    /// Whether the body is not true without the expression that is looked at.
+    /// Whether the body can only be true if the current expression is defined.
     needed: bool,
-    /// Whether it is fine for the next expression to have one value only.
+    /// Whether the next expression may be a member that is the same in every plan.
     pub(super) plain: bool,
 }
 
@@ -94,14 +94,14 @@ impl Walk<'_, '_> {
         self.problems.push(problem.hint(hint));
     }
 
-    /// Whether a name means a rule of the package, an import, or a root document.
+    /// Whether `name` refers to a rule in the package, an import or a root document.
     pub(super) fn is_global(&self, name: &str) -> bool {
         self.own(name).is_some()
             || matches!(name, "input" | "data")
             || self.module.aliases.contains_key(name)
     }
 
-    /// The path of a rule, or of the first part of one, of this module's package.
+    /// Resolves `name` to a rule, or a prefix of one, in this module's package.
     fn own(&self, name: &str) -> Option<Path> {
         let mut path = self.module.package.clone();
         path.push(name.to_owned());
@@ -110,7 +110,7 @@ impl Walk<'_, '_> {
         found.then_some(path)
     }
 
-    /// Whether a line of this body gives a variable of this name a value.
+    /// Whether a statement in scope binds this variable.
     pub(super) fn is_bound(&self, name: &str) -> bool {
         self.scopes.iter().any(|scope| scope.bound.contains(name))
     }
@@ -141,7 +141,7 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// What of `input` an expression is, where that is known.
+    /// The path into `input` that an expression refers to, if known.
     pub(super) fn place(&self, expr: &Expr) -> Option<Place> {
         let chain = chain(expr);
         let name = chain.variable()?;
@@ -164,7 +164,7 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// Looks at something whose value, or the lack of one, decides nothing about the body.
+    /// Visits expressions that may be undefined without making the body false.
     fn aside(&mut self, look: impl FnOnce(&mut Self)) {
         let needed = std::mem::replace(&mut self.needed, false);
         look(self);
@@ -242,7 +242,7 @@ impl Walk<'_, '_> {
     fn lines(&mut self, query: &Query) {
         let needed = self.needed;
         for stmt in &query.stmts {
-            // Another input may have it.
+            // `with` may substitute an input that has the path.
             self.needed = needed && stmt.with_mods.is_empty();
             match &stmt.literal {
                 Literal::SomeVars { .. } => {}
@@ -350,10 +350,10 @@ impl Walk<'_, '_> {
         if declared || !self.is_global(name) {
             let message = format!("`{name}` has no value here");
             let hint = if declared {
-                "no line of this body gives it one; what stands under `not` does not"
+                "no statement in this body binds it; expressions under `not` bind nothing"
             } else {
-                "no rule, import or variable of this body has that name; what stands under `not` \
-                 gives no value"
+                "no rule, import or variable of this body has that name; an expression under `not` \
+                 binds nothing"
             };
             self.wrong(span, message, hint);
             return;
@@ -373,7 +373,7 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// Notes that the body needs a value of the rule at this path, or of the rule that it leads through.
+    /// Records that the body needs the value of the rule at `path` or at a prefix of it.
     pub(super) fn need_rule(&mut self, path: &[String], dynamic: bool) {
         let lengths = (1..=path.len()).rev();
         let rule = lengths.filter_map(|length| path.get(..length));
@@ -411,14 +411,14 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// Notes that the body is never true.
+    /// Records that the body can never be true.
     pub(super) fn never(&mut self, span: &Span, message: &str, hint: String) {
         let message = format!("this rule can never be true: {message} ({})", span.text());
         let problem = Problem::of_line(&self.module.file.file, span.line, message).hint(hint);
         self.need(Need::Never(problem));
     }
 
-    /// The path from `data` or `input` that a chain from a global name means.
+    /// Resolves a reference that starts at a global name to a path from `data` or `input`.
     pub(super) fn full_path(&self, name: &str, chain: &Chain<'_>) -> Option<Path> {
         let mut path = self.root(name)?;
         path.extend(chain.known());
@@ -442,7 +442,7 @@ impl Walk<'_, '_> {
             return;
         }
         if !self.index.exists(path) {
-            let message = format!("nothing stands at data.{}", path.join("."));
+            let message = format!("nothing is defined at data.{}", path.join("."));
             if self.index.input != PolicyInput::Plan {
                 self.never(
                     span,

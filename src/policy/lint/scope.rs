@@ -1,4 +1,4 @@
-//! Which variables the lines of a body can give a value to. What stands under `not` gives none.
+//! Determines which variables a rule body binds. Expressions under `not` bind nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,21 +7,21 @@ use regorus::unstable::{AssignOp, Expr, Literal, Query};
 use super::builtins::{Builtin, builtin};
 use super::syntax::{Place, chain, parts};
 
-/// Names with a value, and names that are only declared.
+/// The bound and the declared variables of a body.
 #[derive(Default)]
 pub(super) struct Scope {
-    /// Have a value on every way through the body.
+    /// Bound on every path through the body.
     pub(super) bound: BTreeSet<String>,
-    /// Declared by `some`: local, whatever else has that name.
+    /// Declared by `some` or `:=`; these shadow global names.
     pub(super) declared: BTreeSet<String>,
-    /// What of `input` a variable stands for, where that is known.
+    /// The path into `input` that each variable refers to, if known.
     pub(super) places: BTreeMap<String, Place>,
 }
 
-/// The scope of a body. `global` says which names mean a rule or an import unless declared.
+/// Builds the scope of a body. `global` tests whether an undeclared name is a rule or an import.
 pub(super) fn of_query(query: &Query, global: &dyn Fn(&str) -> bool) -> Scope {
     let mut scope = Scope::default();
-    // What a body declares is local everywhere in it, so declarations come first.
+    // Declarations apply to the whole body, so collect them first.
     for stmt in &query.stmts {
         match &stmt.literal {
             Literal::SomeVars { vars, .. } => {
@@ -77,7 +77,7 @@ pub(super) fn pattern_names(pattern: &Expr, name: &mut dyn FnMut(&str)) {
     }
 }
 
-/// The variables that an expression outside `not` gives a value to.
+/// Calls `bind` for each variable that an expression outside `not` binds.
 fn binds(expr: &Expr, bind: &mut dyn FnMut(&str)) {
     if let Expr::AssignExpr { op, lhs, rhs, .. } = expr {
         pattern_names(lhs, bind);
@@ -87,7 +87,7 @@ fn binds(expr: &Expr, bind: &mut dyn FnMut(&str)) {
     } else if let Expr::RefBrack { index, .. } = expr {
         pattern_names(index, bind);
     } else if let Expr::Call { fcn, params, .. } = expr {
-        // `walk(x, [path, value])`: one argument more than there are takes the result.
+        // `walk(x, [path, value])`: the extra argument receives the result.
         let chain = chain(fcn);
         let mut name: Vec<String> = chain.variable().map(str::to_owned).into_iter().collect();
         name.extend(chain.known());

@@ -14,9 +14,9 @@ use crate::manifest::diagnostic::Problem;
 /// A path beneath `data`.
 pub(super) type Path = Vec<String>;
 
-/// One module, with what its names mean.
+/// A parsed module with its package and imports.
 pub(super) struct Parsed<'a> {
-    /// The file it is.
+    /// Its source file.
     pub(super) file: &'a ModuleFile,
     /// Its syntax tree.
     pub(super) module: &'a Ref<Module>,
@@ -26,22 +26,22 @@ pub(super) struct Parsed<'a> {
     pub(super) aliases: BTreeMap<String, Path>,
 }
 
-/// All that is known of one rule, over all its definitions.
+/// A rule or function, across all its definitions.
 #[derive(Default)]
 pub(super) struct Named {
-    /// File and line of the first definition.
+    /// File of the first definition.
     pub(super) file: String,
-    /// See `file`.
+    /// Line of the first definition.
     pub(super) line: u32,
-    /// Arities of its definitions; empty if it is no function.
+    /// Arities of its definitions; empty if it is not a function.
     pub(super) arities: BTreeSet<usize>,
-    /// Whether a definition is no function.
+    /// Whether any definition is a rule rather than a function.
     pub(super) value: bool,
 }
 
-/// Every name of a bundle.
+/// Every name that a bundle defines.
 pub(super) struct Index<'a> {
-    /// What the rules judge.
+    /// What the rules receive as `input`.
     pub(super) input: PolicyInput,
     /// In the order of the files.
     pub(super) modules: Vec<Parsed<'a>>,
@@ -52,7 +52,7 @@ pub(super) struct Index<'a> {
 }
 
 impl<'a> Index<'a> {
-    /// Collects the names, and notes what is wrong with packages and imports.
+    /// Collects the names, and reports invalid packages and imports.
     pub(super) fn build(
         set: &'a RuleSet,
         modules: &'a [Ref<Module>],
@@ -97,7 +97,7 @@ impl<'a> Index<'a> {
         }
     }
 
-    /// The rules that a reference to `path` may read: those on the way to it and those beneath it.
+    /// The rules that a reference to `path` may read: those above, at or below it.
     pub(super) fn rules_at<'s>(&'s self, path: &'s [String]) -> impl Iterator<Item = &'s Path> {
         let above = (0..path.len()).filter_map(|length| path.get(..length));
         let above = above.filter_map(|prefix| Some(self.rules.get_key_value(prefix)?.0));
@@ -105,7 +105,7 @@ impl<'a> Index<'a> {
         above.chain(beneath.take_while(move |rule| rule.starts_with(path)))
     }
 
-    /// Whether something stands at `path`: a rule, a package, or data.
+    /// Whether a rule, a package or data exists at `path`.
     pub(super) fn exists(&self, path: &[String]) -> bool {
         self.rules_at(path).next().is_some()
             || self.modules.iter().any(|module| module.package.starts_with(path))
@@ -125,7 +125,7 @@ fn package(file: &ModuleFile, module: &Module, problems: &mut Vec<Problem>) -> P
             && !part.starts_with(|c: char| c.is_ascii_digit())
     };
     if !path.iter().all(plain) {
-        wrong(format!("package {} has a part that is no plain name", path.join(".")), "");
+        wrong(format!("package {} has a part that is not an identifier", path.join(".")), "");
     }
     let first = path.first().map_or("", String::as_str);
     if first == AGGREGATOR {

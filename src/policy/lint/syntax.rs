@@ -1,8 +1,8 @@
-//! The engine's syntax tree, read in the few ways that the checks need.
+//! Helpers for reading the engine's syntax tree.
 
 use regorus::unstable::{Expr, Ref, Rule, RuleHead, Span};
 
-/// A reference taken apart: `root.a["b"][x]`.
+/// A reference split into its root and steps: `root.a["b"][x]`.
 pub(super) struct Chain<'a> {
     /// What it starts from.
     pub(super) root: &'a Expr,
@@ -27,7 +27,7 @@ impl Chain<'_> {
         if let Expr::Var { span, .. } = self.root { Some(span.text()) } else { None }
     }
 
-    /// The steps that are known, up to the first that is not.
+    /// The steps before the first dynamic one.
     pub(super) fn known(&self) -> Vec<String> {
         self.steps
             .iter()
@@ -38,7 +38,7 @@ impl Chain<'_> {
             .collect()
     }
 
-    /// All steps, as far as they are known.
+    /// All steps, with `None` for dynamic ones.
     pub(super) fn place(&self) -> Place {
         let known = |step: &Step<'_>| match step {
             Step::Static(name) => Some(name.clone()),
@@ -52,7 +52,7 @@ impl Chain<'_> {
         self.steps.iter().all(|step| matches!(step, Step::Static(_)))
     }
 
-    /// The expressions of the steps that are not known.
+    /// The index expressions of the dynamic steps.
     pub(super) fn indices(&self) -> impl Iterator<Item = &Expr> {
         self.steps.iter().filter_map(|step| match step {
             Step::Static(_) => None,
@@ -61,7 +61,7 @@ impl Chain<'_> {
     }
 }
 
-/// Takes a reference apart. Anything that is no reference is a chain without steps.
+/// Splits a reference. Any other expression gives a chain without steps.
 pub(super) fn chain(expr: &Expr) -> Chain<'_> {
     let mut steps = Vec::new();
     let mut root = expr;
@@ -92,8 +92,7 @@ pub(super) fn text(expr: &Expr) -> Option<String> {
     }
 }
 
-/// The expressions that `expr` is made of. Bodies of comprehensions are not among them: they are
-/// scopes of their own.
+/// The direct children of `expr`, except comprehension bodies, which have their own scope.
 pub(super) fn parts(expr: &Expr) -> Vec<&Ref<Expr>> {
     match expr {
         Expr::Array { items, .. } | Expr::Set { items, .. } => items.iter().collect(),
@@ -123,7 +122,7 @@ pub(super) fn parts(expr: &Expr) -> Vec<&Ref<Expr>> {
     }
 }
 
-/// Name and place of a rule.
+/// The name and location of a rule.
 pub(super) struct Head<'a> {
     /// The reference that names it.
     pub(super) name: &'a Ref<Expr>,
@@ -143,7 +142,7 @@ pub(super) fn head(rule: &Rule) -> Head<'_> {
     }
 }
 
-/// Arity of a function; `None` for a rule that is none.
+/// The arity of a function; `None` for other rules.
 pub(super) fn arity(rule: &Rule) -> Option<usize> {
     match rule {
         Rule::Spec { head: RuleHead::Func { args, .. }, .. } => Some(args.len()),
