@@ -1,4 +1,4 @@
-//! An agent as the user of a workflow: it gives a text, reads a text, and answers no question.
+//! Adapts an agent to the workflow `User` trait.
 
 use std::io::{Cursor, Read};
 use std::sync::Arc;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::review::{self, Page, Style};
 use crate::workflow::{self, Event, Teller, User, WorkflowError};
 
-/// See the module.
+/// A non-interactive user that supplies input text and collects output text.
 #[derive(Default)]
 pub(super) struct Agent {
     input: Cursor<Vec<u8>>,
@@ -14,12 +14,12 @@ pub(super) struct Agent {
 }
 
 impl Agent {
-    /// One that gives this text.
+    /// Creates an agent with `text` as its standard input.
     pub(super) fn giving(text: String) -> Self {
         Self { input: Cursor::new(text.into_bytes()), heard: String::new() }
     }
 
-    /// What it was told.
+    /// Returns the collected output.
     pub(super) fn heard(self) -> String {
         self.heard
     }

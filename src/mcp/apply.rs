@@ -1,5 +1,5 @@
-//! `plan_apply`: an apply of an approved plan, as a process of its own. It goes on when the client gives up
-//! waiting, or goes away.
+//! The `plan_apply` tool. Each apply runs in a separate process, so it continues if the client
+//! times out or disconnects.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -18,25 +18,25 @@ use crate::document::ids::{Digest, Label};
 use crate::workflow::apply::process;
 use crate::workflow::{Context, WorkflowError};
 
-/// How long a call waits for the end of an apply. Clients give up after a minute, some after ten seconds.
+/// How long a call waits for the apply. Clients time out after a minute, some after ten seconds.
 const PATIENCE: Duration = Duration::from_secs(8);
 
-/// See the module.
+/// The approved plan to apply.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Order {
     /// Name of the plan
     plan: Label,
-    /// Its digest, as plan_status and plan_review show it
+    /// Digest of the plan, as shown by plan_status and plan_review
     digest: Digest,
 }
 
-/// The applies that this server began, by plan: at work, or what they said at their end.
+/// The applies that this server started, by plan: `None` while running, then their output.
 #[derive(Default)]
 pub(super) struct Applies(Mutex<BTreeMap<Label, Option<String>>>);
 
 impl Applies {
-    /// Whether none was at work on the plan.
+    /// Marks the plan as running. Returns `false` if it already is.
     fn begin(&self, plan: &Label) -> bool {
         let mut applies = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let free = applies.get(plan).is_none_or(Option::is_some);
@@ -51,17 +51,17 @@ impl Applies {
         applies.insert(plan.clone(), Some(said));
     }
 
-    /// What there is to say about a plan beside its status.
+    /// A note on the running or last apply, to append to the plan's status.
     pub(super) fn told(&self, plan: &Label) -> Option<String> {
         let applies = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         applies.get(plan).map(|said| match said {
-            None => "plan_apply is at work on it: ask again later.\n".to_owned(),
+            None => "plan_apply is still running: check again later.\n".to_owned(),
             Some(said) => format!("The last plan_apply said:\n{said}"),
         })
     }
 }
 
-/// Begins an apply, and waits for its end for a while.
+/// Starts an apply and waits up to [`WAIT_TIMEOUT`] for it to finish.
 pub(super) fn apply(
     order: Order,
     context: &Context,
@@ -70,9 +70,9 @@ pub(super) fn apply(
     let mut command = command(&order, context)?;
     let plan = order.plan;
     if !applies.begin(&plan) {
-        let message = format!("plan_apply is at work on {plan} already");
+        let message = format!("plan_apply is already running for {plan}");
         let fault = WorkflowError::new(Code::LockHeld, message);
-        return Err(fault.hint("plan_status says how it ends").into());
+        return Err(fault.hint("plan_status reports the outcome").into());
     }
     let (sender, end) = sync_channel(1);
     let (of, known) = (plan.clone(), Arc::clone(applies));
@@ -81,12 +81,12 @@ pub(super) fn apply(
         let said = said(child.and_then(std::process::Child::wait_with_output));
         let (Ok(text) | Err(ToolError(text))) = &said;
         known.end(&of, text.clone());
-        // Nobody may wait any more.
+        // The caller may have timed out.
         let _unheard = sender.send(said);
     });
     end.recv_timeout(PATIENCE).unwrap_or_else(|_at_work| {
         Ok(format!(
-            "The apply of {plan} is at work, and goes on by itself. plan_status says how it ends.\n"
+            "The apply of {plan} is still running in the background. plan_status reports the outcome.\n"
         ))
     })
 }
@@ -97,7 +97,7 @@ fn command(order: &Order, context: &Context) -> Result<Command, WorkflowError> {
     Ok(command)
 }
 
-/// What an apply printed, and whether it failed.
+/// Returns the output of an apply, as an error if it failed.
 fn said(output: io::Result<Output>) -> Result<String, ToolError> {
     let Output { status, stdout, stderr } =
         output.map_err(|error| WorkflowError::of(Code::Error, &error))?;
@@ -106,6 +106,6 @@ fn said(output: io::Result<Output>) -> Result<String, ToolError> {
     match status.code() {
         Some(0) => Ok(text),
         Some(_) => Err(ToolError(text)),
-        None => Err(ToolError(format!("{text}The apply was ended from outside ({status}).\n"))),
+        None => Err(ToolError(format!("{text}The apply was killed by a signal ({status}).\n"))),
     }
 }

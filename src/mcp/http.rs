@@ -1,5 +1,5 @@
-//! The server over HTTP, for clients that cannot start a program: on the loopback address, and only for
-//! whoever has the token.
+//! HTTP transport, for clients that cannot spawn a process. Listens on loopback and requires a
+//! bearer token.
 
 use std::convert::Infallible;
 use std::io;
@@ -29,11 +29,11 @@ use crate::document::ids::Digest;
 use crate::files::Mode;
 use crate::workflow::{Context, WorkflowError, state_fault};
 
-/// Bytes of a message that are read at most.
+/// Maximum size of a request body.
 const MOST: usize = 1 << 20;
 /// Path of the only resource.
 const PATH: &str = "/mcp";
-/// How often the server looks whether it is asked to stop.
+/// How often the server checks for an interrupt.
 const LOOK: Duration = Duration::from_millis(200);
 
 type Answer = Response<BoxBody<Bytes, Infallible>>;
@@ -41,19 +41,19 @@ type Answer = Response<BoxBody<Bytes, Infallible>>;
 /// Where the server can be reached.
 #[derive(Debug)]
 pub struct Address {
-    /// Its address.
+    /// The URL to connect to.
     pub url: String,
-    /// What a client must present.
+    /// The bearer token that clients must send.
     pub token: String,
-    /// The file that holds the token until the server ends.
+    /// The file that holds the token while the server runs.
     pub file: PathBuf,
 }
 
-/// Serves on the loopback address until somebody asks to stop. `port`: 0 for a free one. `tell` is called
-/// once clients can connect.
+/// Serves on loopback until interrupted. Port 0 picks a free port. `tell` is called once clients
+/// can connect.
 ///
 /// # Errors
-/// There is no project, the port is taken, or the token cannot be kept.
+/// There is no project, the port is in use, or the token file cannot be written.
 pub fn serve_http(
     context: &Context,
     applies: bool,
@@ -66,7 +66,7 @@ pub fn serve_http(
     let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|error| {
         WorkflowError::new(Code::Error, format!("port {port} of 127.0.0.1 cannot be used"))
             .because(error.to_string())
-            .hint("name another, or none for a free one")
+            .hint("choose another port, or omit it to use a free one")
     })?;
     listener.set_nonblocking(true).map_err(failed)?;
     let port = listener.local_addr().map_err(failed)?.port();
@@ -96,7 +96,7 @@ pub fn serve_http(
                         .serve_connection(TokioIo::new(stream), service_fn(answer));
                     tokio::spawn(connection);
                 }
-                // Too many open files, say: it may pass.
+                // Possibly transient, such as too many open files.
                 Ok(Err(_)) => tokio::time::sleep(LOOK).await,
                 Err(_nobody) => {}
             }
@@ -109,8 +109,7 @@ pub fn serve_http(
 
 type Service = StreamableHttpService<Server, NeverSessionManager>;
 
-/// The protocol, for requests to this very port: a page of the web that a name leads here has another
-/// `Host` or `Origin`.
+/// Builds the MCP service. Checks `Host` and `Origin` against this port to prevent DNS rebinding.
 fn service(server: Server, port: u16) -> Service {
     let hosts = ["127.0.0.1", "localhost"].map(|host| format!("{host}:{port}"));
     let config = StreamableHttpServerConfig::default()
@@ -129,7 +128,7 @@ async fn answer(
     service: Service,
 ) -> Result<Answer, Infallible> {
     let given = request.headers().get(AUTHORIZATION).and_then(|value| value.to_str().ok());
-    // The digests are compared, so the time that it takes says nothing about the token.
+    // Compare digests, so that timing reveals nothing about the token.
     let known = given
         .and_then(|value| value.strip_prefix("Bearer "))
         .is_some_and(|token| Digest::of(token.as_bytes()) == accepted);

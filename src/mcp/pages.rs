@@ -1,12 +1,12 @@
-//! Long texts in pages: clients refuse results above some 25,000 tokens.
+//! Splits long text into pages, because clients reject results above about 25,000 tokens.
 
 use crate::document::exit_code::Code;
 use crate::workflow::WorkflowError;
 
-/// Bytes of a page: about 10,000 tokens.
+/// About 10,000 tokens.
 const MOST: usize = 40_000;
 
-/// A page of a text, the first being 1, cut between lines where these are not longer than a page.
+/// Returns page `number` (from 1). Splits at line breaks unless a line is longer than a page.
 ///
 /// # Errors
 /// The text has fewer pages.

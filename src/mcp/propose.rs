@@ -1,4 +1,4 @@
-//! `plan_propose`: what an agent may ask for, as a request for a plan.
+//! The `plan_propose` tool: validates an agent's arguments and runs the plan workflow.
 
 use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
@@ -14,20 +14,20 @@ use crate::document::ids::Label;
 use crate::review::Detail;
 use crate::workflow::{self, Context, PlanRequest, Session, WorkflowError};
 
-/// Longest wait for an object, in seconds.
+/// Upper limit of the `wait` argument.
 const LONGEST_WAIT: u32 = 86_400;
 
-/// See the module. Without `content`, `files`, `again` and `delete`, what was edited in the project is planned.
+/// The change to plan. Without `content`, `files`, `again` or `delete`, plans the edited files.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Proposed {
     /// A proposal (see proposal_schema), Kubernetes manifests, or with `stack` a CloudFormation template
     content: Option<String>,
-    /// Files or folders of the project with the same, such as manifests/shop/web.yaml
+    /// Project files or folders to read the content from, such as manifests/shop/web.yaml
     files: Vec<String>,
-    /// Plan the files that were edited since the branch left this branch, tag or commit, not since the last commit
+    /// Plan edits made since diverging from this branch, tag or commit, not since the last commit
     base: Option<String>,
-    /// Plan the proposal of this plan again, on the target as it is now
+    /// Re-plan this plan's proposal against the current state of the target
     again: Option<Label>,
     /// Name of the plan, if the proposal has none
     name: Option<Label>,
@@ -35,9 +35,9 @@ pub(super) struct Proposed {
     environment: Option<Label>,
     /// Target, if the proposal has none; by default the only one
     target: Option<Label>,
-    /// Namespace of objects that name none
+    /// Default namespace for objects without one
     namespace: Option<Label>,
-    /// Who asked for the change, by the name in trust.json; cannot approve it then
+    /// Who requested the change, as named in trust.json; this person cannot approve it
     requested_by: Option<Label>,
     /// The model that wrote the proposal, as PROVIDER/NAME
     model: Option<String>,
@@ -49,16 +49,16 @@ pub(super) struct Proposed {
     parameters: BTreeMap<String, String>,
     /// Tags of the stack
     tags: BTreeMap<String, String>,
-    /// What the template may make, such as CAPABILITY_IAM
+    /// Capabilities that the template needs, such as CAPABILITY_IAM
     capabilities: Vec<String>,
-    /// What cannot be changed in place may be deleted and created again
+    /// Allow deleting and recreating objects that cannot be changed in place
     allow_replace: bool,
-    /// Longest wait of an apply until an object is ready, in seconds; 0: none
+    /// Seconds that apply waits for an object to become ready; 0 disables waiting
     wait: Option<u32>,
 }
 
 impl Proposed {
-    /// Every pair of arguments that contradict each other, or that say nothing alone.
+    /// Returns a message for each conflicting, incomplete or out-of-range argument.
     fn contradictions(&self) -> Vec<&'static str> {
         let gives = self.content.is_some() || !self.files.is_empty();
         let of_stack = !self.parameters.is_empty()
@@ -106,7 +106,7 @@ impl Proposed {
         }
         let files = self.files.iter().map(|typed| inside(typed, &context.directory));
         let mut file = files.collect::<Result<Vec<_>, _>>()?;
-        // The content stands for standard input.
+        // `content` is passed as standard input.
         file.extend(self.content.as_ref().map(|_| PathBuf::from("-")));
         let pairs = |given: BTreeMap<String, String>| {
             given.into_iter().map(|(name, value)| format!("{name}={value}")).collect()
@@ -135,16 +135,16 @@ impl Proposed {
     }
 }
 
-/// The folder of a plan: its name leads nowhere else.
+/// The folder of a plan. A `Label` cannot escape `plans/`.
 pub(super) fn folder(plan: &Label) -> PathBuf {
     Path::new("plans").join(plan.as_str())
 }
 
-/// A path that stays in the project, also behind links.
+/// Rejects paths that leave the project, including through symlinks.
 fn inside(typed: &str, project: &Path) -> Result<PathBuf, WorkflowError> {
     let refused = || {
-        WorkflowError::new(Code::Usage, format!("{typed} is no path within the project")).hint(
-            "name files from the folder of countersign.toml on, or give their text as `content`",
+        WorkflowError::new(Code::Usage, format!("{typed} is not a path within the project")).hint(
+            "use paths relative to the folder of countersign.toml, or give their text as `content`",
         )
     };
     let path = Path::new(typed);
@@ -153,12 +153,12 @@ fn inside(typed: &str, project: &Path) -> Result<PathBuf, WorkflowError> {
     }
     match (project.canonicalize(), project.join(path).canonicalize()) {
         (Ok(project), Ok(found)) if !found.starts_with(&project) => Err(refused()),
-        // What is not there is named by whoever reads it.
+        // A missing file is reported when it is read.
         _ => Ok(path.to_owned()),
     }
 }
 
-/// Makes plans, and says what is next.
+/// Creates the plans and returns their review text and the next step.
 pub(super) fn propose(proposed: Proposed, context: &Arc<Context>) -> Result<String, WorkflowError> {
     let (request, content) = proposed.request(context)?;
     let mut agent = Agent::giving(content);
