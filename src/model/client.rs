@@ -1,4 +1,4 @@
-//! Sends requests to a provider: to one address, with one key, and never on to another.
+//! Sends requests to a model provider, with retries. Never follows redirects.
 
 use std::fmt;
 use std::sync::Arc;
@@ -17,24 +17,24 @@ use crate::config::{ModelEntry, Wire};
 use crate::custody::masked::Masked;
 use crate::remote::runtime::Worker;
 
-/// Longest time until a connection is made.
+/// Timeout for establishing a connection.
 const CONNECT: Duration = Duration::from_secs(10);
-/// Longest time for an answer, whole.
+/// Timeout for a complete response.
 const PATIENCE: Duration = Duration::from_secs(600);
-/// Most bytes of an answer.
+/// Maximum size of a response body.
 const MOST: usize = 8 << 20;
-/// How often a request is sent at most.
+/// Includes the first attempt.
 const TRIES: u32 = 3;
-/// Longest pause that a provider can ask for.
+/// Caps the retry delay that a provider can request.
 const LONGEST_ASKED: Duration = Duration::from_secs(30);
-/// How often it is asked whether to stop.
+/// How often to check for an interrupt.
 const LOOK: Duration = Duration::from_millis(200);
 
-/// A key, and the header that it goes into.
+/// An API key and the header that carries it.
 pub struct Key {
     /// The key itself.
     pub value: Zeroizing<String>,
-    /// `authorization`, `x-api-key` or `api-key`; empty for that of the wire format.
+    /// `authorization`, `x-api-key` or `api-key`; empty for the wire format's default.
     pub header: String,
 }
 
@@ -44,7 +44,7 @@ impl fmt::Debug for Key {
     }
 }
 
-/// See the module.
+/// An HTTP client bound to one model endpoint and one key.
 #[derive(Debug)]
 pub struct Client {
     http: reqwest::Client,
@@ -55,7 +55,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// A client for a model. Nothing is sent yet.
+    /// Creates a client without connecting.
     ///
     /// # Errors
     /// [`ModelError::Client`].
@@ -70,19 +70,19 @@ impl Client {
             let own = if entry.wire == Wire::Chat { "authorization" } else { "x-api-key" };
             let name = if key.header.is_empty() { own } else { &key.header };
             let name: HeaderName =
-                name.parse().map_err(|_| failed(format!("{name:?} is no header")))?;
+                name.parse().map_err(|_| failed(format!("{name:?} is not a valid header name")))?;
             let text = match name == AUTHORIZATION {
                 true => Zeroizing::new(format!("Bearer {}", key.value.trim())),
                 false => Zeroizing::new(key.value.trim().to_owned()),
             };
             let value = HeaderValue::from_str(&text);
             let mut value =
-                value.map_err(|_| failed("the key has characters that no key has".to_owned()))?;
+                value.map_err(|_| failed("the key contains invalid characters".to_owned()))?;
             value.set_sensitive(true);
             headers.insert(name, value);
         }
         let http = reqwest::Client::builder()
-            // A key would go along to the next address.
+            // A redirect would forward the key.
             .redirect(Policy::none())
             .default_headers(headers)
             .user_agent(concat!("countersign/", env!("CARGO_PKG_VERSION")))
@@ -96,18 +96,18 @@ impl Client {
         Ok(Self { http, worker, entry: entry.clone(), address, host })
     }
 
-    /// Where requests go.
+    /// The endpoint URL.
     pub fn address(&self) -> &str {
         &self.address
     }
 
-    /// A request as it would be sent.
+    /// Builds a request without sending it.
     pub fn request(&self, system: &Masked, messages: &[Message]) -> Request {
         wire::request(&self.entry, system, messages)
     }
 
-    /// Sends a request and waits for the whole answer; again where that can help. `tell` hears for how long
-    /// it takes.
+    /// Sends a request and waits for the complete response, retrying transient errors. Calls `tell`
+    /// periodically with the elapsed time.
     ///
     /// # Errors
     /// [`ModelError`].
@@ -144,7 +144,7 @@ impl Client {
         }
     }
 
-    /// Sends it once; gives when it may be sent again, if the provider says so.
+    /// Makes one attempt. Also returns the retry delay, if the provider gave one.
     fn once(
         &self,
         request: &Request,
@@ -155,7 +155,7 @@ impl Client {
         let (host, wire, sent) = (self.host.clone(), self.entry.wire, request.bytes.len());
         let (say, heard) = std::sync::mpsc::channel();
         self.worker.begin(async move {
-            // Whoever stopped waiting does not want it.
+            // The caller may have stopped waiting.
             let _late = say.send(answered(asked, &host, wire, sent).await);
         });
         loop {
@@ -163,7 +163,7 @@ impl Client {
                 Ok(found) => return Ok(found),
                 Err(std::sync::mpsc::RecvTimeoutError::Timeout) => {}
                 Err(std::sync::mpsc::RecvTimeoutError::Disconnected) => {
-                    return Err(ModelError::Client("a fault of this program".to_owned()));
+                    return Err(ModelError::Client("internal error".to_owned()));
                 }
             }
             if interrupted.load(Ordering::SeqCst) {
@@ -181,7 +181,7 @@ async fn answered(
     sent: usize,
 ) -> (Result<Answer, ModelError>, Option<Duration>) {
     let lost = |error: reqwest::Error| {
-        // Without the address, which the host stands for.
+        // Omit the URL; the error already names the host.
         let why = crate::error_chain::line(&error.without_url());
         ModelError::Unanswered { host: host.to_owned(), why }
     };
@@ -208,7 +208,7 @@ async fn answered(
     (wire::answer(wire, host, (status.as_u16(), &body), sent), pause)
 }
 
-/// When a request may be sent again: in milliseconds, in seconds, or as a date.
+/// Parses the retry delay, given in milliseconds, in seconds or as a date.
 fn pause(headers: &HeaderMap) -> Option<Duration> {
     let text = |name: &str| headers.get(name)?.to_str().ok().map(str::trim);
     if let Some(milliseconds) = text("retry-after-ms").and_then(|text| text.parse::<f64>().ok()) {

@@ -1,19 +1,19 @@
-//! Why a model gave no answer.
+//! Errors from model requests.
 
 use thiserror::Error;
 
-/// See the module. Texts of the provider are in it: untrusted.
+/// Why a model request failed. May contain untrusted text from the provider.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ModelError {
-    /// The client could not be made.
-    #[error("the client cannot be made: {0}")]
+    /// The client could not be created.
+    #[error("the client cannot be created: {0}")]
     Client(String),
-    /// Nobody answered, or the answer was cut off.
+    /// The connection failed, timed out or was dropped.
     #[error("no answer from {host}: {why}")]
     Unanswered {
         /// The host.
         host: String,
-        /// What happened instead.
+        /// The underlying error.
         why: String,
     },
     /// The provider refused the request.
@@ -21,30 +21,30 @@ pub enum ModelError {
     Refused {
         /// The host.
         host: String,
-        /// HTTP status, or the one that the answer names.
+        /// The HTTP status, or the error code in the response body.
         status: u16,
-        /// Its words.
+        /// The provider's message.
         message: String,
     },
-    /// The address leads to another one, which would get the key.
-    #[error("{host} leads to another address, which is not followed: it would get the key")]
+    /// The endpoint returned a redirect. Following it would leak the key.
+    #[error("{host} redirects to another address, which is not followed: it would get the key")]
     Redirected {
         /// The host.
         host: String,
     },
-    /// The answer ends before its end.
+    /// The response hit the token limit.
     #[error("the answer was cut off after {tokens} tokens, so it is not read")]
     Cut {
-        /// Tokens of it.
+        /// The number of output tokens.
         tokens: u64,
     },
     /// The model declines to answer.
     #[error("the model declines to answer{}", .0.as_ref().map(|why| format!(" ({why})")).unwrap_or_default())]
     Declined(Option<String>),
-    /// The answer has another form.
+    /// The response has an unexpected format.
     #[error("the answer cannot be read: {0}")]
     Odd(String),
-    /// The answer is larger than what is read.
+    /// The response exceeds the size limit.
     #[error("the answer has more than {0} bytes")]
     TooLarge(usize),
     /// The server read only a part of the request.
@@ -57,7 +57,7 @@ pub enum ModelError {
         /// Bytes that were sent.
         sent: usize,
     },
-    /// Somebody asked to stop.
+    /// The user interrupted the request.
     #[error("interrupted")]
     Interrupted,
 }
@@ -82,9 +82,9 @@ impl ModelError {
             Self::Refused { .. } | Self::Unanswered { .. } => {
                 "try again later, or name another model with `--model`"
             }
-            Self::Redirected { .. } => "name the other address as `url`, if it is yours",
+            Self::Redirected { .. } => "set `url` to the redirect target, if you trust it",
             Self::Cut { .. } => "raise `answer-tokens` of the model in countersign.toml",
-            Self::Declined(_) => "ask in other words, or name another model with `--model`",
+            Self::Declined(_) => "rephrase the question, or name another model with `--model`",
             Self::PartlyRead { .. } => {
                 "give the server a larger window (Ollama: OLLAMA_CONTEXT_LENGTH), or lower `context-tokens`"
             }
@@ -95,7 +95,7 @@ impl ModelError {
         }
     }
 
-    /// Whether the same request may have an answer a little later.
+    /// Whether a retry could succeed.
     pub(super) fn may_pass(&self) -> bool {
         match self {
             Self::Refused { status, .. } => matches!(status, 408 | 409 | 429 | 500..=599),

@@ -1,5 +1,5 @@
-//! A client for the user's language model: two forms of requests that nearly every provider takes. It can send
-//! nothing but masked text, and what it gives is only text: a model has no tools here.
+//! A client for the user's language model, in two wire formats that cover nearly every provider.
+//! It can send only masked text and receives only text: the model gets no tools.
 //!
 //! ```compile_fail
 //! // Text that nobody masked is no content.
@@ -17,47 +17,47 @@ use crate::document::ids::Digest;
 pub use client::{Client, Key};
 pub use error::ModelError;
 
-/// Who says something.
+/// The author of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// Whoever asks.
+    /// The user.
     User,
     /// The model.
     Assistant,
 }
 
-/// A part of a conversation.
+/// One message of a conversation.
 #[derive(Clone, Debug)]
 pub struct Message {
-    /// Who said it.
+    /// The author.
     pub role: Role,
-    /// What.
+    /// The masked text.
     pub content: Masked,
 }
 
-/// A request as it goes out.
+/// A serialized request body.
 #[derive(Clone, Debug)]
 pub struct Request {
     pub(crate) bytes: Vec<u8>,
 }
 
 impl Request {
-    /// Its exact bytes, which hold no key.
+    /// The exact bytes to send. They do not include the API key.
     pub fn bytes(&self) -> &[u8] {
         &self.bytes
     }
 
-    /// SHA-256 of them.
+    /// SHA-256 of the bytes.
     pub fn digest(&self) -> Digest {
         Digest::of(&self.bytes)
     }
 }
 
-/// What a model answered.
+/// A model's response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
-    /// Its text, whole. Untrusted.
+    /// The complete text. Untrusted.
     pub text: String,
-    /// Tokens that it read and wrote; 0 where the provider does not say.
+    /// Input and output token counts; 0 if the provider does not report them.
     pub tokens: (u64, u64),
 }

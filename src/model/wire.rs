@@ -1,4 +1,4 @@
-//! Requests and answers in the forms of OpenAI's Chat Completions (github.com/openai/openai-openapi) and
+//! The wire formats of OpenAI's Chat Completions (github.com/openai/openai-openapi) and
 //! Anthropic's Messages (github.com/anthropics/anthropic-sdk-python, `types/`).
 
 use serde_json::{Map, Value, json};
@@ -7,10 +7,10 @@ use super::{Answer, Message, ModelError, Request, Role};
 use crate::config::{ModelEntry, Wire};
 use crate::custody::masked::Masked;
 
-/// Bytes of a request for each token that a server must have read, at least.
+/// An upper estimate, used to detect servers that silently truncate the prompt.
 const BYTES_PER_TOKEN: u64 = 6;
 
-/// The address of an entry with the path of its form, unless it has that.
+/// The entry's URL, with the wire format's path appended if it is missing.
 pub(super) fn address(entry: &ModelEntry) -> String {
     let url = entry.url.trim_end_matches('/');
     let (end, first) = match entry.wire {
@@ -25,7 +25,7 @@ pub(super) fn address(entry: &ModelEntry) -> String {
     }
 }
 
-/// A request: as small as it can be.
+/// Builds a minimal request body.
 pub(super) fn request(entry: &ModelEntry, system: &Masked, messages: &[Message]) -> Request {
     let message = |message: &Message| {
         let role = match message.role {
@@ -40,7 +40,7 @@ pub(super) fn request(entry: &ModelEntry, system: &Masked, messages: &[Message])
     match entry.wire {
         Wire::Chat => {
             all.insert(0, json!({"role": "system", "content": system.as_str()}));
-            // Older servers know only `max_tokens`, which `extra` can name.
+            // Older servers support only `max_tokens`, which can be set in `extra`.
             if !body.contains_key("max_tokens") {
                 body.insert("max_completion_tokens".to_owned(), json!(entry.answer_tokens));
             }
@@ -54,7 +54,7 @@ pub(super) fn request(entry: &ModelEntry, system: &Masked, messages: &[Message])
     Request { bytes: Value::Object(body).to_string().into_bytes() }
 }
 
-/// Reads an answer. One that is not complete is an error, whatever it holds.
+/// Parses a response. An incomplete response is always an error.
 pub(super) fn answer(
     wire: Wire,
     host: &str,
@@ -71,10 +71,10 @@ pub(super) fn answer(
         return Err(ModelError::Refused {
             host: host.to_owned(),
             status: u16::try_from(status).unwrap_or(500),
-            message: if message.is_empty() { "it does not say why".to_owned() } else { message },
+            message: if message.is_empty() { "no reason given".to_owned() } else { message },
         });
     }
-    let body = parsed.ok_or_else(|| ModelError::Odd("it is no JSON".to_owned()))?;
+    let body = parsed.ok_or_else(|| ModelError::Odd("it is not JSON".to_owned()))?;
     let answer = match wire {
         Wire::Chat => chat(&body)?,
         Wire::Messages => messages(&body)?,
@@ -109,9 +109,9 @@ fn chat(body: &Value) -> Result<Answer, ModelError> {
             return Err(ModelError::Declined(Some("content filter".to_owned())));
         }
         Some(other) => {
-            return Err(odd(&format!("it ended with {other:?}, which nobody asked for")));
+            return Err(odd(&format!("unexpected stop reason {other:?}")));
         }
-        None => return Err(odd("it does not say how it ended")),
+        None => return Err(odd("it has no stop reason")),
     }
     let text = choice.pointer("/message/content").and_then(Value::as_str);
     let text = text.ok_or_else(|| odd("it has no text"))?.to_owned();
@@ -133,9 +133,9 @@ fn messages(body: &Value) -> Result<Answer, ModelError> {
             return Err(ModelError::Declined(category.map(str::to_owned)));
         }
         Some(other) => {
-            return Err(odd(&format!("it ended with {other:?}, which nobody asked for")));
+            return Err(odd(&format!("unexpected stop reason {other:?}")));
         }
-        None => return Err(odd("it does not say how it ended")),
+        None => return Err(odd("it has no stop reason")),
     }
     let blocks = body.get("content").and_then(Value::as_array);
     let blocks = blocks.ok_or_else(|| odd("it has no `content`"))?;
