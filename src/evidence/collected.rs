@@ -1,4 +1,4 @@
-//! Evidence as it is shown, sent and digested: one text within a budget, which says what it leaves out.
+//! Renders facts as one masked text that fits a token budget and lists what it omits.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -7,16 +7,16 @@ use super::{Fact, Gathered, Missing, Question, Source, Topic, rank};
 use crate::custody::masked::{Masked, Masker};
 use crate::document::ids::Digest;
 
-/// Bytes of a token, at least: objects, events and logs have 2.5 to 4.2.
+/// A lower bound: objects, events and logs measure 2.5 to 4.2 bytes per token.
 const BYTES_PER_TOKEN: f64 = 2.5;
-/// Ids of facts that are left out, at most.
+/// Maximum number of omitted fact ids to list.
 const INDEX: usize = 40;
-/// Characters of a line of somebody else that are kept.
+/// Maximum length of a detail line.
 const LINE: usize = 400;
-/// What could not be read, at most.
+/// Maximum number of read failures to list.
 const MISSING: usize = 20;
 
-/// Of what target the facts are.
+/// Where and when the facts were gathered.
 #[derive(Clone, Debug)]
 pub struct Heading {
     /// Environment and name of the target.
@@ -25,22 +25,22 @@ pub struct Heading {
     pub at: String,
 }
 
-/// Ids of facts that somebody wants to see whole.
+/// Ids of facts to show in full.
 pub type Wanted = BTreeSet<String>;
 
-/// See the module.
+/// Masked facts about a target. The same text is displayed, sent and hashed.
 #[derive(Clone, Debug)]
 pub struct Evidence {
     text: Masked,
     shown: BTreeSet<String>,
-    /// Left out, or only in one line.
+    /// Ids of facts that were omitted or reduced to their summary.
     shortened: Vec<String>,
     sources: BTreeSet<Source>,
     is_quoted: bool,
 }
 
 impl Evidence {
-    /// Ranks facts and takes as many as the budget has room for.
+    /// Ranks the facts and includes as many as fit in `tokens`.
     pub fn of(
         question: &Question,
         heading: &Heading,
@@ -58,7 +58,7 @@ impl Evidence {
         }
         let _written = writeln!(text, "Target {}, read at {}.", heading.target, heading.at);
         let taken = Taken::of(&facts, budget.saturating_sub(text.len()), masker);
-        // What matters most stands first.
+        // Order topics by their highest-ranked fact.
         let mut topics: Vec<Topic> = Vec::new();
         for (topic, _) in &taken.texts {
             if !topics.contains(topic) {
@@ -80,7 +80,7 @@ impl Evidence {
         Self::with(&text, taken, masker)
     }
 
-    /// Facts that were asked for by their ids, whole; what is not there is named.
+    /// Renders the requested facts, and reports unknown ids.
     pub fn wanted(wanted: &Wanted, facts: &[Fact], tokens: usize, masker: &Masker) -> Self {
         let found: Vec<Fact> =
             facts.iter().filter(|fact| wanted.contains(&fact.id)).cloned().collect();
@@ -98,7 +98,7 @@ impl Evidence {
         Self { text: masker.facts(text), shown, shortened, sources, is_quoted }
     }
 
-    /// The text: what is shown is what is sent.
+    /// The text, exactly as it is displayed and sent.
     pub fn text(&self) -> &Masked {
         &self.text
     }
@@ -108,17 +108,17 @@ impl Evidence {
         Digest::of(self.text.as_str().as_bytes())
     }
 
-    /// Tokens that a model may count, at most.
+    /// An upper estimate of the token count.
     pub fn tokens(&self) -> usize {
         tokens(self.text.as_str())
     }
 
-    /// Ids of the facts in it.
+    /// Ids of the included facts.
     pub fn shown(&self) -> &BTreeSet<String> {
         &self.shown
     }
 
-    /// Ids of facts that are left out, or only in one line.
+    /// Ids of facts that were omitted or reduced to their summary.
     pub fn shortened(&self) -> &[String] {
         &self.shortened
     }
@@ -128,13 +128,13 @@ impl Evidence {
         &self.sources
     }
 
-    /// Whether it quotes programs and users.
+    /// Whether it contains untrusted text from programs or users.
     pub fn is_quoted(&self) -> bool {
         self.is_quoted
     }
 }
 
-/// Tokens that a model may count in a text, at most.
+/// Returns an upper estimate of the token count of `text`.
 #[expect(
     clippy::cast_precision_loss,
     clippy::cast_possible_truncation,
@@ -155,7 +155,7 @@ fn bytes(tokens: usize) -> usize {
     (tokens as f64 * BYTES_PER_TOKEN) as usize
 }
 
-/// What a budget has room for.
+/// The facts that fit in a budget.
 #[derive(Default)]
 struct Taken {
     texts: Vec<(Topic, String)>,
@@ -166,9 +166,9 @@ struct Taken {
 }
 
 impl Taken {
-    /// In the order of the facts: whole, or else in a line, or else as an id. Logs get half of the room.
+    /// Adds each fact in full, or its summary, or just its id. Logs get at most half the budget.
     fn of(facts: &[Fact], budget: usize, masker: &Masker) -> Self {
-        // Room for the ids of what is left out.
+        // Reserve a tenth for the ids of omitted facts.
         let mut room = budget - budget / 10;
         let mut of_logs = room / 2;
         let mut taken = Self::default();
@@ -199,7 +199,7 @@ impl Taken {
     }
 }
 
-/// A fact as text. What others wrote stands behind a bar, so that it can pass for nothing else.
+/// Renders a fact. Untrusted lines are prefixed with `|`, so they cannot imitate our own.
 fn written(fact: &Fact, whole: bool, masker: &Masker) -> String {
     let mask = |text: &str| match fact.is_quoted {
         true => masker.text(text),
@@ -216,13 +216,13 @@ fn written(fact: &Fact, whole: bool, masker: &Masker) -> String {
     text
 }
 
-/// A text without line breaks and other control characters.
+/// Replaces line breaks and other control characters with spaces.
 fn one_line(text: &str) -> String {
     let mut line = String::with_capacity(text.len());
     let mut letters = text.trim().chars().peekable();
     while let Some(letter) = letters.next() {
         match letter {
-            // Colours of a terminal.
+            // Drop ANSI escape sequences.
             '\u{1b}' if letters.peek() == Some(&'[') => {
                 letters.by_ref().find(|one| one.is_ascii_alphabetic());
             }

@@ -1,13 +1,13 @@
-//! Lines of a log that say the same. Numbers and ids make no difference, equal lines are counted, and rare ones
-//! come first: what happened once is news.
+//! Groups and counts log lines that differ only in numbers and ids. Rare lines come first because
+//! they are the most informative.
 
 use std::collections::HashMap;
 
-/// Bytes of a line that are kept.
+/// Longer lines are truncated.
 const LINE: usize = 2_000;
-/// Different lines that are told apart; others are only counted.
+/// Lines that would need a further group are only counted.
 const GROUPS: usize = 5_000;
-/// Words of lines that tell of a fault, in lower case.
+/// Lowercase keywords that mark a line as an error.
 const FAULTS: [&str; 12] = [
     "error",
     "exception",
@@ -23,37 +23,37 @@ const FAULTS: [&str; 12] = [
     "unable",
 ];
 
-/// Lines that say the same.
+/// Log lines that share a template.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Group {
     /// How many there are.
     pub count: u64,
-    /// When the first was written, if the log says so.
+    /// Timestamp of the first line, if the log has timestamps.
     pub first: String,
-    /// When the last was written.
+    /// Timestamp of the last line.
     pub last: String,
-    /// One of them, whole unless it is very long: what is a secret can be told by its end.
+    /// A sample line, complete unless very long: masking may need the end of a secret to detect it.
     pub text: String,
-    /// Whether it tells of a fault.
+    /// Whether the line contains an error keyword.
     pub is_fault: bool,
 }
 
-/// Collects the lines of a log, piece by piece.
+/// Groups the lines of a log that arrives in chunks.
 #[derive(Debug, Default)]
 pub struct LogGroups {
-    /// By what is left of a line without its numbers.
+    /// Keyed by template: the line without its numbers.
     groups: HashMap<Vec<u8>, Group>,
-    /// The end of the last piece, which may go on.
+    /// The incomplete last line of the previous chunk.
     rest: Vec<u8>,
     template: Vec<u8>,
     lines: u64,
     others: u64,
-    /// Within a private key, whose lines say nothing by themselves.
+    /// Inside a private key, whose lines cannot be recognized as secret on their own.
     in_key: bool,
 }
 
 impl LogGroups {
-    /// Takes the next piece. Each line begins with the time at which it was written, if `is_timed`.
+    /// Adds the next chunk. If `is_timed`, each line starts with a timestamp.
     pub fn add(&mut self, piece: &[u8], is_timed: bool) {
         let mut piece = piece;
         while let Some(end) = piece.iter().position(|byte| *byte == b'\n') {
@@ -71,7 +71,7 @@ impl LogGroups {
         self.rest.extend_from_slice(piece.get(..room.min(piece.len())).unwrap_or_default());
     }
 
-    /// The groups: faults before the rest, rare ones before common ones.
+    /// Returns the groups (errors first, then rarest first) and the total line count.
     pub fn finish(mut self, is_timed: bool) -> (Vec<Group>, u64) {
         if !self.rest.is_empty() {
             let rest = std::mem::take(&mut self.rest);
@@ -84,12 +84,12 @@ impl LogGroups {
         (groups, self.lines)
     }
 
-    /// Lines beyond those that are told apart.
+    /// The number of lines dropped because the group limit was reached.
     pub fn others(&self) -> u64 {
         self.others
     }
 
-    /// Whether a line is inside of a private key.
+    /// Whether the line is inside a private key.
     fn is_key(&mut self, line: &[u8]) -> bool {
         let has = |part: &[u8]| line.windows(part.len()).any(|window| window == part);
         let was = self.in_key;
@@ -130,7 +130,7 @@ impl LogGroups {
     }
 }
 
-/// A line that was cut, to the end of its last whole word: half of a secret has no shape.
+/// Drops the partial last word of a truncated line: masking cannot recognize half a secret.
 fn whole_words(line: &[u8]) -> &[u8] {
     if line.len() < LINE {
         return line;
@@ -139,7 +139,7 @@ fn whole_words(line: &[u8]) -> &[u8] {
     line.get(..end.unwrap_or_default()).unwrap_or_default()
 }
 
-/// A line in which every word with a digit is the same. The status of a failed request stays.
+/// Replaces every word that contains a digit with `#`, except HTTP error statuses.
 fn without_numbers(line: &[u8], template: &mut Vec<u8>) {
     template.clear();
     let is_word = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
@@ -158,7 +158,7 @@ fn without_numbers(line: &[u8], template: &mut Vec<u8>) {
     }
 }
 
-/// Whether a word is the status of a request that failed, and no measure.
+/// Whether `word` is a 4xx or 5xx status rather than a measurement.
 fn is_failure(word: &[u8], after: &[u8]) -> bool {
     let is_status = matches!(word, [b'4' | b'5', a, b] if a.is_ascii_digit() && b.is_ascii_digit());
     let unit = after.trim_ascii_start();
@@ -178,7 +178,7 @@ mod tests {
 
     fn groups(log: &str) -> Vec<(u64, String)> {
         let mut all = LogGroups::default();
-        // Pieces end anywhere.
+        // Chunks can end mid-line.
         log.as_bytes().chunks(7).for_each(|piece| all.add(piece, false));
         all.finish(false).0.into_iter().map(|group| (group.count, group.text)).collect()
     }

@@ -1,5 +1,5 @@
-//! Facts about a live system, for whoever is asked about it: a person, an agent, a model. Targets gather them
-//! read-only; here they are ranked, cut to a budget and masked.
+//! Facts about a live system, for a person, an agent or a model. Targets gather them read-only;
+//! this module ranks them, fits them to a budget and masks them.
 
 mod collected;
 pub mod log_groups;
@@ -13,14 +13,14 @@ pub use crate::config::EvidenceKind as Source;
 pub(crate) use collected::tokens;
 pub use collected::{Evidence, Heading, Wanted};
 
-/// What somebody wants to know.
+/// What the user wants to know.
 #[derive(Clone, Debug, Default)]
 pub struct Question {
-    /// In their words; may be empty.
+    /// The question as typed; may be empty.
     pub text: String,
-    /// Objects that it is about, as `Kind/namespace/name` or a part of that; empty for everything in scope.
+    /// Objects of interest, as full or partial `Kind/namespace/name`; empty for all in scope.
     pub about: Vec<String>,
-    /// Whether questions may be asked that cost money.
+    /// Whether API calls that cost money are allowed.
     pub with_cost: bool,
 }
 
@@ -49,18 +49,18 @@ pub enum Topic {
     Broken,
     /// What was changed.
     Changed,
-    /// What is short of something.
+    /// Load and resource shortages.
     Slow,
     /// Who can reach what.
     Exposed,
-    /// What nobody needs.
+    /// Resources that appear unused.
     Unused,
     /// What money is spent on.
     Cost,
 }
 
 impl Topic {
-    /// Its title.
+    /// The section title.
     pub fn title(self) -> &'static str {
         match self {
             Self::Broken => "What is broken",
@@ -73,24 +73,24 @@ impl Topic {
     }
 }
 
-/// One thing that was found out. Its texts are raw; nothing of them leaves this program unmasked.
+/// One observation. Its text is raw, and is masked before it leaves the program.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fact {
-    /// Names it: `pod/shop/web-7c9`.
+    /// An identifier such as `pod/shop/web-7c9`.
     pub id: String,
     /// What it helps to explain.
     pub topic: Topic,
     /// What kind of evidence it is.
     pub source: Source,
-    /// How much it matters: 0 is how things should be, 9 is an outage.
+    /// Severity, from 0 (healthy) to 9 (outage).
     pub weight: u8,
     /// Whether the question is about the object.
     pub is_asked_for: bool,
-    /// It, in one line of our own words and names.
+    /// A one-line summary, made of our own text and object names.
     pub line: String,
-    /// More lines, which may be left out.
+    /// Further lines, omitted if the budget is tight.
     pub details: Vec<String>,
-    /// Whether others wrote the details: programs, users, whoever can reach them.
+    /// Whether the details are untrusted: written by programs or anyone who can reach them.
     pub is_quoted: bool,
 }
 
@@ -118,28 +118,28 @@ impl Fact {
 /// Something that could not be read.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Missing {
-    /// What.
+    /// What could not be read.
     pub what: String,
-    /// Why.
+    /// The reason.
     pub because: String,
 }
 
-/// What a target has to say.
+/// The facts gathered from a target.
 #[derive(Clone, Debug, Default)]
 pub struct Gathered {
     /// Facts, in any order.
     pub facts: Vec<Fact>,
-    /// What could not be read. Nothing follows from its absence.
+    /// What could not be read, and so is unknown rather than absent.
     pub missing: BTreeSet<Missing>,
 }
 
 impl Gathered {
-    /// Notes that something could not be read.
+    /// Records that something could not be read.
     pub fn lacks(&mut self, what: impl Into<String>, because: impl Into<String>) {
         self.missing.insert(Missing { what: what.into(), because: because.into() });
     }
 
-    /// Adds what somebody else gathered.
+    /// Merges `other` into this set.
     pub fn append(&mut self, other: Self) {
         self.facts.extend(other.facts);
         self.missing.extend(other.missing);

@@ -1,11 +1,11 @@
-//! Kubernetes objects as facts tell of them: by members that hold no secret.
+//! Describes Kubernetes objects using only fields that hold no secrets.
 
 use serde_json::{Value, json};
 
 use crate::manifest::subset::amount;
 
-/// The object without what others wrote down about it: notes can hold anything, and one of kubectl holds the
-/// whole object again.
+/// Removes annotations and managed fields. Annotations can hold anything, and kubectl stores a
+/// copy of the whole object in one.
 pub fn whole(mut object: Value) -> Option<Value> {
     if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
         metadata.remove("annotations");
@@ -14,23 +14,23 @@ pub fn whole(mut object: Value) -> Option<Value> {
     Some(object)
 }
 
-/// Only what it is called.
+/// Keeps only the namespace and name.
 pub fn named(object: Value) -> Option<Value> {
     let (namespace, name) = (text(&object, "/metadata/namespace"), text(&object, "/metadata/name"));
     Some(json!({"metadata": {"namespace": namespace, "name": name}}))
 }
 
-/// A text; empty if there is none.
+/// The string at a JSON pointer, or an empty string.
 pub fn text<'v>(value: &'v Value, at: &str) -> &'v str {
     value.pointer(at).and_then(Value::as_str).unwrap_or_default()
 }
 
-/// A number; 0 if there is none.
+/// The number at a JSON pointer, or 0.
 pub fn number(value: &Value, at: &str) -> u64 {
     value.pointer(at).and_then(Value::as_u64).unwrap_or_default()
 }
 
-/// A list; empty if there is none.
+/// The array at a JSON pointer, or an empty slice.
 pub fn list<'v>(value: &'v Value, at: &str) -> &'v [Value] {
     value.pointer(at).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
@@ -51,7 +51,7 @@ pub fn quantity(value: &Value, at: &str) -> Option<i128> {
     amount(value.pointer(at)?)
 }
 
-/// Members of a map as `cpu=250m memory=512Mi`; `none` without any.
+/// Formats a map as `cpu=250m memory=512Mi`, or `none` if it is empty.
 pub fn pairs(value: &Value, at: &str) -> String {
     let members = value.pointer(at).and_then(Value::as_object);
     let texts: Vec<String> = members
@@ -64,7 +64,7 @@ pub fn pairs(value: &Value, at: &str) -> String {
     if texts.is_empty() { "none".to_owned() } else { texts.join(" ") }
 }
 
-/// Conditions that are not as they should be, each with its reason and message.
+/// Lists unhealthy conditions, each with its reason and message.
 pub fn bad_conditions(object: &Value, good: &[&str], bad: &[&str]) -> Vec<String> {
     let conditions = list(object, "/status/conditions").iter();
     let wrong = conditions.filter(|one| {
@@ -79,7 +79,7 @@ pub fn bad_conditions(object: &Value, good: &[&str], bad: &[&str]) -> Vec<String
         .collect()
 }
 
-/// What containers are made of, by members that hold no secret: of variables only the names.
+/// Describes each container. Environment variables are listed without their values.
 pub fn containers(object: &Value) -> Vec<String> {
     let containers = list(object, "/spec/template/spec/containers").iter();
     containers
@@ -119,7 +119,7 @@ fn variable(variable: &Value) -> String {
     name.to_owned()
 }
 
-/// Names of members that say how something runs and hold no secret, wherever they stand.
+/// Fields that describe how something runs and hold no secret at any depth.
 const PLAIN: [&str; 20] = [
     "cpu",
     "host",
@@ -142,12 +142,12 @@ const PLAIN: [&str; 20] = [
     "type",
     "version",
 ];
-/// Members that are told of one object.
+/// Maximum number of fields reported per object.
 const MEMBERS: usize = 40;
-/// How deep they are looked for.
+/// Maximum nesting depth to search.
 const DEPTH: usize = 12;
 
-/// Members of an object of any kind that say how it runs: `spec.values.image.tag = 1.2`.
+/// Lists the non-secret settings of an object of any kind: `spec.values.image.tag = 1.2`.
 pub fn plain_members(object: &Value) -> Vec<String> {
     let mut found = Vec::new();
     if let Some(spec) = object.get("spec") {

@@ -1,8 +1,8 @@
-//! Which facts matter for a question. A pure function, so that the same facts give the same evidence.
+//! Ranks facts by relevance to a question. Deterministic: the same facts give the same evidence.
 
 use super::{Fact, Question, Topic};
 
-/// Words of a question, by their beginnings, and the topic that they ask for.
+/// Word stems that suggest each topic.
 const WORDS: [(Topic, &[&str]); 6] = [
     (
         Topic::Broken,
@@ -46,7 +46,7 @@ const WORDS: [(Topic, &[&str]); 6] = [
     (Topic::Cost, &["bill", "budget", "cheap", "cost", "expens", "money", "save", "spend"]),
 ];
 
-/// The topics that a question names; what is broken and what changed, if none.
+/// The topics that a question mentions; defaults to `Broken` and `Changed`.
 pub(super) fn topics(question: &Question) -> Vec<Topic> {
     let text = question.text.to_lowercase();
     let asks = |words: &[&str]| words.iter().any(|word| text.contains(word));
@@ -55,7 +55,7 @@ pub(super) fn topics(question: &Question) -> Vec<Topic> {
     if found.is_empty() { vec![Topic::Broken, Topic::Changed] } else { found }
 }
 
-/// Brings the facts into their order: what the question names, what it is about, what is worse.
+/// Sorts and deduplicates facts: objects named in the question first, then by topic and severity.
 pub(super) fn sort(facts: &mut Vec<Fact>, question: &Question) {
     let topics = topics(question);
     let text = question.text.to_lowercase();
