@@ -1,4 +1,4 @@
-//! The applies of a plan as they are recorded, and what they leave an approval worth. Reads only.
+//! Reads the recorded apply attempts of a plan, and whether they have spent an approval.
 
 use super::Ledger;
 use super::error::LedgerError;
@@ -8,26 +8,26 @@ use super::store::{Found, Name, Version};
 use crate::document::ids::Digest;
 use crate::document::statement::ApprovalId;
 
-/// What an approval is still worth to a plan.
+/// Whether an approval can still be used for a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ApprovalUse {
     /// It has not been spent.
     Unspent,
-    /// It was spent by this plan's own round, which has not finished: it still counts for a resume.
+    /// It was spent by an unfinished attempt of this plan, and still counts for a resume.
     Resumable {
-        /// The round.
+        /// The attempt.
         apply_id: ApprovalId,
     },
-    /// It is worth nothing.
+    /// It can no longer be used.
     Spent {
-        /// The plan that spent it, or claimed it in order to.
+        /// The plan that spent or claimed it.
         plan: Digest,
     },
 }
 
 impl Lock {
-    /// What an approval is worth to the plan of this lock, as far as applies of this plan go: that
-    /// no other plan spends it too is found out when it is spent.
+    /// Whether the attempts of this lock's plan have spent an approval. Claims by other plans are
+    /// only detected when it is spent.
     pub fn approval_use(&self, approval: &ApprovalId) -> ApprovalUse {
         let record = self.known.plan.as_ref().map(|(record, _)| record);
         record.map_or(ApprovalUse::Unspent, |record| used(record, approval))
@@ -35,7 +35,7 @@ impl Lock {
 }
 
 impl Ledger {
-    /// What an approval is worth to a plan now; changes nothing.
+    /// Whether an approval can still be used for a plan. Read-only.
     ///
     /// # Errors
     /// [`LedgerError::Damaged`], [`LedgerError::Unusable`].
@@ -57,8 +57,8 @@ impl Ledger {
         if found != ApprovalUse::Unspent || claimed.is_none() || !self.is_listed(&plan, approval)? {
             return Ok(found);
         }
-        // Tied to the plan, which does not have it: a process died before it spent, or it was spent
-        // since the record was read, or the record is older than the receipt.
+        // The plan claimed it and a receipt lists it, but the plan's record does not. Either it was
+        // spent after the record was read, or the record is older than the receipt.
         match self.plan_record(&plan)?.map(|(record, _)| used(&record, approval)) {
             Some(ApprovalUse::Unspent) | None => {
                 Err(self
@@ -68,7 +68,7 @@ impl Ledger {
         }
     }
 
-    /// Every apply of a plan, oldest first; none if there was none.
+    /// All apply attempts of a plan, oldest first.
     ///
     /// # Errors
     /// [`LedgerError::Damaged`], [`LedgerError::Unusable`].
@@ -76,7 +76,7 @@ impl Ledger {
         Ok(self.plan_record(&plan)?.map(|(record, _)| record.rounds).unwrap_or_default())
     }
 
-    /// The plan that an approval is tied to, if it is.
+    /// The plan that has claimed an approval, if any.
     pub(super) fn claimed_by(&self, approval: &ApprovalId) -> Result<Option<Digest>, LedgerError> {
         let name = record::claim(approval);
         let found = self.home.read(&name).map_err(|error| self.failed(error))?;
@@ -105,7 +105,7 @@ impl Ledger {
         self.of_plan(&name, plan, found)
     }
 
-    /// The record of a plan as it was read.
+    /// Decodes the record of a plan and checks it against the rollback guard.
     pub(super) fn of_plan(
         &self,
         name: &Name,
@@ -123,7 +123,8 @@ impl Ledger {
     }
 }
 
-/// Refuses a plan with an unfinished round, unless it is to be resumed, or stopped before its first write.
+/// Refuses a plan with an unfinished attempt, unless `resume` is set or the attempt stopped before
+/// its first write.
 pub(super) fn refuse_begun(record: &PlanRecord, resume: bool) -> Result<(), LedgerError> {
     match record.open_round() {
         Some(open) if !resume && open.state.may_be_half_done() => Err(LedgerError::Begun {
@@ -135,7 +136,8 @@ pub(super) fn refuse_begun(record: &PlanRecord, resume: bool) -> Result<(), Ledg
     }
 }
 
-/// An open round has the approvals of all that it resumes, so only it has to be asked.
+/// An open attempt includes the approvals of those it resumes, so it alone decides what is
+/// resumable.
 pub(super) fn used(record: &PlanRecord, approval: &ApprovalId) -> ApprovalUse {
     if let Some(open) = record.open_round().filter(|open| open.approvals.contains(approval)) {
         return ApprovalUse::Resumable { apply_id: open.apply_id.clone() };

@@ -1,4 +1,4 @@
-//! A store, where the journals are that go with it, and who hears of a wait and may interrupt it.
+//! A ledger's backend: its store, its journals, and callbacks for progress and interruption.
 
 use std::fmt;
 use std::sync::Arc;
@@ -8,19 +8,18 @@ use super::local::Local;
 use super::rollback_guard::Memory;
 use super::store::{Found, Journals, Name, Store, StoreError};
 
-/// Is told what is being waited for.
+/// Receives a message that says what the ledger is waiting for.
 pub type Teller = dyn Fn(&str) + Send + Sync;
 
-/// Where a ledger lives.
+/// The storage behind a ledger.
 ///
-/// # Where the journal may be
+/// # Where journals are kept
 ///
-/// The journal of a round says what may have been written to the target, before it is written. For
-/// a target that others reach too (a cluster, an account) it must be where they find it: in the
-/// store. For files of a checkout it may stay on the machine that has the checkout
-/// ([`Home::with_journals`]): nobody else sees these files until they are committed, and whoever
-/// resumes on another machine has another checkout, looks at each file of it, and takes a file that
-/// is neither as it was before nor as it will be after for what it is: somebody else's change.
+/// An attempt's journal records each write to the target before it happens. For a shared target (a
+/// cluster, an account) it must be in the store, where other machines can find it. For files in a
+/// checkout it can stay on the same machine ([`LedgerBackend::with_journals`]): nobody else sees
+/// those files until they are committed. A resume on another machine inspects its own checkout, and
+/// treats a file that matches neither its old nor its new content as someone else's change.
 #[derive(Clone)]
 pub struct Home {
     pub(super) store: Arc<dyn Store>,
@@ -31,49 +30,49 @@ pub struct Home {
 }
 
 impl Home {
-    /// A folder of this machine, with its journals.
+    /// A local folder that holds both records and journals.
     pub fn local(folder: Local) -> Self {
         let folder = Arc::new(folder);
         let store = Arc::clone(&folder) as Arc<dyn Store>;
         Self { store, journals: folder, memory: None, interrupted: None, told: None }
     }
 
-    /// A store that several machines share. Journals are records of it.
+    /// A store that several machines share. Journals are kept as records in it.
     pub fn shared(store: Arc<dyn Store>) -> Self {
         let journals = Arc::new(Records::new(Arc::clone(&store)));
         Self { store, journals, memory: None, interrupted: None, told: None }
     }
 
-    /// The same store, with the journals on this machine; for targets that are files of it.
+    /// Keeps the journals on this machine, for targets that are local files.
     #[must_use]
     pub fn with_journals(self, folder: Local) -> Self {
         Self { journals: Arc::new(folder), ..self }
     }
 
-    /// The same home; what this machine saw of it must still be there.
+    /// Requires the store to still contain everything this machine has seen in it.
     #[must_use]
     pub fn remembered(self, memory: Memory) -> Self {
         Self { memory: Some(Arc::new(memory)), ..self }
     }
 
-    /// The same home; waiting for the lock of somebody else ends when this says so.
+    /// Stops waiting for another process's lock once `interrupted` returns true.
     #[must_use]
     pub fn interruptible(self, interrupted: Arc<dyn Fn() -> bool + Send + Sync>) -> Self {
         Self { interrupted: Some(interrupted), ..self }
     }
 
-    /// The same home; this is told what is being waited for, and for how long.
+    /// Sets the callback that reports what the ledger is waiting for, and for how long.
     #[must_use]
     pub fn telling(self, told: Arc<Teller>) -> Self {
         Self { told: Some(told), ..self }
     }
 
-    /// Its records.
+    /// The record store.
     pub fn store(&self) -> &dyn Store {
         &*self.store
     }
 
-    /// Its journals.
+    /// The journal storage.
     pub fn journals(&self) -> Arc<dyn Journals> {
         Arc::clone(&self.journals)
     }
@@ -99,6 +98,6 @@ impl Home {
 
 impl fmt::Debug for Home {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Home").field("store", &self.store).finish_non_exhaustive()
+        f.debug_struct("LedgerBackend").field("store", &self.store).finish_non_exhaustive()
     }
 }

@@ -1,5 +1,5 @@
-//! An apply whose process died between storing its receipt and ending its round: the receipt says how
-//! it ended, so the round ends with it. Nothing is left to be resumed, and no second receipt is made.
+//! Recovers an apply that died after storing its receipt but before closing its attempt. The
+//! attempt takes the receipt's outcome, so there is no resume and no second receipt.
 
 use super::Ledger;
 use super::error::LedgerError;
@@ -12,12 +12,12 @@ use crate::document::ids::Digest;
 use crate::document::statement::{ApprovalId, Outcome, Receipt};
 
 impl Ledger {
-    /// Ends the last round of a plan if its receipt is stored already, and gives that receipt back.
-    /// `None`, and nothing is written, if the round is still to be resumed, or there is none. `id` is
+    /// Closes a plan's last attempt if its receipt is already stored, and returns that receipt.
+    /// Returns `None` without writing if there is no attempt or it still has to be resumed. `id` is
     /// 128 random bits and names the lock that this takes.
     ///
     /// # Errors
-    /// [`LedgerError::Held`] while the process of the round is alive; else as [`Ledger::lock`].
+    /// [`LedgerError::Held`] while the attempt's process is alive; otherwise as [`Ledger::lock`].
     pub fn conclude(
         &self,
         target: &TargetKey,
@@ -35,7 +35,7 @@ impl Ledger {
         Ok(receipt)
     }
 
-    /// The same for a lock that was just taken, whose holder may have died in between.
+    /// Like [`Ledger::conclude`], for a newly acquired lock whose previous holder may have died.
     pub(super) fn conclude_locked(&self, lock: &mut Lock) -> Result<(), LedgerError> {
         let Some(found) = lock.known.plan.take() else { return Ok(()) };
         let (found, receipt) = self.concluded(found)?;
@@ -43,7 +43,7 @@ impl Ledger {
         Ok(())
     }
 
-    /// The record of a plan, its last round ended by the receipt that is stored of it; and that receipt.
+    /// Closes the last attempt if its receipt is stored. Returns the plan's record and the receipt.
     pub(super) fn concluded(
         &self,
         (mut record, version): (PlanRecord, Version),
@@ -71,7 +71,7 @@ impl Ledger {
         };
         let version = version.ok_or_else(|| self.damaged(&name, "its store gave no version"))?;
         let receipts = Some((&record.target, stored.number));
-        // It stands in the ledger, whether or not this machine remembers it.
+        // The write succeeded, even if updating the rollback guard fails.
         let _only_remembered_elsewhere =
             self.saw(&News { receipts, plan: Some(&record), trust: None });
         Ok(((record, version), Some(stored)))
@@ -79,7 +79,7 @@ impl Ledger {
 }
 
 impl PlanRecord {
-    /// Ends the open round for good: a person gave it up, as the round `apply_id` says.
+    /// Permanently closes the open attempt, recording its abandonment as attempt `apply_id`.
     pub(super) fn give_up(
         &mut self,
         apply_id: &ApprovalId,

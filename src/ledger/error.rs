@@ -1,4 +1,4 @@
-//! Why the ledger says no.
+//! Ledger errors.
 
 use thiserror::Error;
 
@@ -10,23 +10,23 @@ use crate::document::canonical::CanonicalError;
 use crate::document::ids::{Digest, Label};
 use crate::document::statement::{ApprovalId, StatementError};
 
-/// Why the ledger did not do what it was asked. Nothing was recorded then, unless said otherwise.
+/// Why a ledger operation failed. Nothing was recorded unless the variant says otherwise.
 #[derive(Debug, Error)]
 pub enum LedgerError {
-    /// There is no ledger there. Making one is a command of its own.
+    /// No ledger exists there. Creating one is a separate command.
     #[error("there is no ledger at {0}")]
     Missing(String),
-    /// There is one already.
-    #[error("there is a ledger at {0} already, and it stays as it is")]
+    /// A ledger already exists there.
+    #[error("there is already a ledger at {0}; it was left unchanged")]
     Exists(String),
-    /// It is another project's.
+    /// The ledger belongs to another project.
     #[error("the ledger at {place} belongs to project {found}, not {wanted}")]
     Foreign {
         /// Where it is.
         place: String,
-        /// Whose it is.
+        /// The project it belongs to.
         found: Label,
-        /// Whose was wanted.
+        /// The expected project.
         wanted: Label,
     },
     /// It was written by another version of this program.
@@ -36,10 +36,10 @@ pub enum LedgerError {
         place: String,
         /// Its format.
         found: u32,
-        /// The one that is known.
+        /// The supported format.
         known: u32,
     },
-    /// A record does not hold what it must hold.
+    /// A record has invalid content.
     #[error("the ledger record {record} at {place} is damaged")]
     Damaged {
         /// Where the ledger is.
@@ -54,31 +54,31 @@ pub enum LedgerError {
     Unusable {
         /// Where it is.
         place: String,
-        /// Why: names the file or address.
+        /// The cause, which names the file or address.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
-    /// What stands there now does not follow from what this machine saw there before.
+    /// The ledger was deleted, replaced or rolled back since this machine last saw it.
     #[error("the ledger at {place} is not the one that was there before: {what}")]
     Rewound {
         /// Where it is.
         place: String,
-        /// What is missing in it now.
+        /// What is now missing from it.
         what: String,
     },
-    /// The branch that was to get a commit in the same stroke did not take it.
+    /// The commit that was to be pushed atomically with the ledger change was rejected.
     #[error("branch {branch} did not take the commit; neither it nor the ledger was changed")]
     Branch {
         /// The branch.
         branch: String,
-        /// Why.
+        /// The cause.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
-    /// Its answer to a write was lost, and it cannot be read back. The write may have happened.
+    /// The response to a write was lost and reading back failed. The write may have happened.
     #[error("whether the ledger at {place} was written is not known")]
     Unknown {
         /// Where it is.
         place: String,
-        /// What became of the answer, and of the attempt to read back.
+        /// The errors from the write and from reading back.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
     /// Others kept changing the same record.
@@ -90,65 +90,64 @@ pub enum LedgerError {
         .0.target, .0.lock.holder.principal, .0.lock.plan, .0.lock.holder.since
     )]
     Held(Box<Held>),
-    /// Another process is at this moment taking or leaving the lock.
+    /// Another process is acquiring or releasing the lock right now.
     #[error("target {0} is being locked or unlocked by another process")]
     Busy(TargetKey),
     /// No lock has this id.
     #[error("no target is locked with the lock id {0}")]
     NoLock(ApprovalId),
-    /// The lock that a value stands for is no longer there, or can be somebody else's by now: a person
-    /// took it away, or it was not renewed in time.
+    /// The lock was removed by a person or not renewed in time, so another process may hold it.
     #[error("the lock on target {0} is lost: somebody unlocked it, or its lease ended unrenewed")]
     Lost(TargetKey),
-    /// An earlier apply of the same plan was begun and has not ended.
+    /// An earlier apply of the same plan is unfinished.
     #[error("plan {plan} was begun at {started_at} (apply {apply_id}) and has not ended")]
     Begun {
         /// The plan.
         plan: Digest,
-        /// The round that was begun.
+        /// The unfinished attempt.
         apply_id: ApprovalId,
-        /// When.
+        /// When it started.
         started_at: Instant,
     },
-    /// There is nothing to give up.
-    #[error("nothing of plan {0} is begun and unfinished")]
+    /// There is no attempt to abandon.
+    #[error("plan {0} has no unfinished apply")]
     NothingBegun(Digest),
     /// An approval was spent before.
     #[error("approval {approval} was spent by plan {plan}")]
     Spent {
         /// The approval.
         approval: ApprovalId,
-        /// The plan that spent it, or claimed it in order to.
+        /// The plan that spent or claimed it.
         plan: Digest,
     },
-    /// A spend of nothing: no approval, no authority.
+    /// An apply must spend at least one approval.
     #[error("no approval was given to spend")]
     NoApproval,
-    /// This id names another round already.
+    /// Another attempt already has this id.
     #[error("apply id {0} is in the ledger already")]
     ApplyId(ApprovalId),
-    /// The plan was begun on another target, which one digest cannot have.
+    /// The plan is recorded for a different target, although its digest determines the target.
     #[error("plan {plan} was begun on another target, {recorded}")]
     Target {
         /// The plan.
         plan: Digest,
-        /// As recorded.
+        /// The recorded target.
         recorded: TargetKey,
     },
-    /// A value of another ledger.
+    /// A value issued by one ledger was passed to another.
     #[error("the ledger was handed what another ledger gave out")]
     Mismatch,
-    /// The trust root is older than one that an apply has gone by.
+    /// The trust root is older than one that an earlier apply used.
     #[error(
-        "trust root version {offered} is older than version {seen}, which was applied with before"
+        "trust root version {offered} is older than version {seen}, which an earlier apply used"
     )]
     TrustRolledBack {
-        /// The highest that was seen.
+        /// The highest recorded version.
         seen: u64,
         /// The one offered.
         offered: u64,
     },
-    /// Two trust roots say that they are the same version.
+    /// Two different trust roots have the same version.
     #[error("trust root version {version} has digest {offered}; it was {seen} before")]
     TrustDiffers {
         /// The version.
@@ -158,15 +157,15 @@ pub enum LedgerError {
         /// Digest offered.
         offered: Digest,
     },
-    /// A receipt that is not the next one of its target, or not of this apply.
+    /// The receipt is not next in its target's chain, or belongs to another apply.
     #[error("the receipt does not belong here: {0}")]
     Receipt(&'static str),
-    /// Not a receipt at all.
+    /// The receipt cannot be parsed.
     #[error("the receipt cannot be read")]
     ReceiptUnread(#[source] Box<StatementError>),
 }
 
-/// A lock that stands in the way.
+/// A lock held by another process.
 #[derive(Clone, Debug)]
 pub struct Held {
     /// The target.
@@ -180,11 +179,11 @@ pub struct Held {
 /// Whether the holder of a lock is alive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Life {
-    /// It is.
+    /// The holder is running.
     Alive,
-    /// It is not.
+    /// The holder has exited.
     Gone,
-    /// Nobody looked: the lock cannot be had either way.
+    /// Not checked, because the lock cannot be acquired either way.
     Unknown,
 }
 
@@ -194,8 +193,8 @@ pub enum Damage {
     /// Not canonical, or not the expected document.
     #[error("{0}")]
     Unread(Box<CanonicalError>),
-    /// Stands under another name than its content has.
-    #[error("it stands under a name that is not its own")]
+    /// Its name does not match its content.
+    #[error("its name does not match its content")]
     Misplaced,
     /// Contradicts itself or another record.
     #[error("{0}")]
@@ -203,7 +202,7 @@ pub enum Damage {
 }
 
 impl LedgerError {
-    /// What a store that cannot be used means for the ledger at `place`.
+    /// Converts an error from the store at `place`.
     pub fn store(error: StoreError, place: &str) -> Self {
         match error {
             StoreError::Conflict(name) => Self::Contended(name),

@@ -1,4 +1,4 @@
-//! What each refusal of the ledger means for whoever called, and what they do next.
+//! Exit codes and hints for ledger errors.
 
 use super::{LedgerError, Life};
 use crate::document::exit_code::Code;
@@ -36,29 +36,29 @@ impl LedgerError {
             Self::Missing(_) => {
                 "`countersign ledger create` makes an empty one; an apply never does"
             }
-            Self::Exists(_) => "use it as it is: what it holds is what makes approvals count once",
+            Self::Exists(_) => "keep using it: its records prevent approvals from being reused",
             Self::Foreign { .. } => {
-                "give this project another name, or its ledger another place in countersign.toml (of kind local: another state folder with COUNTERSIGN_STATE)"
+                "rename this project, or change its ledger's location in countersign.toml (for a local ledger, set COUNTERSIGN_STATE to another folder)"
             }
             Self::Format { .. } => "use the version of countersign that wrote it",
             Self::Damaged { .. } => {
                 "restore it from a backup; an empty ledger would let spent approvals count again"
             }
             Self::Unusable { .. } => {
-                "see that it is there, and that you can reach, read and write it; a folder is yours alone, on a disk that is not full"
+                "check that it exists and that you can reach, read and write it; a local folder must be private to you, on a disk with free space"
             }
             Self::Rewound { .. } => {
-                "find out who moved it back, deleted or replaced it, and restore it: approvals that were spent would count again (if it was done on purpose: `countersign ledger forget ID`)"
+                "find out who rolled it back, deleted or replaced it, and restore it, or spent approvals would count again (if it was intentional: `countersign ledger forget ID`)"
             }
             Self::Branch { .. } => {
                 "check the branch out again, then `countersign apply {plan} --resume --commit`"
             }
             Self::Unknown { .. } => {
-                "when it can be reached again: `countersign status`, then apply again, with `--resume` if it was begun"
+                "once it is reachable, run `countersign status`, then apply again, with `--resume` if the apply had started"
             }
             Self::Contended(_) | Self::Busy(_) => "wait for the other apply, then try again",
             Self::Lost(_) => {
-                "`countersign ledger show` says who holds it now; if nobody unlocked it, the ledger answers too slowly: raise `lease-seconds` well above its answers"
+                "`countersign ledger show` says who holds it now; if nobody unlocked it, the ledger is too slow: raise `lease-seconds` well above its response time"
             }
             Self::Held(held) => match held.life {
                 Life::Alive => "wait for that apply to end",

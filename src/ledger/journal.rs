@@ -1,12 +1,11 @@
-//! Journals as records of a shared store: lines that become durable together are one record, or
-//! a few where they are many, made once and never changed, so that a journal grows without being
-//! read.
+//! Journals stored as records in a shared store. Each flush writes one or more immutable pages, so
+//! appending never needs a read.
 
 use std::sync::Arc;
 
 use super::store::{Change, Journal, Journals, Name, Put, Store, StoreError};
 
-/// Bytes after which a page ends with its line: few enough for every kind of store.
+/// A page ends at the first line break after this many bytes. Fits every kind of store.
 const PAGE: usize = 256 << 10;
 
 /// The journals of a store.
@@ -23,7 +22,7 @@ impl Records {
 
 impl Journals for Records {
     fn start(&self, name: &Name) -> Result<Box<dyn Journal>, StoreError> {
-        // The first record can be made by one writer only; until then there is nothing to read.
+        // Nothing to check yet: only one writer can create the first page.
         let (store, name) = (Arc::clone(&self.store), name.clone());
         Ok(Box::new(Pages { store, name, written: 0, noted: Vec::new() }))
     }
@@ -45,7 +44,7 @@ impl Journals for Records {
     }
 }
 
-/// One that is being written: what was noted becomes durable with the next push.
+/// An open journal. Buffered lines become durable with the next push.
 #[derive(Debug)]
 struct Pages {
     store: Arc<dyn Store>,
@@ -59,7 +58,7 @@ impl Journal for Pages {
         self.note(line)?;
         let noted = std::mem::take(&mut self.noted);
         let named = (self.written..).zip(pages(&noted));
-        // One after the other: whatever was begun stands in pages without a gap.
+        // One step per page, so that an interrupted write leaves no gap.
         let steps: Vec<_> = named
             .map(|(at, bytes)| {
                 let (name, bytes) = (page(&self.name, at), bytes.to_vec());
@@ -80,7 +79,7 @@ impl Journal for Pages {
     }
 }
 
-/// Whole lines, in pieces of about [`PAGE`] bytes.
+/// Splits at line breaks into pages of about [`PAGE_SIZE`] bytes.
 fn pages(mut lines: &[u8]) -> Vec<&[u8]> {
     let mut pages = Vec::new();
     while let Some(end) = lines.iter().skip(PAGE).position(|byte| *byte == b'\n') {
@@ -92,8 +91,7 @@ fn pages(mut lines: &[u8]) -> Vec<&[u8]> {
     pages
 }
 
-/// The record of the lines that became durable as number `at` from 0; wide enough that the order of
-/// the names is that of the numbers.
+/// The record name of page `at`, counted from 0. Zero-padded so that names sort numerically.
 fn page(journal: &Name, at: usize) -> Name {
     Name::of(&[journal, &format!("{at:06}")])
 }

@@ -1,9 +1,9 @@
-//! A lock whose record is renewed while its holder lives, for stores that several machines share.
-//! No clock of another machine decides anything: whoever wants to take a lock over watches its
-//! record for a whole lease by a clock of its own that only runs forwards, and only a record that
-//! stays the same all the while has lost its holder. The holder, for its part, stops writing
-//! before anybody can have watched for that long. Both clocks run on while their machine sleeps, so
-//! that a holder that wakes up after its lease knows that it may have lost the lock.
+//! Leases for locks in shared stores: the holder renews the lock record while it is alive.
+//!
+//! No decision depends on another machine's clock. To take over a lock, a process must see its
+//! record stay unchanged for a full lease, measured on its own monotonic clock. The holder stops
+//! writing before anyone can have watched that long. Both clocks keep running during suspend, so a
+//! holder that wakes up after its lease knows that it may have lost the lock.
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -16,53 +16,53 @@ use super::store::{Change, Put, Store, StoreError, Version};
 use super::{Ledger, LedgerError, encode};
 use crate::clock::{Instant, Moment};
 
-/// The longest lease that anybody waits for, as the configuration has it.
+/// The longest lease to wait for. Matches the limit in the configuration.
 const LONGEST: Duration = Duration::from_secs(3600);
-/// How often a living holder renews within a lease.
+/// How often the holder renews per lease.
 const RENEWALS: u32 = 3;
-/// How often a watcher looks within a lease at least, and the bounds of the time between two looks.
+/// How often a watcher polls per lease at least, and the bounds of the polling interval.
 const LOOKS: u32 = 8;
 const SHORTEST_LOOK: Duration = Duration::from_millis(50);
 const LONGEST_LOOK: Duration = Duration::from_secs(5);
-/// A wait that is longer than this is told of.
+/// Waits longer than this are reported to the user.
 const UNTOLD: Duration = Duration::from_millis(500);
 
-/// How a lock in a shared store says that its holder is alive.
+/// The heartbeat of a lock in a shared store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Lease {
-    /// For how long an unchanged record means life, in milliseconds; 0 once its holder has ended.
+    /// How long the lock is valid without renewal, in milliseconds; 0 once its holder has exited.
     pub milliseconds: u64,
     /// How often it was renewed.
     pub renewals: u64,
-    /// When it was renewed last, by its holder's clock. For people.
+    /// When it was last renewed, by the holder's clock. Informational.
     pub renewed_at: Instant,
 }
 
 impl Lease {
-    /// A lease that begins.
+    /// Starts a lease.
     pub(super) fn new(length: Duration, now: Instant) -> Self {
         let milliseconds = u64::try_from(length.as_millis()).unwrap_or(u64::MAX);
         Self { milliseconds, renewals: 0, renewed_at: now }
     }
 
-    /// The same once its holder has ended, and left the lock to whoever resumes.
+    /// Marks the lease as ended: the holder has exited and left the lock for a resume.
     pub(super) fn ended(self) -> Self {
         Self { milliseconds: 0, ..self }
     }
 
-    /// Whether its holder said that it has ended.
+    /// Whether the holder marked the lease as ended.
     pub fn has_ended(&self) -> bool {
         self.milliseconds == 0
     }
 
     fn length(&self) -> Duration {
-        // Whoever writes a longer one does not make others wait for it.
+        // Capped, so that a record cannot make others wait indefinitely.
         Duration::from_millis(self.milliseconds).min(LONGEST)
     }
 }
 
-/// The record of a lock that this process holds, and for how long it may go by it.
+/// Renews a lock that this process holds, and tracks how long it remains valid.
 #[derive(Debug)]
 pub(super) struct Standing {
     shared: Arc<Shared>,
@@ -79,7 +79,7 @@ struct Shared {
     wake: Condvar,
 }
 
-/// The record as this process wrote it last. Whoever writes it holds the mutex meanwhile.
+/// The lock record as this process last wrote it. Its mutex is held during each write.
 #[derive(Clone, Debug)]
 pub(super) struct Recorded {
     pub(super) view: LockView,
@@ -88,17 +88,17 @@ pub(super) struct Recorded {
 
 #[derive(Debug)]
 struct Life {
-    /// No write of the holder begins at this time or after it; `None` where no lease ends.
+    /// The holder starts no write at or after this time. `None` if the lock does not expire.
     until: Option<Moment>,
-    /// The record is somebody else's.
+    /// The record no longer names this lock.
     lost: bool,
-    /// The lock was given back or dropped.
+    /// The lock was released or dropped.
     over: bool,
 }
 
 impl Standing {
-    /// The standing of a lock that was just recorded; `sent` is when that was begun. Where it has a
-    /// lease, a thread of its own renews it until the value is dropped.
+    /// Starts tracking a lock whose record was written by a request sent at `sent`. If it has a
+    /// lease, a background thread renews it until this value is dropped.
     pub(super) fn new(
         (store, place): (Arc<dyn Store>, String),
         target: TargetKey,
@@ -119,35 +119,34 @@ impl Standing {
         });
         if let Some(lease) = lease {
             let renewing = Arc::clone(&shared);
-            // Not joined: a store that hangs must not hang the end of an apply.
+            // Not joined: a hanging store must not keep an apply from exiting.
             std::thread::spawn(move || renewing.renew_while_alive(lease.length()));
         }
         Self { shared }
     }
 
-    /// The record, to be changed by whoever holds this.
+    /// Locks the record. Hold the guard while writing it to the store.
     pub(super) fn record(&self) -> MutexGuard<'_, Recorded> {
         unpoisoned(&self.shared.record)
     }
 
-    /// The record as it will be when it is renewed now.
+    /// The lock as it would be if renewed now.
     pub(super) fn renewed(&self, view: &LockView) -> LockView {
         self.shared.renewed(view)
     }
 
-    /// That the record was written, by a write that began at `sent`.
+    /// Extends the deadline after a successful write that was sent at `sent`.
     pub(super) fn wrote(&self, lease: Option<Lease>, sent: Moment) {
         unpoisoned(&self.shared.life).until = lease.and_then(|lease| end(&lease, sent));
     }
 
-    /// That the lock is about to be given back: it is not renewed any more. To be called by whoever
-    /// holds the record.
+    /// Stops renewing before the lock is released. The caller should hold the record's guard.
     pub(super) fn over(&self) {
         unpoisoned(&self.shared.life).over = true;
         self.shared.wake.notify_all();
     }
 
-    /// Whether nobody else can have the lock yet.
+    /// Whether this process is certain to still hold the lock.
     pub(super) fn is_alive(&self) -> bool {
         let life = unpoisoned(&self.shared.life);
         !life.lost && life.until.is_none_or(|until| Moment::now() < until)
@@ -186,7 +185,7 @@ impl Shared {
         }
     }
 
-    /// Renews it once; whether that worked.
+    /// Renews the lease once. Returns whether it succeeded.
     fn renew(&self) -> bool {
         let mut record = unpoisoned(&self.record);
         if unpoisoned(&self.life).over {
@@ -211,14 +210,14 @@ impl Shared {
             }
             Err(StoreError::Conflict(_)) => self.look(&mut record),
             Err(_) => {
-                // It may have landed: what stands there now is found out with the next one.
+                // The write may have landed. The next renewal will find out.
                 false
             }
         }
     }
 
-    /// Whose the record is that was changed under our feet: an own renewal whose answer was lost,
-    /// or somebody else's lock. Gives false, so that a renewal follows soon.
+    /// Rereads the record after a conflict, which was either our own renewal with a lost response
+    /// or a takeover. Always returns false, so that the next renewal comes soon.
     fn look(&self, record: &mut Recorded) -> bool {
         let name = record::lock(&self.target);
         let found =
@@ -241,39 +240,39 @@ impl Shared {
     }
 }
 
-/// Until when a holder may go by a lease: well before a watcher can have seen all of it.
+/// The holder's deadline: well before a watcher can have seen the full lease pass.
 fn end(lease: &Lease, sent: Moment) -> Option<Moment> {
     sent.after(lease.length() / 4 * 3)
 }
 
 fn unpoisoned<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // Each of them is whole at every moment.
+    // The guarded values are never left half-updated.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// What is being waited for, and for how long.
+/// The progress message shown while watching a lock.
 fn waiting(target: &TargetKey, lock: &LockView, lease: Duration) -> String {
     let Holder { principal, host, pid, since } = &lock.holder;
     format!(
-        "waiting up to {} s to see whether {principal} is still at work on {target} (process {pid} on \
-         {host}, since {since}); a living one renews its lock in that time",
+        "waiting up to {} s to see whether {principal} is still working on {target} (process {pid} on \
+         {host}, since {since}); a running process renews its lock in that time",
         lease.as_secs_f32().ceil(),
     )
 }
 
-/// What a watcher saw.
+/// The result of watching a lock.
 pub(super) enum Watched {
-    /// The same record for a whole lease: nobody is alive. The version to take it over from.
+    /// The holder has exited, or did not renew for a full lease. Holds the version to replace.
     Gone(Version),
     /// It was renewed.
     Alive,
-    /// It was given back, or is another lock by now.
+    /// It was released or replaced.
     Changed,
 }
 
 impl Ledger {
-    /// Watches a lock until it is renewed, changed, or has stayed the same for a whole lease. A holder
-    /// that has ended is not waited for.
+    /// Watches a lock until it is renewed, replaced, or unchanged for a full lease. Does not wait
+    /// for a lease that is marked as ended.
     pub(super) fn watch(
         &self,
         target: &TargetKey,
@@ -298,14 +297,14 @@ impl Ledger {
                 return Ok(Watched::Changed);
             }
             if view.has_ended() {
-                // One that ended only now may have left the target in another state than it had.
+                // A holder that only just exited may have changed the target in the meantime.
                 return Ok(if view == *lock { Watched::Gone(version) } else { Watched::Changed });
             }
             match &same {
                 None => same = Some((version, view, Moment::now())),
                 Some((_, first, _)) if *first != view => return Ok(Watched::Alive),
-                // From the end of the first look to the beginning of this one: whatever was renewed
-                // before that lies further back.
+                // Measured from the end of the first read to the start of this one, so the last
+                // renewal is at least that old.
                 Some((version, _, since)) if looking.since(*since) > lease => {
                     return Ok(Watched::Gone(version.clone()));
                 }
@@ -320,14 +319,14 @@ impl Ledger {
                 return Ok(Watched::Alive);
             }
             std::thread::sleep(pause);
-            // Most locks are given back soon.
+            // Start with short intervals, because most locks are released soon.
             pause = (pause * 2).min(longest);
         }
     }
 }
 
 impl Lock {
-    /// Whether nobody else can have the lock yet.
+    /// Checks that this process is certain to still hold the lock.
     ///
     /// # Errors
     /// [`LedgerError::Lost`].

@@ -1,15 +1,15 @@
-//! A ledger in a folder of one machine. A record is a file, replaced whole under a lock of the
-//! system, so that of two processes one writes and the other sees that it came too late.
+//! A ledger in a local folder. Each record is a file that is replaced atomically under an OS file
+//! lock, so one of two concurrent writers gets a conflict.
 //!
 //! ```text
 //! <folder>/head.json                     records, by name
 //!          plan/<digest>.json
 //!          journal/<apply id>.lines      journals
-//!          hold/<environment>/<target>   who is alive; empty files
+//!          hold/<environment>/<target>   empty files, locked by running lock holders
 //!          write.hold                    held while a record is compared and swapped
 //! ```
 //!
-//! The folder belongs on a disk of this machine: network file systems do not all keep such locks.
+//! The folder must be on a local disk: not all network file systems support these locks.
 
 use std::path::{Path, PathBuf};
 
@@ -28,7 +28,7 @@ const RECORD: &str = ".json";
 const JOURNAL: &str = ".lines";
 const WRITING: &str = "write.hold";
 
-/// The store in a folder.
+/// A [`Store`] in a local folder.
 #[derive(Debug)]
 pub struct Local {
     folder: Folder,
@@ -36,22 +36,21 @@ pub struct Local {
 }
 
 impl Local {
-    /// Makes the folder, where it is missing, for its owner alone.
+    /// Creates the folder with owner-only permissions if it is missing, and opens it.
     ///
     /// # Errors
-    /// [`StoreError::Unusable`], also for a folder that others may change, or that is not this
-    /// user's: whoever can put records there decides what was spent.
+    /// [`StoreError::Unusable`], including when another user owns the folder or can write to it:
+    /// anyone who can write records controls what counts as spent.
     pub fn create(path: &Path) -> Result<Self, StoreError> {
         let folder = make_folder(path).map_err(|error| unusable(path, error))?;
         folder.check_private().map_err(|error| unusable(path, error))?;
         Ok(Self { folder, path: path.to_owned() })
     }
 
-    /// Opens a folder that is there.
+    /// Opens an existing folder.
     ///
     /// # Errors
-    /// [`StoreError::Missing`] if it is not; else [`StoreError::Unusable`], as in
-    /// [`Local::create`].
+    /// [`StoreError::Missing`] if it does not exist; otherwise as [`LocalStore::create`].
     pub fn open(path: &Path) -> Result<Self, StoreError> {
         match open_folder(path) {
             Ok(folder) => {
@@ -67,7 +66,7 @@ impl Local {
         unusable(&self.path, error)
     }
 
-    /// The folder of a record, if it is there.
+    /// A record's parent folder, if it exists.
     fn above(&self, name: &Name) -> Result<Option<Folder>, StoreError> {
         match self.folder.folder(name.split().1) {
             Ok(folder) => Ok(Some(folder)),
@@ -89,7 +88,7 @@ impl Local {
         Ok(bytes.map(|bytes| Found { version: version(&bytes), bytes }))
     }
 
-    /// Writes a record that is in the expected state; nobody else writes meanwhile.
+    /// Writes a record. The caller holds the write lock and has checked the version.
     fn put(&self, put: &Put) -> Result<Version, StoreError> {
         let version = version(&put.bytes);
         if put.expected.as_ref() == Some(&version) {
@@ -105,7 +104,7 @@ impl Local {
         Ok(version)
     }
 
-    /// Every folder that holds records, this one first.
+    /// Recursively collects the record names under a prefix.
     fn walk(&self, prefix: &str, found: &mut Vec<Name>) -> Result<(), FileError> {
         let folder = match self.folder.folder(prefix) {
             Ok(folder) => folder,
@@ -116,14 +115,14 @@ impl Local {
             if entry.folder {
                 self.walk(&format!("{prefix}/{}", entry.name), found)?;
             } else if let Some(last) = entry.name.strip_suffix(RECORD) {
-                // Temporary files and whatever a person put here are no records.
+                // Skip temporary files and anything else that is not a record.
                 found.extend(format!("{prefix}/{last}").parse::<Name>());
             }
         }
         Ok(())
     }
 
-    /// Removes what killed writers left behind; nobody writes while this process holds the file.
+    /// Removes temporary files left by killed writers. The caller must hold the write lock.
     fn sweep(&self, folder: &Folder) -> Result<(), FileError> {
         folder.remove_temporaries()?;
         for entry in folder.entries()? {
@@ -190,7 +189,7 @@ impl Journals for Local {
         let bytes = folder.read_if_there(&file, MAX_JOURNAL).map_err(|error| self.failed(error))?;
         let bytes = bytes.unwrap_or_default();
         let mut lines: Vec<_> = bytes.split(|byte| *byte == b'\n').map(<[u8]>::to_vec).collect();
-        // What follows the last line feed is nothing, or a line that was cut short.
+        // The text after the last line feed is empty or a truncated line.
         lines.pop();
         Ok(lines)
     }
@@ -210,8 +209,8 @@ impl Holds for Local {
     }
 }
 
-/// The digest of a record's bytes. A record that returns to earlier bytes has returned to what
-/// they mean, so nothing decided on them is wrong.
+/// The digest of a record's bytes. An ABA change is harmless: equal bytes have equal meaning, so
+/// decisions based on them stay valid.
 fn version(bytes: &[u8]) -> Version {
     Version(Digest::of(bytes).to_string())
 }
@@ -239,7 +238,7 @@ struct Lines {
 
 impl Lines {
     fn line(line: &[u8]) -> Vec<u8> {
-        // One write, so that a reader sees the line feed only with all that stands before it.
+        // A single write, so that a reader never sees the line feed without the full line.
         [line, b"\n"].concat()
     }
 }

@@ -1,5 +1,5 @@
-//! One holder per target. A lock is a value: whoever has it may spend and finish, and either uses
-//! it up. Dropping it leaves the record, which a person or `resume` then deals with.
+//! Exclusive locks on targets. Spending approvals and finishing an apply need a [`Lock`] and
+//! consume it. Dropping one leaves its record, for a resume or a manual unlock.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -17,8 +17,8 @@ use crate::clock::{Instant, Moment};
 use crate::document::ids::{Digest, Label};
 use crate::document::statement::ApprovalId;
 
-/// How often, and how long apart, a hold is asked for before its holder counts as alive: others
-/// have it for a moment only to find out whether somebody is.
+/// Number of tries for a process lock, and the delay between them, before its holder counts as
+/// alive. Other processes take it briefly just to check for a holder.
 const ASKS: u32 = 5;
 const BETWEEN: Duration = Duration::from_millis(20);
 
@@ -28,11 +28,11 @@ const BETWEEN: Duration = Duration::from_millis(20);
 pub struct Holder {
     /// Principal that applies.
     pub principal: Label,
-    /// Machine, for people.
+    /// Host name. Informational.
     pub host: String,
-    /// Process there, for people.
+    /// Process id. Informational.
     pub pid: u32,
-    /// Since when.
+    /// When the lock was acquired.
     pub since: Instant,
 }
 
@@ -40,29 +40,29 @@ pub struct Holder {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct LockView {
-    /// Its id; what [`Ledger::unlock`] takes.
+    /// The id to pass to [`Ledger::unlock`].
     pub id: ApprovalId,
     /// The plan that it was taken for.
     pub plan: Digest,
     /// Who holds it.
     pub holder: Holder,
-    /// How its holder says that it is alive; null where the store knows by itself.
+    /// The holder's lease; null if the store uses process locks instead.
     pub lease: Option<Lease>,
 }
 
 impl LockView {
-    /// Whether its holder said that it has ended.
+    /// Whether the holder marked its lease as ended.
     pub(super) fn has_ended(&self) -> bool {
         self.lease.is_some_and(|lease| lease.has_ended())
     }
 
-    /// The same once its holder has ended; `None` where the store knows that by itself.
+    /// A copy with the lease marked as ended, or `None` if there is no lease.
     pub(super) fn ended(&self) -> Option<Self> {
         self.lease.map(|lease| Self { lease: Some(lease.ended()), ..self.clone() })
     }
 }
 
-/// A target that is locked for this process. Made by [`Ledger::lock`] only.
+/// This process's lock on a target. Only [`Ledger::lock`] creates one.
 #[derive(Debug)]
 pub struct Lock {
     pub(super) target: TargetKey,
@@ -70,14 +70,14 @@ pub struct Lock {
     pub(super) plan: Digest,
     pub(super) known: Known,
     pub(super) standing: Standing,
-    /// The receipt by which the last round of the plan was ended when the lock was taken.
+    /// The stored receipt that closed the plan's last attempt when the lock was acquired.
     pub(super) concluded: Option<StoredReceipt>,
-    /// Ends with this value, on purpose after everything that is written with it.
+    /// Declared last, so that it is released after everything that writes under it.
     _alive: Option<Box<dyn Presence>>,
 }
 
-/// What was read with the lock. Nobody else changes it while the lock is held, and whoever writes
-/// goes by the versions all the same.
+/// The records read when the lock was acquired. Later writes are conditional on their versions,
+/// even though the lock keeps out other applies to the target.
 #[derive(Debug)]
 pub(super) struct Known {
     pub(super) plan: Option<(PlanRecord, Version)>,
@@ -106,29 +106,30 @@ impl Lock {
         self.known.newest.as_ref().map(|newest| newest.digest)
     }
 
-    /// When the newest apply of the target ended, by the clock of whoever made it; `None` before
-    /// the first.
+    /// When the target's latest apply finished, by the applier's clock; `None` if there was none.
     pub fn last_finished(&self) -> Option<Instant> {
         self.known.newest.as_ref().map(|newest| newest.finished_at)
     }
 }
 
-/// A lock record that is to be written, and the record that it replaces.
+/// What is needed to acquire a lock: the version to replace, and the records read with it.
 struct Taking {
     expected: Option<Version>,
     known: Known,
 }
 
 impl Ledger {
-    /// Locks a target for a plan; `id` is 128 random bits. A lock whose process is gone is taken over
-    /// by anybody where its plan had begun nothing, or had ended; where it is half-way, by the same
-    /// plan with `resume`. In a shared store it takes up to a lease to find out whether a process is
-    /// gone; a lock that is given back meanwhile is taken. A round whose receipt is stored is ended
-    /// first, so that it is not resumed.
+    /// Locks a target for a plan. `id` is 128 random bits.
+    ///
+    /// Any plan can take over the lock of a dead process whose apply had not started or had ended.
+    /// After a partial apply, only the same plan can, with `resume`. In a shared store, detecting a
+    /// dead process takes up to one lease; a lock released in that time is acquired. An attempt
+    /// whose receipt is already stored is closed first, so that it is not resumed.
     ///
     /// # Errors
-    /// [`LedgerError::Held`] or [`LedgerError::Busy`] by anybody else; [`LedgerError::Begun`] if the plan was begun and
-    /// `resume` is not set; [`LedgerError::Unusable`].
+    /// [`LedgerError::Held`] or [`LedgerError::Busy`] if another process has the lock;
+    /// [`LedgerError::Begun`] if the plan is unfinished and `resume` is not set;
+    /// [`LedgerError::Unusable`].
     pub fn lock(
         &self,
         target: &TargetKey,
@@ -146,7 +147,7 @@ impl Ledger {
         for _ in 0..TRIES {
             let taking = match liveness {
                 Liveness::Held(_) => self.take(target, plan, resume, |lock, free| {
-                    // Only the living begin: once nobody is, what is recorded stays as it is.
+                    // While we hold the process lock, no other apply can change these records.
                     match free && alive.is_some() {
                         true => Ok(None),
                         false if alive.is_none() => Err(held(target, lock, Life::Alive)),
@@ -189,10 +190,11 @@ impl Ledger {
         Err(LedgerError::Contended(record::lock(target)))
     }
 
-    /// Whether the lock can be taken now, and what stands there. `wait` is asked about a lock that
-    /// is held, and whether it would be free if its holder were gone: it gives the version to take
-    /// it over from (`None`: the one that was read), or the refusal. Gives nothing if everything has
-    /// to be read again.
+    /// Checks that the lock can be acquired and reads its records. Returns `None` if they have to
+    /// be read again.
+    ///
+    /// `wait` receives an existing lock, and whether it could be taken over from a dead holder. It
+    /// returns the result of watching it, `None` to replace the version just read, or an error.
     fn take(
         &self,
         target: &TargetKey,
@@ -203,7 +205,7 @@ impl Ledger {
         let mut fresh = false;
         loop {
             let taking = self.looked_at(target, plan, resume, &wait);
-            // That a holder is alive was seen just now: to watch it again would double the wait.
+            // A holder that was just seen alive is not watched again: that would double the wait.
             let refused = match &taking {
                 Err(LedgerError::Held(held)) => held.life != Life::Alive,
                 Err(error) => matches!(error, LedgerError::Busy(_) | LedgerError::Begun { .. }),
@@ -212,7 +214,7 @@ impl Ledger {
             if !refused || fresh {
                 return taking;
             }
-            // Nobody is refused for what has changed since it was read.
+            // Do not refuse based on stale data.
             self.refresh()?;
             fresh = true;
         }
@@ -241,7 +243,7 @@ impl Ledger {
         }
         if let Some((record, _)) = &known.plan {
             refuse_begun(record, resume)?;
-            // An apply that dies between its receipt and the end of its round leaves its lock.
+            // An apply that died between its receipt and closing its attempt still has its lock.
             if !left {
                 self.refuse_ended(record)?;
             }
@@ -249,7 +251,7 @@ impl Ledger {
         Ok(Some(Taking { expected, known }))
     }
 
-    /// What stands at a target's lock, and what goes with it for this plan.
+    /// Reads a target's lock record, and the other records that this plan's apply needs.
     fn known(
         &self,
         target: &TargetKey,
@@ -267,7 +269,7 @@ impl Ledger {
         Ok((lock, Known { plan: of_plan, trust, newest }))
     }
 
-    /// Whether the target may be half-way with this plan.
+    /// Whether this plan may be partially applied.
     pub(super) fn is_half_done(&self, plan: Digest) -> Result<bool, LedgerError> {
         Ok(self.plan_record(&plan)?.is_some_and(|(found, _): (PlanRecord, _)| {
             found.rounds.last().is_some_and(|round| round.state.may_be_half_done())
@@ -325,12 +327,12 @@ impl Ledger {
     }
 }
 
-/// The one version of a change of one record.
+/// The version returned by a single-record change.
 fn only(versions: Vec<Version>) -> Version {
     versions.into_iter().next().unwrap_or_else(|| Version(String::new()))
 }
 
-/// The end of a change's reason: who did it, by the words of the lock.
+/// Trailers for a change's message that identify the plan, the lock and its holder.
 pub(super) fn by(lock: &LockView) -> String {
     let Holder { principal, host, pid, .. } = &lock.holder;
     format!("Plan: {}\nLock: {}\nBy: {principal}, process {pid} on {host}\n", lock.plan, lock.id)

@@ -1,35 +1,33 @@
-//! What makes "once" true: locks, approvals spent, what was begun, versions, receipts. Each rule is
-//! written once, above a [`store::Store`] that can compare and swap one record at a time.
+//! Ensures that each approval is used once. Records locks, spent approvals, apply attempts, trust
+//! root versions and receipts, on top of a [`store::Store`] with per-record compare-and-swap.
 //!
-//! # What is one write
+//! # Atomic spending
 //!
-//! An apply spends all of its approvals by **one** write: that of the record of its plan
-//! (`plan/<digest>`), in which a round with their ids appears. Before that write nothing is spent;
-//! after it everything is, and the round can be resumed. A process that dies anywhere else leaves
-//! one of these two behind.
+//! An apply spends all of its approvals in **one** write, which adds an attempt with their ids to
+//! the plan's record (`plan/<digest>`). Before that write nothing is spent; after it everything is,
+//! and the attempt can be resumed. A crash at any point leaves one of these two states.
 //!
-//! An approval is signed for one plan, so its spends are found in the record of that plan. That no
-//! other plan spends it too is what the records `approval/<id>` are for: each is made once, before
-//! the record of the plan is written, and says to which plan the approval belongs. A claim alone
-//! spends nothing, so one that a dead process left behind hinders nobody but other plans.
+//! An approval is signed for one plan, so that plan's record shows whether it is spent. An
+//! immutable claim (`approval/<id>`), written before the plan's record, keeps any other plan from
+//! spending it too. A claim alone spends nothing, so one left by a crash only blocks other plans.
 //!
-//! # What is half-way
+//! # Partial applies
 //!
-//! Before a write to a target, [`Ledger::begin`] makes a line of the round's journal durable. A
-//! round that has begun and not finished is resumed by a round that takes over its approvals, or
-//! given up by a person. Until then the target's lock stays, unless nothing had been written.
+//! Before each write to a target, [`Ledger::begin`] durably appends to the attempt's journal. An
+//! unfinished attempt is either resumed by a new one, which inherits its approvals, or abandoned by
+//! a person. Until then the target stays locked, unless nothing was written.
 //!
-//! # Who is alive
+//! # Liveness
 //!
-//! A lock is a record. On one machine, the living process holds something beside it that ends with
-//! it ([`store::Holds`]); in a shared store it renews the record ([`Lease`]). Nobody takes over or
-//! removes the lock of a living process.
+//! A lock is a record. In a local store, its holder also has an OS lock that is released on exit
+//! ([`store::ProcessLocks`]); in a shared store it renews the record ([`Lease`]). The lock of a
+//! running process is never taken over or removed.
 //!
-//! # What is read when
+//! # Consistency
 //!
-//! What a ledger shows was read when it was opened, refreshed ([`Ledger::refresh`]), locked or
-//! written last, or later. Whatever is written goes by the versions that were read, so a decision
-//! that rests on something old is refused, and made again.
+//! Reads are at least as fresh as the last open, [`Ledger::refresh`], lock or write. Writes are
+//! conditional on the versions that were read, so a decision based on stale data causes a conflict
+//! and is made again.
 
 mod hints;
 mod write_ahead;
@@ -83,7 +81,7 @@ pub use spend::{Spending, Spent};
 pub use summary::{Chain, Description, PlanHistory, TargetLock, Trust};
 pub use write_ahead::{Recorded, Written};
 
-/// How often a record that others change at the same time is read and decided on again.
+/// Maximum number of tries for a write that keeps conflicting with other writers.
 const TRIES: u32 = 64;
 
 /// The ledger of one project.
@@ -94,7 +92,7 @@ pub struct Ledger {
 }
 
 impl Ledger {
-    /// Makes an empty ledger for a project; `id` is 128 random bits.
+    /// Creates an empty ledger for a project. `id` is 128 random bits.
     ///
     /// # Errors
     /// [`LedgerError::Exists`] if there is one; [`LedgerError::Unusable`].
@@ -136,7 +134,7 @@ impl Ledger {
             }
             return Err(LedgerError::Missing(place));
         };
-        // Looked at before anything else, because another format may have other members.
+        // Check the format first, because other formats may have different fields.
         let format = canonical::read_value(&bytes)
             .ok()
             .and_then(|head| head.get("format")?.as_u64())
@@ -155,7 +153,7 @@ impl Ledger {
         if let Some(memory) = &home.memory {
             let known = memory.check_ledger(home.store(), &head.id);
             if matches!(known, Err(LedgerError::Rewound { .. })) {
-                // Another process of this machine may have seen what came after this one's look.
+                // Another local process may have recorded a state newer than our snapshot.
                 home.store.refresh().map_err(|error| LedgerError::store(error, &place))?;
                 memory.check_ledger(home.store(), &head.id)?;
             } else {
@@ -167,7 +165,7 @@ impl Ledger {
         Ok(ledger)
     }
 
-    /// Remembers what was just read or written.
+    /// Records what was just read or written in the rollback guard.
     fn saw(&self, news: &News<'_>) -> Result<(), LedgerError> {
         match &self.home.memory {
             Some(memory) => memory.saw(self.home.store(), self.id(), news),
@@ -175,7 +173,7 @@ impl Ledger {
         }
     }
 
-    /// Where it is, for people.
+    /// The ledger's location, for messages.
     pub fn place(&self) -> String {
         self.home.store.place()
     }
@@ -192,7 +190,7 @@ impl Ledger {
         self.decoded(name, self.home.read(name).map_err(|error| self.failed(error))?)
     }
 
-    /// A record as it was read.
+    /// Decodes a record, if it exists.
     fn decoded<T: Serialize + DeserializeOwned>(
         &self,
         name: &Name,
@@ -204,7 +202,7 @@ impl Ledger {
         Ok(Some((decode(&bytes, name, &self.place())?, version)))
     }
 
-    /// From now on, what is shown and decided on stands there at this moment, or later.
+    /// Ensures that later reads are at least as fresh as this call.
     ///
     /// # Errors
     /// [`LedgerError::Missing`], [`LedgerError::Rewound`], [`LedgerError::Unusable`].
@@ -212,19 +210,19 @@ impl Ledger {
         self.home.store.refresh().map_err(|error| self.failed(error))
     }
 
-    /// The names of all records beneath a prefix, sorted.
+    /// The names of all records under a prefix, sorted.
     fn names(&self, prefix: &Name) -> Result<Vec<Name>, LedgerError> {
         self.home.store.names(prefix).map_err(|error| self.failed(error))
     }
 
-    /// Every record beneath a prefix as it was read, by name.
+    /// Reads all records under a prefix without decoding them, sorted by name.
     fn beneath(&self, prefix: &Name) -> Result<Vec<(Name, Option<Found>)>, LedgerError> {
         let names = self.names(prefix)?;
         let found = self.home.store.read(&names).map_err(|error| self.failed(error))?;
         Ok(names.into_iter().zip(found).collect())
     }
 
-    /// Every record beneath a prefix, with its name and version.
+    /// Reads and decodes all records under a prefix.
     fn all<T: Serialize + DeserializeOwned>(
         &self,
         prefix: &Name,
@@ -239,12 +237,12 @@ impl Ledger {
             .collect()
     }
 
-    /// A record as it is written.
+    /// Encodes a record as canonical JSON.
     fn encoded<T: Serialize>(&self, record: &T, name: &Name) -> Result<Vec<u8>, LedgerError> {
         encode(record, name, &self.place())
     }
 
-    /// A record that is to be written.
+    /// Builds the conditional write of a record.
     fn put<T: Serialize>(
         &self,
         name: Name,
@@ -275,7 +273,7 @@ impl Ledger {
     }
 }
 
-/// A record as it is written.
+/// Encodes a record as canonical JSON.
 fn encode<T: Serialize>(record: &T, name: &Name, place: &str) -> Result<Vec<u8>, LedgerError> {
     canonical::to_bytes(record).map_err(|error| LedgerError::Damaged {
         place: place.to_owned(),
@@ -284,7 +282,7 @@ fn encode<T: Serialize>(record: &T, name: &Name, place: &str) -> Result<Vec<u8>,
     })
 }
 
-/// Reads a record, and only one that this program would write in the same bytes.
+/// Decodes a record, and requires that it encodes back to the same bytes.
 fn decode<T: Serialize + DeserializeOwned>(
     bytes: &[u8],
     name: &Name,
@@ -294,9 +292,9 @@ fn decode<T: Serialize + DeserializeOwned>(
         |source| LedgerError::Damaged { place: place.to_owned(), record: name.clone(), source };
     let unread = |error| damaged(Damage::Unread(Box::new(error)));
     let record: T = canonical::read(bytes).map_err(unread)?;
-    // Derived readers pass over a member that a variant without members does not know.
+    // Serde ignores unknown fields on unit variants.
     if canonical::to_bytes(&record).map_err(unread)? != bytes {
-        return Err(damaged(Damage::Contradicts("it has members that no ledger writes")));
+        return Err(damaged(Damage::Contradicts("it has unknown fields")));
     }
     Ok(record)
 }

@@ -1,4 +1,4 @@
-//! A round ends with its receipt: stored, the round ended, the lock given back, in one change.
+//! Ends an attempt: stores its receipt, closes it and releases the lock, all in one change.
 
 use super::error::LedgerError;
 use super::lock::{Lock, LockView, by};
@@ -13,15 +13,15 @@ use crate::document::ids::Digest;
 use crate::document::statement::{ApprovalId, Outcome, Receipt, Statement};
 
 impl Ledger {
-    /// Ends a round with its receipt (the bytes of the signed envelope). If everything was written
-    /// the round is finished; else it can be resumed. The lock is released unless the target may be
-    /// half-way. Gives back the digest of the receipt's payload. The branch of `along` gets its
-    /// commit in the same stroke, or nothing is recorded.
+    /// Ends an attempt with its receipt (the signed envelope) and returns the payload's digest. The
+    /// attempt is finished if everything was written, and resumable otherwise. The lock is released
+    /// unless the plan may be partially applied. `along` is pushed atomically with this change: if
+    /// it is rejected, nothing is recorded.
     ///
     /// # Errors
     /// [`LedgerError::Receipt`] or [`LedgerError::ReceiptUnread`] if it is not the receipt of this
-    /// round or does not continue the chain, [`LedgerError::Lost`], [`LedgerError::Branch`],
-    /// [`LedgerError::Unusable`]. The round stays begun then, and can be resumed.
+    /// attempt or does not continue the chain; [`LedgerError::Lost`], [`LedgerError::Branch`],
+    /// [`LedgerError::Unusable`]. The attempt then stays open and can be resumed.
     pub fn finish(
         &self,
         mut spent: Spent,
@@ -42,7 +42,7 @@ impl Ledger {
         self.end(&mut spent.lock, receipt, along, |record| {
             let last = record.rounds.last_mut();
             let Some(last) = last.filter(|round| round.apply_id == apply_id) else {
-                return Err(LedgerError::Receipt("another round was begun meanwhile"));
+                return Err(LedgerError::Receipt("another attempt has started in the meantime"));
             };
             last.state = state.clone();
             Ok(())
@@ -50,8 +50,8 @@ impl Ledger {
         Ok(digest)
     }
 
-    /// Gives an unfinished round up: a person's decision. Stores the receipt that says so, ends the
-    /// round for good and releases the lock. `apply_id` is 128 random bits and names the receipt.
+    /// Abandons an unfinished attempt at a person's request: stores the receipt, closes the attempt
+    /// permanently and releases the lock. `apply_id` is 128 random bits and names the receipt.
     ///
     /// # Errors
     /// [`LedgerError::NothingBegun`]; else as [`Ledger::finish`].
@@ -84,8 +84,8 @@ impl Ledger {
         Ok(digest)
     }
 
-    /// Stores a receipt, ends the round that it is of, and gives the lock back unless the target may
-    /// be half-way: in this order.
+    /// Stores a receipt, then closes its attempt, then releases the lock unless the plan may be
+    /// partially applied.
     fn end(
         &self,
         lock: &mut Lock,
@@ -117,7 +117,7 @@ impl Ledger {
                     let receipts = lock.known.newest.as_ref().map_or(0, |newest| newest.number);
                     let receipts = Some((&lock.target, receipts.saturating_add(1)));
                     let news = News { receipts, plan: Some(&plan), trust: None };
-                    // It stands in the ledger, whether or not this machine remembers it.
+                    // The write succeeded, even if updating the rollback guard fails.
                     let _only_remembered_elsewhere = self.saw(&news);
                     return Ok(());
                 }
@@ -126,7 +126,7 @@ impl Ledger {
                     self.refresh()?;
                     let found = self.plan_record(&lock.plan)?;
                     if found.as_ref().is_some_and(|(found, _)| *found == plan) {
-                        // All that counts was written; only the lock was in another state by then.
+                        // The receipt and the plan were written; only the lock conflicted.
                         return if record.held.is_none() { self.give_back(lock) } else { Ok(()) };
                     }
                     if changed == receipt.name {
@@ -143,7 +143,7 @@ impl Ledger {
         Err(LedgerError::Contended(name))
     }
 
-    /// The receipt that comes next in the chain of the lock's target, to be written.
+    /// Checks that a receipt continues the chain of the locked target, and builds its write.
     fn next_receipt(
         &self,
         lock: &Lock,
@@ -154,10 +154,10 @@ impl Ledger {
         let Statement { plan, predicate } = statement;
         let target = (&predicate.environment, &predicate.target);
         if *plan != lock.plan || target != (&lock.target.environment, &lock.target.target) {
-            return Err(LedgerError::Receipt("it is of another plan or target"));
+            return Err(LedgerError::Receipt("it belongs to another plan or target"));
         }
         if predicate.apply_id != *apply_id {
-            return Err(LedgerError::Receipt("it is of another apply"));
+            return Err(LedgerError::Receipt("it belongs to another apply"));
         }
         let (number, previous) = lock
             .known
@@ -172,22 +172,21 @@ impl Ledger {
     }
 }
 
-/// The record of a lock whose round ends as the plan's record says: given back, unless the target may
-/// be half-way.
+/// The lock record after an attempt ends: free, unless the plan may be partially applied.
 fn left(lock: &Lock, view: &LockView, plan: &PlanRecord) -> LockRecord {
     let state = plan.rounds.last().map(|round| &round.state);
     if !state.is_some_and(AttemptState::may_be_half_done) {
         return LockRecord::free(lock.target.clone(), &lock.id);
     }
     let left = match state {
-        // What is on its way may still land: a resume waits as for a holder that died.
+        // In-flight requests may still land, so a resume must wait out the lease as after a crash.
         Some(AttemptState::Stopped { outcome: Outcome::Indeterminate, .. }) => None,
         Some(_) | None => view.ended(),
     };
     LockRecord::held(lock.target.clone(), left.unwrap_or_else(|| view.clone()))
 }
 
-/// What the history says of the end of a round.
+/// The history message for the end of an attempt.
 fn ends(view: &LockView, lock: &Lock, plan: &PlanRecord) -> String {
     let Some(Round { apply_id, state, .. }) = plan.rounds.last() else {
         return String::new();

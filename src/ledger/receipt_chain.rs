@@ -1,6 +1,6 @@
-//! Receipts of a target are a chain: each names the one before it, and none is ever replaced. They
-//! are kept as they were signed; whoever reads them verifies the signatures. Chain and records of
-//! plans vouch for each other.
+//! A target's receipts form an append-only chain in which each names its predecessor. They are
+//! stored exactly as signed, and callers verify the signatures. The chain and the plan records are
+//! checked against each other.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,33 +19,33 @@ use crate::document::statement::{ApprovalId, Outcome, Receipt, Statement, Statem
 /// A receipt in the ledger.
 #[derive(Clone, Debug)]
 pub struct StoredReceipt {
-    /// Its place in the chain of its target, from 1.
+    /// Its position in the target's chain, from 1.
     pub number: u64,
     /// The envelope, byte for byte as it was signed. Its signature has not been verified here.
     pub envelope: Vec<u8>,
-    /// Digest of its payload: what the next one names.
+    /// Digest of its payload, which the next receipt refers to.
     pub digest: Digest,
-    /// What it says.
+    /// The parsed payload.
     pub statement: Statement<Receipt>,
 }
 
-/// The newest receipt of a target, as far as the next one needs it.
+/// What the next receipt needs to know about a target's latest one.
 #[derive(Clone, Debug)]
 pub(super) struct Newest {
-    /// Its place in the chain, from 1.
+    /// Its position in the chain, from 1.
     pub(super) number: u64,
     /// Digest of its payload.
     pub(super) digest: Digest,
-    /// When its apply ended, by the clock of whoever made it.
+    /// When its apply finished, by the applier's clock.
     pub(super) finished_at: Instant,
 }
 
 impl Ledger {
-    /// Every receipt of a target, oldest first, the chain checked, and that it holds every receipt
-    /// that the records of plans speak of: a receipt is stored before its round ends.
+    /// All receipts of a target, oldest first. Checks that the chain is intact and includes every
+    /// receipt that a plan record refers to, since a receipt is stored before its attempt ends.
     ///
     /// # Errors
-    /// [`LedgerError::Damaged`] if one is missing or names another before it.
+    /// [`LedgerError::Damaged`] if a receipt is missing or names the wrong predecessor.
     pub fn receipts(&self, target: &TargetKey) -> Result<Vec<StoredReceipt>, LedgerError> {
         // Where records are read one by one, an apply that ends between two reads looks like damage.
         match self.chain(target) {
@@ -89,8 +89,8 @@ impl Ledger {
         Ok(chain)
     }
 
-    /// Refuses a receipt whose apply the record of its plan does not have: that record is older than
-    /// the receipt, and would let its approvals count again.
+    /// Checks that the plan's record contains the receipt's attempt. Otherwise the record is older
+    /// than the receipt and would allow its approvals to be reused.
     fn known_to(
         &self,
         record: Option<&PlanRecord>,
@@ -99,7 +99,7 @@ impl Ledger {
     ) -> Result<(), LedgerError> {
         let Receipt { apply_id, outcome, .. } = &statement.predicate;
         let mut rounds = record.into_iter().flat_map(|record| &record.rounds);
-        // An apply is given up by a receipt that is stored before its round.
+        // An abandonment's receipt is stored before its attempt is recorded.
         let given_up = *outcome == Outcome::Abandoned && record.is_some();
         match given_up || rounds.any(|round| round.apply_id == *apply_id) {
             true => Ok(()),
@@ -109,8 +109,8 @@ impl Ledger {
         }
     }
 
-    /// The newest receipt of a target; `None` before the first. If it is of this plan, the plan's
-    /// record must know of it.
+    /// The latest receipt of a target, if any. If it belongs to this plan, the plan's record must
+    /// contain its attempt.
     pub(super) fn newest(
         &self,
         target: &TargetKey,
@@ -133,8 +133,8 @@ impl Ledger {
         Ok(Some(Newest { number, digest, finished_at: statement.predicate.finished_at }))
     }
 
-    /// Refuses a plan whose last round is open by its record, and has ended for good by a receipt: the
-    /// record is older than that, and would let its approvals count again.
+    /// Refuses a plan record whose last attempt is open although a receipt shows that it finished.
+    /// Such a record is older than the receipt and would allow its approvals to be reused.
     pub(super) fn refuse_ended(&self, record: &PlanRecord) -> Result<(), LedgerError> {
         let ended = self.unrecorded_end(record)?.is_some_and(|receipt| {
             let Receipt { outcome, .. } = receipt.statement.predicate;
@@ -143,13 +143,13 @@ impl Ledger {
         match ended {
             true => Err(self.damaged(
                 &record::plan(&record.plan),
-                "an apply that ended by its receipt is open in it",
+                "it lists an apply as open although a receipt shows that it ended",
             )),
             false => Ok(()),
         }
     }
 
-    /// The receipt by which the last round of a plan has ended, if its record does not have that yet.
+    /// The receipt that ended a plan's last attempt, if the plan's record does not reflect it yet.
     pub(super) fn unrecorded_end(
         &self,
         record: &PlanRecord,
@@ -165,7 +165,7 @@ impl Ledger {
             self.known_to(Some(record), &record.plan, &receipt.statement)?;
             let Receipt { apply_id, outcome, .. } = &receipt.statement.predicate;
             let ended = match outcome {
-                // The round that says so is made by its receipt.
+                // The attempt that records an abandonment is added after its receipt.
                 Outcome::Abandoned => record.rounds.iter().all(|round| round.apply_id != *apply_id),
                 Outcome::Applied
                 | Outcome::NotReady
@@ -181,7 +181,7 @@ impl Ledger {
         Ok(None)
     }
 
-    /// Whether a receipt of this plan says that it spent an approval.
+    /// Whether a receipt of this plan lists the approval as spent.
     pub(super) fn is_listed(
         &self,
         plan: &Digest,
@@ -216,13 +216,13 @@ impl Ledger {
     }
 }
 
-/// How the apply of a receipt ended, as its envelope says; `None` if it is no receipt. Verifies no
+/// The outcome in a receipt's envelope, or `None` if it is not a receipt. Does not verify the
 /// signature.
 pub fn outcome(envelope: &[u8]) -> Option<Outcome> {
     open(envelope).ok().map(|(statement, _)| statement.predicate.outcome)
 }
 
-/// The statement in an envelope, and the digest of its payload. Verifies no signature.
+/// Returns an envelope's statement and payload digest. Does not verify the signature.
 pub(super) fn open(envelope: &[u8]) -> Result<(Statement<Receipt>, Digest), LedgerError> {
     let unread = |error| LedgerError::ReceiptUnread(Box::new(StatementError::Read(error)));
     let value = canonical::parse_strict(envelope).map_err(unread)?;

@@ -1,5 +1,5 @@
-//! The records of the ledger as they are written: canonical JSON, every member always present,
-//! unknown members refused.
+//! The stored form of ledger records: canonical JSON with every field present. Unknown fields are
+//! rejected.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -31,7 +31,7 @@ impl fmt::Display for TargetKey {
     }
 }
 
-/// `head`: whose ledger this is. Never changed.
+/// `head`: identifies the ledger and its project. Immutable.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(super) struct Head {
@@ -47,8 +47,8 @@ pub(super) struct Head {
 pub(super) struct LockRecord {
     pub(super) target: TargetKey,
     pub(super) held: Option<LockView>,
-    /// Id of the lock that was given back, so that no two states of the record are the same bytes:
-    /// who finds the record as it was read knows that nobody held the lock meanwhile.
+    /// Id of the released lock. It makes every state of the record unique, so an unchanged record
+    /// proves that nobody held the lock in between.
     pub(super) freed: Option<ApprovalId>,
 }
 
@@ -62,7 +62,7 @@ impl LockRecord {
     }
 }
 
-/// `approval/<id>`: the one plan that an approval can be spent by. Never changed.
+/// `approval/<id>`: the only plan that can spend an approval. Immutable.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(super) struct Claim {
@@ -70,33 +70,33 @@ pub(super) struct Claim {
     pub(super) plan: Digest,
 }
 
-/// `plan/<digest>`: every apply of a plan. Approvals are spent when they stand here.
+/// `plan/<digest>`: all apply attempts of a plan. An approval is spent once it is listed here.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(super) struct PlanRecord {
     pub(super) plan: Digest,
     pub(super) target: TargetKey,
-    /// In the order in which they were begun; all but the last have ended.
+    /// Oldest first. All but the last have ended.
     pub(super) rounds: Vec<Round>,
 }
 
-/// One apply of a plan.
+/// One attempt to apply a plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Round {
     /// Its id, which names its receipt and its journal.
     pub apply_id: ApprovalId,
-    /// Approvals it spent, those of the rounds that it resumes included.
+    /// The approvals it spent, including those of the attempts it resumes.
     pub approvals: BTreeSet<ApprovalId>,
-    /// When it was begun.
+    /// When it started.
     pub started_at: Instant,
-    /// The branch that gets what it changes, in the same stroke as its end; null if none does.
+    /// The branch that receives its changes atomically when it ends, or null.
     pub branch: Option<String>,
-    /// How far it came.
+    /// Its current state.
     pub state: AttemptState,
 }
 
-/// How far a round came.
+/// The state of an apply attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(
     tag = "is",
@@ -105,20 +105,20 @@ pub struct Round {
     deny_unknown_fields
 )]
 pub enum AttemptState {
-    /// Begun; no receipt yet. Its process is at work, or gone.
+    /// Started, with no receipt yet. Its process is running or has died.
     Begun,
-    /// Ended before its end, with a receipt. It can be resumed or abandoned.
+    /// Stopped early, with a receipt. It can be resumed or abandoned.
     Stopped {
-        /// How.
+        /// How it stopped.
         outcome: Outcome,
         /// Digest of the payload of its receipt.
         receipt: Digest,
     },
-    /// The round after it goes on with its work and has its approvals.
+    /// The next attempt continues its work and inherits its approvals.
     Resumed,
-    /// Ended for good, with a receipt. Its approvals are worth nothing any more.
+    /// Ended permanently, with a receipt. Its approvals can no longer be used.
     Finished {
-        /// How.
+        /// How it ended.
         outcome: Outcome,
         /// Digest of the payload of its receipt.
         receipt: Digest,
@@ -126,10 +126,10 @@ pub enum AttemptState {
 }
 
 impl AttemptState {
-    /// How a round stands that ended so, with the receipt of this digest.
+    /// The state of an attempt that ended with this outcome and receipt.
     pub(super) fn ended(outcome: Outcome, receipt: Digest) -> Self {
         match outcome {
-            // All of it is written, or was taken back, or given up: a resume would have nothing to do.
+            // Fully written, rolled back or abandoned: there is nothing to resume.
             Outcome::Applied | Outcome::NotReady | Outcome::RolledBack | Outcome::Abandoned => {
                 Self::Finished { outcome, receipt }
             }
@@ -139,7 +139,7 @@ impl AttemptState {
         }
     }
 
-    /// Whether the round can still be resumed.
+    /// Whether the attempt can still be resumed.
     pub fn is_open(&self) -> bool {
         match self {
             Self::Begun | Self::Stopped { .. } => true,
@@ -147,7 +147,7 @@ impl AttemptState {
         }
     }
 
-    /// Digest of the receipt that it ended with, if it did.
+    /// Digest of the attempt's receipt, if it has one.
     pub(super) fn receipt(&self) -> Option<Digest> {
         match self {
             Self::Stopped { receipt, .. } | Self::Finished { receipt, .. } => Some(*receipt),
@@ -155,7 +155,7 @@ impl AttemptState {
         }
     }
 
-    /// Whether the target may be half-way: nobody else may write to it before a person decides.
+    /// Whether the plan may be partially applied, which blocks other applies until a person acts.
     pub fn may_be_half_done(&self) -> bool {
         match self {
             Self::Begun => true,
@@ -173,12 +173,12 @@ impl AttemptState {
 }
 
 impl PlanRecord {
-    /// The round that can be resumed.
+    /// The attempt that can be resumed, if any.
     pub(super) fn open_round(&self) -> Option<&Round> {
         self.rounds.last().filter(|round| round.state.is_open())
     }
 
-    /// The rounds whose work the open one goes on with, oldest first, itself last.
+    /// The open attempt, preceded by the attempts it resumes, oldest first.
     pub(super) fn open_chain(&self) -> &[Round] {
         if self.open_round().is_none() {
             return &[];
@@ -190,7 +190,7 @@ impl PlanRecord {
     }
 }
 
-/// `trust`: the highest version of the trust root that an apply went by.
+/// `trust`: the highest trust root version that an apply has used.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(super) struct TrustRecord {
@@ -207,23 +207,23 @@ pub(super) struct TrustRecord {
     deny_unknown_fields
 )]
 pub enum Line {
-    /// A write may have been made from here on.
+    /// A write is about to start, and may have happened.
     Begun {
         /// Resource id, or path of a file.
         item: String,
-        /// Digest of what was there; null if nothing.
+        /// Digest of the old content; null if absent.
         before: Option<Digest>,
-        /// Digest of what will be there; null if nothing.
+        /// Digest of the new content; null if absent.
         after: Option<Digest>,
     },
     /// The write was made.
     Done {
-        /// As in the line that began it.
+        /// The item of the matching `Begun` line.
         item: String,
     },
-    /// The target made an object, and calls it so.
+    /// The target created an object and assigned it an id.
     Made {
-        /// As in the line that began it.
+        /// The item of the matching `Begun` line.
         item: String,
         /// Id that the target gave it.
         id: String,
@@ -246,7 +246,7 @@ pub(super) fn lock(target: &TargetKey) -> Name {
     Name::of(&[&"lock", &target.environment, &target.target])
 }
 
-/// What the living holder of a lock holds besides its record.
+/// The name of the process lock that accompanies a target's lock record.
 pub(super) fn presence(target: &TargetKey) -> Name {
     Name::of(&[&target.environment, &target.target])
 }
@@ -276,7 +276,7 @@ pub(super) fn receipts(target: &TargetKey) -> Name {
 }
 
 pub(super) fn receipt(target: &TargetKey, number: u64) -> Name {
-    // Wide enough that the order of the names is the order of the numbers.
+    // Zero-padded so that names sort numerically.
     let number = format!("{number:012}");
     Name::of(&[&"receipt", &target.environment, &target.target, &number])
 }

@@ -1,6 +1,6 @@
-//! What this machine has seen of a shared ledger, kept beside its keys: a ledger that was deleted,
-//! replaced or moved back no longer holds it, and is refused. A machine that has seen nothing yet
-//! has only what the records say of each other.
+//! Detects a shared ledger that was deleted, replaced or rolled back, by comparing it with what
+//! this machine has seen before. That state is stored next to the machine's keys. A new machine can
+//! only check the records against each other.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -16,11 +16,11 @@ use crate::document::statement::ApprovalId;
 use crate::files::{FileError, Folder, Mode};
 
 const FORMAT: u32 = 1;
-/// Largest memory that is read, in bytes.
+/// Maximum size of the state file, in bytes.
 const MOST: u64 = 64 << 20;
 const UPDATING: &str = "update.hold";
 
-/// The memory of one place.
+/// What this machine has seen at one ledger location.
 #[derive(Debug)]
 pub struct Memory {
     folder: Folder,
@@ -35,17 +35,17 @@ struct Seen {
     format: u32,
     place: String,
     ledger: ApprovalId,
-    /// Where the whole store stood, if it says so.
+    /// The store's last seen [`Store::position`], if it has one.
     position: Option<String>,
     trust: Option<TrustRecord>,
-    /// Receipts of each target, by `environment/target`.
+    /// Number of receipts per `environment/target`.
     receipts: BTreeMap<String, u64>,
-    /// How far the applies of each plan came: twice its rounds, less one while the last is open.
+    /// Progress of each plan: twice its number of attempts, minus one while the last is open.
     rounds: BTreeMap<Digest, u64>,
 }
 
 impl Memory {
-    /// The memory of a place in a folder that is this user's alone.
+    /// Opens the guard for a location. `folder` must be private to this user.
     ///
     /// # Errors
     /// [`LedgerError::Unusable`], [`LedgerError::Damaged`].
@@ -58,12 +58,12 @@ impl Memory {
         Ok(memory)
     }
 
-    /// Id of the ledger that was seen at this place; `None` if none was.
+    /// Id of the ledger seen at this location, if any.
     pub fn ledger(&self) -> Option<ApprovalId> {
         self.with(|seen| seen.map(|seen| seen.ledger.clone()))
     }
 
-    /// Forgets the place: whatever is found there next is taken for what it says.
+    /// Clears the saved state, so that the next ledger found at this location is accepted.
     ///
     /// # Errors
     /// [`LedgerError::Unusable`].
@@ -77,7 +77,7 @@ impl Memory {
         Ok(())
     }
 
-    /// Refuses a place where there is no ledger, if one was seen there.
+    /// Called when no ledger is found. Fails if one was seen at this location before.
     ///
     /// # Errors
     /// [`LedgerError::Rewound`].
@@ -88,7 +88,7 @@ impl Memory {
         }
     }
 
-    /// Refuses another ledger than the one that was seen, and one that was moved back.
+    /// Refuses a ledger that was replaced or rolled back.
     pub(super) fn check_ledger(
         &self,
         store: &dyn Store,
@@ -150,7 +150,7 @@ impl Memory {
         }
     }
 
-    /// Remembers what was just read or written. Never forgets what was remembered before.
+    /// Records what was just read or written. The saved state only moves forward.
     pub(super) fn saw(
         &self,
         store: &dyn Store,
@@ -171,7 +171,7 @@ impl Memory {
             let written = self.folder.replace(&self.file, &bytes, Mode::Private);
             written.map_err(|error| self.unusable(error))?;
         }
-        // What other processes saw is no measure for what this one had read before they did.
+        // Do not adopt other processes' state: it may be newer than this process's snapshot.
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         let own = seen.take().filter(|seen| seen.ledger == *ledger);
         seen.insert(own.unwrap_or_else(|| self.nothing(ledger))).learn(news);
@@ -231,7 +231,7 @@ impl Seen {
     }
 }
 
-/// What is to be remembered.
+/// New state for the rollback guard to record.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct News<'n> {
     pub(super) trust: Option<&'n TrustRecord>,
@@ -239,7 +239,7 @@ pub(super) struct News<'n> {
     pub(super) plan: Option<&'n PlanRecord>,
 }
 
-/// How far the applies of a plan came; grows with each that begins, and each that ends.
+/// A counter that increases whenever an attempt of the plan starts or finishes.
 fn progress(record: &PlanRecord) -> u64 {
     let rounds = u64::try_from(record.rounds.len()).unwrap_or(u64::MAX).saturating_mul(2);
     rounds.saturating_sub(u64::from(record.open_round().is_some()))

@@ -1,5 +1,5 @@
-//! All approvals of an apply are spent by one write, or none is. `Spent` says that they were, and
-//! only this file makes one.
+//! Spends all approvals of an apply in one atomic write. [`Spent`] is the proof, and only this
+//! module creates one.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -16,8 +16,8 @@ use crate::clock::{Instant, Moment};
 use crate::document::ids::Digest;
 use crate::document::statement::ApprovalId;
 
-/// The approvals of one apply are spent, and its target is locked. Not to be copied, stored or made
-/// elsewhere:
+/// Proof that an apply's approvals are spent and its target is locked. It cannot be cloned,
+/// serialized or constructed elsewhere:
 ///
 /// ```compile_fail,E0599
 /// fn twice(spent: countersign::ledger::Spent) {
@@ -38,7 +38,7 @@ use crate::document::statement::ApprovalId;
 /// }
 /// ```
 ///
-/// What may be done with one is to look at it, and to hand it on:
+/// It can be inspected and moved:
 ///
 /// ```
 /// fn looked_at(spent: countersign::ledger::Spent) -> countersign::ledger::Spent {
@@ -56,7 +56,7 @@ pub struct Spent {
     before: Before,
 }
 
-/// What the journals of earlier rounds say.
+/// The items in the journals of earlier attempts.
 #[derive(Debug, Default)]
 struct Before {
     begun: BTreeSet<String>,
@@ -64,17 +64,17 @@ struct Before {
 }
 
 impl Spent {
-    /// Id of this round: names its receipt.
+    /// The id of this attempt, which also names its receipt.
     pub fn apply_id(&self) -> &ApprovalId {
         &self.round.apply_id
     }
 
-    /// When it was begun.
+    /// When the attempt started.
     pub fn started_at(&self) -> Instant {
         self.round.started_at
     }
 
-    /// What it spent, the approvals of the rounds that it resumes included.
+    /// The spent approvals, including those of the attempts it resumes.
     pub fn approvals(&self) -> &BTreeSet<ApprovalId> {
         &self.round.approvals
     }
@@ -84,7 +84,7 @@ impl Spent {
         &self.lock
     }
 
-    /// Whether its lock is still held, for sure: no write begins without.
+    /// Checks that the lock is certain to still be held. Required before every write.
     ///
     /// # Errors
     /// [`LedgerError::Lost`].
@@ -92,40 +92,40 @@ impl Spent {
         self.lock.alive()
     }
 
-    /// The unfinished rounds that this one resumes, oldest first.
+    /// The unfinished attempts that this one resumes, oldest first.
     pub fn resumes(&self) -> &[ApprovalId] {
         &self.earlier
     }
 
-    /// What those rounds had begun to write, whether or not it was written.
+    /// The items that those attempts started to write, successfully or not.
     pub fn begun_before(&self) -> &BTreeSet<String> {
         &self.before.begun
     }
 
-    /// What of it was written for certain.
+    /// The items that those attempts are known to have written.
     pub fn done_before(&self) -> &BTreeSet<String> {
         &self.before.done
     }
 }
 
-/// What is to be spent, and for what.
+/// The arguments of [`Ledger::spend`].
 #[derive(Clone, Debug)]
 pub struct Spending {
-    /// The whole counted set of approvals.
+    /// All approvals that were counted.
     pub approvals: BTreeSet<ApprovalId>,
-    /// Id of the round: 128 random bits.
+    /// Id of the attempt: 128 random bits.
     pub apply_id: ApprovalId,
-    /// Whether an unfinished round of the same plan is gone on with; its approvals count then.
+    /// Whether to resume an unfinished attempt of the same plan, whose approvals then count.
     pub resume: bool,
-    /// The branch that will get what is changed, if one will.
+    /// The branch that will receive the changes, if any.
     pub branch: Option<String>,
-    /// Version and digest of the trust root that the apply goes by.
+    /// Version and digest of the trust root that the apply uses.
     pub trust: (u64, Digest),
-    /// The time.
+    /// The current time.
     pub now: Instant,
 }
 
-/// What the one write gave.
+/// The result of a successful spend.
 struct Committed {
     round: Round,
     earlier: Vec<ApprovalId>,
@@ -134,17 +134,16 @@ struct Committed {
 }
 
 impl Ledger {
-    /// Spends the whole counted set of approvals for the plan and target of `lock`, and begins a
-    /// round. The trust root is recorded with it. If it refuses, the lock is given back as
-    /// [`Ledger::release`] does.
+    /// Spends all counted approvals for the plan and target of `lock`, starts an attempt and
+    /// records the trust root. On failure, the lock is released as by [`Ledger::release`].
     ///
     /// # Errors
-    /// [`LedgerError::Spent`] if one of them was spent by another plan or a round that finished;
-    /// [`LedgerError::Begun`] if the plan may be half-way and `resume` is not set;
+    /// [`LedgerError::Spent`] if another plan or a finished attempt spent one of them;
+    /// [`LedgerError::Begun`] if the plan may be partially applied and `resume` is not set;
     /// [`LedgerError::TrustRolledBack`], [`LedgerError::TrustDiffers`],
     /// [`LedgerError::Lost`], [`LedgerError::NoApproval`], [`LedgerError::ApplyId`],
-    /// [`LedgerError::Unusable`]. Nothing was spent then; that it is not known is
-    /// [`LedgerError::Unknown`].
+    /// [`LedgerError::Unusable`]. In all these cases nothing was spent. After
+    /// [`LedgerError::Unknown`] the approvals may have been spent.
     pub fn spend(&self, mut lock: Lock, spending: Spending) -> Result<Spent, LedgerError> {
         match self.commit(&mut lock, spending) {
             Ok(Committed { round, earlier, before, journal }) => {
@@ -152,14 +151,14 @@ impl Ledger {
                 Ok(Spent { lock, ledger, round, journal, earlier, before })
             }
             Err(refusal) => {
-                // The refusal says more than a lock that stays, which everybody can see.
+                // The refusal matters more than a leftover lock, which is visible anyway.
                 let _lock_may_stay = self.release(lock);
                 Err(refusal)
             }
         }
     }
 
-    /// Everything up to and with the one write that spends.
+    /// Performs the spend, up to and including the decisive write.
     fn commit(&self, lock: &mut Lock, spending: Spending) -> Result<Committed, LedgerError> {
         let Spending { approvals, apply_id, resume, branch, trust: (version, digest), now } =
             spending;
@@ -170,10 +169,10 @@ impl Ledger {
         let new = Round { apply_id, approvals, started_at: now, branch, state };
         let trust = TrustRecord { version, digest };
         let found = lock.known.plan.as_ref().map(|(record, _)| record);
-        // Without `resume` there is nothing that this round goes on with, only approvals that count.
+        // Without `resume`, this attempt inherits approvals but no earlier work.
         let earlier = found.filter(|_| resume).map_or(&[][..], PlanRecord::open_chain).to_vec();
         let earlier: Vec<_> = earlier.into_iter().map(|round| round.apply_id).collect();
-        // Refused before anything is written, if it will be; decided again when it is written.
+        // Fail before writing anything. The check is repeated for each write below.
         self.next(found, lock, &new, resume)?;
         let before = self.before(&earlier)?;
         let journal = match self.home.journals.start(&record::journal(&new.apply_id)) {
@@ -193,24 +192,24 @@ impl Ledger {
                 Ok(version) => {
                     let round = plan.rounds.last().cloned();
                     let news = News { trust: Some(&trust), plan: Some(&plan), receipts: None };
-                    // What was spent is spent, whether or not this machine remembers it.
+                    // The approvals are spent, even if updating the rollback guard fails.
                     let _only_remembered_elsewhere = self.saw(&news);
                     lock.known.plan = Some((plan, version));
                     let name = record::plan(&lock.plan);
                     let round = round
-                        .ok_or_else(|| self.damaged(&name, "it has no round after a spend"))?;
+                        .ok_or_else(|| self.damaged(&name, "it has no attempt after a spend"))?;
                     return Ok(Committed { round, earlier, before, journal });
                 }
-                // Somebody else was quicker with one of the records.
+                // Another process changed one of the records.
                 Err(_) => *claimed = self.look_again(lock, &new.approvals)?,
             }
         }
         Err(LedgerError::Contended(record::plan(&lock.plan)))
     }
 
-    /// Writes what spends: the lock is renewed, each approval is tied to the plan, the trust root is
-    /// recorded; then the record of the plan, which decides. Gives the version of that, or the
-    /// record that somebody else has changed.
+    /// Renews the lock, claims each approval and records the trust root, then writes the plan's
+    /// record, which is the commit point. Returns that record's version, or the name of a record
+    /// that conflicted.
     fn write_round(
         &self,
         lock: &Lock,
@@ -227,8 +226,8 @@ impl Ledger {
             let claim = Claim { approval: approval.clone(), plan: lock.plan };
             first.push(self.put(record::claim(approval), &claim, None)?);
         }
-        // Also where it stays the same: a newer one, recorded by an apply of another target since it
-        // was read, is a conflict then.
+        // Written even if unchanged, so that a newer trust root recorded by a concurrent apply to
+        // another target causes a conflict.
         let version = lock.known.trust.as_ref().map(|(_, version)| version.clone());
         first.push(self.put(record::trust(), trust, version)?);
         let version = lock.known.plan.as_ref().map(|(_, version)| version.clone());
@@ -246,20 +245,20 @@ impl Ledger {
                 *held = Recorded { view, version: first };
                 Ok(Ok(last))
             }
-            // Also where the lock's is another: a renewal may have landed whose answer was lost.
+            // Retry even if the lock conflicted: a renewal with a lost response may have landed.
             Err(StoreError::Conflict(name)) => Ok(Err(name)),
             Err(error) => Err(self.failed(error)),
         }
     }
 
-    /// Reads again what a spend rests on. Gives the approvals that are tied to this plan already.
+    /// Rereads the records that a spend depends on. Returns the approvals this plan has claimed.
     fn look_again(
         &self,
         lock: &mut Lock,
         approvals: &BTreeSet<ApprovalId>,
     ) -> Result<BTreeSet<ApprovalId>, LedgerError> {
         self.refresh()?;
-        // A first step of the change may have been written: the lock renewed with it.
+        // The first step may have been written, which renews the lock.
         self.still_holds(lock)?;
         lock.known.plan = self.plan_record(&lock.plan)?;
         lock.known.trust = self.trust_record()?;
@@ -274,7 +273,7 @@ impl Ledger {
         Ok(claimed)
     }
 
-    /// Takes note of the lock's record as it stands now, which must be this lock's.
+    /// Rereads the lock record and checks that it still names this lock.
     pub(super) fn still_holds(&self, lock: &Lock) -> Result<(), LedgerError> {
         let mut held = lock.standing.record();
         match self.get::<LockRecord>(&record::lock(&lock.target))? {
@@ -286,7 +285,7 @@ impl Ledger {
         }
     }
 
-    /// The record with the new round, or why there cannot be one.
+    /// Returns the plan's record with the new attempt appended, if the attempt is allowed.
     fn next(
         &self,
         found: Option<&PlanRecord>,
@@ -321,7 +320,7 @@ impl Ledger {
         Ok(record)
     }
 
-    /// What the journals of these rounds say.
+    /// Reads the journals of these attempts.
     fn before(&self, rounds: &[ApprovalId]) -> Result<Before, LedgerError> {
         let mut before = Before::default();
         for apply_id in rounds {
@@ -337,7 +336,7 @@ impl Ledger {
     }
 }
 
-/// What the history says of a spend.
+/// The history message for a spend.
 fn spends(view: &LockView, lock: &Lock, plan: &PlanRecord) -> String {
     let Some(round) = plan.rounds.last() else {
         return String::new();

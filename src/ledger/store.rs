@@ -1,20 +1,20 @@
-//! What a home of the ledger must be able to do: small named records that are changed by
-//! compare-and-swap, and a way to know that the holder of a lock is alive. Every rule of the ledger
-//! stands above this trait, so that each kind of home obeys the same ones.
+//! The interface of a ledger backend: small named records updated by compare-and-swap, and a way to
+//! tell whether a lock's holder is alive. All ledger rules are implemented above this trait, so
+//! they are the same for every backend.
 //!
 //! # Several records at once
 //!
-//! A [`Change`] names records in steps. A home that can (a Git branch) does all of it or none; one
-//! that cannot does the steps one after the other: an object store, a namespace of a cluster, and a
-//! folder, which looks at all of them first, but whose process may be killed in between. So each caller orders its steps such
-//! that any first few of them do no harm, and the one that decides is last.
+//! A [`Change`] groups records into steps. A Git branch writes the whole change atomically. Object
+//! stores and Kubernetes namespaces write one step at a time. So does a local folder, which checks
+//! all versions first but may be killed midway. Callers therefore order the steps so that any
+//! prefix is harmless and the decisive step comes last.
 //!
-//! # An answer that was lost
+//! # Lost responses
 //!
-//! A write may land although its answer is lost. Before a store says that a write failed it looks
-//! whether the record holds the very bytes that were to be written, and then it was written: the
-//! records of a ledger name what they are for (an apply, a lock, a receipt), so that equal bytes
-//! have the same author or the same meaning. What cannot be looked at is [`StoreError::Unknown`].
+//! A write may land even though its response is lost. Before reporting a failure, a store reads the
+//! record back, and treats the write as successful if it finds exactly the new bytes. This is safe
+//! because records name their apply, lock or receipt, so equal bytes have the same author or the
+//! same meaning. If reading back fails, the result is [`StoreError::Unknown`].
 
 use std::fmt;
 use std::str::FromStr;
@@ -22,19 +22,19 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-/// The name of a record or journal: one or more segments of `a-z 0-9 -`, joined by `/`. It means
-/// the same as a path of files, a path in a Git tree and a key of an object store.
+/// The name of a record or journal: one or more segments of `a-z 0-9 -`, joined by `/`. It is valid
+/// as a file path, a Git tree path and an object key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Name(String);
 
-/// A text that names no record.
+/// An invalid record name.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{0:?} is not the name of a ledger record (segments of a-z, 0-9 and -, joined by /)")]
 pub struct NameError(String);
 
 impl Name {
-    /// The name of these segments, each the text of a label, a digest, an id or a number, none of
-    /// which can hold anything but what a segment may.
+    /// Joins segments without validating them. Each must be a label, digest, id or number, which
+    /// contain only valid characters.
     pub(super) fn of(segments: &[&dyn fmt::Display]) -> Self {
         let segments: Vec<_> = segments.iter().map(ToString::to_string).collect();
         Self(segments.join("/"))
@@ -45,7 +45,7 @@ impl Name {
         &self.0
     }
 
-    /// The last segment, and the ones before it; those are empty for a single segment.
+    /// Returns the last segment and its parent path, which is empty for a single segment.
     pub fn split(&self) -> (&str, &str) {
         match self.0.rsplit_once('/') {
             Some((above, last)) => (last, above),
@@ -73,51 +73,51 @@ impl fmt::Display for Name {
     }
 }
 
-/// Which state of a record was read; only the store that gave it knows what it means.
+/// An opaque, store-specific version of a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Version(pub String);
 
-/// A record as it was read.
+/// A record read from a store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Found {
     /// Its bytes.
     pub bytes: Vec<u8>,
-    /// Which state of it that is.
+    /// Its version.
     pub version: Version,
 }
 
-/// A record to be written whole.
+/// A conditional write of a whole record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Put {
     /// Its name.
     pub name: Name,
-    /// What it will hold.
+    /// The new content.
     pub bytes: Vec<u8>,
-    /// The state that it must be in; `None` if it must not be there.
+    /// The version it must have, or `None` if it must not exist.
     pub expected: Option<Version>,
 }
 
 /// Records that are written together, or one step after the other.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Change {
-    /// Who did what, for the history that people read: a line, and perhaps more after an empty one.
+    /// A message for the history, in commit message format, that says who did what.
     pub why: String,
-    /// In this order; those of one step in any order, or side by side. Never empty, and no name
-    /// stands in it twice.
+    /// Steps are written in order; records within a step in any order or concurrently. Never empty,
+    /// and no name appears twice.
     pub steps: Vec<Vec<Put>>,
-    /// What lands with it, or not at all.
+    /// A branch update that must land atomically with this change.
     pub along: Option<Along>,
 }
 
-/// A commit that a branch of the project gets in the same stroke as a change of the ledger. Only a
-/// store that is kept in the same Git remote can do that.
+/// An update of a project branch that is pushed atomically with a ledger change. Only a store in
+/// the same Git remote supports this.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Along {
     /// The branch, without `refs/heads/`.
     pub branch: String,
     /// Full id of the commit that it must be at.
     pub from: String,
-    /// Full id of the commit that it will be at: follows `from`, and is in the repository.
+    /// Full id of the new commit, which descends from `from` and exists in the repository.
     pub to: String,
 }
 
@@ -127,31 +127,31 @@ impl Change {
         Self { why: why.into(), steps: vec![vec![put]], along: None }
     }
 
-    /// Every record of it, in order.
+    /// All writes of the change, in order.
     pub fn puts(&self) -> impl Iterator<Item = &Put> {
         self.steps.iter().flatten()
     }
 }
 
-/// Why a store did not do what it was asked.
+/// Why a store operation failed.
 #[derive(Debug, Error)]
 pub enum StoreError {
-    /// A record is no longer what was read: read again, decide again. Steps of a change before the
-    /// one of this record may have been written.
+    /// A record changed after it was read; the caller should reread and retry. Earlier steps of the
+    /// change may have been written.
     #[error("the ledger record {0} was changed by somebody else meanwhile")]
     Conflict(Name),
-    /// There is no store at this place.
+    /// There is no store at this location.
     #[error("there is no ledger at {0}")]
     Missing(String),
-    /// A journal or record has bytes that nobody who keeps to the rules writes.
+    /// A journal or record has invalid content.
     #[error("the ledger record {0} is damaged")]
     Damaged(Name),
-    /// What stands there now does not follow from what stood there before.
+    /// The current state does not descend from the one seen before.
     #[error("the ledger at {place} is not the one that was there before: {what}")]
     Rewound {
         /// The store.
         place: String,
-        /// What is missing in it now.
+        /// What is now missing from it.
         what: String,
     },
     /// It cannot be read or written. A write did not happen.
@@ -159,54 +159,54 @@ pub enum StoreError {
     Unusable {
         /// The store.
         place: String,
-        /// Why: names the file or address.
+        /// The cause, which names the file or address.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
-    /// The branch of [`Change::along`] was not taken, so nothing was written.
+    /// [`Change::branch_update`] was rejected, so nothing was written.
     #[error("branch {branch} did not take the commit that goes with it")]
     Branch {
         /// The branch.
         branch: String,
-        /// Why: it is elsewhere by now, or its remote refuses.
+        /// The cause: the branch has moved, or the remote rejected the push.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
-    /// A write was sent, its answer was lost, and it cannot be read back whether it happened.
+    /// The response to a write was lost, and reading back did not determine its outcome.
     #[error("whether the ledger at {place} was written is not known")]
     Unknown {
         /// The store.
         place: String,
-        /// What became of the answer, and of the attempt to read back.
+        /// The errors from the write and from reading back.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
 }
 
-/// How it is known that the process that holds a lock is alive.
+/// How a store tells whether a lock's holder is alive.
 #[derive(Clone, Copy, Debug)]
 pub enum Liveness<'s> {
-    /// It has something of its machine that ends with it.
+    /// The holder has an OS lock that is released when it exits.
     Held(&'s dyn Holds),
-    /// It renews the lock's record, so often that it never stays the same for so long.
+    /// The holder renews the lock record several times within this duration.
     Leased(Duration),
 }
 
-/// Something that one living process at a time can have.
+/// Named exclusive locks that are released when their process exits.
 pub trait Holds: Send + Sync + fmt::Debug {
-    /// Takes what only one living process can have at a time; `None` while another one has it.
+    /// Acquires a lock, or returns `None` if another process holds it.
     ///
     /// # Errors
     /// [`StoreError`], never `Conflict`.
     fn hold(&self, name: &Name) -> Result<Option<Box<dyn Presence>>, StoreError>;
 }
 
-/// Held while it lives: nobody else gets the same name from [`Holds::hold`].
+/// Holds a lock from [`ProcessLocks::try_lock`] until it is dropped.
 pub trait Presence: Send + Sync + fmt::Debug {}
 
-/// Where journals are kept: lines that are only ever added.
+/// Storage for append-only journals.
 pub trait Journals: Send + Sync + fmt::Debug {
     /// Starts a journal that does not exist yet.
     ///
     /// # Errors
-    /// [`StoreError::Conflict`] if it exists; that may be found at the first [`Journal::push`] only.
+    /// [`StoreError::Conflict`] if it exists. That may only surface at the first [`Journal::push`].
     fn start(&self, name: &Name) -> Result<Box<dyn Journal>, StoreError>;
 
     /// The whole lines of a journal, without their line feeds; none if it was never started. A last
@@ -217,12 +217,12 @@ pub trait Journals: Send + Sync + fmt::Debug {
     fn lines(&self, name: &Name) -> Result<Vec<Vec<u8>>, StoreError>;
 }
 
-/// A journal that is open to be added to. It has one writer for its whole life.
+/// A journal that is open for appending. It only ever has one writer.
 pub trait Journal: Send + fmt::Debug {
     /// Adds one line (without its line feed), durable when it returns.
     ///
     /// # Errors
-    /// [`StoreError`]; a part of the line may stand there then, and nothing may be added.
+    /// [`StoreError`]. The line may then be partly written, and nothing more may be appended.
     fn push(&mut self, line: &[u8]) -> Result<(), StoreError>;
 
     /// Adds one line that becomes durable with the next [`Journal::push`] at the latest.
@@ -232,13 +232,12 @@ pub trait Journal: Send + fmt::Debug {
     fn note(&mut self, line: &[u8]) -> Result<(), StoreError>;
 }
 
-/// A home of the ledger.
+/// Storage for ledger records.
 pub trait Store: Send + Sync + fmt::Debug {
-    /// Where it is, for people.
+    /// The store's location, for messages.
     fn place(&self) -> String;
 
-    /// From now on reads show what stands there at this moment, or later. Nothing to do for a store
-    /// whose every read asks.
+    /// Ensures that later reads are at least as fresh as this call. A no-op for uncached stores.
     ///
     /// # Errors
     /// [`StoreError`], never `Conflict`.
@@ -246,38 +245,37 @@ pub trait Store: Send + Sync + fmt::Debug {
         Ok(())
     }
 
-    /// Records and which state of each that is, in the order of their names; `None` for one that is
-    /// not there. A store may answer from what it fetched last; what is written goes by the version.
+    /// Reads records in the order of `names`, with `None` for missing ones. A store may answer from
+    /// its last fetch, because writes check versions.
     ///
     /// # Errors
     /// [`StoreError`], never `Conflict`.
     fn read(&self, names: &[Name]) -> Result<Vec<Option<Found>>, StoreError>;
 
-    /// The names of all records beneath a prefix (`plan` finds `plan/x` and `plan/y/z`), sorted.
+    /// The names of all records under a prefix (`plan` finds `plan/x` and `plan/y/z`), sorted.
     ///
     /// # Errors
     /// [`StoreError`], never `Conflict`.
     fn names(&self, prefix: &Name) -> Result<Vec<Name>, StoreError>;
 
-    /// Writes records whole, durable when it returns: each only if it is in the state that is
-    /// expected. Nothing is ever removed. Gives back their new versions, in the order of
-    /// [`Change::puts`].
+    /// Durably writes each record if it has the expected version. Nothing is ever removed. Returns
+    /// the new versions in the order of [`Change::puts`].
     ///
     /// # Errors
-    /// [`StoreError::Conflict`] if one is in another state: that one and those of later steps were
-    /// not written.
+    /// [`StoreError::Conflict`] if a record has a different version. That record and all later
+    /// steps were not written.
     fn write(&self, change: &Change) -> Result<Vec<Version>, StoreError>;
 
-    /// How the ledger knows who is alive.
+    /// How to tell whether a lock's holder is alive.
     fn liveness(&self) -> Liveness<'_>;
 
-    /// Where the whole store stands, in words of its own that only grow towards later ones; `None`
-    /// where it has none (records are asked one by one).
+    /// An opaque position in the history of the whole store, such as a commit id. `None` if records
+    /// are only versioned individually.
     fn position(&self) -> Option<String> {
         None
     }
 
-    /// Whether what stands there now follows from an earlier [`Store::position`].
+    /// Whether the current state descends from an earlier [`Store::position`].
     ///
     /// # Errors
     /// [`StoreError`], never `Conflict`.

@@ -23,13 +23,13 @@ pub struct Description {
     pub project: Label,
     /// Its random id.
     pub id: ApprovalId,
-    /// When it was made.
+    /// When it was created.
     pub created_at: Instant,
-    /// Newest trust root that was applied with.
+    /// The newest trust root that an apply has used.
     pub trust: Option<Trust>,
     /// Held locks, sorted by target.
     pub locks: Vec<TargetLock>,
-    /// Plans that were begun, sorted by digest.
+    /// Plans with at least one attempt, sorted by digest.
     pub plans: Vec<PlanHistory>,
     /// Chains of receipts, sorted by target.
     pub chains: Vec<Chain>,
@@ -80,7 +80,7 @@ pub struct Chain {
 }
 
 impl Ledger {
-    /// Reads all of it, and checks each chain of receipts.
+    /// Reads the whole ledger and checks each receipt chain.
     ///
     /// # Errors
     /// [`LedgerError::Damaged`], [`LedgerError::Unusable`].
@@ -116,7 +116,7 @@ impl Ledger {
         })
     }
 
-    /// The plans of a target with an apply that began and is not finished: the target may be half-way.
+    /// The plans that may be partially applied to a target.
     ///
     /// # Errors
     /// [`LedgerError::Damaged`], [`LedgerError::Unusable`].
@@ -129,7 +129,7 @@ impl Ledger {
         Ok(found.map(|record| record.plan).collect())
     }
 
-    /// Every target that has a receipt, or that the record of a plan says has one, sorted.
+    /// All targets that have a receipt, or should have one according to a plan record, sorted.
     ///
     /// # Errors
     /// [`LedgerError::Damaged`], [`LedgerError::Unusable`].
@@ -152,7 +152,7 @@ impl Ledger {
         Ok(targets.into_iter().collect())
     }
 
-    /// The record of every plan that was begun, by its name.
+    /// All plan records, sorted by name.
     pub(super) fn plan_records(&self) -> Result<Vec<(Name, PlanRecord)>, LedgerError> {
         let checked = |(name, found, _): (Name, PlanRecord, Version)| match name {
             name if name == record::plan(&found.plan) => Ok((name, found)),

@@ -1,5 +1,5 @@
-//! The highest version of the trust root that an apply went by: it never falls, and one version
-//! has one digest. It is recorded with the spend.
+//! Tracks the highest trust root version that an apply has used. It is recorded with each spend and
+//! never decreases, and each version has only one digest.
 
 use super::Ledger;
 use super::error::LedgerError;
@@ -9,7 +9,7 @@ use super::store::{Found, Version};
 use crate::document::ids::Digest;
 
 impl Ledger {
-    /// Version and digest of the newest trust root that an apply went by.
+    /// Version and digest of the newest trust root that an apply has used.
     ///
     /// # Errors
     /// [`LedgerError::Damaged`], [`LedgerError::Unusable`].
@@ -22,7 +22,7 @@ impl Ledger {
         self.of_trust(self.home.read(&record::trust()).map_err(|error| self.failed(error))?)
     }
 
-    /// The record of the trust root as it was read.
+    /// Decodes the trust record and checks it against the rollback guard.
     pub(super) fn of_trust(
         &self,
         found: Option<Found>,
@@ -36,11 +36,11 @@ impl Ledger {
 }
 
 impl Lock {
-    /// Whether an apply may go by this trust root; records nothing.
+    /// Checks that an apply may use this trust root. Records nothing.
     ///
     /// # Errors
     /// [`LedgerError::TrustRolledBack`] if a newer one was seen, [`LedgerError::TrustDiffers`] if
-    /// another one of this version was.
+    /// a different one with the same version was.
     pub fn check_trust(&self, version: u64, digest: Digest) -> Result<(), LedgerError> {
         let seen = self.known.trust.as_ref().map(|(seen, _)| seen);
         check(seen, &TrustRecord { version, digest })

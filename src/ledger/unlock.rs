@@ -1,4 +1,4 @@
-//! How a lock ends: it is given back, left to whoever resumes, or taken away by a person.
+//! Releases a lock, leaves it for a resume, or removes it at a person's request.
 
 use super::Ledger;
 use super::error::{Held, LedgerError, Life};
@@ -9,11 +9,11 @@ use super::store::{Change, Liveness, StoreError, Version};
 use crate::document::statement::ApprovalId;
 
 impl Ledger {
-    /// Gives a lock back, for an apply that was refused or has not begun. Where the plan is
-    /// half-way (a resume that was refused), the record of the lock stays, for the next resume.
+    /// Releases the lock of an apply that was refused or has not started. If the plan may be
+    /// partially applied (a refused resume), the lock record stays for the next resume.
     ///
     /// # Errors
-    /// [`LedgerError::Unusable`]; the lock's record stays then.
+    /// [`LedgerError::Unusable`], in which case the lock record stays.
     pub fn release(&self, lock: Lock) -> Result<(), LedgerError> {
         if self.is_half_done(lock.plan)? {
             self.leave(&lock);
@@ -22,8 +22,8 @@ impl Ledger {
         self.give_back(&lock)
     }
 
-    /// Says in the record of a lock that its holder has ended, so that the next resume need not wait
-    /// for its lease to run out; where that cannot be written, it waits.
+    /// Marks the lease as ended so that the next resume need not wait for it to expire. Best
+    /// effort: if the write fails, the resume waits.
     fn leave(&self, lock: &Lock) {
         let held = lock.standing.record();
         lock.standing.over();
@@ -34,7 +34,7 @@ impl Ledger {
         let _written = put.map(|put| self.home.store.write(&Change::of(why, put)));
     }
 
-    /// Frees the target of a lock that is still this one; somebody else's stays.
+    /// Frees the target, unless another process has taken over the lock.
     pub(super) fn give_back(&self, lock: &Lock) -> Result<(), LedgerError> {
         let record = lock.standing.record();
         lock.standing.over();
@@ -43,7 +43,7 @@ impl Ledger {
         if self.free(&lock.target, &view, &version)? {
             return Ok(());
         }
-        // A renewal may have landed whose answer was lost.
+        // A renewal with a lost response may have landed.
         self.refresh()?;
         match self.still_holds(lock) {
             Ok(()) => {
@@ -55,7 +55,7 @@ impl Ledger {
         }
     }
 
-    /// Takes a lock away whose process is gone: a person's decision. Gives back what it was.
+    /// Removes the lock of a dead process at a person's request, and returns it.
     ///
     /// # Errors
     /// [`LedgerError::NoLock`]; [`LedgerError::Held`] while its process is alive, which takes a whole
@@ -75,14 +75,14 @@ impl Ledger {
             Liveness::Leased(own) => match self.watch(&target, &lock, own)? {
                 Watched::Gone(version) => (None, version),
                 Watched::Alive => return Err(held(&target, &lock, Life::Alive)),
-                // It was given back; or its holder ended half-way, and whoever asked did not know that.
+                // It was released, or its holder stopped midway after the user decided to unlock.
                 Watched::Changed => {
                     let (target, lock, _) = found()?;
                     return Err(held(&target, &lock, Life::Gone));
                 }
             },
         };
-        // What its receipt says is recorded while nobody else can have the target.
+        // Record the outcome of a stored receipt while the target is still locked.
         if let Some(found) = self.plan_record(&lock.plan)? {
             self.concluded(found)?;
         }
@@ -92,7 +92,7 @@ impl Ledger {
         Ok(Held { target, lock, life: Life::Gone })
     }
 
-    /// Frees the target if its lock is in this state; whether it was.
+    /// Frees the target if its lock record has this version. Returns whether it did.
     fn free(
         &self,
         target: &TargetKey,

@@ -1,5 +1,5 @@
-//! The intention is durable before the effect: a write to a target takes a [`Recorded`], and one is
-//! made only when its line stands in the journal.
+//! Write-ahead logging: every write to a target needs a [`Recorded`], which is only issued once its
+//! journal line is durable.
 
 use std::sync::{MutexGuard, PoisonError};
 
@@ -12,8 +12,8 @@ use crate::document::canonical;
 use crate::document::ids::Digest;
 use crate::document::statement::ApprovalId;
 
-/// The permission for one write, which stands in the journal. Used up by the write, and made only
-/// by [`Ledger::begin`] and [`Ledger::begin_all`]:
+/// Permission for one journaled write, which consumes it. Only [`Ledger::begin`] and
+/// [`Ledger::begin_all`] create one:
 ///
 /// ```compile_fail,E0451
 /// let forged = countersign::ledger::Recorded {
@@ -34,7 +34,7 @@ use crate::document::statement::ApprovalId;
 /// }
 /// ```
 ///
-/// Once is what it is for:
+/// It can be used once:
 ///
 /// ```
 /// fn once(recorded: countersign::ledger::Recorded) -> countersign::ledger::Written {
@@ -54,17 +54,17 @@ impl Recorded {
         &self.item
     }
 
-    /// Digest of what must be there before; `None` for nothing.
+    /// Digest of the expected old content; `None` if absent.
     pub fn before(&self) -> Option<Digest> {
         self.before
     }
 
-    /// Digest of what will be there; `None` for nothing.
+    /// Digest of the new content; `None` if absent.
     pub fn after(&self) -> Option<Digest> {
         self.after
     }
 
-    /// Uses the permission up: its write was made.
+    /// Consumes the permission after the write has been made.
     pub fn written(self) -> Written {
         Written { item: self.item }
     }
@@ -80,7 +80,7 @@ impl Ledger {
     /// Records durably that a write is about to be made.
     ///
     /// # Errors
-    /// [`LedgerError::Unusable`], [`LedgerError::Lost`]: the write must not be made then.
+    /// [`LedgerError::Unusable`], [`LedgerError::Lost`]: the caller must not write.
     /// [`LedgerError::Mismatch`].
     pub fn begin(
         &self,
@@ -92,17 +92,16 @@ impl Ledger {
         let recorded = Recorded { item: item.to_owned(), before, after };
         let line = self.begun(spent, &recorded)?;
         journal(spent).push(&line).map_err(|error| self.failed(error))?;
-        // That may have taken longer than the lock is sure to last.
+        // The lease may have expired during the journal write.
         spent.lock.alive()?;
         Ok(recorded)
     }
 
-    /// As [`Ledger::begin`], for writes that follow each other: all of them are durable when it
-    /// returns, for the price of one. Of those that are not made in the end the journal says that
-    /// they were begun; whoever resumes looks at the target anyway.
+    /// Like [`Ledger::begin`] for several writes, with a single flush. Writes that never happen
+    /// still appear as begun, which is harmless because a resume inspects the target.
     ///
     /// # Errors
-    /// As [`Ledger::begin`]; none of the writes must be made then.
+    /// As [`Ledger::begin`]. The caller must not make any of the writes.
     pub fn begin_all<'i>(
         &self,
         spent: &Spent,
@@ -132,8 +131,8 @@ impl Ledger {
         self.line(spent, &Line::Begun { item, before, after })
     }
 
-    /// Notes that it was made. That is for people, and durable only with what is begun next: a
-    /// resume looks at the target itself.
+    /// Records that a write completed. The line is only durable after the next flush, which is
+    /// enough because a resume inspects the target.
     ///
     /// # Errors
     /// As [`Ledger::begin`].
@@ -142,8 +141,8 @@ impl Ledger {
         journal(spent).note(&line).map_err(|error| self.failed(error))
     }
 
-    /// Records durably what the target calls objects that it has just made: whoever resumes finds them by that,
-    /// also where the target's own record of them was lost.
+    /// Durably records the ids of newly created objects, so that a resume can find them even if the
+    /// target's own record of them is lost.
     ///
     /// # Errors
     /// As [`Ledger::begin`].
@@ -160,7 +159,7 @@ impl Ledger {
         journal.push(last).map_err(|error| self.failed(error))
     }
 
-    /// The journal of a round: what it began to write, and what it wrote.
+    /// The journal of an attempt: the writes it started and completed.
     ///
     /// # Errors
     /// [`LedgerError::Damaged`], [`LedgerError::Unusable`].
@@ -188,6 +187,6 @@ impl Ledger {
 }
 
 fn journal(spent: &Spent) -> MutexGuard<'_, Box<dyn Journal>> {
-    // A panic elsewhere leaves the journal as whole as it was.
+    // A panic elsewhere does not corrupt the journal.
     spent.journal.lock().unwrap_or_else(PoisonError::into_inner)
 }

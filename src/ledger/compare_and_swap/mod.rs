@@ -1,6 +1,5 @@
-//! Stores that change one record at a time, on a condition which the store itself checks: that the
-//! record is not there, or is still in the state that was read. What such a store must be able to
-//! do is [`Conditional`]; what follows from it is written once, for all of them.
+//! Shared logic for stores that write one record at a time under a server-side precondition: the
+//! record is absent, or still has the version that was read. Each implements [`CompareAndSwap`].
 
 mod store;
 mod self_test;
@@ -18,9 +17,9 @@ pub use self_test::{Proof, ProofError};
 pub(super) use store::{Connected, Kept, await_on};
 pub(super) use write::write;
 
-/// Most requests that are under way at once.
+/// Maximum number of requests in flight.
 pub(super) const SIDE_BY_SIDE: usize = 16;
-/// Pauses before a request is sent again.
+/// Delays between retries of a request.
 pub(super) const PAUSES: [Duration; 5] = [
     Duration::from_millis(50),
     Duration::from_millis(100),
@@ -29,25 +28,25 @@ pub(super) const PAUSES: [Duration; 5] = [
     Duration::from_millis(800),
 ];
 
-/// Why, in the words of the store.
+/// A store-specific error.
 pub(super) type Reason = Box<dyn std::error::Error + Send + Sync>;
 
-/// What a failed request means for what was asked.
+/// How a request failed, and so whether it may have taken effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fate {
-    /// The record is not there.
+    /// The record does not exist.
     Absent,
-    /// The record was in another state than was asked for, or somebody else wrote it just then.
+    /// The record was not in the expected state, or was written concurrently.
     Lapsed,
-    /// It was not done, because there is no store.
+    /// No effect: the store does not exist.
     Missing,
-    /// It was not done, and asking again is of no use.
+    /// No effect, and retrying will not help.
     Refused,
-    /// It never left.
+    /// The request was never sent.
     Unsent,
-    /// The store says that it failed.
+    /// The store reported an internal error.
     Failed,
-    /// It left; it was done, will be done, or neither.
+    /// Sent without a response: it may have taken effect, or still may.
     Silent,
 }
 
@@ -56,7 +55,7 @@ pub(super) enum Fate {
 pub(super) struct Failure {
     pub(super) fate: Fate,
     pub(super) error: Reason,
-    /// How long the store asks for patience.
+    /// How long the store asks the client to wait before retrying.
     pub(super) wait: Option<Duration>,
 }
 
@@ -66,57 +65,57 @@ impl Failure {
     }
 }
 
-/// A store of this sort.
+/// A store that supports conditional writes of single records.
 pub(super) trait Conditional: Send + Sync {
-    /// What it is, for people: `a bucket`.
+    /// The kind of store, for messages: `a bucket`.
     const WHAT: &'static str;
-    /// Pauses before a write is sent again.
+    /// Delays between retries of a write.
     const PAUSES: &'static [Duration] = &PAUSES;
 
-    /// Where it is, for people.
+    /// The store's location, for messages.
     fn place(&self) -> &str;
 
-    /// For how long a record is read or written at most.
+    /// Time limit for reading or writing a record, including retries.
     fn patience(&self) -> Duration;
 
-    /// Where a record is kept, for people.
+    /// A record's location, for messages.
     fn shown(&self, name: &Name) -> String;
 
-    /// Whether the record can be kept, whatever is there.
+    /// Checks that the store can hold this record, regardless of its current state.
     fn check(&self, put: &Put) -> Result<(), Reason>;
 
-    /// Sends a write once, and waits for its answer until `end` at the latest. `None`: it was done,
-    /// and the answer does not tell which version that made.
+    /// Sends a write once and waits for the response until `end`. Returns `None` if the write
+    /// succeeded but the response lacks the new version.
     fn send(
         &self,
         put: &Put,
         end: Instant,
     ) -> impl Future<Output = Result<Option<Version>, Failure>> + Send;
 
-    /// That an answer tells no version.
+    /// The error for a response without a version.
     fn unversioned(&self, name: &Name) -> Reason;
 
-    /// A record as it stands now; asked again until `end`, where that can help.
+    /// Reads the current state of a record, retrying transient failures until `end`.
     fn look(
         &self,
         name: &Name,
         end: Instant,
     ) -> impl Future<Output = Result<Option<Found>, Failure>> + Send;
 
-    /// Removes a record that only a proof needed; whether that was done.
+    /// Removes the self-test's probe record. Returns whether it was removed.
     fn remove(&self, name: &Name, end: Instant) -> impl Future<Output = bool> + Send;
 
-    /// How long one request may take: so short that there is time to look what became of it.
+    /// Time limit for one request, short enough to leave time for reading back its result.
     fn attempt(&self) -> Duration {
         self.patience() / 3
     }
 
-    /// That it cannot be used.
+    /// Wraps an error in [`StoreError::Unusable`].
     fn unusable(&self, source: Reason) -> StoreError {
         StoreError::Unusable { place: self.place().to_owned(), source }
     }
 
-    /// What became of a request that was certainly not done.
+    /// The error for a request that is known to have had no effect.
     fn undone(&self, failure: Failure) -> StoreError {
         match failure.fate {
             Fate::Missing => StoreError::Missing(self.place().to_owned()),

@@ -1,4 +1,4 @@
-//! Shows that a store keeps to conditions, by breaking them.
+//! Tests that a store enforces preconditions by trying to violate them.
 
 use std::fmt;
 
@@ -9,12 +9,12 @@ use tokio::time::{Instant, sleep};
 use super::{Conditional, Failure, Fate, PAUSES, Reason};
 use crate::ledger::store::{Found, Name, Put, StoreError, Version};
 
-/// A store refused what it had to refuse.
+/// The result of a passed self-test.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proof {
-    /// The store, for people.
+    /// The store's location, for messages.
     pub place: String,
-    /// The object that was written for it, if it was not removed.
+    /// The probe object, if it could not be removed.
     pub left: Option<String>,
 }
 
@@ -23,8 +23,8 @@ impl fmt::Display for Proof {
         let Self { place, left } = self;
         write!(
             f,
-            "{place} keeps to conditions: of two writers that created one object, and of two that \
-             changed one version of it, it let one through"
+            "{place} enforces conditional writes: it accepted only one of two concurrent creates, \
+             and one of two concurrent updates"
         )?;
         match left {
             Some(left) => write!(f, "; the object {left} is left over, and can be deleted"),
@@ -33,7 +33,7 @@ impl fmt::Display for Proof {
     }
 }
 
-/// What a store did that does not keep to conditions.
+/// How a store failed the self-test.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ProofError {
     /// Created twice.
@@ -46,16 +46,16 @@ pub enum ProofError {
         "it let two writers change the same version of an object, so it cannot keep a ledger: an approval could be spent twice"
     )]
     UpdatedTwice,
-    /// It refused a writer whose bytes stand there, or took them from another one.
-    #[error("the bytes of the writer that it let through are not the ones that stand there")]
+    /// The stored content is not that of the accepted write.
+    #[error("the stored content differs from the write that it accepted")]
     OtherBytes,
-    /// It let nobody through.
-    #[error("it let neither of two writers through, again and again")]
+    /// Both writes were rejected on every try.
+    #[error("it repeatedly rejected both of two concurrent writes")]
     Neither,
 }
 
-/// Shows by two pairs of conflicting writers that a store keeps to conditions, on a record
-/// `probe/<random>` that nobody else knows; `random` is 128 fresh bits.
+/// Tests that a store enforces preconditions, with two pairs of conflicting writes to a new record
+/// `probe/<random>`. `random` is 128 fresh random bits.
 pub(in crate::ledger) async fn prove<S: Conditional>(
     store: &S,
     random: [u8; 16],
@@ -80,7 +80,7 @@ async fn conflicts<S: Conditional>(store: &S, name: &Name) -> Result<(), Failure
     late(store, name, expected, &second, ProofError::UpdatedTwice).await
 }
 
-/// Two writers at the same moment, with the same condition.
+/// Sends two concurrent writes with the same precondition. Exactly one must succeed.
 async fn race<S: Conditional>(
     store: &S,
     name: &Name,
@@ -105,13 +105,13 @@ async fn race<S: Conditional>(
             ([_, _], _) => return Err(broken(twice)),
             _ => return Err(broken(ProofError::OtherBytes)),
         }
-        // Some stores turn two writers of the same moment away, and let the next one through.
+        // Some stores reject both of two simultaneous writes, so retry.
         sleep(pause).await;
     }
     Err(broken(ProofError::Neither))
 }
 
-/// A writer that comes when the condition has long been broken, and must leave no trace.
+/// Sends a write whose precondition is already stale. It must have no effect.
 async fn late<S: Conditional>(
     store: &S,
     name: &Name,
@@ -132,7 +132,8 @@ fn broken(error: ProofError) -> Failure {
     Failure::new(Fate::Refused, Reason::from(error))
 }
 
-/// Sends one write, once: an answer that is lost is no proof of anything.
+/// Sends a write without retrying, because a lost response proves nothing. Returns whether it was
+/// accepted.
 async fn written<S: Conditional>(
     store: &S,
     name: &Name,

@@ -1,5 +1,5 @@
-//! A store on conditions as the ledger asks it: each question is a task on the thread of its
-//! connection, and records are looked at side by side.
+//! Implements [`Store`] for compare-and-swap backends. Each call runs as a task on the connection's
+//! thread, and records are read concurrently.
 
 use std::fmt;
 use std::future::Future;
@@ -12,23 +12,22 @@ use tokio::time::Instant;
 use super::{Conditional, Reason, SIDE_BY_SIDE, write};
 use crate::ledger::store::{Change, Found, Liveness, Name, Store, StoreError, Version};
 
-/// A store that is open.
+/// An open compare-and-swap store.
 pub struct Kept<O> {
     pub(in crate::ledger) open: Arc<O>,
-    /// For how long a lock outlives its holder.
+    /// How long a lock outlives its holder.
     pub(in crate::ledger) lease: Duration,
 }
 
-/// What it takes besides conditions.
+/// What [`CasStore`] needs from a backend besides conditional writes.
 pub(in crate::ledger) trait Connected: Conditional + Sized + 'static {
-    /// Runs a task on the thread of the requests; `None` if it was broken off by a fault of this
-    /// program.
+    /// Runs a task on the connection's thread. Returns `None` if an internal error aborted it.
     fn run<T: Send + 'static>(&self, task: impl Future<Output = T> + Send + 'static) -> Option<T>;
 
-    /// That it was broken off.
+    /// The error for an aborted task.
     fn broken(&self) -> Reason;
 
-    /// The names of the records beneath a prefix, sorted. Whatever else lies there is none.
+    /// The names of the records under a prefix, sorted.
     fn list(&self, prefix: &Name) -> impl Future<Output = Result<Vec<Name>, StoreError>> + Send;
 
     /// Writes a change, step by step.
@@ -40,7 +39,7 @@ pub(in crate::ledger) trait Connected: Conditional + Sized + 'static {
     }
 }
 
-/// Runs one task of an open store on the thread of its requests.
+/// Runs a task on the thread of the store's connection and waits for it.
 pub(in crate::ledger) fn await_on<O: Connected, T, F>(
     store: &Kept<O>,
     task: impl FnOnce(Arc<O>) -> F,
@@ -88,8 +87,8 @@ impl<O: Connected> Store for Kept<O> {
 }
 
 impl<O: Connected> fmt::Debug for Kept<O> {
-    /// Where it is; a connection's own text could tell how requests are signed.
+    /// Shows only the location: the connection's `Debug` output could expose credentials.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Kept").field("place", &self.open.place()).finish_non_exhaustive()
+        f.debug_struct("CasStore").field("place", &self.open.place()).finish_non_exhaustive()
     }
 }

@@ -1,9 +1,9 @@
-//! Writes on a condition. What is said of a write is true: it was done, it was not and will not be,
-//! or nobody can know.
+//! Conditional writes with an accurate result: a write took effect, never will, or has an unknown
+//! outcome.
 //!
-//! A request whose answer was lost may have been done, or may be done yet. It is sent again with the
-//! same condition, which harms nothing: the second one lapses if the first was done. Then the
-//! record is looked at, and if it holds the very bytes, they are this write's.
+//! A request whose response was lost may have taken effect, or still may. Resending it is safe,
+//! because its precondition fails if the first request succeeded. The record is then read back: if
+//! it holds exactly the new bytes, the write succeeded.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -14,7 +14,7 @@ use super::{Conditional, Failure, Fate, Reason, SIDE_BY_SIDE};
 use crate::files::failpoints::step;
 use crate::ledger::store::{Change, Found, Put, StoreError, Version};
 
-/// One step after the other; the records of a step side by side.
+/// Writes the steps in order, and the records of each step concurrently.
 pub(in crate::ledger) async fn write<S: Conditional>(
     store: &S,
     change: Change,
@@ -31,7 +31,7 @@ pub(in crate::ledger) async fn write<S: Conditional>(
     }
     let mut versions = Vec::new();
     for puts in change.steps {
-        // After a failure the rest of the step is not begun.
+        // After a failure, start no further writes of this step.
         let failed = AtomicBool::new(false);
         let failed = &failed;
         let write = |put: Put| async move {
@@ -63,10 +63,10 @@ async fn write_one<S: Conditional>(store: &S, put: &Put) -> Result<Version, Stor
     let unknown = |source: Reason| StoreError::Unknown { place: store.place().to_owned(), source };
     let conflict = || StoreError::Conflict(put.name.clone());
     let end = Instant::now() + store.patience();
-    // From then on there is only time to look.
+    // The time after `last` is reserved for reading back.
     let last = end - store.attempt();
     let mut pauses = S::PAUSES.iter();
-    // Whether a request may have been done although it was not said to be; and may be yet.
+    // Whether an unconfirmed request may have taken effect, and whether it still may.
     let (mut doubted, mut under_way) = (false, false);
     step(&format!("put {}: send", put.name));
     let failure = loop {
@@ -75,7 +75,7 @@ async fn write_one<S: Conditional>(store: &S, put: &Put) -> Result<Version, Stor
                 step(&format!("put {}: answered", put.name));
                 return Ok(version);
             }
-            // It was written; only looking tells which version that made.
+            // The write succeeded, but its version has to be read back.
             Ok(None) => {
                 doubted = true;
                 break Failure::new(Fate::Silent, store.unversioned(&put.name));
@@ -87,7 +87,7 @@ async fn write_one<S: Conditional>(store: &S, put: &Put) -> Result<Version, Stor
                 Ok(found) => match settled(put, found) {
                     Settled::Ours(version) => return Ok(version),
                     Settled::Theirs => return Err(conflict()),
-                    // Two requests at the same moment; some stores let neither through.
+                    // Some stores reject both of two simultaneous writes.
                     Settled::AsBefore => {}
                 },
                 Err(looked) => return Err(unknown(looked.error)),
@@ -122,7 +122,7 @@ async fn write_one<S: Conditional>(store: &S, put: &Put) -> Result<Version, Stor
     }
 }
 
-/// What a record shows about a write that was to be made to it.
+/// What reading a record back shows about a write to it.
 enum Settled {
     Ours(Version),
     Theirs,
@@ -138,7 +138,7 @@ fn settled(put: &Put, found: Option<Found>) -> Settled {
     }
 }
 
-/// The one of two errors that says less about what was written.
+/// Picks the error that leaves more uncertainty about what was written.
 fn worse(one: Option<StoreError>, other: StoreError) -> StoreError {
     let rank = |error: &StoreError| match error {
         StoreError::Unknown { .. } => 2,

@@ -1,58 +1,58 @@
-//! What is wrong with a branch, or with what a remote says about it.
+//! Errors of the Git ledger's branch and remote.
 
 use thiserror::Error;
 
 use super::super::store::{Name, StoreError};
 
-/// Why a branch is no ledger, or was not written.
+/// Why a branch is not a valid ledger, or could not be written.
 #[derive(Debug, Error)]
 pub(super) enum Problem {
-    /// It belongs to something else.
+    /// The branch is used for something else.
     #[error("it has no head.json, so it is no ledger; name another branch, or make the ledger")]
     NoLedger,
-    /// The ledger would be made among the files of something else.
-    #[error("it has files that are no ledger's, like {0:?}; name a branch of the ledger's own")]
+    /// The ledger would be created among unrelated files.
+    #[error("it contains unrelated files, such as {0:?}; use a dedicated branch for the ledger")]
     Occupied(String),
-    /// A ledger has nothing but files.
+    /// A ledger contains only regular files.
     #[error("{0:?} in it is a symlink or submodule, which no ledger has")]
     Surprise(String),
-    /// Something stands where a record is to be.
+    /// A record's path is not a regular file.
     #[error("the place of record {0} is taken by something else")]
     Misplaced(Name),
-    /// The remote says no.
+    /// The remote rejected the push.
     #[error("the remote refuses the push: {0}")]
     Refused(String),
-    /// The remote could not do it, again and again.
+    /// The push failed repeatedly.
     #[error("the remote did not take the push, {tries} times: {said}")]
     Busy {
-        /// How often.
+        /// Number of tries.
         tries: u32,
-        /// In its words.
+        /// The remote's message.
         said: String,
     },
-    /// The branch that goes along is elsewhere.
+    /// The project branch that is pushed with the ledger has moved.
     #[error("it is no longer at commit {0}; fetch it, and plan again on top of it")]
     Elsewhere(String),
-    /// The push has no answer, and neither has the question after it.
+    /// The push got no response, and reading back did not determine its outcome.
     #[error("{lost}; and afterwards: {after}")]
     Lost {
-        /// What became of the push.
+        /// The error from the push.
         lost: String,
-        /// What became of the attempt to read back.
+        /// The result of reading back.
         after: String,
     },
-    /// The remote did not take the push, or not the second one, and cannot be asked which.
+    /// The remote rejected the push, or only a duplicate of it, and reading back failed.
     #[error("the remote did not take the push: {said}; and afterwards: {after}")]
     Unseen {
-        /// In its words.
+        /// The remote's message.
         said: String,
-        /// What became of the attempt to read back.
+        /// The error from reading back.
         after: String,
     },
-    /// Another process has its turn for too long.
+    /// Timed out waiting for another process's fetch.
     #[error("another process has been fetching into this clone for {0} seconds")]
     Turn(u64),
-    /// No number by chance.
+    /// The system's random number generator failed.
     #[error("the system gives no random bytes")]
     Random,
 }

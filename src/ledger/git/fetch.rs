@@ -1,4 +1,4 @@
-//! Fetching the branch into the clone, in turns with other processes of the same clone.
+//! Fetches the ledger branch, one process per clone at a time.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -10,16 +10,15 @@ use crate::files::Hold;
 use crate::files::failpoints::step;
 use crate::git::{Depth, GitError, ObjectId, RefName, Refspec};
 
-/// Held while the ref is moved and read.
+/// Lock file held while the tracking ref is updated and read.
 const HOLD: &str = "fetch.hold";
-/// How often it is asked for.
+/// How often to poll the lock file.
 const ASK: Duration = Duration::from_millis(5);
-/// How long a lock of git's is waited for, each time: a fetch whose starter was killed ends soon.
+/// Retry delays in milliseconds while git has the ref locked. An orphaned fetch finishes soon.
 const LOCKED: [u64; 5] = [20, 50, 100, 300, 600];
 
 impl Git {
-    /// Where the branch is at the remote now, all of its commits being in the clone; `None` if there
-    /// is no such branch.
+    /// Fetches the branch and returns its tip, or `None` if the remote has no such branch.
     pub(super) fn fetch(&self, depth: Depth) -> Result<Option<ObjectId>, StoreError> {
         let _hold = self.hold()?;
         step("git fetch");
@@ -32,7 +31,7 @@ impl Git {
             fetched = self.fetch_to(&self.tracking, depth);
         }
         if matches!(&fetched, Err(error) if error.is_locked()) {
-            // Left behind by a git that was killed, perhaps years ago. Nobody can tell; go around.
+            // The ref lock may be a leftover of a killed git. We cannot tell, so use another ref.
             fetched = self.fetch_aside(depth);
         }
         step("git fetch: done");
@@ -52,7 +51,7 @@ impl Git {
         let number = std::process::id();
         let aside: RefName = format!("refs/countersign/aside-{number}").parse()?;
         let fetched = self.fetch_to(&aside, depth);
-        // If it stays, the next process of this number moves it.
+        // If removal fails, the next process with this pid reuses the ref.
         let _stays = self.repository.remove_ref(&aside);
         fetched
     }

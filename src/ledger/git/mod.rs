@@ -1,30 +1,28 @@
-//! A ledger in a branch of the project's own Git remote. A change is one commit, which the remote
-//! takes only on top of the very commit that was read; the history of the branch says who did what.
+//! A ledger in a branch of the project's Git remote. Each change is one commit, which the remote
+//! accepts only on top of the commit that was read. The branch history shows who did what.
 //!
 //! ```text
 //! head.json, plan/<digest>.json ...    records, by name, in the tree of the branch's tip
 //! ```
 //!
-//! # What is asked of the network
+//! # Network access
 //!
-//! [`Git::open`] and each `refresh` fetch once; a write pushes once. Nothing is fetched before a
-//! write: the push names the commit that it goes on top of, and the remote refuses it if the branch
-//! is elsewhere. Then what is new is fetched, and if every record of the change is still as it was
-//! expected (others wrote other records), the change is put on top of it; else that is a conflict.
+//! [`GitStore::open`] and each `refresh` fetch once. A write pushes once without fetching: the push
+//! names its expected parent, and the remote rejects it if the branch has moved. The store then
+//! fetches. If every record in the change still has its expected version (only other records were
+//! written), the change is retried on the new tip; otherwise it is a conflict.
 //!
-//! # An answer that was lost
+//! # Lost responses
 //!
-//! Each commit has a number of its own, made by chance, so that no two of them are the same one.
-//! Whether a push without an answer landed is read in the history of the branch. Where the branch has
-//! not moved at all, the push may still be under way at the remote: the same commit is pushed
-//! again, which lands once at most.
+//! Each commit contains a random number that makes it unique, so the branch history shows whether
+//! an unanswered push landed. If the branch has not moved, the remote may still be processing the
+//! push. The same commit is then pushed again, and lands at most once.
 //!
-//! # Beside others in one clone
+//! # Several processes in one clone
 //!
-//! What was fetched stands in one ref of the clone beneath `refs/countersign/`, so that the next
-//! fetch need not bring it again. Processes of one clone take turns with it by a file that the
-//! system lets go of when its holder ends. A lock that git itself left there is gone around with
-//! another ref. Pushes need no turns: nothing in the clone changes.
+//! A ref under `refs/countersign/` keeps fetched commits so that later fetches are incremental. It
+//! is guarded by a file lock that the OS releases when the holder exits. If git left a stale lock
+//! on that ref, a temporary ref is used. Pushes need no lock: they change nothing in the clone.
 
 mod fetch;
 mod error;
@@ -41,47 +39,47 @@ use crate::git::{Depth, GitError, ObjectId, Person, RefName, Remote, Repository,
 use error::Problem;
 use snapshot::Snapshot;
 
-/// Which branch, and how it is written to.
+/// The branch of a Git ledger, and the settings for writing to it.
 #[derive(Clone, Debug)]
 pub struct GitPlace {
-    /// The remote, as it is named in the clone, or its address.
+    /// The remote's name in the clone, or its URL.
     pub remote: String,
     /// The branch, without `refs/heads/`.
     pub branch: String,
-    /// Who its commits say they are from.
+    /// The author of ledger commits.
     pub author: Person,
-    /// How long a lock stays with a holder that does not renew it.
+    /// How long a lock stays valid without renewal.
     pub lease: Duration,
 }
 
-/// The store in a branch.
+/// A [`Store`] in a Git branch.
 #[derive(Debug)]
 pub struct Git {
     repository: Repository,
     remote: Remote,
     branch: RefName,
-    /// Where the clone keeps what was fetched of it.
+    /// The local ref that tracks the branch.
     tracking: RefName,
-    /// The clone's folder for this program.
+    /// Countersign's folder in the clone.
     folder: Folder,
     author: Person,
     lease: Duration,
-    /// For people.
+    /// The location, for messages.
     place: String,
-    /// Whether the branch may be without a ledger: it is about to be made.
+    /// Whether the ledger is being created, so that the branch need not contain one yet.
     new: bool,
-    /// One fetch or push of this process at a time, so that the snapshot only moves forwards.
+    /// Serializes this process's fetches and pushes, so that the snapshot only moves forward.
     turn: Mutex<()>,
     snapshot: Mutex<Snapshot>,
 }
 
 impl Git {
-    /// Opens the ledger in a branch that is there. Fetches once; an interrupt ends that, and
-    /// nothing later: what an apply began is written down, within the patience of each run.
+    /// Opens the ledger in an existing branch and fetches once. Only that fetch can be interrupted:
+    /// later git commands run until their timeout, so that an apply can record what it started.
     ///
     /// # Errors
     /// [`StoreError::Missing`] if the remote has no such branch; [`StoreError::Damaged`] or
-    /// [`StoreError::Unusable`] for a branch that is no ledger, and if the remote cannot be read.
+    /// [`StoreError::Unusable`] if the branch is not a ledger or the remote cannot be read.
     pub fn open(repository: &Repository, place: GitPlace) -> Result<Self, StoreError> {
         let store = Self::at(repository, place, false)?;
         if store.snapshot().tip().is_none() {
@@ -90,11 +88,11 @@ impl Git {
         Ok(store)
     }
 
-    /// As [`Git::open`], also where the branch is missing: the first write makes it, with a history
-    /// of its own.
+    /// Like [`GitStore::open`], but the branch may be missing. The first write then creates it as
+    /// an orphan branch.
     ///
     /// # Errors
-    /// [`StoreError::Unusable`], also for a branch that has other files than a ledger.
+    /// [`StoreError::Unusable`], including for a branch that contains unrelated files.
     pub fn create(repository: &Repository, place: GitPlace) -> Result<Self, StoreError> {
         Self::at(repository, place, true)
     }
@@ -144,7 +142,7 @@ impl Git {
         self.turn.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Fetches, and goes on to what the branch holds now. Whoever calls it has the turn.
+    /// Fetches and moves the snapshot to the new tip. The caller must hold `remote_lock`.
     fn advance(&self) -> Result<(), StoreError> {
         let tip = self.fetch(Depth::Missing)?;
         let before = self.snapshot().tip().cloned();
@@ -235,7 +233,7 @@ impl Store for Git {
         if !self.repository.is_shallow() {
             return Ok(false);
         }
-        // A clone that cut this branch off as well cannot tell before it has the rest.
+        // A shallow clone needs the branch's full history to decide.
         let _turn = self.turn();
         self.fetch(Depth::Whole)?;
         self.leads_to(&earlier, &tip)

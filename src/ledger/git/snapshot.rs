@@ -1,4 +1,4 @@
-//! What the branch held when it was last looked at. A tree that no ledger writes is refused whole.
+//! The last known content of the ledger branch. An invalid tree is rejected as a whole.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -6,7 +6,7 @@ use super::super::store::{Found, Name, Put, StoreError, Version};
 use super::Problem;
 use crate::git::{EntryKind, ObjectId, TreeEntry};
 
-/// The most bytes that are read at once.
+/// Maximum number of bytes read at once.
 pub(super) const MAX_READ: u64 = 256 << 20;
 const RECORD: &str = ".json";
 
@@ -16,9 +16,9 @@ pub(super) struct Snapshot {
     /// `None` while there is no branch.
     tip: Option<ObjectId>,
     records: BTreeMap<Name, ObjectId>,
-    /// Commits that this process saw at the tip; each is in the history of this one.
+    /// Earlier tips seen by this process. All are ancestors of `tip`.
     seen: HashSet<ObjectId>,
-    /// Bytes of those that were read. A blob is what its id says, in every commit.
+    /// Cached blobs. They are content-addressed, so they stay valid across commits.
     blobs: HashMap<ObjectId, Vec<u8>>,
 }
 
@@ -32,12 +32,12 @@ fn record(path: &str) -> Option<Name> {
 }
 
 impl Snapshot {
-    /// The records of a commit; with `new`, of one that may not have become a ledger yet.
+    /// Indexes the records of a commit. With `new`, the commit need not contain a ledger yet.
     pub(super) fn of(tip: ObjectId, entries: Vec<TreeEntry>, new: bool) -> Result<Self, Problem> {
         let mut records = BTreeMap::new();
         let mut other = None;
         for TreeEntry { path, kind, id } in entries {
-            // A folder where a record is to be.
+            // Reject a folder at a record's path.
             let folders = path.match_indices('/').filter_map(|(at, _)| path.get(..at));
             if let Some(name) = folders.filter_map(record).next() {
                 return Err(Problem::Misplaced(name));
@@ -69,12 +69,12 @@ impl Snapshot {
         self.tip.as_ref()
     }
 
-    /// Whether the tip is known to have this commit in its history, without a look at it.
+    /// Whether the commit is known to be the tip or its ancestor, without running git.
     pub(super) fn is_after(&self, commit: &ObjectId) -> bool {
         self.tip.as_ref() == Some(commit) || self.seen.contains(commit)
     }
 
-    /// Goes on to a later commit; what was read of the same blobs stays read.
+    /// Moves to a later commit, keeping the cached blobs that it still uses.
     pub(super) fn replace(&mut self, mut other: Self) {
         let mut blobs = std::mem::take(&mut self.blobs);
         other.blobs = (other.records.values())
@@ -85,7 +85,7 @@ impl Snapshot {
         *self = other;
     }
 
-    /// Goes on to the commit that was made on top of this one.
+    /// Moves to a commit that this process created on top of the tip.
     pub(super) fn grow<'p>(
         &mut self,
         tip: ObjectId,
@@ -98,12 +98,12 @@ impl Snapshot {
         }
     }
 
-    /// Which state a record is in.
+    /// The current version of a record.
     pub(super) fn version(&self, name: &Name) -> Option<Version> {
         self.records.get(name).map(|id| Version(id.to_string()))
     }
 
-    /// The blobs of these records that were not read yet.
+    /// The blob ids of those records that are not cached yet.
     pub(super) fn unread(&self, names: &[Name]) -> Vec<ObjectId> {
         let mut ids: Vec<_> = names.iter().filter_map(|name| self.records.get(name)).collect();
         ids.retain(|id| !self.blobs.contains_key(*id));
@@ -117,7 +117,7 @@ impl Snapshot {
         self.blobs.extend(read.filter_map(|(id, bytes)| Some((id, bytes?))));
     }
 
-    /// A record whose blob was read.
+    /// Returns a record whose blob is cached.
     pub(super) fn found(&self, name: &Name) -> Result<Option<Found>, StoreError> {
         let Some(id) = self.records.get(name) else {
             return Ok(None);
@@ -126,12 +126,12 @@ impl Snapshot {
             Some(bytes) => {
                 Ok(Some(Found { bytes: bytes.clone(), version: Version(id.to_string()) }))
             }
-            // The tree names it and the clone does not have it.
+            // The tree refers to a blob that is missing from the clone.
             None => Err(StoreError::Damaged(name.clone())),
         }
     }
 
-    /// The names beneath a prefix, sorted.
+    /// The names under a prefix, sorted.
     pub(super) fn names(&self, prefix: &Name) -> Vec<Name> {
         let beneath = format!("{prefix}/");
         let names = self.records.keys().filter(|name| name.as_str().starts_with(&beneath));

@@ -1,5 +1,5 @@
-//! Writing: one commit on top of the snapshot, one push that the remote takes only there. What
-//! became of it is known when it returns, or it says that it is not.
+//! Writes a change as one commit on top of the snapshot and one conditional push. A write either
+//! has a definite result or reports that its outcome is unknown.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -11,29 +11,29 @@ use crate::error_chain;
 use crate::files::failpoints::step;
 use crate::git::{Edit, Made, NewCommit, ObjectId, PushError, Pushed, RefName, RefUpdate};
 
-/// How often in a row the remote may fail to take a push although the branch has not moved.
+/// Maximum number of consecutive failed pushes while the branch does not move.
 const STUCK: u32 = 8;
-/// How often a push whose answer was lost is sent.
+/// Maximum number of times an unanswered push is sent.
 const SENDS: u32 = 2;
-/// The longest pause before the next try, unless a try itself takes longer.
+/// Maximum delay before a retry, unless a try itself takes longer.
 const LONGEST: Duration = Duration::from_secs(3);
 
-/// What became of a push.
+/// The outcome of a push.
 enum End {
-    /// On top of the snapshot.
+    /// The commit landed on top of the snapshot.
     Landed,
-    /// In the history that the snapshot has by now.
+    /// The commit was found in the history of the refreshed snapshot.
     Found,
-    /// The branch is elsewhere, and this commit is not in it and cannot come into it.
+    /// The branch moved without this commit, which can no longer land.
     Late,
-    /// The remote could not take it, in its words: others were quicker, or in the way.
+    /// Concurrent pushes made it fail. Holds the remote's message.
     Contended(String),
-    /// The remote refuses, and this is what it means if the branch has not moved.
+    /// The remote rejected it. Holds the error to return if the branch has not moved.
     Refused(StoreError),
 }
 
 impl Git {
-    /// As [`super::Store::write`]. Whoever calls it has the turn.
+    /// Implements [`super::Store::write`]. The caller must hold `remote_lock`.
     pub(super) fn written(&self, change: &Change) -> Result<Vec<Version>, StoreError> {
         self.check(change)?;
         let deadline = Deadline::after(self.repository.surroundings().patience);
@@ -62,13 +62,13 @@ impl Git {
                 let said = refused.as_ref().map(|refused| error_chain::line(refused)).or(said);
                 return Err(match said {
                     Some(said) => self.unseen(said, error),
-                    // It came too late for certain.
+                    // The push definitely did not land.
                     None => error,
                 });
             }
             let tip = self.snapshot().tip().cloned();
             let moved = tip != before;
-            // A connection may send a push twice, and bring the answer to the second one.
+            // The transport may send a push twice and return only the second response.
             if let Some(tip) = tip.filter(|_| moved && answered)
                 && self.leads_to(&commit, &tip)?
             {
@@ -76,7 +76,7 @@ impl Git {
             }
             match refused {
                 Some(error @ StoreError::Branch { .. }) => return Err(error),
-                // Each kind of remote has words of its own for a branch that has moved.
+                // Servers word "the branch has moved" differently, so go by the tip.
                 Some(error) if !moved => return Err(error),
                 Some(_) | None => {}
             }
@@ -90,15 +90,15 @@ impl Git {
                 break;
             }
         }
-        // Nobody else has what this is about; the branch is only too crowded. Whoever decided may
-        // look again whether there is time.
+        // Timed out on a busy branch, although these records are unchanged. Report a conflict so
+        // that the caller can decide whether to retry.
         match change.puts().next() {
             Some(put) => Err(StoreError::Conflict(put.name.clone())),
             None => Ok(Vec::new()),
         }
     }
 
-    /// What it means that nobody can look whether a push landed that was sent twice.
+    /// The error for a rejected push that may have been a duplicate, when reading back failed.
     fn unseen(&self, said: String, error: StoreError) -> StoreError {
         match error {
             StoreError::Unusable { .. } => {
@@ -114,7 +114,7 @@ impl Git {
         }
     }
 
-    /// Whether every record is in the state that is expected.
+    /// Checks that every record has its expected version.
     fn check(&self, change: &Change) -> Result<(), StoreError> {
         let snapshot = self.snapshot();
         match change.puts().find(|put| snapshot.version(&put.name) != put.expected) {
@@ -141,7 +141,7 @@ impl Git {
             parent: parent.as_ref(),
             edits: change.puts().map(edit).collect(),
             author: self.author.clone(),
-            // Two processes that write the same at the same second have two commits.
+            // Keeps identical changes made in the same second from getting the same commit id.
             message: format!("{why}{gap}Change: {number:016x}"),
         });
         step("git commit: done");
@@ -163,7 +163,7 @@ impl Git {
             step("git push: done");
             let error = match (pushed, lost) {
                 (Ok(ends), None) => return Ok(self.answered(&ends, along)),
-                // What was sent before may have landed before this was refused.
+                // The earlier push may have landed before this one was rejected.
                 (Ok(ends), Some(error)) => match self.answered(&ends, along) {
                     End::Landed => return Ok(End::Landed),
                     End::Found | End::Late | End::Contended(_) | End::Refused(_) => error,
@@ -192,8 +192,8 @@ impl Git {
         }
     }
 
-    /// Looks in the history of the branch for a commit whose push has no answer; `None` if the
-    /// branch has not moved, so that the push can still land.
+    /// Searches the branch history for a commit whose push got no response. Returns `None` if the
+    /// branch has not moved, because the push can then still land.
     fn look_back(
         &self,
         commit: &ObjectId,
@@ -204,7 +204,7 @@ impl Git {
         match tip {
             tip if tip.as_ref() == parent => Ok(None),
             Some(tip) if self.leads_to(commit, &tip)? => Ok(Some(End::Found)),
-            // What stands there now does not let it in any more.
+            // The branch has moved, so the push can no longer land.
             Some(_) | None => Ok(Some(End::Late)),
         }
     }
@@ -213,7 +213,7 @@ impl Git {
         Problem::Lost { lost, after }.into_error(&self.place)
     }
 
-    /// What the ends of the refs mean: that of the ledger, and that of the branch which goes along.
+    /// Combines the push results for the ledger branch and the project branch.
     fn answered(&self, ends: &[Pushed], along: Option<&Along>) -> End {
         let own = match ends.first() {
             Some(Pushed::Refused(said)) => {
@@ -251,13 +251,13 @@ fn not_taken(along: &Along, error: impl std::error::Error + Send + Sync + 'stati
     StoreError::Branch { branch: along.branch.clone(), source: Box::new(error) }
 }
 
-/// By chance, and longer each time: so that those who met do not meet again, and of many only one
-/// or two are at it at the same time, however long a try takes.
+/// Exponential backoff with jitter, scaled by the duration of a try, so that only one or two of
+/// many competing writers retry at the same time.
 fn pause(number: u32, took: Duration) -> Duration {
     let most = took.saturating_mul(1 << number.min(4)).min(LONGEST.max(took));
     let most = u64::try_from(most.as_millis()).unwrap_or(u64::MAX).saturating_add(1);
     let mut random = [0; 8];
-    // Without chance there is no pause, which is no worse than crowded.
+    // Without randomness, skip the delay. That only increases contention.
     let chance = getrandom::fill(&mut random).map_or(0, |()| u64::from_be_bytes(random));
     Duration::from_millis(chance.checked_rem(most).unwrap_or_default())
 }

@@ -1,5 +1,5 @@
-//! Records that no object can hold whole: their parts are written first, each under its digest, and
-//! then the object that lists them. Until that one is written the parts are nothing.
+//! Splits records that are too large for one object. The parts are written first, each named by its
+//! digest. They take effect only when the object that lists them is written.
 
 use std::collections::BTreeMap;
 
@@ -9,13 +9,13 @@ use crate::document::ids::Digest;
 use crate::ledger::compare_and_swap;
 use crate::ledger::store::{Change, Name, Put, StoreError, Version};
 
-/// Most bytes of one object: the API server takes 1 MiB, and some of that are not ours.
+/// Maximum bytes per object. The API server's limit is 1 MiB, including overhead.
 pub(super) const PART: usize = 900_000;
-/// Most bytes of a record in a ConfigMap, and in a Lease, whose annotations have 256 KiB.
+/// Maximum record size in ConfigMaps, and in a Lease, whose annotations are limited to 256 KiB.
 pub(super) const MAX_RECORD: usize = 64 << 20;
 pub(super) const MAX_LOCK: usize = 128 << 10;
 
-/// The parts of a text: none if one object holds it.
+/// Splits a text into parts. Empty if it fits in one object.
 fn parts(text: &str) -> Vec<&str> {
     let mut parts = Vec::new();
     let mut rest = text;
@@ -30,7 +30,7 @@ fn parts(text: &str) -> Vec<&str> {
     parts
 }
 
-/// How a record is kept.
+/// What a record's object stores: the text itself, or the digests of its parts.
 pub(super) fn content(text: &str) -> Content {
     match parts(text).as_slice() {
         [] => Content::Whole(text.to_owned()),
@@ -38,12 +38,12 @@ pub(super) fn content(text: &str) -> Content {
     }
 }
 
-/// The record of a part.
+/// The record name of a part.
 pub(super) fn name(part: &Digest) -> Name {
     Name::of(&[&"part", part])
 }
 
-/// As every store on conditions writes; the parts of a step's records are a step before it.
+/// Writes a change, adding a step for the parts before each step that has large records.
 pub(super) async fn write(open: &Open, change: Change) -> Result<Vec<Version>, StoreError> {
     let mut steps = Vec::new();
     let mut asked = Vec::new();

@@ -1,4 +1,4 @@
-//! A record as an object, and back: whatever is not this record as it is written here is none.
+//! Converts records to and from Kubernetes objects. Objects in any other form are rejected.
 
 use serde_json::{Map, Value, json};
 
@@ -13,25 +13,25 @@ use crate::targets::kubernetes::client::Kind;
 const NAME: &str = "countersign/record";
 /// Annotation of a Lease: the bytes of the record.
 const BYTES: &str = "countersign/bytes";
-/// Annotation of the first record: the uid of its object. A copy of the object has another one.
+/// Annotation on the head record: its object's uid. A copy of the object has a different uid.
 const UID: &str = "countersign/uid";
-/// The record that is there as long as the ledger is.
+/// The record that exists for the lifetime of the ledger.
 const HEAD: &str = "head";
-/// Label: what the first so many segments of the name are, by their number.
+/// Label prefix: `beneath-N` holds the first N segments of the record name.
 const BENEATH: &str = "countersign/beneath-";
 /// Keys of a ConfigMap.
 const RECORD: &str = "record";
 const PARTS: &str = "parts";
 /// The first segment of the names of locks.
 const LOCK: &str = "lock";
-/// Longest value of a label, and longest name of an object.
+/// Maximum lengths of a label value and an object name.
 const LONGEST_LABEL: usize = 63;
 const LONGEST_NAME: usize = 253;
 
 /// What the object of a record holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Content {
-    /// All of it.
+    /// The whole record.
     Whole(String),
     /// The digests of its parts, in order.
     Parts(Vec<Digest>),
@@ -57,34 +57,34 @@ pub(super) fn is_lock(name: &Name) -> bool {
     name.as_str().split('/').next() == Some(LOCK)
 }
 
-/// Whether it is the record that a ledger begins with.
+/// Whether this is the ledger's head record.
 pub(super) fn is_head(name: &Name) -> bool {
     name.as_str() == HEAD
 }
 
-/// Whether an object was made from a copy of the one that was written: by a backup that was restored.
+/// Whether the object is a copy of the original, as after restoring a backup.
 pub(super) fn is_copy(object: &Value) -> bool {
     let own = object.pointer("/metadata/uid").and_then(Value::as_str);
     text(object, "annotations", UID).is_some_and(|written| Some(written) != own)
 }
 
-/// The name of the object, which no other record has; `None` if no object can have it.
+/// The unique object name for a record, or `None` if it would be invalid in Kubernetes.
 pub(super) fn object_name(name: &Name) -> Option<String> {
     let good = |part: &str| !part.starts_with('-') && !part.ends_with('-');
     let text = name.as_str();
     (text.len() <= LONGEST_NAME && text.split('/').all(good)).then(|| text.replace('/', "."))
 }
 
-/// What chooses the records beneath a prefix, and perhaps others.
+/// A label selector that matches at least the records under a prefix.
 pub(super) fn selector(prefix: &Name) -> String {
     let segments = prefix.as_str().split('/').count();
     format!("{BENEATH}{segments}={}", label(prefix.as_str()))
 }
 
-/// Some segments of a name, as a label can hold them.
+/// Encodes name segments as a label value.
 fn label(segments: &str) -> String {
     let text = segments.replace('/', ".");
-    // No label begins or ends with `-`.
+    // A label value cannot begin or end with `-`.
     match text.len() <= LONGEST_LABEL && !text.starts_with('-') && !text.ends_with('-') {
         true => text,
         false => {
@@ -94,7 +94,7 @@ fn label(segments: &str) -> String {
     }
 }
 
-/// The object in which a record is written: anew, or in the place of the expected version.
+/// Builds the object that creates a record, or replaces its expected version.
 pub(super) fn body(
     name: &Name,
     object_name: &str,
@@ -147,14 +147,14 @@ pub(super) fn body(
     body
 }
 
-/// What people are shown of a lock. Nothing reads it.
+/// The `spec` of a lock's Lease. It is informational and never read back.
 fn shown(record: &str) -> Value {
     let held = serde_json::from_str::<LockRecord>(record).ok().and_then(|record| record.held);
     let Some(LockView { holder, lease, .. }) = held else {
         return json!({});
     };
     let Holder { principal, host, pid, since } = holder;
-    // The API wants six digits of the second.
+    // The API requires microsecond precision.
     let time = |at: Instant| at.to_string().replace('Z', ".000000Z");
     let seconds = lease.map(|lease| {
         let seconds = lease.milliseconds.div_ceil(1000);
@@ -168,14 +168,14 @@ fn shown(record: &str) -> Value {
     })
 }
 
-/// The record that an object says it is, if it stands under the name of that record.
+/// The record name in an object's annotation, if it matches the object's own name.
 pub(super) fn named(object: &Value) -> Option<Name> {
     let name: Name = text(object, "annotations", NAME)?.parse().ok()?;
     let stands_at = object.get("metadata")?.get("name")?.as_str()?;
     (object_name(&name)? == stands_at).then_some(name)
 }
 
-/// What an object holds, if it is this record.
+/// The content of an object, if it is a valid encoding of this record.
 pub(super) fn content(name: &Name, object: &Value) -> Option<Content> {
     if named(object)? != *name {
         return None;
@@ -199,7 +199,7 @@ pub(super) fn content(name: &Name, object: &Value) -> Option<Content> {
     }
 }
 
-/// Which object it is, in which state.
+/// The object's uid and resource version.
 pub(super) fn version(object: &Value) -> Option<Version> {
     let metadata = object.get("metadata")?;
     let text = |member: &str| metadata.get(member)?.as_str().filter(|text| !text.is_empty());

@@ -1,4 +1,4 @@
-//! A namespace for a ledger: made if it may be, and proven before anything is kept in it.
+//! Prepares a ledger's namespace: checks permissions, creates it if needed, and runs the self-test.
 
 use serde_json::json;
 use tokio::time::Instant;
@@ -8,7 +8,7 @@ use crate::ledger::compare_and_swap::{Conditional as _, Proof, prove};
 use crate::ledger::store::{Name, StoreError};
 use crate::targets::kubernetes::client::{Call, Change, Failure, Kind, Permission, Place, Reason};
 
-/// What every apply does with records.
+/// The verbs that every apply needs.
 const VERBS: [&str; 4] = ["get", "list", "create", "update"];
 
 pub(super) async fn make(open: &Open, random: [u8; 16]) -> Result<Proof, StoreError> {
@@ -22,7 +22,7 @@ pub(super) async fn make(open: &Open, random: [u8; 16]) -> Result<Proof, StoreEr
     }
 }
 
-/// Whoever makes a ledger and may not use it is told now, not by the first apply.
+/// Reports missing permissions when the ledger is created, rather than at the first apply.
 async fn rights(open: &Open) -> Result<(), StoreError> {
     let kinds = [Name::of(&[&"head"]), Name::of(&[&"lock"])].map(|name| codec::kind(&name));
     let wanted = kinds.iter().flat_map(|kind| {
@@ -71,7 +71,7 @@ async fn namespace(open: &Open) -> Result<(), StoreError> {
         super::Ended::Failed(Failure::Unanswered(_)) | super::Ended::Overdue(_) => None,
     };
     match reason {
-        // Somebody else was faster.
+        // It was created concurrently.
         Some(Reason::Exists) => Ok(()),
         Some(Reason::Forbidden) => {
             Err(open.unusable(NamespaceError::Absent(open.namespace.clone()).into()))

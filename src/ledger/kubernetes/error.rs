@@ -1,4 +1,4 @@
-//! What a cluster did not do for a ledger, and who can change that.
+//! Errors of the Kubernetes ledger.
 
 use std::time::Duration;
 
@@ -11,17 +11,17 @@ use crate::targets::kubernetes::client::{ConnectError, Failure, Reason};
 /// Why a namespace cannot be used as a ledger.
 #[derive(Debug, Error)]
 pub enum NamespaceError {
-    /// There is no connection to the cluster that is pinned.
+    /// Connecting to the pinned cluster failed.
     #[error(transparent)]
     Connect(ConnectError),
-    /// The context leads elsewhere.
+    /// The context points to a different cluster.
     #[error("context {context:?} leads to cluster {found}, and the ledger is in cluster {pinned}")]
     Cluster {
         /// The context.
         context: String,
-        /// The cluster there.
+        /// The cluster it points to.
         found: String,
-        /// The one that is pinned.
+        /// The pinned cluster.
         pinned: String,
     },
     /// The request failed.
@@ -37,21 +37,21 @@ pub enum NamespaceError {
         /// The request.
         source: Failure,
     },
-    /// A rule of the cluster says no.
+    /// The cluster rejected the request, for example in admission control.
     #[error("the cluster does not take it, and says: {says}")]
     Denied {
-        /// The server's words.
+        /// The server's message.
         says: String,
         /// The request.
         source: Failure,
     },
-    /// No answer in time.
+    /// The request timed out.
     #[error("nothing came within {:.1} s", .0.as_secs_f32())]
     Overdue(Duration),
-    /// The request was broken off by a fault of this program.
+    /// An internal error aborted the request.
     #[error("a request was broken off")]
     Broken,
-    /// The caller lacks rights that every apply needs.
+    /// The caller lacks permissions that every apply needs.
     #[error(
         "the user of the context may not {lacking} in namespace {namespace}; docs/ledgers.md#a-namespace-of-a-cluster has the Role that a ledger needs"
     )]
@@ -61,17 +61,17 @@ pub enum NamespaceError {
         /// The namespace.
         namespace: String,
     },
-    /// The namespace is not there, and the caller may not make it.
+    /// The namespace does not exist, and the caller may not create it.
     #[error(
-        "there is no namespace {0}, and the user of the context may not make it; an administrator runs `kubectl create namespace {0}`"
+        "there is no namespace {0}, and the context's user may not create it; ask an administrator to run `kubectl create namespace {0}`"
     )]
     Absent(String),
-    /// Its objects are copies.
+    /// The ledger's objects were restored from a backup.
     #[error(
         "the ledger in namespace {0} was restored from a backup: what was spent since then counts as unspent there; delete its ConfigMaps and Leases, make a new ledger, and revoke approvals that are still open"
     )]
     Restored(String),
-    /// More bytes than a record may have.
+    /// A record exceeds the size limit.
     #[error("{object} is larger than {most} bytes, the most that it may have")]
     TooLarge {
         /// The object.
@@ -79,16 +79,16 @@ pub enum NamespaceError {
         /// The limit, in bytes.
         most: usize,
     },
-    /// A record of bytes that are no text.
+    /// A record is not valid UTF-8.
     #[error("the record {0} is no text")]
     NoText(Name),
-    /// A record whose name no object can have.
+    /// A record's name cannot be turned into an object name.
     #[error("no object can have the name of the record {0}")]
     Unnameable(Name),
     /// The API server gave no uid or version.
     #[error("the cluster tells no version of {0}")]
     Unversioned(String),
-    /// An object stands under the name of a record and is none, or not whole.
+    /// The object with a record's name is invalid or incomplete.
     #[error("{object} is not the record {record}: {what}")]
     Damaged {
         /// The object.
@@ -111,7 +111,7 @@ impl NamespaceError {
                 Reason::Forbidden => {
                     return Self::Forbidden { namespace: namespace.to_owned(), source: failure };
                 }
-                // Nothing secret is ever sent here, so the answer can quote nothing secret.
+                // Ledger requests contain no secrets, so the response cannot quote any.
                 Reason::Denied | Reason::Invalid | Reason::NamespaceEnding | Reason::Other => {
                     refused.message.clone()
                 }

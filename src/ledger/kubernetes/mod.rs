@@ -1,27 +1,26 @@
-//! A ledger in a namespace of a Kubernetes cluster. A record is an object, written only on a
-//! condition that the API server itself checks: that it is not there, or that it has the uid and
-//! the version that were read. So of two writers one is told that it came too late, whatever
-//! machines they are on.
+//! A ledger in a Kubernetes namespace. Each record is an object, written under a precondition that
+//! the API server checks: the object is absent, or has the uid and version that were read. So one
+//! of two concurrent writers gets a conflict, even across machines.
 //!
 //! ```text
 //! ConfigMap head                          records, by name; `/` is written as `.`
 //!           plan.<digest>
-//!           part.<digest>                 pieces of records that no object can hold whole
-//!           probe.<random>                left by `make`
+//!           part.<digest>                 parts of records too large for one object
+//!           probe.<random>                left by `prepare`
 //! Lease     lock.<environment>.<target>   locks; `kubectl get leases` shows holder and renewal
 //! ```
 //!
-//! # One truth
+//! # Source of truth
 //!
-//! The bytes of a record stand in its object: in a ConfigMap as `data`, in a Lease as an annotation.
-//! What a Lease says besides, in its `spec`, is for people. Labels are for listing; the name of the
-//! record stands in an annotation, and an object that names another one is no record.
+//! A record's bytes are in a ConfigMap's `data` or a Lease's annotation. A Lease's `spec` is only
+//! informational, and labels are only for listing. An annotation holds the record name, and an
+//! object whose annotation names a different record is invalid.
 //!
-//! # What the cluster must grant
+//! # Required permissions
 //!
-//! `get`, `list`, `create` and `update` of ConfigMaps and Leases in the namespace, and `get` of
-//! namespace `kube-system`, whose uid says which cluster it is. Nothing is ever deleted. Nobody but
-//! the ledger's users should be able to write there: whoever can put records decides what was spent.
+//! `get`, `list`, `create` and `update` on ConfigMaps and Leases in the namespace, and `get` on
+//! namespace `kube-system`, whose uid identifies the cluster. Nothing is ever deleted. Restrict
+//! write access to the ledger's users: anyone who can write records controls what counts as spent.
 
 mod error;
 mod create;
@@ -45,11 +44,11 @@ use crate::targets::kubernetes::client::{Access, Call, Cluster, Reason, Writer};
 
 pub use error::NamespaceError;
 
-/// Where a ledger of objects is, and how long to wait for it. But for the way there, all of it comes
-/// from the trusted configuration.
+/// The location and timeouts of a Kubernetes ledger. Everything except the connection settings
+/// comes from the trusted configuration.
 #[derive(Clone, Debug)]
 pub struct Location {
-    /// How to reach the cluster; its patience is for how long a record is read or written at most.
+    /// How to reach the cluster. Its timeout limits each read or write of a record.
     pub access: Access,
     /// uid of namespace `kube-system`.
     pub cluster: String,
@@ -57,21 +56,21 @@ pub struct Location {
     pub ca: String,
     /// The namespace.
     pub namespace: String,
-    /// For how long a lock outlives its holder.
+    /// How long a lock outlives its holder.
     pub lease: Duration,
 }
 
 impl Location {
-    /// Where it is, for people: whatever this machine calls the way there.
+    /// The location for messages, independent of local context names.
     pub fn place(&self) -> String {
         format!("namespace {} of cluster {}", self.namespace, self.cluster)
     }
 }
 
-/// The store in a namespace.
+/// A store in a Kubernetes namespace.
 pub type Namespace = Kept<Open>;
 
-/// What the requests work on.
+/// A connection to the ledger's namespace.
 pub struct Open {
     cluster: Cluster,
     namespace: String,
@@ -80,7 +79,7 @@ pub struct Open {
 }
 
 impl Namespace {
-    /// Connects to the cluster and asks which one it is.
+    /// Connects to the cluster and verifies its identity.
     ///
     /// # Errors
     /// [`StoreError::Unusable`] with [`NamespaceError`].
@@ -92,7 +91,7 @@ impl Namespace {
             source: Box::new(error),
         };
         let patience = access.patience;
-        // So short that there is time to look what became of a request.
+        // Leave time for reading back the result of a request.
         let access = Access { patience: patience / 3, ..access.clone() };
         let cluster = Cluster::connect(&access, Some(ca))
             .map_err(|error| unusable(NamespaceError::Connect(error)))?
@@ -113,19 +112,18 @@ impl Namespace {
         Ok(Self { open, lease: *lease })
     }
 
-    /// Makes the namespace if it is not there, and shows by two pairs of conflicting writers that
-    /// the cluster keeps to conditions, on a record that nobody else knows; `random` is 128 fresh
-    /// bits.
+    /// Creates the namespace if needed, and tests that the cluster enforces preconditions with two
+    /// pairs of conflicting writes to a new record. `random` is 128 fresh random bits.
     ///
     /// # Errors
-    /// [`StoreError::Unusable`] with [`NamespaceError`], or with [`super::ProofError`] for a cluster
-    /// that keeps to none.
+    /// [`StoreError::Unusable`] with [`NamespaceError`], or with [`super::SelfTestError`] if the
+    /// cluster fails the test.
     pub fn make(&self, random: [u8; 16]) -> Result<Proof, StoreError> {
         await_on(self, |open| async move { create::make(&open, random).await })
     }
 }
 
-/// Waits for an answer until `end` at the latest.
+/// Waits for a response until `end`.
 async fn within<T>(
     end: Instant,
     request: impl Future<Output = Result<T, remote::Failure>>,
@@ -137,23 +135,23 @@ async fn within<T>(
     }
 }
 
-/// How a request ended without its answer.
+/// A request that failed or timed out.
 enum Ended {
     Failed(remote::Failure),
-    /// So long was waited.
+    /// Timed out after this long.
     Overdue(Duration),
 }
 
 impl Open {
-    /// Sends a request that changes something. The connection itself keeps to `end`, so that it can
-    /// say of one that it never sent.
+    /// Sends a write. The connection enforces `end` itself, so that it can report when a request
+    /// was never sent.
     async fn commit(&self, call: Call, end: Instant) -> Result<Value, Ended> {
         let left = end.saturating_duration_since(Instant::now());
         let writer = Writer::of(&self.cluster.clone().giving_up_after(left));
         writer.commit(call).await.map(|answer| answer.object).map_err(Ended::Failed)
     }
 
-    /// What it means for a record that a request about it failed.
+    /// Classifies a failed request by its effect on the record.
     fn failure(&self, ended: Ended) -> Failure {
         let fate = match &ended {
             Ended::Overdue(_) => Fate::Silent,
@@ -163,7 +161,7 @@ impl Open {
                 Reason::Exists | Reason::Changed | Reason::OtherObject => Fate::Lapsed,
                 Reason::Absent => Fate::Absent,
                 Reason::NamespaceAbsent => Fate::Missing,
-                // It was not done.
+                // The server did not process it.
                 Reason::Busy => Fate::Unsent,
                 Reason::Conflict(_)
                 | Reason::NamespaceEnding

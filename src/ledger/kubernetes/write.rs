@@ -1,4 +1,4 @@
-//! What a namespace does of what every store on conditions must.
+//! Implements [`CompareAndSwap`] for a Kubernetes namespace.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ const PAUSES: [Duration; 10] = [
 
 impl Conditional for Open {
     const WHAT: &'static str = "a namespace";
-    /// As long as it takes to start an API server again.
+    /// Long enough for an API server to restart.
     const PAUSES: &'static [Duration] = &PAUSES;
 
     fn place(&self) -> &str {
@@ -54,7 +54,7 @@ impl Conditional for Open {
         let (content, call) = self.call(put).map_err(|error| Failure::new(Fate::Refused, error))?;
         let end = end.min(Instant::now() + self.attempt());
         let object = self.commit(call, end).await.map_err(|ended| self.failure(ended))?;
-        // What the cluster made something else of is found by looking, and is not this record.
+        // If the cluster mutated the content, return no version, so that it is read back.
         let kept = codec::content(&put.name, &object) == Some(content);
         match codec::version(&object).filter(|_| kept) {
             Some(made) if put.expected.is_none() && codec::is_head(&put.name) => {
@@ -94,7 +94,7 @@ impl Conditional for Open {
     }
 
     async fn remove(&self, _: &Name, _: Instant) -> bool {
-        // Nobody is granted to delete from a ledger.
+        // The ledger's Role does not grant `delete`.
         false
     }
 
@@ -117,7 +117,7 @@ impl Open {
         Ok(Place { kind, namespace, name: object_name })
     }
 
-    /// The request that writes a record, and what its object will hold then.
+    /// Builds the request that writes a record, and returns the content it will store.
     fn call(&self, put: &Put) -> Result<(Content, Call), NamespaceError> {
         let place = self.at(&put.name)?;
         let text = std::str::from_utf8(&put.bytes)
@@ -135,7 +135,7 @@ impl Open {
         Ok((content, Call { place, change }))
     }
 
-    /// What the object of a record holds now.
+    /// Reads the current content of a record's object.
     async fn read_one(
         &self,
         name: &Name,
@@ -159,8 +159,8 @@ impl Open {
         }
     }
 
-    /// Writes the uid of a new object into it, so that a copy of it is known for one. The version that
-    /// it has then; without an answer it stays without, and a copy is not told apart.
+    /// Annotates a new object with its own uid so that copies can be detected, and returns the new
+    /// version. If this fails, the object stays unmarked and copies go undetected.
     async fn marked(&self, put: &Put, made: Version, end: Instant) -> Version {
         let put = Put { expected: Some(made.clone()), ..put.clone() };
         let Ok((_, call)) = self.call(&put) else { return made };

@@ -1,5 +1,6 @@
-//! Where a bucket is, from the trusted configuration alone, and whose requests it takes, from where the
-//! clouds' own tools have that. No variable, no file of credentials and no proxy says where the ledger is.
+//! Connects to a bucket. Credentials come from the same sources as for the clouds' own tools. The
+//! location comes only from the trusted configuration: no environment variable, credentials file or
+//! proxy can redirect the ledger.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,17 +19,17 @@ use crate::remote::aws_credentials::Keys;
 use crate::remote::runtime::Worker;
 use crate::targets::cloudformation::template::partition::domain_of_region;
 
-/// Longest time for a connection to come about.
+/// Time limit for establishing a connection.
 const CONNECT: Duration = Duration::from_secs(5);
 
-/// Variables of the credentials for S3 that stand in the environment themselves.
+/// Environment variables with static S3 credentials.
 const S3_VARIABLES: [(&str, S3); 3] = [
     ("AWS_ACCESS_KEY_ID", S3::AccessKeyId),
     ("AWS_SECRET_ACCESS_KEY", S3::SecretAccessKey),
     ("AWS_SESSION_TOKEN", S3::Token),
 ];
 
-/// The same for Google Cloud Storage: a key, the file of one, or a token that another tool got.
+/// Credential variables for Google Cloud Storage: a key, a key file, or an access token.
 const GOOGLE_VARIABLES: [(&str, Google); 5] = [
     ("GOOGLE_SERVICE_ACCOUNT", Google::ServiceAccount),
     ("GOOGLE_SERVICE_ACCOUNT_KEY", Google::ServiceAccountKey),
@@ -37,14 +38,14 @@ const GOOGLE_VARIABLES: [(&str, Google); 5] = [
     ("GOOGLE_OAUTH_ACCESS_TOKEN", Google::BearerToken),
 ];
 
-/// Those of them that hold a token, and a file.
+/// The Google variables that hold a token, and the one that names a file.
 const TOKENS: [&str; 2] = ["CLOUDSDK_AUTH_ACCESS_TOKEN", "GOOGLE_OAUTH_ACCESS_TOKEN"];
 const FILE: &str = "GOOGLE_APPLICATION_CREDENTIALS";
 
-/// The same for Azure Blob Storage.
+/// Credential variables for Azure Blob Storage.
 const AZURE_VARIABLES: [(&str, Azure); 9] = [
     ("AZURE_STORAGE_ACCOUNT_KEY", Azure::AccessKey),
-    // The name that the az program has for it.
+    // The name used by the `az` CLI.
     ("AZURE_STORAGE_KEY", Azure::AccessKey),
     ("AZURE_STORAGE_SAS_TOKEN", Azure::SasKey),
     ("AZURE_CLIENT_ID", Azure::ClientId),
@@ -55,22 +56,21 @@ const AZURE_VARIABLES: [(&str, Azure); 9] = [
     ("IDENTITY_ENDPOINT", Azure::MsiEndpoint),
 ];
 
-/// Where a ledger of objects is, and how long to wait for it. All of it comes from the trusted
-/// configuration.
+/// The location and timeouts of an object store ledger, all from the trusted configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bucket {
     /// `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or `az://ACCOUNT/CONTAINER/PREFIX`.
     pub url: String,
     /// The region of an S3 bucket; needed unless there is an endpoint.
     pub region: Option<String>,
-    /// The server, where it is not the provider's own: `https://HOST[:PORT][/PATH]`, or `http://`
-    /// for one that is reached without TLS. Buckets are named in the path.
+    /// A custom server: `https://HOST[:PORT][/PATH]`, or `http://` without TLS. Requests use
+    /// path-style addressing.
     pub endpoint: Option<String>,
-    /// For S3, the profile of the AWS configuration whose credentials are taken and no others.
+    /// For S3, the AWS profile to use. No other credentials are tried.
     pub profile: Option<String>,
-    /// How long a lock's record stays the same until its holder is taken for dead.
+    /// How long a lock may go without renewal before its holder is presumed dead.
     pub lease: Duration,
-    /// How long a record may take to be read or written.
+    /// Time limit for reading or writing a record.
     pub patience: Duration,
 }
 
@@ -80,7 +80,7 @@ enum Provider<'u> {
     Azure { account: &'u str },
 }
 
-/// The parts of a url.
+/// A parsed bucket URL.
 struct Parts<'u> {
     provider: Provider<'u>,
     bucket: &'u str,
@@ -88,7 +88,7 @@ struct Parts<'u> {
 }
 
 impl Bucket {
-    /// For people: the url, and the server where one is named.
+    /// The URL and any custom endpoint, for messages.
     pub(super) fn place(&self) -> String {
         match &self.endpoint {
             Some(endpoint) if good_endpoint(endpoint) => format!("{} at {endpoint}", self.url),
@@ -107,7 +107,7 @@ impl Bucket {
         if self.endpoint.as_deref().is_some_and(|endpoint| !good_endpoint(endpoint)) {
             return Err(LocationError::Endpoint);
         }
-        // Named at all times, so that nothing else can name one.
+        // Always set an endpoint, so that no other source can supply one.
         let endpoint = match (&self.endpoint, &provider, &self.region) {
             (Some(endpoint), _, _) => endpoint.trim_end_matches('/').to_owned(),
             (None, Provider::S3, Some(region)) => {
@@ -148,7 +148,7 @@ impl Bucket {
             .with_endpoint(endpoint)
             .with_virtual_hosted_style_request(false)
             .with_conditional_put(S3ConditionalPut::ETagMatch)
-            // A body that was cut on its way is no record.
+            // Makes the server reject a truncated body.
             .with_checksum_algorithm(Checksum::SHA256)
             .with_disable_bulk_delete(true)
             .with_client_options(self.options(endpoint))
@@ -185,7 +185,7 @@ impl Bucket {
             .with_http_connector(connector(endpoint));
         let mut found = given(environment, &GOOGLE_VARIABLES);
         if found.iter().any(|(name, ..)| TOKENS.contains(name)) {
-            // The file beside it says how to get such a token.
+            // Prefer the token: the file only describes how to obtain one.
             found.retain(|(name, ..)| *name != FILE);
         }
         if found.iter().any(|(name, _, path)| *name == FILE && is_federated(path)) {
@@ -223,14 +223,14 @@ impl Bucket {
             .with_allow_http(endpoint.starts_with("http://"))
             .with_timeout(self.patience / 3)
             .with_connect_timeout(CONNECT.min(self.patience / 6))
-            // A proxy that is never used: without one the environment's would be, and it could
-            // answer in place of the store.
+            // A dummy proxy that excludes every host. Otherwise the environment's proxy would be
+            // used, and could impersonate the store.
             .with_proxy_url("http://proxy.invalid")
             .with_proxy_excludes("*,0.0.0.0/0,::/0")
     }
 }
 
-/// No request is sent twice without this program's knowledge: see `write.rs`.
+/// Disables the library's retries: `compare_and_swap` must know about every request sent.
 fn once() -> RetryConfig {
     let none = Duration::ZERO;
     RetryConfig { backoff: BackoffConfig::default(), max_retries: 0, retry_timeout: none }
@@ -241,7 +241,7 @@ fn connector(endpoint: &str) -> Connector {
     Connector::of(rest.split('/').next().unwrap_or_default())
 }
 
-/// Whether a file of credentials says how a pipeline's identity is exchanged for a token of Google's.
+/// Whether a Google credentials file is for workload identity federation.
 fn is_federated(path: &str) -> bool {
     let bytes = files::read_path(path.as_ref(), 1 << 20).unwrap_or_default();
     let value: serde_json::Value = serde_json::from_slice(&bytes).unwrap_or_default();
@@ -261,7 +261,7 @@ fn given<K: Copy>(
     variables.iter().filter_map(set).collect()
 }
 
-/// The library's own reason is not shown: it can quote a key.
+/// Wraps the built store. Discards the library's error, which can quote a key.
 fn built<K, S: ObjectStore>(
     built: object_store::Result<S>,
     found: &Given<K>,
@@ -305,7 +305,7 @@ fn parts(url: &str) -> Result<Parts<'_>, LocationError> {
     Ok(Parts { provider, bucket, prefix })
 }
 
-/// Characters that mean the same in every url, key and path.
+/// Allows only characters that mean the same in URLs, keys and paths.
 fn good_part(part: &str) -> bool {
     let inner = |c: u8| c.is_ascii_alphanumeric() || matches!(c, b'-' | b'_' | b'.');
     !part.bytes().all(|c| c == b'.') && part.bytes().all(inner)

@@ -1,5 +1,5 @@
-//! What a store of objects did not do, in words that hold no credential: never the text of an
-//! answer, which can quote the request and what signed it, only its number and its error code.
+//! Object store errors. They include a response's status and error code but never its body, which
+//! can quote the request and its credentials.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use thiserror::Error;
 
 use crate::remote::aws_credentials::NoKeys;
 
-/// What was asked of the store.
+/// The operation that was requested from the store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Doing {
     pub(super) verb: &'static str,
@@ -20,80 +20,80 @@ impl fmt::Display for Doing {
     }
 }
 
-/// The innermost reason of a failure below HTTP, as the system or the TLS library says it.
+/// The root cause of a failure below HTTP, as reported by the OS or the TLS library.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{0}")]
 pub struct Reason(pub(super) String);
 
-/// Why a store of objects cannot be used.
+/// Why an object store cannot be used.
 #[derive(Debug, Error)]
 pub enum ObjectError {
     /// No connection: nothing was sent.
     #[error("it cannot be reached to {doing}")]
     Unreachable {
-        /// What was asked.
+        /// The operation.
         doing: Doing,
-        /// Why.
+        /// The cause.
         source: Reason,
     },
-    /// The request was sent and nothing came back, or not all of it.
+    /// The request was sent, but the response is missing or incomplete.
     #[error("it gave no answer when asked to {doing}")]
     Silent {
-        /// What was asked.
+        /// The operation.
         doing: Doing,
-        /// Why.
+        /// The cause.
         source: Reason,
     },
-    /// It answered that this may not be done.
+    /// The store denied access.
     #[error("it refuses to {doing} (HTTP {status}{code}){hint}")]
     Refused {
-        /// What was asked.
+        /// The operation.
         doing: Doing,
-        /// The number of the answer.
+        /// The HTTP status.
         status: u16,
-        /// Its error code, after a space; empty if it has none.
+        /// The error code with a leading space, or empty.
         code: String,
-        /// What that can mean besides.
+        /// Another possible explanation, or empty.
         hint: &'static str,
     },
-    /// It answered that it failed, or something that it never should.
+    /// The store returned an error or an unexpected status.
     #[error("it failed to {doing} (HTTP {status}{code})")]
     Failed {
-        /// What was asked.
+        /// The operation.
         doing: Doing,
-        /// The number of the answer.
+        /// The HTTP status.
         status: u16,
-        /// Its error code, after a space; empty if it has none.
+        /// The error code with a leading space, or empty.
         code: String,
     },
     /// The bucket or container does not exist.
     #[error("there is no bucket or container {0}")]
     NoBucket(String),
-    /// The bucket is kept in another region than the configuration says.
+    /// The bucket is not in the configured region.
     #[error("the bucket is in region {0:?}; the configuration names another one")]
     Region(String),
-    /// Credentials are missing, or whoever gives them out does not.
+    /// Credentials are missing, or their provider failed.
     #[error(
         "no credentials: the environment names none that can be used, and {host} gives out none"
     )]
     Credentials {
-        /// Who was asked for them.
+        /// The credential provider.
         host: String,
-        /// Why it gave none.
+        /// The cause.
         source: Reason,
     },
-    /// Nothing gives credentials for S3.
+    /// No S3 credentials were found.
     #[error("{0}")]
     Keys(Reason),
-    /// A condition was sent along, and the store cannot keep to it.
+    /// The store does not support conditional writes.
     #[error("it cannot {doing} only if nobody else wrote it meanwhile{hint}")]
     Unconditional {
-        /// What was asked.
+        /// The operation.
         doing: Doing,
         /// What to do instead.
         hint: &'static str,
     },
-    /// More bytes than a record may have.
+    /// A record exceeds the size limit.
     #[error("{object} is larger than {most} bytes, the most that a record may have")]
     TooLarge {
         /// The object.
@@ -101,57 +101,57 @@ pub enum ObjectError {
         /// The limit, in bytes.
         most: usize,
     },
-    /// It gave nothing by which an object's state can be told from another one.
+    /// The response did not identify the object's version.
     #[error("it gives {0} no ETag")]
     Unversioned(String),
-    /// Something else between this program and the store.
+    /// Any other client error.
     #[error("it could not be asked to {doing}")]
     Unasked {
-        /// What was asked.
+        /// The operation.
         doing: Doing,
-        /// Why.
+        /// The cause.
         source: Reason,
     },
-    /// An object lies there under a key that no ledger makes.
+    /// The bucket contains an object with an invalid key.
     #[error("it holds an object under a key that no ledger makes")]
     Key(#[source] Reason),
-    /// The thread of the requests could not be started, or lost one.
+    /// The request thread could not be started, or aborted a request.
     #[error("the requests to it cannot be run")]
     Worker(#[source] Reason),
-    /// What the location itself says cannot be.
+    /// The configured location is invalid.
     #[error(transparent)]
     Location(#[from] LocationError),
 }
 
-/// What is wrong with a location of objects.
+/// Why a bucket's location or credentials are invalid.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum LocationError {
-    /// Not one of the known kinds of address.
+    /// Unsupported URL scheme.
     #[error(
         "its url is none of s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://ACCOUNT/CONTAINER/PREFIX"
     )]
     Scheme,
-    /// A folder.
-    #[error("a folder cannot change a record on a condition; choose the ledger kind local for one")]
+    /// A `file://` URL.
+    #[error("a folder does not support conditional writes; choose the ledger kind local instead")]
     Folder,
-    /// A part that is missing or has other characters than it may.
-    #[error("its url has no good {0} (letters, digits, - _ and . only)")]
+    /// A URL segment is missing or has invalid characters.
+    #[error("its url has no valid {0} (letters, digits, - _ and . only)")]
     Part(&'static str),
-    /// No prefix: the ledger would lie among the bucket's other objects.
-    #[error("its url has no prefix after the bucket; the ledger wants one of its own")]
+    /// Without a prefix, the ledger would be mixed with the bucket's other objects.
+    #[error("its url has no prefix after the bucket; the ledger needs its own prefix")]
     Prefix,
     /// Bad endpoint. It is not shown, because it may hold a password.
     #[error(
         "its endpoint is not https://HOST[:PORT][/PATH] or http://..., without user, password or query"
     )]
     Endpoint,
-    /// The place of an S3 bucket is not known.
+    /// An S3 bucket has neither a region nor an endpoint.
     #[error("its region is missing; S3 without an endpoint of its own needs one")]
     Region,
-    /// Nothing gives credentials for S3.
+    /// No S3 credentials were found.
     #[error(transparent)]
     Keys(#[from] NoKeys),
-    /// Credentials of workload identity federation, which take an exchange that another tool makes.
+    /// Workload identity federation credentials, which another tool must exchange for a token.
     #[error(
         "GOOGLE_APPLICATION_CREDENTIALS is of type external_account, which has to be exchanged for a token first; give that as GOOGLE_OAUTH_ACCESS_TOKEN (`gcloud auth print-access-token`, or `token_format: access_token` of google-github-actions/auth)"
     )]

@@ -1,25 +1,25 @@
-//! A ledger in a bucket of objects (S3, Google Cloud Storage, Azure Blob Storage, and servers that
-//! speak like S3). A record is an object, written only on a condition that the store itself checks:
-//! that it is not there, or that it is still in the state that was read. So of two writers one is
-//! told that it came too late, whatever machines they are on.
+//! A ledger in an object store (S3, Google Cloud Storage, Azure Blob Storage, or an S3-compatible
+//! server). Each record is an object, written under a precondition that the store checks: the
+//! object is absent, or still has the version that was read. So one of two concurrent writers gets
+//! a conflict, even across machines.
 //!
 //! ```text
 //! <prefix>/head.json                     records, by name
 //!          plan/<digest>.json
-//!          probe/<random>.json           left by `prove` where it may not remove it
+//!          probe/<random>.json           left by `self_test` if it may not delete
 //! ```
 //!
-//! # What the store must grant
+//! # Required permissions
 //!
-//! Reading and writing the objects beneath the prefix, and listing them; S3 answers "access denied"
-//! for an object that is not there to whom may not list. Removing is wanted by `prove` alone. Nobody
-//! but the ledger's users should be able to write there: whoever can put records decides what was
-//! spent. A bucket that keeps versions shows who put back an older one.
+//! Read, write and list under the prefix. Without list permission, S3 returns "access denied" for
+//! missing objects. Only `self_test` deletes. Restrict write access to the ledger's users: anyone
+//! who can write records controls what counts as spent. A versioned bucket shows who restored an
+//! older record.
 //!
-//! # How long it takes
+//! # Timeouts
 //!
-//! A record is read or written within [`Bucket::patience`], tried again meanwhile as long as that
-//! is safe. Records of one step of a change, and those read together, go side by side.
+//! Each read or write takes at most [`Bucket::timeout`], including retries where they are safe.
+//! Records that are read together, or written in the same step, are handled concurrently.
 
 mod response;
 mod bucket;
@@ -49,30 +49,30 @@ pub use error::{Doing, LocationError, ObjectError, Reason};
 const MAX_RECORD: usize = 64 << 20;
 const RECORD: &str = ".json";
 
-/// The store in a bucket.
+/// A store in a bucket.
 pub type Objects = Kept<Open>;
 
-/// What the requests work on.
+/// A connection to the ledger's bucket.
 pub struct Open {
     worker: Worker,
     store: Arc<dyn ObjectStore>,
-    /// Every object of the ledger lies beneath it.
+    /// The common prefix of the ledger's objects.
     prefix: Path,
     place: String,
-    /// For people: the bucket alone.
+    /// The bucket name, for messages.
     bucket: String,
     patience: Duration,
-    /// Whether a condition names the store's own number of a version beside the ETag.
+    /// Whether preconditions need the object's generation number as well as its ETag.
     numbered: bool,
 }
 
 impl Objects {
-    /// Opens a bucket; nothing is asked of it yet. `environment` looks up a variable by its name, and
-    /// is asked for credentials alone: no variable says where the ledger is. Where it has none for S3, the
-    /// chain of AWS is asked, which reads the environment and the files of the process itself.
+    /// Opens a bucket without sending it a request. `environment` looks up variables, and is used
+    /// only for credentials, never for the location. If it has none for S3, the AWS credential
+    /// chain is used, which reads the process's own environment and files.
     ///
     /// # Errors
-    /// [`StoreError::Unusable`] for a location or credentials that cannot be.
+    /// [`StoreError::Unusable`] if the location or the credentials are invalid.
     pub fn open(
         bucket: &Bucket,
         environment: &dyn Fn(&str) -> Option<String>,
@@ -86,10 +86,10 @@ impl Objects {
         Ok(Self { open: Arc::new(opened), lease: bucket.lease })
     }
 
-    /// Records beneath a prefix of a store that was opened elsewhere; `place` is for people.
+    /// Keeps records under a prefix of an already open store. `place` is used in messages.
     ///
     /// # Errors
-    /// [`StoreError::Unusable`] if the system gives no thread.
+    /// [`StoreError::Unusable`] if the request thread cannot be started.
     pub fn over(
         store: Arc<dyn ObjectStore>,
         prefix: &Name,
@@ -109,19 +109,18 @@ impl Objects {
         Ok(Self { open: Arc::new(opened), lease })
     }
 
-    /// Shows by two pairs of conflicting writers that the store keeps to conditions, on an object
-    /// `probe/<random>` that nobody else knows; `random` is 128 fresh bits. Without that nothing can
-    /// be relied on to happen once.
+    /// Tests that the store enforces preconditions, which single use of approvals depends on. Sends
+    /// two pairs of conflicting writes to `probe/<random>`; `random` is 128 fresh random bits.
     ///
     /// # Errors
-    /// [`StoreError::Unusable`] with [`super::ProofError`] for a store that does not, and with any other
-    /// [`ObjectError`] for one that cannot be asked.
+    /// [`StoreError::Unusable`] with [`super::SelfTestError`] if the store fails the test, or with
+    /// [`ObjectError`] if a request fails.
     pub fn prove(&self, random: [u8; 16]) -> Result<Proof, StoreError> {
         await_on(self, |open| async move { prove(&*open, random).await })
     }
 }
 
-/// The thread of the requests.
+/// Starts the thread that runs requests.
 fn worker(place: &str) -> Result<Worker, StoreError> {
     Worker::start().map_err(|error| {
         let source = Box::new(ObjectError::Worker(Reason(error.to_string())));
@@ -131,7 +130,7 @@ fn worker(place: &str) -> Result<Worker, StoreError> {
 
 impl Open {
     fn path(&self, name: &Name) -> Path {
-        // A prefix and a name hold nothing that a path writes in another way.
+        // Prefixes and names contain no characters that `Path` would escape.
         let name = format!("{}{RECORD}", name.as_str());
         Path::from_iter(self.prefix.parts().chain(Path::from(name).parts()))
     }
@@ -151,7 +150,7 @@ impl Open {
         }
     }
 
-    /// A request that changes nothing: sent again while that can help and there is time.
+    /// Retries a read-only request on transient failures until `end`.
     async fn again<T, F>(&self, end: Instant, ask: impl Fn() -> F) -> Result<T, Failure>
     where
         F: Future<Output = Result<T, Failure>>,
@@ -173,7 +172,7 @@ impl Open {
         }
     }
 
-    /// A record as it stands now.
+    /// Reads the current state of a record.
     async fn found(&self, path: &Path, end: Instant) -> Result<Option<Found>, Failure> {
         let doing = Doing { verb: "read", object: path.to_string() };
         let got = self.again(end, || self.ask(&doing, end, self.get(path))).await;
@@ -193,7 +192,7 @@ impl Open {
         }
     }
 
-    /// The bytes of an object, `None` if they are too many, and its version.
+    /// Returns an object's bytes (`None` if it is too large) and its version.
     async fn get(&self, path: &Path) -> object_store::Result<(Option<Vec<u8>>, Option<Version>)> {
         let got = self.store.get_opts(path, GetOptions::default()).await?;
         let version = self.version(got.meta.e_tag.as_deref(), got.meta.version.as_deref());
@@ -208,7 +207,7 @@ impl Open {
         Ok((Some(bytes), version))
     }
 
-    /// The ETag, and where a condition needs it the store's number of the version.
+    /// Combines the ETag with the generation number, if preconditions need that.
     fn version(&self, e_tag: Option<&str>, number: Option<&str>) -> Option<Version> {
         // Neither can hold a line feed, because both are headers.
         let number = number.filter(|_| self.numbered).unwrap_or_default();
@@ -235,7 +234,7 @@ impl Connected for Open {
             self.ask(&doing, end, found).await
         };
         let keys: Vec<Path> = self.again(end, listing).await.map_err(|failure| {
-            // A key that no ledger makes, such as one with an empty segment.
+            // An invalid key, such as one with an empty segment.
             if matches!(failure.error.downcast_ref(), Some(ObjectError::Key(_))) {
                 StoreError::Damaged(prefix.clone())
             } else {

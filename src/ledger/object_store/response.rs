@@ -1,5 +1,5 @@
-//! What became of a request: read at the wire, because whether it may have been done decides
-//! whether an approval was spent.
+//! Classifies failed requests at the HTTP level, because whether a request may have taken effect
+//! decides whether an approval was spent.
 
 use std::fmt;
 
@@ -16,10 +16,10 @@ use super::error::{Doing, ObjectError, Reason};
 use crate::ledger::compare_and_swap::{Failure, Fate};
 use crate::remote::aws_credentials::NoKeys;
 
-/// Bytes of an error's text that are looked at.
+/// How many bytes of an error body are read.
 const MOST: usize = 64 << 10;
 
-/// An answer that is not a success.
+/// An unsuccessful HTTP response.
 #[derive(Debug, Error)]
 #[error("HTTP {status} from {host}")]
 struct Answer {
@@ -30,7 +30,7 @@ struct Answer {
     region: Option<String>,
 }
 
-/// No answer from somebody who is not the store.
+/// A transport error from a host other than the store, that is, a credential provider.
 #[derive(Debug, Error)]
 #[error("no answer from {host}")]
 struct Elsewhere {
@@ -39,21 +39,21 @@ struct Elsewhere {
     source: HttpError,
 }
 
-/// Makes clients that tell how requests ended.
+/// Creates HTTP clients that preserve the details of failed requests.
 #[derive(Debug)]
 pub(super) struct Connector {
-    /// Host and port of the store, to tell it from those that give out credentials.
+    /// The store's host and port, to distinguish it from credential providers.
     authority: String,
 }
 
 impl Connector {
-    /// For the store at this host and port.
+    /// Creates a connector for the store at this host and port.
     pub(super) fn of(authority: &str) -> Self {
         Self { authority: alike(authority) }
     }
 }
 
-/// A host and port as it is spelled one way only.
+/// Lowercases a host and strips a default port.
 fn alike(authority: &str) -> String {
     let plain = authority.strip_suffix(":443").or_else(|| authority.strip_suffix(":80"));
     plain.unwrap_or(authority).to_ascii_lowercase()
@@ -73,7 +73,7 @@ struct Witness {
 
 impl fmt::Debug for Witness {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Witness").field("authority", &self.authority).finish_non_exhaustive()
+        f.debug_struct("InspectingClient").field("authority", &self.authority).finish_non_exhaustive()
     }
 }
 
@@ -99,7 +99,7 @@ impl HttpService for Witness {
         let region = region.and_then(|value| value.to_str().ok()).map(plain);
         let mut text = Vec::new();
         let mut body = response.into_body().bytes_stream();
-        // An error without its text is still this error.
+        // The status is still useful if the body cannot be read.
         while let Some(Ok(more)) = body.next().await {
             text.extend_from_slice(&more);
             if text.len() > MOST {
@@ -111,20 +111,20 @@ impl HttpService for Witness {
     }
 }
 
-/// The error code in the XML of an answer, if there is one.
+/// The error code in an XML response body, or an empty string.
 fn code(text: &[u8]) -> String {
     let text = String::from_utf8_lossy(text);
     let inner = text.split_once("<Code>").and_then(|(_, rest)| rest.split_once("</Code>"));
     inner.map(|(code, _)| plain(code)).unwrap_or_default()
 }
 
-/// A short word of somebody else's; nothing if it is anything but a word.
+/// Returns untrusted text if it is one short word, and an empty string otherwise.
 fn plain(text: &str) -> String {
     let word = text.len() <= 64 && text.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'-');
     if word { text.to_owned() } else { String::new() }
 }
 
-/// What an error of the library means.
+/// Classifies an `object_store` error.
 pub(super) fn failure(error: &object_store::Error, doing: Doing, bucket: &str) -> Failure {
     let (mut answer, mut elsewhere, mut transport, mut keys) = (None, None, None, None);
     let mut innermost: &(dyn std::error::Error + 'static) = error;
@@ -151,7 +151,7 @@ pub(super) fn failure(error: &object_store::Error, doing: Doing, bucket: &str) -
             HttpErrorKind::Connect => {
                 Failure::new(Fate::Unsent, ObjectError::Unreachable { doing, source: reason })
             }
-            // Also kinds that come to be: what is not known to be unsent may have been done.
+            // Includes future kinds: a request may have taken effect unless it is known unsent.
             HttpErrorKind::Request
             | HttpErrorKind::Timeout
             | HttpErrorKind::Interrupted
@@ -163,8 +163,7 @@ pub(super) fn failure(error: &object_store::Error, doing: Doing, bucket: &str) -
     unanswered(error, doing, told(innermost))
 }
 
-/// A reason from within the library, if it is the system's; others may quote what was read, and
-/// that can be a token.
+/// Keeps only the message of I/O errors. Others may quote their input, which can be a token.
 fn told(innermost: &(dyn std::error::Error + 'static)) -> Reason {
     match innermost.downcast_ref::<std::io::Error>() {
         Some(error) => Reason(error.to_string()),
@@ -172,7 +171,7 @@ fn told(innermost: &(dyn std::error::Error + 'static)) -> Reason {
     }
 }
 
-/// An error of a store without HTTP, or one that the library made before it sent anything.
+/// Classifies an error from a non-HTTP store, or one raised before anything was sent.
 fn unanswered(error: &object_store::Error, doing: Doing, source: Reason) -> Failure {
     use object_store::Error;
     match error {
@@ -219,7 +218,7 @@ fn answered(answer: &Answer, doing: Doing, bucket: &str) -> Failure {
         }
         (304 | 409 | 412, _) => says(Fate::Lapsed, doing),
         (501, _) => refused(ObjectError::Unconditional { doing, hint: "" }),
-        // Of something on the way, which gave up before the store did.
+        // A gateway gave up, but the store may still process the request.
         (502 | 504, _) => says(Fate::Silent, doing),
         (408 | 429 | 500.., _) => says(Fate::Failed, doing),
         (401 | 403, code) => {
@@ -239,7 +238,7 @@ fn refused(error: ObjectError) -> Failure {
     Failure::new(Fate::Refused, error)
 }
 
-/// Its time is up.
+/// The failure for a request that timed out.
 pub(super) fn overdue(doing: Doing, seconds: f32) -> Failure {
     let source = Reason(format!("nothing came within {seconds:.1} s"));
     Failure::new(Fate::Silent, ObjectError::Silent { doing, source })

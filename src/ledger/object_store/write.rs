@@ -1,4 +1,4 @@
-//! What a bucket does of what every store on conditions must.
+//! Implements [`CompareAndSwap`] for a bucket.
 
 use std::time::Duration;
 
@@ -65,7 +65,7 @@ impl Conditional for Open {
 }
 
 impl Open {
-    /// One request: `None` if its answer does not tell which version it made.
+    /// Sends one write. Returns `None` if the response lacks the new version.
     async fn put(
         &self,
         path: &Path,
