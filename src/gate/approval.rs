@@ -1,5 +1,5 @@
-//! One approval: the signature over the received bytes first, then the strict reading of those very
-//! bytes, then everything that it must be bound to.
+//! Checks one approval: verifies the signature over the received bytes, parses exactly those bytes,
+//! and then checks everything the approval must be bound to.
 
 use std::path::PathBuf;
 
@@ -16,7 +16,7 @@ use crate::trust::sshsig::{self, SshsigError};
 
 use super::attestations::Paper;
 
-/// Seconds by which the clocks of two people may differ.
+/// Allowed clock skew between two machines, in seconds.
 pub const CLOCK_SKEW_SECONDS: i64 = 300;
 
 /// Why an approval does not count.
@@ -25,59 +25,59 @@ pub enum ApprovalFault {
     /// A prepared statement without its signature.
     #[error("it is not signed: sign it with `ssh-keygen -Y sign -n approval.v1@countersign`")]
     Unsigned,
-    /// Not an envelope, or its signature is by nobody in trust.json.
+    /// An invalid envelope, or one not signed by a key in trust.json.
     #[error("{0}")]
     Envelope(EnvelopeError),
-    /// Not a signature of `ssh-keygen`, or by nobody in trust.json.
+    /// An invalid SSH signature, or one not made by a key in trust.json.
     #[error("{0}")]
     Sshsig(SshsigError),
     /// Signed by a key that trust.json does not have.
     #[error("{key} is not in trust.json version {version}")]
     UnknownKey {
-        /// As the envelope claims.
+        /// The key id that the envelope claims.
         key: String,
         /// Version of the trust root.
         version: u64,
     },
-    /// Not a statement of an approval.
+    /// The payload is not an approval statement.
     #[error("{0}")]
     Statement(StatementError),
     /// For another plan.
     #[error("it is for plan {plan}, not for this one")]
     OtherPlan {
-        /// Digest it is for.
+        /// Digest of that plan.
         plan: Digest,
     },
     /// Under other policies.
     #[error("it was given under other policies (digest {policy})")]
     OtherPolicy {
-        /// Digest of those.
+        /// Digest of those policies.
         policy: Digest,
     },
     /// The principal it names does not own the key.
     #[error("it says it is {said}'s, but the key is {owner}'s")]
     Principal {
-        /// As the statement says.
+        /// The principal that the statement names.
         said: Label,
-        /// As trust.json says.
+        /// The key's owner in trust.json.
         owner: Label,
     },
     /// A machine cannot approve.
     #[error("{0} is a machine; only people approve")]
     Machine(Label),
-    /// Made later than now.
+    /// Dated in the future.
     #[error("it is from the future: approved at {at}")]
     Future {
-        /// When, as it says.
+        /// The claimed time of approval.
         at: Instant,
     },
-    /// Too late.
+    /// It has expired.
     #[error("it expired at {at}")]
     Expired {
         /// When.
         at: Instant,
     },
-    /// Valid for longer than the trust root lets anybody approve.
+    /// Valid for longer than the trust root allows.
     #[error("it is valid for longer than the {most} hours that trust.json allows")]
     TooLong {
         /// The limit.
@@ -86,7 +86,7 @@ pub enum ApprovalFault {
     /// Given under a trust root newer than the current one.
     #[error("it was given under trust.json version {theirs}; the current one is {ours}")]
     TrustNewer {
-        /// As the statement says.
+        /// The version in the statement.
         theirs: String,
         /// The current version.
         ours: u64,
@@ -97,7 +97,7 @@ pub enum ApprovalFault {
     /// Its key is revoked.
     #[error("key {0} is revoked")]
     RevokedKey(Fingerprint),
-    /// Whoever runs this program could have signed it.
+    /// The user running this program could have forged it.
     #[error("{who}'s private key can be read here without a passphrase ({path}): give it one, or let a person apply", path = .path.display())]
     Exposed {
         /// The person.
@@ -110,7 +110,7 @@ pub enum ApprovalFault {
     Spent(ApprovalId),
 }
 
-/// What an approval is held against.
+/// What an approval is checked against.
 #[derive(Clone, Copy)]
 pub struct Against<'a> {
     /// Digest of the plan.
@@ -119,17 +119,17 @@ pub struct Against<'a> {
     pub policy: Digest,
     /// The trust root in force.
     pub root: &'a TrustRoot,
-    /// Now.
+    /// The current time.
     pub now: Instant,
-    /// Whether an id was spent, and not by the plan's own unfinished round.
+    /// Whether an approval id was spent, other than by this plan's unfinished attempt.
     pub spent: &'a dyn Fn(&ApprovalId) -> bool,
 }
 
-/// What a paper says about the plan, whether it counts or not: an approval that has expired since, or
-/// was given under other policies, still takes back the no that it followed.
+/// Authenticates a person's decision on the plan, whether or not it counts. An approval that has
+/// expired or was given under other policies still withdraws an earlier rejection.
 ///
 /// # Errors
-/// [`ApprovalFault`]: no person of the trust root said it about this plan, or it is revoked.
+/// [`ApprovalError`] if no person in the trust root signed it for this plan, or it is revoked.
 pub fn said(paper: &Paper, against: &Against<'_>) -> Result<Approval, ApprovalFault> {
     let Against { plan, root, .. } = against;
     let (bytes, key) = verified(paper, root)?;
@@ -159,14 +159,14 @@ pub fn said(paper: &Paper, against: &Against<'_>) -> Result<Approval, ApprovalFa
     Ok(approval)
 }
 
-/// Whether what [`said`] gave counts. It is no permission: people are counted, and an
-/// [`super::Authorized`] is made, elsewhere.
+/// Checks that a decision from [`authenticate`] counts. This grants no permission: the quorum is
+/// counted and [`super::Authorized`] is created elsewhere.
 ///
 /// # Errors
-/// [`ApprovalFault`], the first that holds.
+/// The first [`ApprovalError`] that applies.
 pub fn counts(approval: &Approval, against: &Against<'_>) -> Result<(), ApprovalFault> {
     let Against { policy, root, now, spent, .. } = against;
-    // A no stands until the same person takes it back: neither time nor a new policy wears it out.
+    // A rejection lasts until its signer withdraws it, regardless of time or policy changes.
     match approval.decision {
         Decision::Reject => return Ok(()),
         Decision::Approve => {}
@@ -175,7 +175,7 @@ pub fn counts(approval: &Approval, against: &Against<'_>) -> Result<(), Approval
         return Err(ApprovalFault::OtherPolicy { policy: approval.policy_digest });
     }
     let version = approval.trust_version.parse::<u64>().ok();
-    // One spelling only: not `+7`, not `07`.
+    // Accept only the canonical form: not `+7` or `07`.
     let version = version.filter(|version| version.to_string() == approval.trust_version);
     let newer = version.is_none_or(|version| version > root.version());
     if newer {
@@ -189,16 +189,16 @@ pub fn counts(approval: &Approval, against: &Against<'_>) -> Result<(), Approval
     Ok(())
 }
 
-/// Whether a statement is dated later than clocks may differ.
+/// Whether a statement is dated further in the future than the allowed clock skew.
 pub fn is_early(approval: &Approval, now: Instant) -> bool {
     approval.approved_at.seconds_since(now) > CLOCK_SKEW_SECONDS
 }
 
-/// What a person of the trust root signed, whether it counts or not: it may be expired or spent. For
-/// the audit log alone.
+/// Returns what a principal in the trust root signed, even if it is expired or spent. Only for the
+/// audit log.
 ///
 /// # Errors
-/// [`ApprovalFault`]: nobody signed it, or another than it says.
+/// [`ApprovalError`] if it is not signed by the principal it names.
 pub fn signed(paper: &Paper, root: &TrustRoot) -> Result<Statement<Approval>, ApprovalFault> {
     let (bytes, key) = verified(paper, root)?;
     let statement = Statement::<Approval>::from_bytes(&bytes).map_err(ApprovalFault::Statement)?;
@@ -239,7 +239,7 @@ fn verified(paper: &Paper, root: &TrustRoot) -> Result<(Vec<u8>, PublicKey), App
     Ok((verified.payload().to_vec(), verified.key().clone()))
 }
 
-/// Whether `now` lies in the window of an approval, and the window is one that may be given.
+/// Checks that `now` is within the approval's validity period, and that the period is not too long.
 pub(super) fn in_window(
     approval: &Approval,
     root: &TrustRoot,

@@ -1,39 +1,39 @@
-//! What lies beside a plan, read once: the planner's statement and the approvals. Nothing here is
-//! believed yet. Line ends are those of the repository, whatever the checkout has.
+//! Reads the planner's statement and the approvals from a plan's folder, once and without verifying
+//! them. Line endings are normalized to LF, as stored in the repository.
 
 use thiserror::Error;
 
 use crate::files::line_ends::with_lf;
 use crate::files::{FileError, Folder};
 
-/// Bytes of one statement that are read at most.
+/// Maximum size of a statement, in bytes.
 const MOST: u64 = 1 << 20;
-/// Approvals of one plan that are read at most.
+/// Maximum number of files in a folder of approvals.
 const MOST_APPROVALS: usize = 1_000;
 
-/// Why the papers cannot be read.
+/// Why the attestations cannot be read.
 #[derive(Debug, Error)]
 pub enum PapersError {
     /// A file cannot be read.
     #[error("the statements beside the plan cannot be read")]
     File(#[from] FileError),
     /// More files than any plan needs.
-    #[error("{0} holds more than {MOST_APPROVALS} files; approvals of one plan are a handful")]
+    #[error("{0} holds more than {MOST_APPROVALS} files; a plan needs only a few approvals")]
     TooMany(String),
 }
 
-/// A statement as it was found.
+/// An unverified approval or rejection file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Paper {
     /// Its name, for messages: `approvals/alice-….intoto.json`.
     pub name: String,
     /// Its bytes.
     pub bytes: Vec<u8>,
-    /// The armored SSHSIG beside it, where it has one.
+    /// The armored SSHSIG from the matching `.sig` file, if any.
     pub signature: Option<Vec<u8>>,
 }
 
-/// Everything that was found beside a plan.
+/// All attestations found for a plan.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Attestations {
     /// `planner.intoto.json`.
@@ -43,10 +43,10 @@ pub struct Attestations {
 }
 
 impl Attestations {
-    /// Reads what lies in a plan's folder.
+    /// Reads the attestations in a plan's folder.
     ///
     /// # Errors
-    /// [`PapersError`].
+    /// [`AttestationsError`].
     pub fn read(plan: &Folder) -> Result<Self, PapersError> {
         let planner = plan.read_if_there("planner.intoto.json", MOST)?.map(with_lf);
         let mut papers = Self { planner, approvals: Vec::new() };
@@ -56,10 +56,10 @@ impl Attestations {
         Ok(papers)
     }
 
-    /// Adds the approvals that lie in another folder.
+    /// Adds the approvals from another folder.
     ///
     /// # Errors
-    /// [`PapersError`].
+    /// [`AttestationsError`].
     pub fn add(&mut self, folder: &Folder, shown: &str) -> Result<(), PapersError> {
         let entries = folder.entries()?;
         let files: Vec<_> =

@@ -1,6 +1,6 @@
-//! Steps 7 and 8: the target is locked and observed again, time and revocation are looked at once
-//! more, and the approvals are spent. Up to the spend nothing has been changed; after it there is
-//! an [`Authorized`], which owns the bytes that were verified.
+//! Steps 7 and 8: locks the target, checks for drift, rechecks expiry and revocation, and spends
+//! the approvals. Nothing changes before the spend. The result is an [`Authorized`], which owns the
+//! verified bytes.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ use crate::trust::key::PublicKey;
 use crate::trust::principal::{APPLIER, Principal};
 use crate::trust::quorum::Standing;
 
-/// What the live half of the gate needs: the world, as arguments.
+/// The inputs for the gate's online checks.
 #[derive(Clone, Copy)]
 pub struct Live<'a> {
     /// The trusted side that cleared the plan.
@@ -32,22 +32,22 @@ pub struct Live<'a> {
     pub target: &'a dyn Preview,
     /// Key that will sign the receipt.
     pub applier: &'a PublicKey,
-    /// Host and process, for the lock.
+    /// Host name, for the lock.
     pub host: &'a str,
     /// Process id, for the lock.
     pub process: u32,
     /// Reads the clock.
     pub clock: &'a dyn Fn() -> Instant,
-    /// Random ids: of the round, and of the lock.
+    /// Random ids for the attempt and the lock.
     pub ids: (&'a ApprovalId, &'a ApprovalId),
-    /// Whether an unfinished round goes on.
+    /// Whether to resume an unfinished attempt.
     pub resume: bool,
-    /// The branch that will get what is changed, if one will.
+    /// The branch that will receive the changes, if any.
     pub branch: Option<&'a str>,
 }
 
-/// Permission to apply one plan once. Made here only, consumed by the apply; it cannot be copied,
-/// stored or made by hand.
+/// Permission to apply one plan once. Only this module creates it, and the apply consumes it. It
+/// cannot be cloned or serialized.
 #[derive(Debug)]
 pub struct Authorized {
     parts: Parts,
@@ -60,7 +60,7 @@ pub struct Parts {
     pub plan: Plan,
     /// The approvals that were spent for it.
     pub spent: Spent,
-    /// No write begins at or after this.
+    /// No write may start at or after this time.
     pub expires_at: Instant,
     /// When the apply began.
     pub started_at: Instant,
@@ -85,13 +85,13 @@ impl Authorized {
         &self.parts.standing
     }
 
-    /// Spends the permission. For `apply`.
+    /// Consumes the permission. Only for `apply`.
     pub(crate) fn consume(self) -> Parts {
         self.parts
     }
 }
 
-/// The principal whose applier key this is.
+/// Returns the applier that owns this key.
 ///
 /// # Errors
 /// [`Refusal::NotApplier`].
@@ -114,7 +114,7 @@ pub fn target_key(plan: &Plan) -> TargetKey {
 /// Runs steps 7 and 8.
 ///
 /// # Errors
-/// [`Refusal`]; the lock is released again (a round that was begun keeps it) and nothing was changed.
+/// [`Refusal`]. Nothing was changed, and the lock is released unless the plan is partially applied.
 pub fn authorize(cleared: Cleared, live: Live<'_>) -> Result<Authorized, Refusal> {
     let refuse = |error| Refusal::Ledger(Box::new(error));
     let applier = applier(live.trusted, live.applier)?;
@@ -124,7 +124,7 @@ pub fn authorize(cleared: Cleared, live: Live<'_>) -> Result<Authorized, Refusal
         (Some(open), false) if open.state.may_be_half_done() => return Err(Refusal::Begun),
         (None, true) => return Err(Refusal::NothingBegun),
         (Some(open), true) => committed_as_begun(open, live.branch)?,
-        // One that stopped before its first write has left nothing behind.
+        // An attempt that stopped before its first write left nothing to resume.
         (Some(_) | None, false) => {}
     }
     let started_at = (live.clock)();
@@ -142,7 +142,7 @@ pub fn authorize(cleared: Cleared, live: Live<'_>) -> Result<Authorized, Refusal
     let (plan, now, expires_at) = match last_look(plan, (&counted, trust.1), &live, &lock) {
         Ok(found) => found,
         Err(refusal) => {
-            // It says more than a lock that stays, which everybody can see.
+            // The refusal matters more than a leftover lock, which is visible anyway.
             let _lock_may_stay = live.ledger.release(lock);
             return Err(refusal);
         }
@@ -163,7 +163,7 @@ pub fn authorize(cleared: Cleared, live: Live<'_>) -> Result<Authorized, Refusal
     Ok(Authorized { parts })
 }
 
-/// An apply whose result a branch is to get is not ended without it.
+/// An apply that was started with a branch to commit to must be resumed with the same branch.
 fn committed_as_begun(open: &Round, branch: Option<&str>) -> Result<(), Refusal> {
     match &open.branch {
         Some(begun) if branch != Some(begun) => Err(Refusal::BegunForBranch(begun.clone())),
@@ -171,8 +171,8 @@ fn committed_as_begun(open: &Round, branch: Option<&str>) -> Result<(), Refusal>
     }
 }
 
-/// Everything between the lock and the spend. Gives the plan as it came out again, the moment of the
-/// spend, and the end of the first approval.
+/// Runs the checks between locking and spending. Returns the rederived plan, the time of the spend,
+/// and the earliest expiry of an approval or the trust root.
 fn last_look(
     plan: Plan,
     (counted, trust): (&[Approval], Digest),
@@ -205,8 +205,8 @@ fn last_look(
     Ok((plan, now, first.unwrap_or_else(|| again.expires_at()).min(again.expires_at())))
 }
 
-/// Looks at the approvals once more, now that nobody else holds the target: an apply that ended in
-/// between has spent them, which says more than the traces it left on the target.
+/// Rechecks the approvals under the lock. If another apply spent them in the meantime, that is a
+/// clearer error than the drift it caused.
 fn unspent(counted: &[Approval], lock: &Lock) -> Result<(), Refusal> {
     for approval in counted {
         let id = &approval.approval_id;

@@ -1,4 +1,4 @@
-//! The target is observed once more, and must give the same plan, byte for byte.
+//! Detects drift: observing the target again must produce the same plan, byte for byte.
 
 use std::io::{self, Read as _};
 
@@ -13,15 +13,15 @@ use crate::error_chain::line;
 use crate::plan::{self, Plan, PlanError, Worse};
 use crate::target::{Begun, ObserveError, Preview};
 
-/// Observes the target again and compares the plan that follows byte for byte.
+/// Plans again against the live target and compares the result byte for byte.
 ///
-/// Files of a folder may have the line ends of the checkout. Those that an attempt which goes on (`resumes`)
-/// has written count as they were before, and so do edited files that a merge brought. Where whoever goes on
-/// compares object by object, here it must be the same target, and related objects must not have made the plan
-/// worse.
+/// Files in a folder may have the checkout's line endings. Files already written by the attempt
+/// being resumed (`resumes`) are treated as unchanged, as are edits that arrived through a merge.
+/// For targets that resume object by object, this only checks the target's identity and that
+/// related objects have not increased the plan's risk.
 ///
-/// Gives the plan as it came out again. What the first one means is let go meanwhile, and its bytes
-/// are packed: two plans of many objects would take twice the memory.
+/// Returns the rederived plan. In the meantime the original is kept only as compressed bytes,
+/// because two large plans would take twice the memory.
 ///
 /// # Errors
 /// [`Refusal::Stale`], which names what differs; [`Refusal::Unobservable`], [`Refusal::Unreadable`].
@@ -68,8 +68,8 @@ pub fn same_bytes(
     }
 }
 
-/// Whether the files that a target is made of are those of a plan. Nothing but files is read: whether the target
-/// would be planned the same way, [`same_bytes`] says.
+/// Checks that a target's source files match the plan. Reads only files; [`ensure_no_drift`] checks
+/// whether the target would produce the same plan.
 ///
 /// # Errors
 /// [`Refusal::Stale`], which names the files.
@@ -86,8 +86,8 @@ pub fn same_files(plan: &Plan, live: &dyn Preview) -> Result<(), Refusal> {
     }
 }
 
-/// Edited files are there already once their request is merged; before that, they are as they were. Any
-/// other text was edited by somebody else.
+/// Each file must have its original text or, once the pull request is merged, the edited text.
+/// Anything else is someone else's edit.
 fn same_edits(plan: Plan, live: &dyn Preview) -> Result<Plan, Refusal> {
     let digest = plan.digest();
     let edits = plan.document().effect.files.clone();
@@ -109,8 +109,8 @@ fn plan_again(proposal: Proposal, begun: Begun<'_>, live: &dyn Preview) -> Resul
     plan::plan_of(begun(proposal)?, live)
 }
 
-/// A plan of older rules does not come out the same byte for byte: what it saw of the target must
-/// still be so, and today's rules may find nothing worse. The signed plan itself is applied.
+/// A plan made by older rules cannot be reproduced byte for byte. Instead, the observed state must
+/// be unchanged and the current rules must find no higher risk. The signed plan itself is applied.
 fn same_state(
     plan: Plan,
     begun: Begun<'_>,
@@ -128,7 +128,7 @@ fn same_state(
     if differences.is_empty() { Ok(plan) } else { Err(stale(digest, differences)) }
 }
 
-/// The bytes of a plan, which are needed again only for the words of a difference.
+/// A plan's compressed bytes, needed again only to describe drift.
 struct Packed(Vec<u8>);
 
 impl Packed {
@@ -145,7 +145,7 @@ impl Packed {
     }
 }
 
-/// Whether a plan of a cluster that is half-way may go on.
+/// Checks that a partially applied cluster plan may be resumed.
 fn goes_on(plan: &Plan, live: &dyn Preview) -> Result<(), Refusal> {
     live.identify().map_err(|error| unobserved(plan.digest(), error))?;
     match plan.worse_by_now(live) {
@@ -155,7 +155,7 @@ fn goes_on(plan: &Plan, live: &dyn Preview) -> Result<(), Refusal> {
             (false, _) => Err(stale(plan.digest(), Worse { known, unread }.lines())),
         },
         Err(error) => {
-            Err(stale(plan.digest(), vec![format!("it cannot be judged again: {error}")]))
+            Err(stale(plan.digest(), vec![format!("it cannot be evaluated again: {error}")]))
         }
     }
 }

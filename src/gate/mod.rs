@@ -1,5 +1,5 @@
-//! Everything becomes `Authorized`, or a refusal that says why. The order of the checks is the
-//! order of their contract (steps 1 to 8), and nothing else makes an [`Authorized`].
+//! Runs all checks before an apply, in a fixed order (steps 1 to 8). The result is an
+//! [`Authorized`], which nothing else can create, or a refusal with its reason.
 //!
 //! ```compile_fail
 //! // It cannot be made by hand.

@@ -1,4 +1,4 @@
-//! Step 3: the planner that the plan names made it.
+//! Step 3: verifies that the plan was signed by the planner it names.
 
 use super::attestations::Attestations;
 use super::refusal::Refusal;
@@ -8,11 +8,10 @@ use crate::trust::envelope::Envelope;
 use crate::trust::principal::PLANNER;
 use crate::trust::root::TrustRoot;
 
-/// Who planned, by the statement beside the plan: the check of step 3 on its own; it gives no
-/// permission.
+/// Verifies and returns the planner's statement. This is step 3 alone and grants no permission.
 ///
 /// # Errors
-/// [`Refusal`], one for each way in which the statement is not as it must be.
+/// A [`Refusal`] that says what is wrong with the statement.
 pub fn planned_by(
     plan: &Plan,
     papers: &Attestations,

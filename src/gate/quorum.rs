@@ -1,4 +1,4 @@
-//! Steps 5 and 6: what was meant as an approval is weighed, and the people behind it are counted.
+//! Steps 5 and 6: checks each approval and counts the approvers.
 
 use super::approval::{self, Against, ApprovalFault};
 use super::attestations::Attestations;
@@ -23,7 +23,7 @@ pub(super) fn weigh(
 ) -> Vec<CheckedApproval> {
     let digest = plan.digest();
     let unread = std::cell::RefCell::new(None);
-    // An unfinished round of this very plan may go on with what it spent.
+    // An unfinished attempt of this plan may be resumed with the approvals it spent.
     let spent = |id: &ApprovalId| match ledger.map(|ledger| ledger.approval_use(digest, id)) {
         None | Some(Ok(ApprovalUse::Unspent | ApprovalUse::Resumable { .. })) => false,
         Some(Ok(ApprovalUse::Spent { .. })) => true,
@@ -50,8 +50,8 @@ pub(super) fn weigh(
         CheckedApproval { name: paper.name.clone(), result, uncounted }
     };
     let once = |weighed: &CheckedApproval| match &weighed.result {
-        // The same statement in two envelopes is one approval. The id alone does not make it the
-        // same: who reuses an id must not hide what somebody else said.
+        // The same statement in two envelopes is one approval. Compare whole statements, so that
+        // reusing an id cannot hide someone else's decision.
         Ok(approval) if seen.contains(approval) => false,
         Ok(approval) => {
             seen.push(approval.clone());
@@ -66,7 +66,7 @@ pub(super) fn weigh(
     weighed
 }
 
-/// An approval, unless this process could have signed it itself. A rejection always stands.
+/// Refuses an approval that this process could have signed itself. Rejections are always kept.
 fn unexposed(said: Approval, trusted: &Trusted) -> Result<Approval, ApprovalFault> {
     match (said.decision, trusted.exposed.get(&said.principal)) {
         (Decision::Approve, Some(path)) => {
@@ -76,7 +76,7 @@ fn unexposed(said: Approval, trusted: &Trusted) -> Result<Approval, ApprovalFaul
     }
 }
 
-/// Who has to approve a plan that nobody has decided about.
+/// The quorum status of a plan before anyone has approved or rejected it.
 ///
 /// # Errors
 /// [`QuorumError`].
@@ -88,7 +88,7 @@ pub fn required(
     count(plan, trusted, Some(verdict), (&[], &[]))
 }
 
-/// Counts the people behind these statements, and those that do not count any more.
+/// Counts the people who signed `statements`. `lapsed` approvals only withdraw rejections.
 pub(super) fn count(
     plan: &Plan,
     trusted: &Trusted,
@@ -120,7 +120,7 @@ pub(super) fn count(
     quorum::count(&trusted.root, &question)
 }
 
-/// What the count has against a plan.
+/// The refusals that follow from a quorum status.
 pub(super) fn against(standing: &Standing, approvals: &[CheckedApproval]) -> Vec<Refusal> {
     let mut refusals = Vec::new();
     if !standing.rejected.is_empty() {

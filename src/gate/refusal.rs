@@ -17,18 +17,18 @@ use crate::policy::verdict::Finding;
 use crate::trust::envelope::EnvelopeError;
 use crate::trust::quorum::{QuorumError, Standing};
 
-/// One reason against a plan.
+/// A reason to refuse a plan.
 #[derive(Debug, Error)]
 pub enum Refusal {
-    /// The bytes are not a plan that can be believed.
-    #[error("plan.json cannot be believed")]
+    /// plan.json failed its integrity checks.
+    #[error("plan.json is not a valid plan")]
     Plan(#[source] Box<OpenError>),
-    /// The trust root is past its end.
+    /// The trust root has expired.
     #[error("trust.json version {version} expired at {at}")]
     TrustExpired {
         /// Its version.
         version: u64,
-        /// Its end.
+        /// When it expired.
         at: Instant,
     },
     /// An apply has seen a newer trust root.
@@ -39,7 +39,7 @@ pub enum Refusal {
         /// The highest that was seen.
         seen: u64,
     },
-    /// An apply has seen this version with other bytes.
+    /// An apply has seen this version with different content.
     #[error("trust.json version {version} is not the version {version} that an apply has seen")]
     TrustForked {
         /// Its version.
@@ -51,28 +51,28 @@ pub enum Refusal {
     /// The trust root cannot be read a second time.
     #[error("trust.json cannot be read again")]
     TrustUnreadable(#[source] Box<TrustedError>),
-    /// A plan of another project.
-    #[error("the plan is of project {found}; this is project {wanted}")]
+    /// The plan belongs to another project.
+    #[error("the plan is for project {found}; this is project {wanted}")]
     Project {
-        /// As the plan says.
+        /// The plan's project.
         found: Label,
-        /// As the configuration says.
+        /// The configured project.
         wanted: Label,
     },
     /// The configuration does not have the plan's environment or target.
     #[error("the plan's target is not in the trusted configuration")]
     Target(#[source] Box<ConfigError>),
-    /// The target is not what it was when planned.
+    /// The configured target differs from the planned one.
     #[error("target {target} is {live} here; the plan was made against {planned}")]
     TargetDiffers {
         /// Name of the target.
         target: Label,
-        /// What it is.
+        /// The configured target.
         live: String,
-        /// What it was.
+        /// The planned target.
         planned: String,
     },
-    /// Objects that the target does not let a plan change.
+    /// The plan changes objects outside the target's scope.
     #[error("{} outside the scope of target {target}: {}", if .objects.len() == 1 { "an object is" } else { "objects are" }, listed(.objects))]
     OutOfScope {
         /// Name of the target.
@@ -80,34 +80,34 @@ pub enum Refusal {
         /// The objects.
         objects: Vec<ResourceId>,
     },
-    /// Files that are no part of the target: excluded, or reserved for what decides about plans.
-    #[error("no part of target {target}: {}", .files.join(", "))]
+    /// The plan changes files that are excluded, or reserved for Countersign's own use.
+    #[error("not part of target {target}: {}", .files.join(", "))]
     FilesOutOfScope {
         /// Name of the target.
         target: Label,
-        /// Their paths beneath the target's folder.
+        /// Their paths, relative to the target's folder.
         files: Vec<String>,
     },
     /// The plan can be read, but never applied.
     #[error("the plan is incomplete: {}", .0.join("; "))]
     Incomplete(Vec<String>),
     /// There is no planner's statement.
-    #[error("planner.intoto.json is missing: nobody says who made this plan")]
+    #[error("planner.intoto.json is missing, so the planner cannot be verified")]
     PlannerMissing,
-    /// The planner's statement is not signed as it must be.
+    /// The signature on the planner's statement is invalid.
     #[error("planner.intoto.json is not signed by {planner}, whom the plan names")]
     PlannerSignature {
         /// The planner that the plan names.
         planner: Label,
-        /// Why.
+        /// The cause.
         source: Box<EnvelopeError>,
     },
-    /// The plan names a planner that is none.
+    /// The plan's planner does not have the `planner` role.
     #[error(
-        "the plan names {planner} as its planner, who is no `planner` in trust.json version {version}"
+        "the plan names {planner} as its planner, who is not a `planner` in trust.json version {version}"
     )]
     PlannerUnknown {
-        /// As the plan says.
+        /// The planner that the plan names.
         planner: Label,
         /// Version of the trust root.
         version: u64,
@@ -115,71 +115,71 @@ pub enum Refusal {
     /// The planner's statement cannot be read.
     #[error("planner.intoto.json is not a planner's statement")]
     PlannerStatement(#[source] Box<StatementError>),
-    /// The planner's statement is about something else.
+    /// The planner's statement is for another plan.
     #[error("planner.intoto.json is about plan {0}, not about this one")]
     PlannerSubject(Digest),
-    /// Policies refuse.
+    /// Policies deny the plan.
     #[error("policies deny the plan: {}", told(.0))]
     Denied(Vec<Finding>),
-    /// The policies could not be asked.
+    /// The policies could not be evaluated.
     #[error("the policies gave no verdict")]
     NoVerdict(#[source] Box<PolicyError>),
     /// The quorum cannot be computed.
     #[error("the quorum cannot be counted")]
     Quorum(#[source] Box<QuorumError>),
-    /// Not enough people.
+    /// Too few people have approved.
     #[error("{}", short_of(.0))]
     BelowQuorum(Standing),
-    /// Not enough people, and something that was meant as an approval does not count.
-    #[error("{}; {} there and {} not count", short_of(.standing), if .faults.len() == 1 { "an approval is" } else { "approvals are" }, if .faults.len() == 1 { "does" } else { "do" })]
+    /// Too few people have approved, and at least one approval is invalid.
+    #[error("{}; {} present but {} not count", short_of(.standing), if .faults.len() == 1 { "an approval is" } else { "approvals are" }, if .faults.len() == 1 { "does" } else { "do" })]
     BadApproval {
-        /// Where the plan stands.
+        /// The quorum status.
         standing: Standing,
-        /// Name of each paper, and why it does not count.
+        /// The file name of each invalid approval, and why it does not count.
         faults: Vec<(String, String)>,
-        /// Whether one of them is by a key that nobody enrolled.
+        /// Whether one of them is signed by an unknown key.
         unknown: bool,
         /// Whether one of them is spent.
         spent: bool,
     },
-    /// Somebody said no.
+    /// An approver rejected the plan.
     #[error("{} rejected the plan", .0.iter().map(Label::as_str).collect::<Vec<_>>().join(" and "))]
     Rejected(Vec<Label>),
-    /// An approval ran out while the gate ran.
+    /// An approval expired during the checks.
     #[error("an approval expired at {at}, before the first write")]
     ExpiredMeanwhile {
         /// When.
         at: Instant,
     },
-    /// The clock of this machine would let what has expired count again.
+    /// This machine's clock is behind the latest receipt, so expired approvals could count again.
     #[error("the clock says {now}, but an apply of this target ended at {last}")]
     ClockBehind {
-        /// As the clock says.
+        /// The time on this machine.
         now: Instant,
-        /// As the newest receipt says.
+        /// The time in the latest receipt.
         last: Instant,
     },
-    /// The live target does not give the same plan.
+    /// The live target no longer produces the same plan.
     #[error("plan {} is stale; nothing was changed", short(.plan))]
     Stale {
         /// Digest of the plan.
         plan: Digest,
-        /// What differs, in words; at least one.
+        /// Descriptions of the differences. Never empty.
         differences: Vec<String>,
-        /// Whether the target could be read; else no plan can be made before that is fixed.
+        /// Whether the target could be read. If not, planning again will fail too.
         readable: bool,
     },
-    /// What is reached is not what the configuration pins.
+    /// The connected target is not the pinned one.
     #[error("the target is not the one that is pinned; nothing was changed")]
     OtherTarget(#[source] Box<crate::target::ObserveError>),
     /// The target cannot be read.
     #[error("the target cannot be observed")]
     Unobservable(#[source] Box<crate::target::ObserveError>),
-    /// What stands around the changes cannot be read any more: each list, and why.
-    #[error("what the changes reach cannot be read any more; nothing was changed")]
+    /// Related objects can no longer be read. Holds each failed list and its reason.
+    #[error("related objects can no longer be read; nothing was changed")]
     Unreadable(Vec<String>),
-    /// The one who applies is nobody's applier.
-    #[error("key {key} is not of an `applier` in trust.json version {version}")]
+    /// The key does not belong to an applier.
+    #[error("key {key} does not belong to an `applier` in trust.json version {version}")]
     NotApplier {
         /// Fingerprint of the key.
         key: String,
@@ -189,9 +189,8 @@ pub enum Refusal {
     /// An earlier apply of this plan began and did not finish.
     #[error("an apply of this plan was begun and is not finished")]
     Begun,
-    /// The unfinished apply of the plan commits what it changes, and this one would not, or to
-    /// another branch.
-    #[error("an apply of this plan was begun that commits to branch {0}")]
+    /// The unfinished apply commits to a branch, and this one would not commit to the same branch.
+    #[error("an unfinished apply of this plan commits to branch {0}")]
     BegunForBranch(String),
     /// There is nothing to resume.
     #[error("no apply of this plan was begun: there is nothing to resume")]
@@ -228,7 +227,7 @@ impl Refusal {
             | Self::Unreadable(_)
             | Self::NothingBegun
             | Self::NotApplier { .. } => Code::Error,
-            // What the ledger holds and what the clock says cannot both be true.
+            // The ledger and the clock contradict each other.
             Self::ClockBehind { .. } => Code::LedgerUnusable,
             Self::BelowQuorum(_) => Code::ApprovalRequired,
             Self::BadApproval { .. } | Self::Rejected(_) | Self::ExpiredMeanwhile { .. } => {
@@ -242,7 +241,7 @@ impl Refusal {
         }
     }
 
-    /// Lines of cause that are not errors of their own.
+    /// Extra lines of detail that are not part of the error chain.
     pub fn details(&self) -> Vec<String> {
         match self {
             Self::Denied(findings) => findings
@@ -300,22 +299,22 @@ impl Refusal {
                 }
             },
             Self::TrustExpired { .. } => {
-                "`countersign trust renew` on the trusted side writes a version that holds for longer"
+                "`countersign trust renew` on the trusted side writes a new version with a later expiry"
             }
             Self::TrustRolledBack { .. } | Self::TrustForked { .. } => {
                 "use the current trust.json of the trusted branch; if this one is right, find out who applied with the other"
             }
-            Self::TrustChanged => "run the same command again: it is judged by the new trust.json",
-            Self::TrustUnreadable(_) => "see that trust.json stays readable during an apply",
+            Self::TrustChanged => "run the same command again to use the new trust.json",
+            Self::TrustUnreadable(_) => "make sure that trust.json stays readable during an apply",
             Self::Project { .. } | Self::Target(_) => {
                 "plan in the project that declares this target in its countersign.toml"
             }
             Self::TargetDiffers { .. } => "plan again against the target as it is configured now",
-            Self::FilesOutOfScope { .. } => "plan again: the target is another one by now",
+            Self::FilesOutOfScope { .. } => "plan again: the target's scope has changed",
             Self::OutOfScope { .. } => {
                 "plan without these objects, or widen the target's scope on the trusted side"
             }
-            Self::Incomplete(_) => "settle what the review marks as BLOCKED, then plan again",
+            Self::Incomplete(_) => "resolve what the review marks as BLOCKED, then plan again",
             Self::PlannerMissing
             | Self::PlannerSignature { .. }
             | Self::PlannerStatement(_)
@@ -331,7 +330,7 @@ impl Refusal {
             }
             Self::Quorum(error) => match **error {
                 QuorumError::Requester(_) => {
-                    "plan again with `--requested-by` somebody of trust.json, or enrol them on the trusted side"
+                    "plan again with `--requested-by` naming someone in trust.json, or enrol them on the trusted side"
                 }
                 QuorumError::Environment(_)
                 | QuorumError::Planner(_)
@@ -346,11 +345,11 @@ impl Refusal {
             }
             Self::BadApproval { unknown, spent, .. } => fault_hint(*unknown, *spent),
             Self::Rejected(_) => {
-                "the same person takes it back by approving, or plan something else"
+                "the same person can withdraw the rejection by approving; otherwise plan a different change"
             }
             Self::ExpiredMeanwhile { .. } => "ask for a new approval",
             Self::ClockBehind { .. } => {
-                "set the clock of this machine right, then apply again; if it is right, that of the machine which applied last was ahead: set that one right, and apply after the time it recorded"
+                "correct this machine's clock, then apply again; if it is correct, the last applier's clock was ahead: correct that one, and apply after the time it recorded"
             }
             Self::Stale { readable: true, .. } => {
                 "`countersign plan --again {plan}`, then ask for new approvals: these do not carry over"
@@ -391,10 +390,10 @@ fn fault_hint(unknown: bool, spent: bool) -> &'static str {
     }
 }
 
-/// What stands between a plan and its apply, in the order of the gate; never empty.
+/// One or more refusals, in the order of the gate's checks.
 #[derive(Debug)]
 pub struct Refused {
-    /// The first one, which gives the exit code.
+    /// The first one, which determines the exit code.
     pub first: Box<Refusal>,
     /// The others.
     pub others: Vec<Refusal>,
@@ -407,7 +406,7 @@ impl From<Refusal> for Refused {
 }
 
 impl Refused {
-    /// All of them, if there is one.
+    /// Returns `None` if there are no refusals.
     pub fn of(refusals: Vec<Refusal>) -> Option<Self> {
         let mut refusals = refusals.into_iter();
         let first = Box::new(refusals.next()?);
@@ -415,7 +414,7 @@ impl Refused {
     }
 }
 
-/// The first digits of a digest, for messages; never enough to choose a plan by.
+/// Abbreviates a digest for messages. Too short to identify a plan securely.
 pub fn short(digest: &Digest) -> String {
     let mut text = digest.to_string();
     text.truncate(8);

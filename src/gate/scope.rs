@@ -1,5 +1,5 @@
-//! Step 2: the trust root may be gone by, the target is declared, and everything in the plan lies
-//! within its reach.
+//! Step 2: checks that the trust root is current, the target is declared, and everything in the
+//! plan is within the target's scope.
 
 use super::refusal::Refusal;
 use super::trusted::Trusted;
@@ -13,8 +13,8 @@ use crate::manifest::object;
 use crate::plan::Plan;
 use crate::trust::root::TrustRoot;
 
-/// What stands against a trust root that loads: its end, and what applies have seen before. The
-/// check of step 2 on its own; it gives no permission.
+/// Checks a loaded trust root for expiry, rollback and forks. This is one part of step 2 and grants
+/// no permission.
 pub fn against_trust(root: &TrustRoot, ledger: Option<&Ledger>, now: Instant) -> Vec<Refusal> {
     let (version, at) = (root.version(), root.expires_at());
     let mut refusals = Vec::new();
@@ -35,7 +35,7 @@ pub fn against_trust(root: &TrustRoot, ledger: Option<&Ledger>, now: Instant) ->
     refusals
 }
 
-/// Whether the plan is of this project, its target declared, and everything in it within reach.
+/// Checks that the plan is complete, for a declared target of this project, and within its scope.
 pub(super) fn target(plan: &Plan, trusted: &Trusted, refusals: &mut Vec<Refusal>) {
     let proposal = &plan.document().proposal;
     let effect = &plan.document().effect;
@@ -67,7 +67,7 @@ pub(super) fn target(plan: &Plan, trusted: &Trusted, refusals: &mut Vec<Refusal>
             let files = effect.files.iter().map(|file| file.path.clone());
             let edited = proposal.edit().is_some();
             let outside = |path: &String| match folder {
-                // Whoever deploys the folder may read more of it than plans do.
+                // The tool that deploys the folder may read more files than plans do.
                 Some(folder) if edited => !folder.owns(path),
                 Some(folder) => !folder.holds(path, false),
                 None => true,

@@ -14,7 +14,7 @@ use crate::manifest::text;
 use crate::policy::bundle::{Bundle, BundleError, BundleFolder};
 use crate::trust::root::{RootError, TrustRoot};
 
-/// Bytes of countersign.toml and of trust.json that are read at most.
+/// Maximum size of countersign.toml and of trust.json, in bytes.
 const MOST: u64 = 4 << 20;
 
 /// Why the trusted side cannot be used.
@@ -26,7 +26,7 @@ pub enum TrustedError {
     /// countersign.toml does not load.
     #[error("countersign.toml does not load")]
     Config(#[from] Box<ConfigError>),
-    /// countersign.toml is no text.
+    /// countersign.toml cannot be decoded as text.
     #[error("countersign.toml, {0}")]
     Text(Problem),
     /// trust.json does not load.
@@ -37,7 +37,7 @@ pub enum TrustedError {
     Bundle(#[from] Box<BundleError>),
 }
 
-/// Configuration, trust root and policies, as they were read.
+/// The loaded configuration, trust root and policies.
 #[derive(Debug)]
 pub struct Trusted {
     folder: Folder,
@@ -45,21 +45,21 @@ pub struct Trusted {
     pub config: Config,
     /// trust.json.
     pub root: TrustRoot,
-    /// The policies, in the order in which they are asked.
+    /// The policies, in evaluation order.
     pub bundle: Bundle,
-    /// Who opened the request that is checked, if one is.
+    /// The author of the pull request being checked, if any.
     pub author: Option<Author>,
-    /// People whose private key this process can read without a passphrase, and where. What they
-    /// approve does not count.
+    /// People whose private key this process can read without a passphrase, with the key's path.
+    /// Their approvals do not count.
     pub exposed: BTreeMap<Label, PathBuf>,
 }
 
-/// Who opened a request, and so cannot approve what it brings.
+/// The author of a pull request, who is treated as a requester of its plans.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Author {
-    /// A person of the trust root.
+    /// A person in the trust root.
     Person(Label),
-    /// A login of which nobody says whose it is.
+    /// A login that is not mapped to a person.
     Login(String),
 }
 
@@ -85,7 +85,7 @@ impl Trusted {
         Ok(Self { folder, config, root, bundle, author: None, exposed: BTreeMap::new() })
     }
 
-    /// The trust root as it stands in the folder now, for the last look before the spend.
+    /// Rereads the trust root, for the final check before approvals are spent.
     ///
     /// # Errors
     /// [`TrustedError`].
@@ -94,7 +94,7 @@ impl Trusted {
     }
 }
 
-/// Configuration and trust root of a folder, for whoever asks no policy.
+/// Reads only the configuration and trust root, for callers that evaluate no policies.
 ///
 /// # Errors
 /// [`TrustedError`].

@@ -1,5 +1,5 @@
-//! Steps 1 to 6: everything that can be checked offline, without credentials. All that is wrong is
-//! found at once; the first in the order of the gate gives the code.
+//! Steps 1 to 6: all checks that work offline and without credentials. Every refusal is collected,
+//! and the first one determines the exit code.
 
 use std::path::Path;
 
@@ -18,46 +18,46 @@ use crate::policy::evaluate::{WorkerLimits, judge_plan};
 use crate::policy::verdict::Verdict;
 use crate::trust::quorum::{QuorumError, Standing};
 
-/// What the gate is asked about. Time and the worker's program are arguments.
+/// The inputs for the offline checks.
 #[derive(Clone, Copy)]
 pub struct Inputs<'a> {
     /// The bytes of plan.json, read once.
     pub plan: &'a [u8],
-    /// What lies beside it.
+    /// The plan's attestations.
     pub papers: &'a Attestations,
     /// The trusted side.
     pub trusted: &'a Trusted,
-    /// The ledger; without one, nothing is known of spent approvals and seen trust roots.
+    /// The ledger. Without it, spent approvals and trust root rollbacks are not detected.
     pub ledger: Option<&'a Ledger>,
     /// The program that runs the policy worker.
     pub worker: &'a Path,
-    /// Now.
+    /// The current time.
     pub now: Instant,
 }
 
-/// One paper and what is thought of it.
+/// The result of checking one approval file.
 #[derive(Debug)]
 pub struct CheckedApproval {
     /// Name of the file.
     pub name: String,
     /// The approval, or why it does not count.
     pub result: Result<Approval, ApprovalFault>,
-    /// What a person said in it all the same.
+    /// The approval, if it is authentic but does not count.
     pub uncounted: Option<Uncounted>,
 }
 
-/// An approval of this plan by a person of the trust root that does not count.
+/// An authentic approval of this plan that does not count.
 #[derive(Debug)]
 pub enum Uncounted {
-    /// Any more: too late, under other policies, or spent. It still takes back what the same person
-    /// said before.
+    /// Expired, spent or given under other policies. It still withdraws the same person's earlier
+    /// rejection.
     Lapsed(Approval),
-    /// Yet: it bears a time that has not come.
+    /// Dated in the future.
     Early(Approval),
 }
 
 impl CheckedApproval {
-    /// What a person of the trust root said in it about this plan, whether it counts or not.
+    /// The authenticated statement, whether or not it counts.
     pub fn said(&self) -> Option<&Approval> {
         match (&self.result, &self.uncounted) {
             (Ok(said), _) | (_, Some(Uncounted::Lapsed(said) | Uncounted::Early(said))) => {
@@ -75,7 +75,7 @@ impl CheckedApproval {
     }
 }
 
-/// All that the offline checks found.
+/// The results of the offline checks.
 #[derive(Debug)]
 pub struct Examined {
     plan: Plan,
@@ -87,15 +87,15 @@ pub struct Examined {
     trust: (u64, crate::document::ids::Digest),
 }
 
-/// A plan with nothing offline against it.
+/// A plan that passed all offline checks.
 #[derive(Debug)]
 pub struct Cleared {
     pub(super) plan: Plan,
     pub(super) verdict: Verdict,
     pub(super) standing: Standing,
-    /// The approvals that fill places.
+    /// The approvals that count toward the quorum.
     pub(super) counted: Vec<Approval>,
-    /// Further valid approvals. They are used up, too: each was given for this apply.
+    /// Valid approvals beyond the quorum. They are spent too, as each was given for this apply.
     pub(super) surplus: Vec<Approval>,
     pub(super) trust: (u64, crate::document::ids::Digest),
 }
@@ -118,27 +118,27 @@ impl Examined {
         &self.plan
     }
 
-    /// What the policies say, if they could be asked.
+    /// The policies' verdict, if they could be evaluated.
     pub fn verdict(&self) -> Option<&Verdict> {
         self.verdict.as_ref()
     }
 
-    /// Every paper that was meant as an approval.
+    /// The result for each approval file.
     pub fn approvals(&self) -> &[CheckedApproval] {
         &self.approvals
     }
 
-    /// Where the plan stands with its approvers, if that could be counted.
+    /// The quorum status, if it could be computed.
     pub fn standing(&self) -> Option<&Standing> {
         self.standing.as_ref()
     }
 
-    /// What stands against it, in the order of the gate.
+    /// All refusals, in the order of the checks.
     pub fn refusals(&self) -> &[Refusal] {
         &self.refusals
     }
 
-    /// Where the plan would stand with one more approval.
+    /// The quorum status that one more approval would produce.
     ///
     /// # Errors
     /// [`QuorumError`].
@@ -154,26 +154,26 @@ impl Examined {
         self.planned.as_ref()
     }
 
-    /// When the first of the approvals that fill places expires; `None` without any.
+    /// The earliest expiry among the counted approvals, if there are any.
     pub fn expires_at(&self) -> Option<Instant> {
         let standing = self.standing.as_ref()?;
         let valid = self.approvals.iter().filter_map(|weighed| weighed.result.as_ref().ok());
         valid.filter(|approval| fills(standing, approval)).map(|approval| approval.expires_at).min()
     }
 
-    /// The plan, if nothing stands against it.
+    /// Returns the cleared plan if there are no refusals.
     ///
     /// # Errors
-    /// [`Refused`] with everything that does.
+    /// All [`Refusals`].
     pub fn clear(self) -> Result<Cleared, Refused> {
         let Self { plan, verdict, approvals, standing, refusals, planned: _, trust } = self;
         if let Some(refused) = Refused::of(refusals) {
             return Err(refused);
         }
-        // Without a verdict or a standing there is a refusal that says why.
+        // A missing verdict or quorum status always comes with a refusal.
         let (Some(verdict), Some(standing)) = (verdict, standing) else {
             return Err(
-                Refusal::Incomplete(vec!["it was not examined to the end".to_owned()]).into()
+                Refusal::Incomplete(vec!["verification did not finish".to_owned()]).into()
             );
         };
         let valid = approvals.into_iter().filter_map(|weighed| weighed.result.ok());
@@ -187,7 +187,7 @@ fn lapsed(approvals: &[CheckedApproval]) -> Vec<Approval> {
     approvals.iter().filter_map(CheckedApproval::lapsed).cloned().collect()
 }
 
-/// Whether an approval fills a place. The id alone does not say so: anybody who signs chooses theirs.
+/// Whether an approval counts toward the quorum. The id alone is not enough: signers choose it.
 fn fills(standing: &Standing, approval: &Approval) -> bool {
     let same = (&approval.approval_id, &approval.principal);
     standing.counted.iter().any(|counted| (&counted.approval, &counted.principal) == same)
@@ -196,7 +196,7 @@ fn fills(standing: &Standing, approval: &Approval) -> bool {
 /// Runs steps 1 to 6.
 ///
 /// # Errors
-/// [`Refusal::Plan`] if the bytes are no plan: then there is nothing else to say.
+/// [`Refusal::Plan`] if the bytes are not a valid plan, since no other check can run then.
 pub fn examine(inputs: Inputs<'_>) -> Result<Examined, Refusal> {
     let Inputs { plan, papers, trusted, ledger, worker, now } = inputs;
     let plan = Plan::open(plan.to_vec()).map_err(|error| Refusal::Plan(Box::new(error)))?;
