@@ -1,55 +1,54 @@
-//! What every executor goes by, whatever its target is, and what it asks before each write begins.
+//! The context shared by all executors, and the checks they run before each write.
 
 use super::report::Stop;
 use crate::clock::Instant;
 use crate::ledger::{Ledger, Spent};
 
-/// What an apply goes by besides the changes themselves.
+/// What an executor needs besides the plan.
 pub struct Run<'a> {
     /// Where each write is recorded before it is made.
     pub ledger: &'a Ledger,
-    /// The approvals that were spent for it. Whether it resumes, they say.
+    /// The spent approvals, and any attempts being resumed.
     pub spent: &'a Spent,
-    /// No write begins at this time or after it.
+    /// No write may start at or after this time.
     pub expires_at: Instant,
-    /// The time.
+    /// Reads the clock.
     pub now: &'a dyn Fn() -> Instant,
-    /// Whether somebody asked to stop.
+    /// Whether the apply was interrupted.
     pub interrupted: &'a dyn Fn() -> bool,
-    /// Is told what is being waited for, and why.
+    /// Reports what the apply is waiting for, and why.
     pub progress: &'a dyn Fn(&str),
-    /// Looks again, before the wave with this index, at what the plan rests on besides the objects
-    /// that it changes; says what differs.
+    /// Rechecks related objects before the wave with this index. The error describes what changed.
     pub recheck: &'a dyn Fn(usize) -> Result<(), String>,
 }
 
 impl Run<'_> {
-    /// Whether it goes on with rounds that did not finish.
+    /// Whether this apply resumes unfinished attempts.
     pub(crate) fn resumes(&self) -> bool {
         !self.spent.resumes().is_empty()
     }
 
-    /// Whether nobody asked to stop. Asked once for each write.
+    /// Checks for an interrupt. Called once per write.
     ///
     /// # Errors
-    /// [`Stop::Interrupted`].
+    /// [`StopReason::Interrupted`].
     pub(crate) fn wanted(&self) -> Result<(), Stop> {
         if (self.interrupted)() { Err(Stop::Interrupted) } else { Ok(()) }
     }
 
-    /// Whether the approvals still hold.
+    /// Checks that the approvals have not expired.
     ///
     /// # Errors
-    /// [`Stop::Expired`].
+    /// [`StopReason::Expired`].
     pub(crate) fn in_time(&self) -> Result<(), Stop> {
         let at = self.expires_at;
         if (self.now)() >= at { Err(Stop::Expired { at }) } else { Ok(()) }
     }
 
-    /// Whether a write may begin now: nobody asked to stop, the approvals hold, the lock is held.
+    /// Checks that a write may start: no interrupt, unexpired approvals, and the lock still held.
     ///
     /// # Errors
-    /// [`Stop::Interrupted`], [`Stop::Expired`], [`Stop::Ledger`].
+    /// [`StopReason::Interrupted`], [`StopReason::Expired`], [`StopReason::Ledger`].
     pub(crate) fn may_begin(&self) -> Result<(), Stop> {
         self.wanted()?;
         self.in_time()?;

@@ -1,5 +1,5 @@
-//! `Authorized` becomes a receipt: the only writer of targets. Every write is recorded in the ledger
-//! before it begins; whatever happens, the receipt says what was done.
+//! Turns an `Authorized` into a receipt. All writes to targets go through here. Each is recorded in
+//! the ledger before it starts, and the receipt reports what was done, whatever the outcome.
 
 pub mod commit;
 mod error;
@@ -27,17 +27,17 @@ pub use error::ApplyError;
 pub use receipt::receipt_name;
 pub use report::{ItemReport, Report, Stop};
 
-/// The connection to one target that may also write to it. A write needs what the ledger returns after it
-/// has recorded the intention.
+/// A connection that can also write to its target. Each write needs the permission that the ledger
+/// returns after recording the intention.
 pub trait Execute: Preview {
     /// Carries out a plan.
     fn execute(&self, plan: &Plan, run: &Run<'_>) -> Report;
 
-    /// What apply attempts that are given up left behind. Nothing is changed but what they left over.
+    /// Reports what abandoned attempts left behind. Changes nothing except their own leftovers.
     fn abandoned(&self, plan: &Plan, attempts: &[ApprovalId], ledger: &Ledger) -> Report;
 }
 
-/// What the apply needs of the world.
+/// The external dependencies of an apply.
 #[derive(Clone, Copy)]
 pub struct World<'a> {
     /// The ledger that the approvals were spent in.
@@ -48,33 +48,32 @@ pub struct World<'a> {
     pub signer: &'a dyn Sign,
     /// Reads the clock.
     pub clock: &'a dyn Fn() -> Instant,
-    /// Whether somebody asked to stop.
+    /// Whether the apply was interrupted.
     pub interrupted: &'a dyn Fn() -> bool,
-    /// Is told what is being waited for, and why.
+    /// Reports what the apply is waiting for, and why.
     pub progress: &'a dyn Fn(&str),
-    /// What the result is committed on top of; `None`: nothing is committed.
+    /// The base to commit the result on, or `None` to commit nothing.
     pub commit: Option<&'a commit::Base>,
 }
 
-/// What was done.
+/// The result of an apply.
 #[derive(Clone, Debug)]
 pub struct Applied {
     /// The receipt.
     pub receipt: Receipt,
-    /// What its items are, for people: `file`, `object`.
+    /// The noun for its items in messages: `file`, `object`.
     pub items: &'static str,
-    /// Its envelope, as it stands in the ledger.
+    /// The signed envelope, as stored in the ledger.
     pub envelope: Vec<u8>,
-    /// Why it stopped before its end, outermost cause first; empty if it did not.
+    /// Why it stopped early, outermost cause first; empty if it completed.
     pub stop: Vec<String>,
-    /// Whether it stopped because somebody asked for it.
+    /// Whether an interrupt stopped it.
     pub interrupted: bool,
-    /// The commit that the branch got; `None` if it was not to get one, or not everything was
-    /// applied.
+    /// The pushed commit; `None` if none was requested or the plan was not fully applied.
     pub landed: Option<commit::Landed>,
 }
 
-/// Applies a plan that may be applied, and consumes the permission.
+/// Applies an authorized plan, consuming the authorization.
 ///
 /// # Errors
 /// [`ApplyError`] only where no receipt could be made; a failed write is an outcome, not an error.
@@ -113,14 +112,14 @@ pub fn apply(authorized: Authorized, world: World<'_>) -> Result<Applied, ApplyE
     Ok(Applied { receipt, items, envelope, stop, interrupted, landed })
 }
 
-/// What an earlier apply did that ended with this receipt, and could not say so any more.
+/// Reconstructs the result of an earlier apply that stored its receipt but died before reporting.
 pub fn recorded(plan: &Plan, receipt: Receipt, envelope: Vec<u8>) -> Applied {
     let (stop, interrupted, landed) = (Vec::new(), false, None);
     Applied { receipt, items: items(plan), envelope, stop, interrupted, landed }
 }
 
-/// Ends the round with its receipt. Where the result is to be committed and all of it was applied,
-/// the branch gets it in the same stroke; a part of a change never gets into the branch.
+/// Ends the attempt with its receipt. If a commit was requested and the whole plan was applied,
+/// pushes it atomically with the receipt. A partial change never reaches the branch.
 fn land(
     plan: &Plan,
     spent: Spent,
@@ -148,7 +147,7 @@ fn unrecorded(error: LedgerError) -> ApplyError {
     ApplyError::Unrecorded(Box::new(error))
 }
 
-/// Whether the changes would still do what they were said to do, and no worse.
+/// Checks that changes to related objects have not increased the plan's risk.
 fn still_holds(watch: &Watch<'_>, world: &World<'_>) -> Result<(), String> {
     match watch.worse_by_now(world.target) {
         Ok(worse) => match worse.lines() {
@@ -159,7 +158,7 @@ fn still_holds(watch: &Watch<'_>, world: &World<'_>) -> Result<(), String> {
     }
 }
 
-/// What is written one by one.
+/// The noun for what this plan's target writes, such as `file`.
 fn items(plan: &Plan) -> &'static str {
     targets::model(&plan.document().effect.target).item()
 }
@@ -171,11 +170,11 @@ fn told(stop: &Stop) -> Vec<String> {
     told
 }
 
-/// Gives up a round of this plan that began and did not finish: a receipt that says so, and the
-/// target is free again. Nothing is written to it.
+/// Abandons an unfinished attempt of this plan: stores a receipt and unlocks the target, without
+/// applying anything.
 ///
 /// # Errors
-/// [`ApplyError`], [`LedgerError::NothingBegun`] among them.
+/// [`ApplyError`], including [`LedgerError::NothingBegun`].
 pub fn abandon(
     plan: &Plan,
     giving_up: GivingUp<'_>,
@@ -214,20 +213,20 @@ pub fn abandon(
     Ok(Applied { receipt, items, envelope, stop, interrupted: false, landed: None })
 }
 
-/// What is needed to give up, besides the plan.
+/// The arguments of [`abandon`].
 pub struct GivingUp<'a> {
     /// Principal of the applier.
     pub applier: Label,
-    /// Host and process, for the lock.
+    /// Host name, for the lock.
     pub host: &'a str,
     /// Process id.
     pub process: u32,
-    /// Random ids: of the round that ends it, and of the lock.
+    /// Random ids for the attempt that records the abandonment, and for the lock.
     pub ids: (ApprovalId, ApprovalId),
     /// Digest of the policies in force.
     pub policy: Digest,
     /// Version of the trust root in force.
     pub trust_version: u64,
-    /// Why, in a person's words.
+    /// The reason given by the user.
     pub reason: &'a str,
 }

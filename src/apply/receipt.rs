@@ -1,4 +1,4 @@
-//! The receipt of an apply: made from what is known of it, signed, and named.
+//! Builds, signs and names the receipt of an apply.
 
 use std::collections::BTreeMap;
 
@@ -10,14 +10,14 @@ use crate::document::statement::{ApprovalId, GENERATOR, Outcome, Receipt, Receip
 use crate::plan::Plan;
 use crate::trust::envelope;
 
-/// The name of the file that a receipt is kept in beside its plan.
+/// The file name of a receipt in its plan's folder.
 pub fn receipt_name(receipt: &Receipt) -> String {
     let short: String = receipt.apply_id.as_str().chars().take(12).collect();
     match receipt.outcome {
         Outcome::Applied | Outcome::NotReady | Outcome::RolledBack | Outcome::Abandoned => {
             format!("{short}.intoto.json")
         }
-        // A round that goes on writes another receipt later.
+        // A resume will write another receipt later.
         Outcome::FailedClean | Outcome::Partial | Outcome::Indeterminate => {
             let time = receipt.finished_at.to_string().replace([':', '-'], "");
             format!("{short}-{time}.intoto.json")
@@ -25,11 +25,11 @@ pub fn receipt_name(receipt: &Receipt) -> String {
     }
 }
 
-/// What a receipt says beyond what the plan and the ledger know.
+/// The fields of a receipt that come from the apply itself.
 pub(super) struct Said {
     /// Principal that applied.
     pub(super) principal: Label,
-    /// Round of the ledger's record.
+    /// Id of the attempt in the ledger.
     pub(super) apply_id: ApprovalId,
     /// How it ended.
     pub(super) outcome: Outcome,
@@ -41,15 +41,15 @@ pub(super) struct Said {
     pub(super) trust_version: u64,
     /// Approvals spent, sorted.
     pub(super) approvals: Vec<ApprovalId>,
-    /// Per change.
+    /// The result of each change.
     pub(super) items: Vec<ReceiptItem>,
-    /// What the target gave back.
+    /// The target's outputs.
     pub(super) outputs: BTreeMap<String, String>,
-    /// What a person said of it.
+    /// The reason given by the user, if any.
     pub(super) reason: String,
 }
 
-/// Makes and signs the receipt of a plan.
+/// Builds and signs the receipt of a plan.
 pub(super) fn receipt(
     plan: &Plan,
     said: Said,

@@ -1,4 +1,4 @@
-//! What became of each change, and how the apply ended. The outcome follows from what is known to
+//! The result of each change and of the whole apply. The outcome is derived from what is known to
 //! have been written, never from where the apply stopped.
 
 use std::collections::BTreeMap;
@@ -16,43 +16,43 @@ use crate::ledger::LedgerError;
 /// Why an apply stopped.
 #[derive(Debug, Error)]
 pub enum Stop {
-    /// Somebody asked for it.
+    /// The apply was interrupted.
     #[error("it was interrupted")]
     Interrupted,
-    /// The approvals ran out.
+    /// The approvals expired.
     #[error("the approvals expired at {at}, and no write begins after that")]
     Expired {
         /// When.
         at: Instant,
     },
-    /// An item is not what the plan says it was.
+    /// An item changed after planning.
     #[error("{item}: {found}")]
     Stale {
-        /// The object, or the file beneath the target's folder.
+        /// The object, or the file's path in the target's folder.
         item: String,
-        /// What is there.
+        /// What was found instead.
         found: String,
     },
-    /// What the plan rests on is no longer so, or cannot be read. Found right before a wave.
+    /// The check before a wave found that related objects changed or cannot be read.
     #[error("related objects changed after planning: {found}")]
     Facts {
         /// What differs.
         found: String,
     },
-    /// A file could not be looked at, or is none.
+    /// A file is unreadable or not a regular file.
     #[error("{path} cannot be used")]
     File {
-        /// The file, beneath the target's folder.
+        /// The file's path in the target's folder.
         path: String,
-        /// Why.
+        /// The cause.
         source: FileError,
     },
     /// A file was not written as planned.
     #[error("{path} was not written as planned")]
     Write {
-        /// The file, beneath the target's folder.
+        /// The file's path in the target's folder.
         path: String,
-        /// Why, and whether it was touched.
+        /// The cause, including whether the file was modified.
         source: Box<dyn Error + Send + Sync>,
     },
     /// An object was not written as planned.
@@ -60,7 +60,7 @@ pub enum Stop {
     Object {
         /// The object.
         id: String,
-        /// Why, and whether it was touched.
+        /// The cause, including whether the object was modified.
         source: Box<dyn Error + Send + Sync>,
     },
     /// What was written did not become ready.
@@ -71,31 +71,31 @@ pub enum Stop {
         /// What is missing.
         why: String,
     },
-    /// The cluster cannot be asked.
+    /// Requests to the cluster fail.
     #[error("the cluster cannot be used")]
     Cluster(#[source] Box<dyn Error + Send + Sync>),
     /// The stack is not as planned.
     #[error(transparent)]
     Stack(Box<dyn Error + Send + Sync>),
-    /// The target is of a kind that nothing here applies, or its configuration is gone.
+    /// The kind of target is unsupported, or the target is no longer configured.
     #[error("the target cannot be applied to: {0}")]
     Target(String),
-    /// The ledger took no record.
+    /// The ledger could not record a write.
     #[error("the ledger could not record the write")]
     Ledger(#[source] Box<LedgerError>),
 }
 
-/// What became of one change.
+/// The result of one change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ItemReport {
-    /// Resource id, or path beneath the target's folder.
+    /// Resource id, or path in the target's folder.
     pub item: String,
-    /// What became of it.
+    /// Whether it was written.
     pub fate: Fate,
-    /// Digest of what is there, where this apply wrote it; `None` if it is gone or not written.
+    /// Digest of the written content; `None` if the item was deleted or not written.
     pub digest: Option<Digest>,
-    /// Why it failed, is not ready, or was not begun (empty where an earlier item stopped the apply),
-    /// or what it has beyond what was planned.
+    /// Why it failed, is not ready or was not started, or what it gained beyond the plan. Empty if
+    /// an earlier item stopped the apply.
     pub because: String,
 }
 
@@ -104,26 +104,26 @@ pub struct ItemReport {
 pub struct Report {
     /// In the order of execution.
     items: Vec<ItemReport>,
-    /// Why it stopped before its end.
+    /// Why it stopped early.
     stop: Option<Stop>,
     unknown: bool,
-    /// A write took effect that no item's fate tells.
+    /// A write took effect that no item's result reflects.
     landed: bool,
     /// Something that was written is not ready.
     unready: bool,
-    /// The target itself took back everything that was written.
+    /// The target rolled back all writes by itself.
     rolled_back: bool,
-    /// What the target gave back, by name.
+    /// The target's outputs, by name.
     outputs: BTreeMap<String, String>,
 }
 
 impl Report {
-    /// Per item, in the order of execution.
+    /// The result of each item, in execution order.
     pub fn items(&self) -> &[ItemReport] {
         &self.items
     }
 
-    /// Why it stopped before its end; `None` if it did not.
+    /// Why it stopped early, if it did.
     pub fn stop(&self) -> Option<&Stop> {
         self.stop.as_ref()
     }
@@ -147,12 +147,12 @@ impl Report {
         }
     }
 
-    /// What the target gave back, by name: the outputs of a stack.
+    /// The target's outputs by name, such as those of a stack.
     pub fn outputs(&self) -> &BTreeMap<String, String> {
         &self.outputs
     }
 
-    /// The lines of its receipt.
+    /// The items for the receipt.
     pub fn lines(&self) -> Vec<ReceiptItem> {
         let line = |item: &ItemReport| {
             let ItemReport { item, fate, digest, because } = item;
@@ -197,20 +197,20 @@ impl Report {
         self.set(at, Fate::AlreadyWritten, digest, String::new());
     }
 
-    /// Says what a written item has beyond what was planned.
+    /// Records what a written item gained beyond the plan.
     pub(crate) fn adds(&mut self, at: usize, more: String) {
         if let Some(item) = self.items.get_mut(at) {
             item.because = more;
         }
     }
 
-    /// Says why an item was not begun, and hands the reason on.
+    /// Records why an item was not started, and returns that reason.
     pub(crate) fn refused(&mut self, at: usize, stop: Stop) -> Stop {
         self.set(at, Fate::NotWritten, None, error_chain::line(&stop));
         stop
     }
 
-    /// Says of every item that nobody looked at it: what earlier rounds made of it is not known.
+    /// Marks every item as not inspected, so the effect of earlier attempts on it is unknown.
     pub(crate) fn unseen(&mut self, why: &Stop) {
         let why = format!("not looked at: {}", error_chain::line(why));
         for item in &mut self.items {
@@ -218,12 +218,12 @@ impl Report {
         }
     }
 
-    /// Says that an item was begun and is not as planned.
+    /// Records that a write was started but did not end as planned.
     pub(crate) fn failed(&mut self, at: usize, digest: Option<Digest>, because: String) {
         self.set(at, Fate::Failed, digest, because);
     }
 
-    /// Says why an item that was written is not ready.
+    /// Records why a written item is not ready.
     pub(crate) fn unready(&mut self, at: usize, why: &str) {
         self.unready = true;
         if let Some(item) = self.items.get_mut(at) {
@@ -231,27 +231,27 @@ impl Report {
         }
     }
 
-    /// Some write may have landed: nobody can say.
+    /// Records that the outcome of a write is unknown.
     pub(crate) fn lost_sight(&mut self) {
         self.unknown = true;
     }
 
-    /// It was looked at again: what was not known is known.
+    /// Records that the unknown outcome has since been determined.
     pub(crate) fn in_sight(&mut self) {
         self.unknown = false;
     }
 
-    /// A write took effect, whatever became of its item.
+    /// Records that a write took effect, regardless of its item's result.
     pub(crate) fn took_effect(&mut self) {
         self.landed = true;
     }
 
-    /// The target itself took back everything that was written.
+    /// Records that the target rolled back all writes by itself.
     pub(crate) fn rolled_back(&mut self) {
         self.rolled_back = true;
     }
 
-    /// What the target gave back, by name.
+    /// Records the target's outputs.
     pub(crate) fn gave(&mut self, outputs: BTreeMap<String, String>) {
         self.outputs = outputs;
     }

@@ -1,4 +1,4 @@
-//! A target to which there is no way.
+//! A stand-in for a target that cannot be connected to.
 
 use super::report::{Report, Stop};
 use super::{Execute, Run};
@@ -8,7 +8,7 @@ use crate::ledger::Ledger;
 use crate::plan::Plan;
 use crate::target::{ObserveError, Observed, Preview, Unreachable};
 
-/// See the module: why there is none.
+/// Fails every operation with the reason why there is no connection.
 #[derive(Debug)]
 pub(crate) struct Unconnected(pub(crate) String);
 

@@ -1,4 +1,4 @@
-//! Why nothing can be committed here. Each is found before anything is locked or changed.
+//! Errors of `apply --commit` that are detected before anything is locked or changed.
 
 use std::path::PathBuf;
 
@@ -11,16 +11,16 @@ use crate::targets::directory::preview::ObserveError;
 /// Why an apply cannot commit what it would write.
 #[derive(Debug, Error)]
 pub enum CommitError {
-    /// Git fails, or does not reach the remote.
-    #[error("what is checked out cannot be told")]
+    /// Git failed or could not reach the remote.
+    #[error("cannot determine the state of the checkout")]
     Git(#[from] Box<GitError>),
     /// The target's folder cannot be read.
     #[error("the target cannot be compared with what is committed")]
     Unread(#[from] Box<ObserveError>),
-    /// The project is in no work tree of Git.
-    #[error("{} is in no checkout of Git", .0.display())]
+    /// The project is not in a Git work tree.
+    #[error("{} is not in a Git checkout", .0.display())]
     NoCheckout(PathBuf),
-    /// The plan, whose folder gets the receipt, lies somewhere else.
+    /// The plan's folder, which receives the receipt, is outside the checkout.
     #[error("the plan's folder {} is not in the checkout at {}", .folder.display(), .top.display())]
     PlanElsewhere {
         /// The plan's folder.
@@ -32,9 +32,9 @@ pub enum CommitError {
     #[error("nothing is committed yet")]
     Unborn,
     /// No branch is checked out, and none was named.
-    #[error("a commit is checked out without its branch")]
+    #[error("no branch is checked out (detached HEAD)")]
     Detached,
-    /// Another branch is checked out than the one that was named.
+    /// The checked-out branch is not the requested one.
     #[error("branch {found} is checked out, and the commit is for {asked}")]
     OtherBranch {
         /// The branch that was named.
@@ -50,28 +50,28 @@ pub enum CommitError {
         /// The remote.
         remote: String,
     },
-    /// What is checked out is not what the branch is at.
+    /// HEAD differs from the tip of the remote branch.
     #[error("{checked_out} is checked out, and branch {branch} of {remote} is at {there}")]
     Elsewhere {
         /// The branch.
         branch: String,
         /// The remote.
         remote: String,
-        /// The commit that is checked out, in short.
+        /// The abbreviated id of HEAD.
         checked_out: String,
-        /// The commit that the branch is at, in short.
+        /// The abbreviated id of the remote branch's tip.
         there: String,
     },
-    /// Files of the target are not what is committed.
-    #[error("the target's folder is not as it is committed: {}", listed(.0))]
+    /// Files of the target differ from HEAD.
+    #[error("the target's folder has uncommitted changes: {}", listed(.0))]
     Differs(Vec<String>),
-    /// The index holds something for files of the target.
+    /// Files of the target have staged changes.
     #[error("changes of the target are staged: {}", listed(.0))]
     Staged(Vec<String>),
-    /// Git has something else than a file there.
+    /// The path is a symlink or submodule in Git.
     #[error("{path} is {what} in Git")]
     NoFile {
-        /// From the top of the checkout.
+        /// Relative to the root of the checkout.
         path: String,
         /// What it is.
         what: &'static str,
@@ -79,7 +79,7 @@ pub enum CommitError {
     /// Git would not store the bytes that are approved.
     #[error("Git would change the bytes of {path}: {because}")]
     Altered {
-        /// From the top of the checkout.
+        /// Relative to the root of the checkout.
         path: String,
         /// The attribute or setting.
         because: String,
@@ -108,27 +108,27 @@ impl CommitError {
     /// What to do next.
     pub fn hint(&self) -> &'static str {
         match self {
-            Self::Git(_) => "see that git works here: `git status`, `git ls-remote`",
+            Self::Git(_) => "check that git works here: `git status`, `git ls-remote`",
             Self::Unread(_) => "fix what cannot be read there; nothing was changed",
             Self::NoCheckout(_) | Self::Unborn => {
-                "run it in a checkout of the branch that is to get the commit, or leave `--commit` out"
+                "run it in a checkout of the branch to commit to, or leave `--commit` out"
             }
             Self::PlanElsewhere { .. } => "name the plan's folder in this checkout",
-            Self::Detached => "name the branch that is to get the commit: `--branch NAME`",
+            Self::Detached => "name the branch to commit to: `--branch NAME`",
             Self::OtherBranch { .. } => "check that branch out, or leave `--branch` out",
             Self::NoBranch { .. } => {
-                "push the branch first, or name the one that is there with `--branch NAME`"
+                "push the branch first, or name an existing one with `--branch NAME`"
             }
             Self::Elsewhere { .. } => {
-                "check out what the branch is at (`git pull --ff-only`), and push what is not there yet"
+                "update to the tip of the branch (`git pull --ff-only`), and push any local commits"
             }
             Self::Differs(_) => {
-                "commit and push these files, or take them back (`git stash -u`): an apply commits what its plan changes, and nothing else. Where git finds nothing changed, it stores other bytes than lie there: set `-text` for the target's files in .gitattributes"
+                "commit and push these files, or stash them (`git stash -u`): an apply commits only what its plan changes. If git reports no changes, it is converting the files: set `-text` for the target's files in .gitattributes"
             }
-            Self::Staged(_) => "commit and push them, or take them back: `git restore --staged`",
-            Self::NoFile { .. } => "let Git have a plain file there",
+            Self::Staged(_) => "commit and push them, or unstage them: `git restore --staged`",
+            Self::NoFile { .. } => "replace it with a regular file in Git",
             Self::Altered { .. } => {
-                "take the attribute or setting away for the target's files (`-text` in .gitattributes), or apply without `--commit`"
+                "disable the attribute or setting for the target's files (`-text` in .gitattributes), or apply without `--commit`"
             }
         }
     }

@@ -1,11 +1,10 @@
-//! Where the files lie in a checkout and the ledger in its remote, the branch is a part of the
-//! target: what an apply wrote is committed, byte for byte, on top of what was checked out, and
-//! lands in one push with the ledger's record of it, or neither does.
+//! Implements `apply --commit`, for files in a checkout whose remote also holds the ledger. The
+//! branch is then part of the target: the written bytes are committed on top of HEAD and pushed
+//! atomically with the ledger's record of the apply.
 //!
-//! [`Base`] is looked for before anything is locked, and says no to whatever would make the commit
-//! another one than the plan: a file that Git does not have as it lies there, an attribute by which
-//! Git would store other bytes, a checkout that is not what the branch is at. Nobody's index or
-//! branch is touched before the remote has the commit.
+//! [`CommitBase::find`] runs before anything is locked, and rejects whatever would make the commit
+//! differ from the plan: uncommitted files, attributes that make Git convert content, or a HEAD
+//! that is not the remote branch's tip. The local index and branch change only after the push.
 
 mod error;
 mod preflight;
@@ -28,7 +27,7 @@ use crate::trust::quorum::Standing;
 
 pub use error::CommitError;
 
-/// What is to be committed to, as far as a person or a pipeline says so.
+/// The caller's options for committing an apply.
 pub struct Asked<'a> {
     /// The project's folder.
     pub project: &'a Path,
@@ -40,61 +39,61 @@ pub struct Asked<'a> {
     pub branch: Option<&'a RefName>,
     /// The target.
     pub target: &'a DirectoryTarget,
-    /// What is read of it.
+    /// Limits on reading the target.
     pub limits: &'a Limits,
-    /// Whether a round that wrote some files already goes on.
+    /// Whether this resumes an attempt that may already have written files.
     pub resume: bool,
     /// How git is run.
     pub surroundings: &'a Surroundings,
 }
 
-/// The commit that is built upon: what is checked out, and what the branch is at.
+/// The commit to build on, which is both HEAD and the tip of the remote branch.
 #[derive(Debug)]
 pub struct Base {
     repository: Repository,
-    /// The uppermost folder of the work tree.
+    /// The root of the work tree.
     top: PathBuf,
     branch: RefName,
-    /// Whether the branch itself is checked out; else the commit is, without a branch.
+    /// Whether the branch is checked out, as opposed to a detached HEAD.
     attached: bool,
     head: ObjectId,
-    /// The target's folder and the plan's, from the top of the tree, each part followed by `/`.
+    /// The target's and the plan's folder relative to the root, each segment followed by `/`.
     target: String,
     plan: String,
-    /// Files of the plan that can be run, from the target's folder.
+    /// The plan's executable files, relative to the target's folder.
     executable: BTreeSet<String>,
-    /// Who works in the checkout, if git knows.
+    /// The configured Git user, if any.
     author: Option<Person>,
     /// Whether git is configured to sign commits.
     signs: bool,
 }
 
-/// A commit that was made and is in no branch yet.
+/// A commit that is not on any branch yet.
 #[derive(Debug)]
 pub(super) struct Committed {
     id: ObjectId,
     staged: Vec<Staged>,
 }
 
-/// A commit that the branch has, in the remote.
+/// A commit that was pushed to the remote branch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Landed {
     /// Its full id.
     pub commit: String,
     /// The branch.
     pub branch: String,
-    /// Why the checkout does not follow it; empty if it does.
+    /// Why the checkout could not be updated to it; empty on success.
     pub behind: Vec<String>,
 }
 
-/// What the commit says of the apply, besides its plan.
+/// The details of an apply that go into its commit.
 pub(super) struct Told<'a> {
     pub(super) receipt: &'a Receipt,
     pub(super) standing: &'a Standing,
 }
 
 impl Base {
-    /// Looks whether what the plan writes can be committed.
+    /// Checks that the plan's changes can be committed, and returns the commit to build on.
     ///
     /// # Errors
     /// [`CommitError`]; nothing was changed, and nothing is locked.
@@ -107,7 +106,7 @@ impl Base {
         self.branch.short()
     }
 
-    /// Makes the commit of an apply that wrote all of its files.
+    /// Creates the commit for an apply that wrote all of its files.
     pub(super) fn commit(
         &self,
         plan: &Plan,
@@ -125,7 +124,7 @@ impl Base {
         let author = self.author.clone().unwrap_or_else(|| machine(&told.receipt.principal));
         let message = message(plan, told);
         let new = NewCommit { parent: Some(&self.head), edits: edits.clone(), author, message };
-        // What was written is committed although somebody asked to stop.
+        // Commit what was written even after an interrupt.
         let repository = self.repository.undisturbed();
         let made = repository.commit(&new)?;
         let id = match self.signs {
@@ -153,7 +152,7 @@ impl Base {
         Ok(Edit::Put { path, bytes, executable })
     }
 
-    /// What was written to a file whose secret values the plan does not have.
+    /// Reads back a written file for which the plan has only placeholders of secret values.
     fn written(&self, file: &FileChange, path: &str) -> Result<Vec<u8>, GitError> {
         let most = secret_files::most_bytes(file);
         let live = files::read_path(&self.top.join(path), most);
@@ -163,7 +162,7 @@ impl Base {
         live.ok_or_else(|| GitError::Changed(path.to_owned()))
     }
 
-    /// What the ledger takes along.
+    /// The branch update to push together with the ledger change.
     pub(super) fn along(&self, committed: &Committed) -> Along {
         Along {
             branch: self.branch.short().to_owned(),
@@ -172,8 +171,7 @@ impl Base {
         }
     }
 
-    /// Lets the checkout follow the branch, now that the remote has the commit: afterwards git finds
-    /// nothing changed in the files that were written.
+    /// Updates HEAD and the index to the pushed commit, so that the written files show as clean.
     pub(super) fn follow(&self, committed: &Committed) -> Landed {
         let repository = self.repository.undisturbed();
         let branch = self.attached.then_some(&self.branch);
@@ -198,12 +196,12 @@ impl Base {
     }
 }
 
-/// Who a commit is by where git knows nobody: the principal that applied. The address is nobody's.
+/// The author if no Git user is configured: the applier, with a placeholder address.
 fn machine(principal: &Label) -> Person {
     Person { name: principal.to_string(), address: format!("{principal}@countersign.invalid") }
 }
 
-/// What a reviewer of the branch's history wants to know. Nothing of it is text of a proposal.
+/// The commit message. It contains no free text from the proposal.
 fn message(plan: &Plan, told: &Told<'_>) -> String {
     let Told { receipt, standing } = told;
     let proposal = &plan.document().proposal;

@@ -1,5 +1,5 @@
-//! Looks at checkout, branch and target before an apply that commits: what it would commit is the
-//! plan's change of what the branch holds, and nothing else.
+//! Checks the checkout, branch and target before `apply --commit`, so that the commit will contain
+//! exactly the plan's changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ const NAME: &str = "user.name";
 const ADDRESS: &str = "user.email";
 const LINE_ENDS: &str = "core.autocrlf";
 
-/// Attributes by which Git stores other bytes than a file has, whatever these are.
+/// Attributes that can make Git transform any file's content.
 const FILTERS: [&str; 3] = ["filter", "working-tree-encoding", "ident"];
 
 pub(super) fn find(plan: &Plan, asked: &Asked<'_>) -> Result<Base, CommitError> {
@@ -55,7 +55,7 @@ pub(super) fn find(plan: &Plan, asked: &Asked<'_>) -> Result<Base, CommitError> 
     })
 }
 
-/// Signs a commit that nobody gets: where that fails, nothing has been written yet.
+/// Signs a throwaway commit, so that a signing problem surfaces before anything is written.
 fn can_sign(
     repository: &Repository,
     head: &ObjectId,
@@ -84,7 +84,7 @@ fn branch(
     }
 }
 
-/// Whether what is checked out is what the remote's branch is at. The push asks again.
+/// Checks that HEAD is the tip of the remote branch. The push checks this again.
 fn at_head(
     repository: &Repository,
     asked: &Asked<'_>,
@@ -108,9 +108,8 @@ fn short(id: &ObjectId) -> String {
     id.as_str().chars().take(12).collect()
 }
 
-/// Compares the bytes that lie in the target's folder with those that are committed: no index, no
-/// filter and no list of ignored files comes in between. Gives back which files of the plan can be
-/// run.
+/// Compares the raw bytes in the target's folder with HEAD, bypassing the index, filters and ignore
+/// rules. Returns the plan's executable files.
 fn as_committed(
     plan: &Plan,
     asked: &Asked<'_>,
@@ -140,7 +139,7 @@ fn as_committed(
         .collect();
     let live = directory::bytes(asked.project, asked.target, asked.limits);
     let mut live = live.map_err(|error| CommitError::Unread(Box::new(error)))?;
-    // Where symlinks are checked out as plain files, they are none of the target's all the same.
+    // Symlinks are not part of the target, even where they are checked out as regular files.
     links.iter().for_each(|(path, _)| _ = live.remove(path));
     let paths: BTreeSet<&str> =
         committed.keys().copied().chain(live.keys().map(String::as_str)).collect();
@@ -150,7 +149,7 @@ fn as_committed(
         let word = match (found, kept) {
             (Some(found), Some(kept)) if found == kept => continue,
             (None, None) => continue,
-            (Some(_), Some(_)) => "other bytes",
+            (Some(_), Some(_)) => "modified",
             (Some(_), None) => "not committed",
             (None, Some(_)) => "gone",
         };
@@ -180,7 +179,7 @@ fn as_committed(
     Ok(entries.into_iter().filter_map(runs).collect())
 }
 
-/// Refuses to write where Git has a symlink or a submodule: a file of the plan, or a folder above one.
+/// Refuses a plan if one of its files, or a parent folder, is a symlink or submodule in Git.
 fn no_links(
     links: &[(String, TreeEntry)],
     files: &BTreeMap<&str, &FileChange>,
@@ -198,8 +197,8 @@ fn no_links(
     Ok(())
 }
 
-/// Whether Git stores the files of the plan as they will lie there. The bytes that are committed
-/// are the approved ones in any case; but a checkout would hold others.
+/// Checks that Git will not convert the plan's files. The commit would still have the approved
+/// bytes, but a checkout of it would not.
 fn as_they_are(
     plan: &Plan,
     repository: &Repository,
