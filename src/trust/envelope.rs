@@ -1,6 +1,6 @@
-//! DSSE envelopes with one signature: what is verified is the bytes received, under a key that the
-//! caller trusts. An envelope has one spelling, the one that [`seal`] writes: no byte of it can be
-//! another. The key that it names chooses nothing, and must be the one that verifies.
+//! DSSE envelopes with one signature. The received bytes are verified against keys that the caller
+//! trusts. Only the canonical encoding that [`seal`] writes is accepted. The envelope's `keyid`
+//! never selects the key, but must match the key that verifies.
 //! Format: secure-systems-lab/dsse, protocol.md and envelope.md, version 1.0.2.
 
 use base64::Engine as _;
@@ -15,20 +15,20 @@ use super::sign::{Sign, SignError};
 use crate::document::canonical::{self, CanonicalError};
 use crate::document::statement::PAYLOAD_TYPE;
 
-/// Most bytes of an envelope, as a file: 16 MiB. The receipt of a plan with 10,000 changes is the
-/// largest thing in one, at about 3 MiB.
+/// Maximum size of an envelope: 16 MiB. The largest payload, the receipt of a plan with 10,000
+/// changes, takes about 3 MiB.
 pub const MAX_BYTES: usize = 16 << 20;
 
-/// Why an envelope is not read, or does not verify.
+/// Why an envelope cannot be parsed or verified.
 #[derive(Debug, Error)]
 pub enum EnvelopeError {
     /// More than [`MAX_BYTES`].
     #[error("the envelope is larger than {MAX_BYTES} bytes")]
     TooLarge,
-    /// Not JSON, or JSON in other bytes than its canonical ones.
+    /// Not canonical JSON.
     #[error("the envelope is not canonical JSON with one final line feed")]
     Spelling(#[source] CanonicalError),
-    /// A value of another shape.
+    /// A member has the wrong type.
     #[error("the envelope's {member} is not {wanted}")]
     Shape {
         /// Which member.
@@ -36,19 +36,19 @@ pub enum EnvelopeError {
         /// What it should be.
         wanted: &'static str,
     },
-    /// A member that is not there.
+    /// A required member is missing.
     #[error("the envelope has no {0}")]
     Missing(&'static str),
-    /// A member that no envelope has; also a known one in another spelling.
+    /// An unknown or misspelled member.
     #[error("the envelope has an unknown member {0:?}")]
     Unknown(String),
-    /// Another `payloadType`.
+    /// An unexpected `payloadType`.
     #[error("the envelope's payloadType is {0:?}, not {PAYLOAD_TYPE:?}")]
     PayloadType(String),
-    /// Not exactly one signature: another signer has a file of their own.
+    /// Not exactly one signature. Each signer uses a separate file.
     #[error("the envelope has {0} signatures, not one; each signer has an envelope of their own")]
     Signatures(usize),
-    /// Not base64, or not its one spelling.
+    /// Not canonical base64.
     #[error("the envelope's {0} is not canonical base64")]
     Base64(&'static str),
     /// Not 64 bytes.
@@ -61,7 +61,7 @@ pub enum EnvelopeError {
     NotSigned {
         /// How many keys were tried.
         tried: usize,
-        /// `keyid` of the envelope: a hint that anybody can write.
+        /// The envelope's `keyid`, an unauthenticated hint.
         named: String,
     },
     /// A trusted key made the signature, and the envelope names another.
@@ -74,19 +74,19 @@ pub enum EnvelopeError {
     },
 }
 
-/// Why something was not sealed.
+/// Why a payload could not be sealed.
 #[derive(Debug, Error)]
 pub enum SealError {
-    /// The holder of the key did not sign.
+    /// The signer failed.
     #[error("the envelope cannot be signed")]
     Sign(#[source] SignError),
-    /// What came back is not a signature by this key over these bytes.
+    /// The signer returned a signature that does not verify.
     #[error("the holder of the key {0} gave a signature that does not verify")]
     Wrong(Fingerprint),
-    /// The envelope would be larger than anything reads.
+    /// The envelope would exceed [`MAX_BYTES`].
     #[error("the envelope would be larger than {MAX_BYTES} bytes")]
     TooLarge,
-    /// The envelope cannot be written down.
+    /// The envelope cannot be serialized.
     #[error("the envelope cannot be written")]
     Write(#[source] CanonicalError),
 }
@@ -119,7 +119,7 @@ pub fn seal(payload: &[u8], signer: &dyn Sign) -> Result<Vec<u8>, SealError> {
     if bytes.len() > MAX_BYTES { Err(SealError::TooLarge) } else { Ok(bytes) }
 }
 
-/// An envelope that was read and not verified: its payload cannot be reached.
+/// A parsed but unverified envelope. Its payload is only accessible through verification.
 #[derive(Debug)]
 pub struct Envelope {
     payload: Vec<u8>,
@@ -128,11 +128,11 @@ pub struct Envelope {
 }
 
 impl Envelope {
-    /// Reads an envelope strictly: the bytes that [`seal`] writes. The format lets a verifier also
-    /// read other spellings; a file that is committed and reviewed has one.
+    /// Parses an envelope, accepting only the encoding that [`seal`] writes. DSSE allows others,
+    /// but a committed and reviewed file should have exactly one.
     ///
     /// # Errors
-    /// [`EnvelopeError`], for everything but a signature that does not verify.
+    /// [`EnvelopeError`]. The signature is not verified here.
     pub fn parse(bytes: &[u8]) -> Result<Self, EnvelopeError> {
         if bytes.len() > MAX_BYTES {
             return Err(EnvelopeError::TooLarge);
@@ -165,16 +165,16 @@ impl Envelope {
         Ok(Self { payload: decode(&payload, "payload")?, signature, named })
     }
 
-    /// The key that the envelope names: for messages only, anybody can write it.
+    /// The envelope's `keyid`. It is unauthenticated, so use it only in messages.
     pub fn named_key(&self) -> &str {
         &self.named
     }
 
-    /// Tries every key; which one the envelope names does not choose it.
+    /// Verifies the signature against each key, regardless of `keyid`.
     ///
     /// # Errors
-    /// [`EnvelopeError::NotSigned`]; [`EnvelopeError::KeyId`] if the envelope names another key than
-    /// the one that verifies.
+    /// [`EnvelopeError::NotSigned`]; [`EnvelopeError::KeyId`] if `keyid` does not match the key
+    /// that verifies.
     pub fn verify(self, keys: &[&PublicKey]) -> Result<Verified, EnvelopeError> {
         let Self { payload, signature, named } = self;
         let message = encode(PAYLOAD_TYPE, &payload);
@@ -201,7 +201,7 @@ fn object(value: Value, member: &'static str) -> Result<Map<String, Value>, Enve
 fn text(members: &mut Map<String, Value>, member: &'static str) -> Result<String, EnvelopeError> {
     match members.remove(member) {
         Some(Value::String(text)) => Ok(text),
-        Some(_) => Err(EnvelopeError::Shape { member, wanted: "a text" }),
+        Some(_) => Err(EnvelopeError::Shape { member, wanted: "a string" }),
         None => Err(EnvelopeError::Missing(member)),
     }
 }
@@ -214,7 +214,7 @@ fn nothing_else(members: Map<String, Value>) -> Result<(), EnvelopeError> {
 }
 
 fn decode(text: &str, member: &'static str) -> Result<Vec<u8>, EnvelopeError> {
-    // This engine wants padding and refuses bits that are left over: one spelling.
+    // This engine requires padding and rejects trailing bits, so the encoding is unique.
     STANDARD.decode(text).map_err(|_| EnvelopeError::Base64(member))
 }
 

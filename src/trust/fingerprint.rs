@@ -1,4 +1,4 @@
-//! The name of a key that people compare: `SHA256:` and base64, as `ssh-keygen -l` prints it.
+//! Key fingerprints: `SHA256:` and base64, as printed by `ssh-keygen -l`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -9,12 +9,12 @@ use serde::{Deserialize, Serialize};
 use sha2::Digest as _;
 use thiserror::Error;
 
-/// A fingerprint. It names a key and proves nothing.
+/// A fingerprint. It identifies a key but authenticates nothing.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Fingerprint(String);
 
-/// A text that is no fingerprint.
+/// An invalid fingerprint.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{0:?} is not a fingerprint (SHA256: and 43 characters, as ssh-keygen -l prints it)")]
 pub struct FingerprintError(String);

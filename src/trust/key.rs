@@ -1,5 +1,5 @@
-//! A public key that passed the enrolment check: an Ed25519 point of prime order in its one
-//! encoding. A key that could verify what nobody signed, or that has a twin, is never a value here.
+//! Validated public keys: canonically encoded Ed25519 points of prime order. This rules out keys
+//! that accept forged signatures, and multiple public keys for one secret.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -15,36 +15,36 @@ use super::ssh_wire::{Wire, push_string};
 
 /// Name of the algorithm in the SSH formats.
 pub(crate) const ED25519: &str = "ssh-ed25519";
-/// The same on a security key (FIDO), which wants to be touched for each signature.
+/// The algorithm name for a FIDO security key, which needs a touch for each signature.
 pub(crate) const SECURITY_KEY: &str = "sk-ssh-ed25519@openssh.com";
-/// Flag of a signature by a security key: somebody touched it.
+/// The user presence flag in a security key's signature.
 const TOUCHED: u8 = 1;
 
-/// Why a key is not enrolled.
+/// Why a public key is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum KeyError {
-    /// Not one line of the form of a `.pub` file.
+    /// Not a single line in `.pub` format.
     #[error("not an OpenSSH public key (one line: ssh-ed25519, base64, and perhaps a comment)")]
     Line,
-    /// A private key where a public one belongs.
+    /// A private key was given instead of a public one.
     #[error("a private key; give its .pub file instead")]
     Private,
     /// Another kind of key.
     #[error("a key of kind {0:?}; only Ed25519 keys sign (ssh-keygen -t ed25519 makes one)")]
     Kind(String),
-    /// A security key for something else than SSH.
+    /// A security key registered for something other than SSH.
     #[error("a security key for {0:?}, not for SSH")]
     Application(String),
     /// A certificate.
     #[error("a certificate ({0:?}); give the plain public key")]
     Certificate(String),
-    /// The base64 is not the one spelling, or what it holds is not framed as a key.
+    /// The base64 is not canonical, or does not decode to a key.
     #[error("the base64 of the key does not hold an {ED25519} key")]
     Encoding,
     /// Not a point of the curve.
     #[error("the key is not a point of the curve")]
     Point,
-    /// A point in a second spelling (RFC 8032, section 5.1.3 wants the reduced one).
+    /// A non-canonical encoding (RFC 8032, section 5.1.3 requires the reduced one).
     #[error("the key is not canonically encoded")]
     NotCanonical,
     /// A point of small order, under which anybody can sign.
@@ -59,7 +59,7 @@ pub enum KeyError {
 #[derive(Clone, PartialEq, Eq)]
 pub struct PublicKey {
     point: VerifyingKey,
-    /// What a security key made it for, such as `ssh:`; `None` for a key that is no device's.
+    /// A security key's FIDO application, such as `ssh:`; `None` for other keys.
     application: Option<String>,
 }
 
@@ -89,10 +89,10 @@ impl PublicKey {
         Ok(Self { point: key, application: None })
     }
 
-    /// Reads the line of a `.pub` file. A comment is read over; options before the key are not.
+    /// Parses the line of a `.pub` file. Ignores a comment, and rejects options before the key.
     ///
     /// # Errors
-    /// [`KeyError`], which names another kind of key.
+    /// [`KeyError`], which names the key type if it is unsupported.
     pub fn from_openssh(line: &str) -> Result<Self, KeyError> {
         Self::with_comment(line).map(|(key, _)| key)
     }
@@ -141,7 +141,7 @@ impl PublicKey {
         Ok(Self { application, ..key })
     }
 
-    /// Whether it is a security key's: it signs SSH signatures only, after a touch.
+    /// Whether this is a security key, which makes only SSH signatures and needs a touch.
     pub fn is_security_key(&self) -> bool {
         self.application.is_some()
     }
@@ -172,19 +172,19 @@ impl PublicKey {
         format!("{} {}", self.kind(), STANDARD.encode(self.to_blob()))
     }
 
-    /// The name that people compare.
+    /// The key's fingerprint.
     pub fn fingerprint(&self) -> Fingerprint {
         Fingerprint::of_blob(&self.to_blob())
     }
 
-    /// Whether this key signed `message`. Only by `verify_strict`: it also refuses an `R` of small
-    /// order, and an `S` that is not reduced. A security key signs no message as it is.
+    /// Whether this key signed `message`. Uses `verify_strict`, which also rejects a small-order
+    /// `R` and an unreduced `S`. Always false for security keys, which never sign a raw message.
     pub fn verify(&self, message: &[u8], signature: &[u8; 64]) -> bool {
         self.application.is_none() && self.signed(message, signature)
     }
 
-    /// Whether this security key signed `message`, and somebody touched it for that. OpenSSH itself accepts
-    /// signatures without a touch.
+    /// Whether this security key signed `message` with the user present. OpenSSH itself also
+    /// accepts signatures made without a touch.
     pub(crate) fn verify_touched(
         &self,
         message: &[u8],
@@ -205,7 +205,7 @@ impl PublicKey {
     }
 }
 
-/// What a security key was made for: `ssh:`, and perhaps a name that its owner chose.
+/// Parses a FIDO application: `ssh:`, optionally followed by a name that the owner chose.
 fn application(bytes: &[u8]) -> Result<String, KeyError> {
     let text = String::from_utf8_lossy(bytes);
     let plain = text.len() <= 255 && text.bytes().all(|c| c.is_ascii_graphic());
@@ -215,7 +215,7 @@ fn application(bytes: &[u8]) -> Result<String, KeyError> {
     }
 }
 
-/// The error for a key whose algorithm has this name.
+/// The error for a key with this unsupported algorithm name.
 pub(crate) fn other_kind(kind: &str) -> KeyError {
     let plain =
         !kind.is_empty() && kind.bytes().all(|c| c.is_ascii_alphanumeric() || b"-@._".contains(&c));

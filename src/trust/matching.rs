@@ -1,26 +1,26 @@
-//! Seats people in places, each person in at most one: as many as can be seated are, whoever came
-//! first, and who is seated stays seated (a maximum matching by augmenting paths, Kuhn 1955).
+//! Assigns people to the slots of required roles, at most one each. As many slots as possible are
+//! filled regardless of order, and nobody loses an assignment (maximum matching by augmenting
+//! paths, Kuhn 1955).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::document::ids::Label;
 
-/// So many places per role, and who sits there.
+/// The number of slots per role, and the people assigned to them.
 pub(super) struct Places<'a> {
     places: BTreeMap<&'a Label, (u32, BTreeSet<&'a Label>)>,
     roles: BTreeMap<&'a Label, Vec<&'a Label>>,
 }
 
 impl<'a> Places<'a> {
-    /// Empty places: `demands` says how many of each role.
+    /// Creates an empty matching. `demands` gives the number of slots per role.
     pub(super) fn new(demands: impl IntoIterator<Item = (&'a Label, u32)>) -> Self {
         let empty = |(role, count)| (role, (count, BTreeSet::new()));
         Self { places: demands.into_iter().map(empty).collect(), roles: BTreeMap::new() }
     }
 
-    /// Seats a person who has these roles, asking others to change their place if that makes room.
-    /// Says whether there was room. In which order people come decides only who gets a place that
-    /// several could have.
+    /// Assigns a person to one of their roles, moving others if that frees a slot. Returns whether
+    /// it succeeded. The order of calls only decides who gets a contested slot.
     pub(super) fn seat(
         &mut self,
         person: &'a Label,
@@ -31,7 +31,7 @@ impl<'a> Places<'a> {
         self.place(person, &mut BTreeSet::new())
     }
 
-    /// Who sits in the places of a role, sorted.
+    /// The people assigned to a role, sorted.
     pub(super) fn seated(&self, role: &Label) -> impl Iterator<Item = &'a Label> + use<'a, '_> {
         self.places.get(role).into_iter().flat_map(|(_, people)| people.iter().copied())
     }

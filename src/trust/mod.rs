@@ -1,5 +1,4 @@
-//! Who may say what: keys, envelopes, the trust root, and the one function that counts people.
-//! Pure.
+//! Keys, signed envelopes, the trust root and quorum counting. Performs no I/O.
 
 pub mod envelope;
 pub mod fingerprint;

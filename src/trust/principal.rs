@@ -1,4 +1,4 @@
-//! Somebody that a trust root names: a person, or a machine that a person answers for.
+//! Principals of a trust root: people, and machines that a person is responsible for.
 
 use std::collections::BTreeSet;
 
@@ -21,16 +21,16 @@ pub fn is_machine_role(role: &Label) -> bool {
 /// What kind of principal it is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Nature {
-    /// A person: counted.
+    /// A person, whose approvals can count.
     Person,
-    /// A machine: never counted.
+    /// A machine, whose approvals never count.
     Machine {
-        /// The person who answers for it.
+        /// The person responsible for it.
         owner: Label,
     },
 }
 
-/// A principal of a trust root that loaded.
+/// A principal in a validated trust root.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Principal {
     pub(super) id: Label,
@@ -66,7 +66,7 @@ impl Principal {
         }
     }
 
-    /// Every key it has, revoked ones too: for display. What may sign: `TrustRoot::keys_of`.
+    /// All its keys including revoked ones, for display. To verify, use `TrustRoot::keys_of`.
     pub fn keys(&self) -> impl Iterator<Item = &PublicKey> {
         self.keys.iter()
     }

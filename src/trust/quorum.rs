@@ -1,4 +1,4 @@
-//! Counts people, never signatures, in one function.
+//! Decides whether a quorum is met. It counts people, not signatures.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use super::matching::Places;
 use super::principal::{Principal, is_machine_role};
 use super::root::TrustRoot;
 
-/// So many people of a role.
+/// The number of approvers required from one role.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Demand {
@@ -23,21 +23,21 @@ pub struct Demand {
     pub count: u32,
 }
 
-/// An approval that fills a place.
+/// An approval that counts toward the quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Counted {
     /// The person.
     pub principal: Label,
-    /// The place it fills.
+    /// The role it counts for.
     pub role: Label,
-    /// The statement.
+    /// The approval's id.
     pub approval: ApprovalId,
-    /// Whether the person also asked for or owns the planner of the plan.
+    /// Whether the person also requested the plan or owns its planner.
     pub self_approved: bool,
 }
 
-/// A place that nobody fills yet.
+/// The approvals that a role still needs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Missing {
@@ -45,41 +45,41 @@ pub struct Missing {
     pub role: Label,
     /// How many more people.
     pub count: u32,
-    /// Who could.
+    /// Who could still approve.
     pub could: Vec<Label>,
 }
 
-/// Where a plan stands with its approvers.
+/// A plan's progress toward its quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Standing {
-    /// What is needed: the trust root's demands, raised by policy. Sorted by role.
+    /// The trust root's requirements, raised by policy. Sorted by role.
     pub required: Vec<Demand>,
-    /// Places filled, sorted by role and principal.
+    /// The approvals that count, sorted by role and principal.
     pub counted: Vec<Counted>,
-    /// Places open, sorted by role.
+    /// The approvals still needed, sorted by role.
     pub missing: Vec<Missing>,
-    /// Who said no and could have said yes, sorted.
+    /// Eligible approvers who rejected the plan, sorted.
     pub rejected: Vec<Label>,
 }
 
 impl Standing {
-    /// Whether every place is filled and nobody said no.
+    /// Whether all required approvals are present and nobody rejected the plan.
     pub fn is_met(&self) -> bool {
         self.missing.is_empty() && self.rejected.is_empty()
     }
 }
 
-/// Why the people of a plan cannot be counted. Each refuses.
+/// Why a quorum cannot be computed. The plan is refused in every case.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum QuorumError {
     /// The trust root does not name the environment.
     #[error("trust.json has no quorum for environment {0}")]
     Environment(Label),
-    /// The plan's planner is nobody.
+    /// The plan's planner is unknown.
     #[error("the plan's planner {0} is not in trust.json")]
     Planner(Label),
-    /// Whoever asked for the plan is nobody: nobody would be kept from approving their own wish.
+    /// The requester is unknown, so self-approval could not be prevented.
     #[error("the plan was requested by {0}, who is not in trust.json")]
     Requester(Label),
     /// A policy asks for a machine's role.
@@ -88,36 +88,36 @@ pub enum QuorumError {
     /// A policy asks for a role that no person has.
     #[error("a policy asks for an approval by role {0}, which nobody in trust.json has")]
     RoleNobodyHas(Label),
-    /// A policy asks for nobody.
-    #[error("a policy asks for 0 approvals by role {0}; the least is 1")]
+    /// A policy requires zero approvals.
+    #[error("a policy asks for 0 approvals by role {0}; the minimum is 1")]
     CountZero(Label),
 }
 
-/// What is asked of the approvers of a plan, and what they said.
+/// The inputs for counting a plan's quorum.
 #[derive(Clone, Copy, Debug)]
 pub struct Question<'a> {
     /// Environment of the plan.
     pub environment: &'a Label,
     /// Worst class of the plan.
     pub worst: Class,
-    /// What policies ask for: raises what the trust root asks for, never lowers it.
+    /// Requirements from policies. They can only raise those of the trust root.
     pub raised: &'a [Demand],
     /// Planner of the plan.
     pub planner: &'a Label,
-    /// Who asked for the plan, if anybody said.
+    /// Who requested the plan, if known.
     pub requested_by: Option<&'a Label>,
-    /// Who brings the plan, if somebody else does: the author of a request.
+    /// The author of the pull request that contains the plan, if any.
     pub author: Option<&'a Label>,
-    /// Statements about this plan whose signature, key, binding and window were checked, by the
-    /// principal that each names. In any order.
+    /// Statements about this plan, in any order. The caller has checked each one's signature,
+    /// signer, bindings and validity period.
     pub statements: &'a [Approval],
-    /// Approvals of it that do not count any more: all they do is take back an earlier no.
+    /// Approvals that no longer count. They only withdraw earlier rejections.
     pub lapsed: &'a [Approval],
 }
 
-/// Counts. Machines never count; whoever asked for the plan and the people behind its planner
-/// count only where the trust root lets them; each person fills at most one place; of a person's
-/// statements the latest counts, at a tie the reject.
+/// Counts the quorum. Machines never count. The requester, the author and the planner's owner count
+/// only if the trust root allows it. Each person counts for at most one role. A person's latest
+/// statement applies, and a rejection wins a tie.
 ///
 /// # Errors
 /// [`QuorumError`].
@@ -136,7 +136,7 @@ pub fn count(root: &TrustRoot, question: &Question<'_>) -> Result<Standing, Quor
     let own: BTreeSet<&Label> =
         [Some(planner), requester, author].into_iter().flatten().map(Principal::person).collect();
 
-    // Who could approve: the people of a required role, without those whose plan it is.
+    // Eligible: people with a required role, excluding requesters unless they may approve.
     let eligible: BTreeMap<&Label, &Principal> = demands
         .keys()
         .flat_map(|role| root.people_of_role(role))
@@ -149,8 +149,8 @@ pub fn count(root: &TrustRoot, question: &Question<'_>) -> Result<Standing, Quor
     let rejected = eligible.keys().filter(|id| said(id) == Some(Decision::Reject));
     let rejected = rejected.map(|id| (*id).clone()).collect();
 
-    // Those who approved first: they stay seated. Then those who could, only to see which place of
-    // somebody with several roles leaves the others most room.
+    // Assign approvers first, so that they keep their slots. The others are added only to move
+    // approvers with several roles to the slots that leave the quorum easiest to complete.
     let mut places = Places::new(demands.iter().map(|(role, count)| (role, *count)));
     let (approved, others): (Vec<&Principal>, Vec<&Principal>) =
         eligible.values().partition(|person| said(person.id()) == Some(Decision::Approve));
@@ -183,7 +183,7 @@ pub fn count(root: &TrustRoot, question: &Question<'_>) -> Result<Standing, Quor
     Ok(Standing { required, counted, missing, rejected })
 }
 
-/// The trust root's demands and the policies', by maximum per role.
+/// Combines the trust root's and the policies' requirements, taking the maximum per role.
 fn raise(
     root: &TrustRoot,
     base: &[Demand],
@@ -209,8 +209,8 @@ fn raise(
     Ok(demands)
 }
 
-/// Of each principal the statement that counts: the latest that was not taken back; among equals the
-/// one with the lesser id, so that the order of the files decides nothing.
+/// Each principal's latest statement that was not withdrawn. Ties go to the smaller id, so that
+/// file order does not matter.
 fn latest<'s>(
     statements: &'s [Approval],
     lapsed: &'s [Approval],
@@ -237,8 +237,8 @@ fn latest<'s>(
     latest
 }
 
-/// Whether a statement takes back another one of the same person: it says the contrary, and later, or
-/// names it. At the same second the no does.
+/// Whether a statement withdraws another by the same person: it has the opposite decision, and
+/// either names the other or is later. Within the same second, the rejection wins.
 fn takes_back(statement: &Approval, other: &Approval) -> bool {
     if statement.decision == other.decision {
         return false;

@@ -1,21 +1,21 @@
-//! Something that signs with one key, wherever that key is held.
+//! The interface for signing, independent of where the private key is kept.
 
 use thiserror::Error;
 
 use super::fingerprint::Fingerprint;
 use super::key::PublicKey;
 
-/// The holder of a key did not sign.
+/// Signing failed.
 #[derive(Debug, Error)]
 #[error("the key {key} did not sign")]
 pub struct SignError {
     /// The key.
     pub key: Fingerprint,
-    /// Why, in the words of its holder.
+    /// The signer's error.
     pub source: Box<dyn std::error::Error + Send + Sync>,
 }
 
-/// A holder of one private key.
+/// A signer with one private key.
 pub trait Sign {
     /// The public half of the key.
     fn public(&self) -> &PublicKey;
@@ -23,6 +23,6 @@ pub trait Sign {
     /// An Ed25519 signature over exactly `message`.
     ///
     /// # Errors
-    /// [`SignError`], with the reason of the holder.
+    /// [`SignError`], with the signer's reason.
     fn sign(&self, message: &[u8]) -> Result<[u8; 64], SignError>;
 }

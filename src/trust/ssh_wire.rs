@@ -1,11 +1,11 @@
-//! The data types of the SSH protocols (RFC 4251, section 5): read without trusting a length, and
-//! to the last byte.
+//! The SSH wire encoding (RFC 4251, section 5). Lengths are bounds-checked, and trailing bytes are
+//! rejected.
 
-/// What is left of a message.
+/// A reader over the remaining bytes of a message.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Wire<'a>(&'a [u8]);
 
-/// The message is shorter than it says, or longer.
+/// The message is truncated or has trailing bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Misframed;
 
@@ -14,7 +14,7 @@ impl<'a> Wire<'a> {
         Self(bytes)
     }
 
-    /// The next `count` bytes as they are.
+    /// Reads `count` raw bytes.
     pub(crate) fn take(&mut self, count: usize) -> Result<&'a [u8], Misframed> {
         let (taken, rest) = self.0.split_at_checked(count).ok_or(Misframed)?;
         self.0 = rest;
@@ -38,7 +38,7 @@ impl<'a> Wire<'a> {
         self.take(count)
     }
 
-    /// Nothing may be left.
+    /// Checks that no bytes remain.
     pub(crate) fn end(self) -> Result<(), Misframed> {
         if self.0.is_empty() { Ok(()) } else { Err(Misframed) }
     }
@@ -53,8 +53,8 @@ pub(crate) fn pair(bytes: &[u8]) -> Result<(&[u8], &[u8]), Misframed> {
     Ok(pair)
 }
 
-/// Appends a `string`. Nothing here is near 4 GiB; a longer text would not be framed, so that no
-/// reader accepts it.
+/// Appends a `string`. Inputs are far below 4 GiB; a longer one would get an invalid length, which
+/// readers reject.
 pub(crate) fn push_string(out: &mut Vec<u8>, text: &[u8]) {
     out.extend_from_slice(&u32::try_from(text.len()).unwrap_or_default().to_be_bytes());
     out.extend_from_slice(text);

@@ -1,5 +1,5 @@
-//! Signatures by a plain `ssh-keygen -Y sign`: accepted only in this project's namespace, under a
-//! key that the caller trusts, and with nothing before, between or after.
+//! Verifies signatures made by `ssh-keygen -Y sign`. They must use Countersign's namespace and a
+//! key that the caller trusts, and contain no extra data.
 //! Format: OpenSSH, PROTOCOL.sshsig.
 
 use base64::Engine as _;
@@ -12,10 +12,10 @@ use super::fingerprint::Fingerprint;
 use super::key::{self, KeyError, PublicKey, Touch};
 use super::ssh_wire::{Misframed, Wire, push_string};
 
-/// `-n` of `ssh-keygen -Y sign`: an approval, and nothing else that the key may sign.
+/// The namespace (`ssh-keygen -Y sign -n`) that separates approvals from a key's other signatures.
 pub const NAMESPACE: &str = "approval.v1@countersign";
 
-/// Most bytes of a signature, as a file. A real one has about 300.
+/// Maximum size of a signature file. A typical one has about 300 bytes.
 pub const MAX_BYTES: usize = 16 << 10;
 
 const BEGIN: &str = "-----BEGIN SSH SIGNATURE-----";
@@ -28,34 +28,34 @@ pub enum SshsigError {
     /// More than [`MAX_BYTES`].
     #[error("the SSH signature is larger than {MAX_BYTES} bytes")]
     TooLarge,
-    /// Not one block between its two lines, alone in the file.
+    /// The file is not exactly one armored block.
     #[error("the SSH signature is not exactly one block from {BEGIN:?} to {END:?}")]
     Armor,
-    /// Not base64, or not its one spelling.
+    /// Not canonical base64.
     #[error("the SSH signature is not canonical base64")]
     Base64,
-    /// Cut short, too long, or not an SSH signature at all.
-    #[error("the SSH signature is cut short, has something after its end, or is no such signature")]
+    /// Truncated, followed by extra data, or not an SSH signature.
+    #[error("the SSH signature is cut short, has trailing data, or is malformed")]
     Framing,
-    /// Another version.
+    /// An unsupported version.
     #[error("the SSH signature is of version {0}, not 1")]
     Version(u32),
-    /// Made for something else.
+    /// Made for a different namespace.
     #[error("the SSH signature is for the namespace {0:?}; sign with -n {NAMESPACE}")]
     Namespace(String),
-    /// The field that must be empty is not.
+    /// The reserved field is not empty.
     #[error("the SSH signature has something in its reserved field")]
     Reserved,
     /// Neither SHA-256 nor SHA-512.
     #[error("the SSH signature is over a {0:?} hash, not sha256 or sha512")]
     Hash(String),
-    /// By a key of another kind, or a bad one.
+    /// Made by an unsupported or invalid key.
     #[error("the SSH signature is by a key that is not accepted")]
     Key(#[source] KeyError),
     /// By a key that the caller does not trust.
     #[error("the SSH signature is by the key {0}, which is not one of the keys tried")]
     Stranger(Fingerprint),
-    /// Not over these bytes.
+    /// The signature does not match the message.
     #[error("the SSH signature by the key {0} is not over these bytes")]
     NotSigned(Fingerprint),
 }

@@ -2,9 +2,9 @@
 
 use super::key::PublicKey;
 
-/// The very bytes that were verified, and the key that signed them. What they say is not read yet.
+/// The exact bytes that were verified, still unparsed, and the key that signed them.
 ///
-/// There is no other way to one:
+/// It cannot be constructed directly:
 ///
 /// ```compile_fail,E0451
 /// # use countersign::trust::{Verified, key::PublicKey};

@@ -1,5 +1,5 @@
-//! New trust roots from old ones: every edit raises the version by one and is checked like a root
-//! that is read, so that no edit leaves a root that would not load.
+//! Edits a trust root. Every edit increments the version and is validated like a loaded file, so it
+//! cannot produce an invalid root.
 
 use std::str::FromStr;
 
@@ -14,12 +14,12 @@ use super::super::principal::{APPLIER, APPROVER, PLANNER};
 use super::raw::{Written, WrittenDemand, WrittenEntry, WrittenPrincipal};
 use super::{Demand, Fingerprint, Nature, PublicKey, RootError, TrustRoot, rules};
 
-/// Seconds for which a first root is valid: 365 days.
+/// Validity of an initial root, in seconds: 365 days.
 const FIRST_YEAR: i64 = 365 * 24 * 60 * 60;
-/// `approvalMaxHours` of a first root.
+/// `approvalMaxHours` of an initial root.
 const FIRST_HOURS: u32 = 24;
 
-/// What `init` knows: one person, and the two machine keys that they answer for.
+/// The inputs from `init`: one person and the two machine keys they own.
 #[derive(Clone, Debug)]
 pub struct Initial<'a> {
     /// Name of the person.
@@ -36,7 +36,7 @@ pub struct Initial<'a> {
     pub now: Instant,
 }
 
-/// A principal to add, or a key and roles for one that is there.
+/// A new principal, or a new key and roles for an existing one.
 #[derive(Clone, Debug)]
 pub struct Addition {
     /// Its name.
@@ -45,7 +45,7 @@ pub struct Addition {
     pub nature: Nature,
     /// A key it does not have yet.
     pub key: PublicKey,
-    /// Roles it gets; those it has stay.
+    /// Roles to add to its existing ones.
     pub roles: Vec<Label>,
 }
 
@@ -58,7 +58,7 @@ pub enum Revocation {
     Key(Fingerprint),
 }
 
-/// A text that names nothing that can be revoked.
+/// A string that is neither an approval id nor a fingerprint.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{0:?} is neither an approval id (32 hexadecimal digits) nor a fingerprint (SHA256:…)")]
 pub struct RevocationError(String);
@@ -73,7 +73,7 @@ impl FromStr for Revocation {
 }
 
 impl TrustRoot {
-    /// The root of one person's new project, version 1: the person approves, alone.
+    /// Creates version 1 for a new project, with one person as its only approver.
     ///
     /// # Errors
     /// [`RootError`], for instance if no environment is given, or two keys are the same.
@@ -100,10 +100,10 @@ impl TrustRoot {
         rules::load(written)
     }
 
-    /// With one more principal, or one more key and more roles for a principal that is there.
+    /// Adds a principal, or adds a key and roles to an existing one.
     ///
     /// # Errors
-    /// [`RootError`]; a principal does not change between person and machine, or its owner.
+    /// [`RootError`], for instance if an existing principal's kind or owner would change.
     pub fn with(&self, addition: &Addition) -> Result<Self, RootError> {
         let Addition { id, nature, key, roles } = addition;
         let mut written = self.next();
@@ -129,7 +129,7 @@ impl TrustRoot {
         rules::load(written)
     }
 
-    /// Without a principal.
+    /// Removes a principal.
     ///
     /// # Errors
     /// [`RootError`], for instance if a quorum could no longer be met, or it owns a machine.
@@ -142,11 +142,10 @@ impl TrustRoot {
         rules::load(written)
     }
 
-    /// With another quorum for changes of this class and worse in an environment; in place of the
-    /// entry of the same class, if there is one.
+    /// Sets an environment's quorum for this class and above, replacing any entry for that class.
     ///
     /// # Errors
-    /// [`RootError`], for instance if the quorum would fall as the class rises.
+    /// [`RootError`], for instance if a higher class would need fewer approvals.
     pub fn with_quorum(
         &self,
         environment: &Label,
@@ -167,7 +166,7 @@ impl TrustRoot {
         rules::load(written)
     }
 
-    /// Valid until another time; with `hours`, approvals may be valid for that long.
+    /// Sets the expiry time and, with `hours`, the maximum validity of approvals.
     ///
     /// # Errors
     /// [`RootError`] for 0 hours.
@@ -178,8 +177,8 @@ impl TrustRoot {
         rules::load(written)
     }
 
-    /// With something revoked. A revoked key stays with its principal, so that what it signed is
-    /// refused by name.
+    /// Revokes an approval or a key. A revoked key stays with its principal, so that refusals can
+    /// name the signer.
     ///
     /// # Errors
     /// [`RootError`], for instance if a quorum could no longer be met without the key.
@@ -203,11 +202,11 @@ impl TrustRoot {
         rules::load(written)
     }
 
-    /// The same content with a version above those of `earlier` roots, if one of them has another content
-    /// and not a lower version: two people may have made the same version of it on two branches.
+    /// Raises the version above all `earlier` roots if one of them has different content and an
+    /// equal or higher version. That happens when two branches edit the same version.
     ///
     /// # Errors
-    /// [`RootError`] beyond the largest version.
+    /// [`RootError`] if the maximum version is exceeded.
     pub fn merged(&self, earlier: &[Self]) -> Result<Self, RootError> {
         let newest = earlier.iter().map(Self::version).max().unwrap_or_default();
         let differs = |other: &Self| {
@@ -223,13 +222,13 @@ impl TrustRoot {
 
     fn next(&self) -> Written {
         let mut written = rules::write(self);
-        // Beyond the largest version, loading refuses.
+        // Validation rejects a version above the maximum.
         written.version = written.version.saturating_add(1);
         written
     }
 }
 
-/// A role or name of this module, which is a label.
+/// Parses a built-in role or name as a label.
 fn known(text: &'static str) -> Result<Label, RootError> {
     text.parse().map_err(|_| RootError::Document {
         member: "role",

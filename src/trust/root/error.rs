@@ -1,4 +1,4 @@
-//! Why a trust root is refused: one variant per rule, each naming the place and the values.
+//! Trust root errors: one variant per validation rule, with the offending location and values.
 
 use thiserror::Error;
 
@@ -10,13 +10,13 @@ use super::super::fingerprint::Fingerprint;
 use super::super::key::KeyError;
 use super::MAX_BYTES;
 
-/// Why bytes are not a trust root, or an edit would leave none.
+/// Why a loaded or edited trust root is invalid.
 #[derive(Debug, Error)]
 pub enum RootError {
     /// More than [`MAX_BYTES`].
     #[error("trust.json is larger than {MAX_BYTES} bytes")]
     TooLarge,
-    /// Not strict JSON, or a member that is unknown, missing, twice there or misshapen.
+    /// Not strict JSON, or a member is unknown, missing, duplicated or malformed.
     #[error("trust.json cannot be read")]
     Read(#[source] CanonicalError),
     /// Another kind of document.
@@ -24,51 +24,51 @@ pub enum RootError {
     Document {
         /// `apiVersion` or `kind`.
         member: &'static str,
-        /// What stands there.
+        /// The actual value.
         found: String,
-        /// What should stand there.
+        /// The expected value.
         wanted: &'static str,
     },
     /// Version 0, or one that other readers would round.
     #[error("trust.json has version {0}; versions are 1 to 9007199254740991")]
     Version(u64),
-    /// A list where an object is expected, or an entry of a list twice.
+    /// A list where an object is expected, or a duplicate list entry.
     #[error("trust.json has a list in place of an object, or an entry twice in a list")]
     Shape,
-    /// Two principals of one name.
+    /// Two principals have the same name.
     #[error("trust.json has the principal {0} twice")]
     PrincipalTwice(Label),
     /// A principal that cannot sign anything.
     #[error("principal {0} has no key")]
     NoKey(Label),
-    /// A line that is no enrolled key.
+    /// An invalid public key.
     #[error("a key of principal {principal} is refused")]
     Key {
-        /// Whose.
+        /// The key's owner.
         principal: Label,
-        /// Why.
+        /// The cause.
         source: KeyError,
     },
-    /// A key line with something more than the key.
+    /// A key line has extra text.
     #[error("a key of principal {0} has a comment; write it as `ssh-ed25519 AAAA…` alone")]
     KeyComment(Label),
-    /// One key that stands twice.
-    #[error("the key {key} is there twice, for {first} and for {second}")]
+    /// A key is listed twice.
+    #[error("the key {key} is listed twice, for {first} and for {second}")]
     KeyTwice {
         /// The key.
         key: Fingerprint,
-        /// Whose.
+        /// Its first owner.
         first: Label,
-        /// Whose, too.
+        /// Its second owner.
         second: Label,
     },
     /// A person with an owner.
     #[error("{0} is a person and has an owner; only machines have one")]
     PersonOwned(Label),
-    /// A machine that nobody answers for.
-    #[error("machine {0} has no owner; name the person who answers for it")]
+    /// A machine without an owner.
+    #[error("machine {0} has no owner; name the person responsible for it")]
     NoOwner(Label),
-    /// An owner that is not there.
+    /// An unknown owner.
     #[error("machine {machine} is owned by {owner}, who is not in trust.json")]
     OwnerUnknown {
         /// The machine.
@@ -87,7 +87,7 @@ pub enum RootError {
     /// A person with a machine's role.
     #[error("{principal} is a person and has the role {role}, which only machines have")]
     MachineRole {
-        /// Who.
+        /// The person.
         principal: Label,
         /// `planner` or `applier`.
         role: Label,
@@ -100,25 +100,25 @@ pub enum RootError {
     EntryTwice {
         /// The environment.
         environment: Label,
-        /// The least class of both.
+        /// The class of both entries.
         class: Class,
     },
-    /// Classes that no entry holds for.
+    /// No entry covers the lowest classes.
     #[error(
         "the quorum of {environment} begins at class {}; an entry for class none must cover what is below", name(*.least)
     )]
     Uncovered {
         /// The environment.
         environment: Label,
-        /// The least class that is covered.
+        /// The lowest class that is covered.
         least: Class,
     },
-    /// An entry that asks for nobody.
+    /// An entry that requires no approvals.
     #[error("the quorum of {environment} from class {} asks for nobody", name(*.class))]
     NobodyRequired {
         /// The environment.
         environment: Label,
-        /// The least class of the entry.
+        /// The entry's class.
         class: Class,
     },
     /// A count of 0.
@@ -126,7 +126,7 @@ pub enum RootError {
     CountZero {
         /// The environment.
         environment: Label,
-        /// The least class of the entry.
+        /// The entry's class.
         class: Class,
         /// The role.
         role: Label,
@@ -136,7 +136,7 @@ pub enum RootError {
     RoleTwice {
         /// The environment.
         environment: Label,
-        /// The least class of the entry.
+        /// The entry's class.
         class: Class,
         /// The role.
         role: Label,
@@ -150,7 +150,7 @@ pub enum RootError {
         role: Label,
     },
     /// Fewer people have the role than are asked for.
-    #[error("the quorum of {environment} asks for {wanted} of role {role}; {found} could be had")]
+    #[error("the quorum of {environment} asks for {wanted} of role {role}; only {found} can approve")]
     TooFewOfRole {
         /// The environment.
         environment: Label,
@@ -161,21 +161,21 @@ pub enum RootError {
         /// How many people have it and a key that is not revoked.
         found: usize,
     },
-    /// Enough for each role, and not enough for all of them at once.
+    /// There are enough people for each role, but not for all roles at once.
     #[error(
-        "the quorum of {environment} from class {} asks for {wanted} people at once; {found} places could be filled, each by another person", name(*.class)
+        "the quorum of {environment} from class {} asks for {wanted} different people; only {found} can fill its roles", name(*.class)
     )]
     TooFewPeople {
         /// The environment.
         environment: Label,
-        /// The least class of the entry.
+        /// The entry's class.
         class: Class,
-        /// Places of the entry.
+        /// The total number of approvals required.
         wanted: u64,
-        /// Places that distinct people could fill.
+        /// How many of them distinct people could give.
         found: u64,
     },
-    /// A worse class asks for less.
+    /// A higher class requires fewer approvals.
     #[error(
         "the quorum of {environment} falls: class {} asks for {lower} of role {role}, class {} for {higher}",
         name(*.below), name(*.class)
@@ -194,7 +194,7 @@ pub enum RootError {
         /// How many the worse class asks for.
         higher: u32,
     },
-    /// A worse class lets the requester approve, a better one does not.
+    /// The requester may approve a higher class but not a lower one.
     #[error(
         "the quorum of {environment} falls: the requester may approve class {} and not what is below it", name(*.class)
     )]
@@ -207,11 +207,11 @@ pub enum RootError {
     /// Approvals that could never be valid.
     #[error("limits.approvalMaxHours is 0; it must be at least 1")]
     NoHours,
-    /// An edit of a principal that is not there.
+    /// An edit refers to an unknown principal.
     #[error("there is no principal {0} in trust.json")]
     PrincipalUnknown(Label),
-    /// A person is to become a machine, or the other way round.
-    #[error("{0} is there already, and cannot change between person and machine, or its owner")]
+    /// An edit would change a principal's kind or owner.
+    #[error("{0} already exists, and cannot change between person and machine or get another owner")]
     NatureChanges(Label),
     /// It is revoked already.
     #[error("{0} is revoked already")]
@@ -221,7 +221,7 @@ pub enum RootError {
     KeyUnknown(Fingerprint),
 }
 
-/// A class in the spelling of the documents.
+/// A class as it is spelled in documents.
 fn name(class: Class) -> String {
     match serde_json::to_value(class) {
         Ok(serde_json::Value::String(text)) => text,

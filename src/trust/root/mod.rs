@@ -1,8 +1,8 @@
-//! The trust root: who may say what. A value of [`TrustRoot`] keeps every rule for loading one, so
-//! that no environment is without a quorum, no quorum falls, and no key is two principals'.
+//! The trust root: who may plan, approve and apply. A [`TrustRoot`] is always valid: each of its
+//! environments has a quorum, higher classes never need fewer approvals, and no key has two owners.
 //!
-//! The file is JSON. However it is spelled, its digest is over one form of it: sorted members and
-//! lists, two-space indent and a final line feed, which is how it is written.
+//! The file is JSON. Regardless of its formatting, the digest is computed over the form that this
+//! module writes: sorted members and lists, two-space indent and a final line feed.
 
 mod edit;
 mod error;
@@ -27,7 +27,7 @@ use super::quorum::Demand;
 pub use edit::{Addition, Initial, Revocation, RevocationError};
 pub use error::RootError;
 
-/// Most bytes of a trust root, as a file: 4 MiB.
+/// Maximum size of trust.json: 4 MiB.
 pub const MAX_BYTES: usize = 4 << 20;
 
 /// One entry of the quorum.
@@ -40,15 +40,15 @@ struct Entry {
 /// What an approved plan needs, before policies raise it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Requirement {
-    /// The least class of the entry that applies.
+    /// The lowest class that the matching entry covers.
     pub from_class: Class,
-    /// So many people of so many roles, sorted by role.
+    /// The number of approvers per role, sorted by role.
     pub demands: Vec<Demand>,
     /// Whether the requester and the owner of the planner count.
     pub requester_may_approve: bool,
 }
 
-/// A trust root that loaded: every rule holds.
+/// A validated trust root.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TrustRoot {
     version: u64,
@@ -62,8 +62,8 @@ pub struct TrustRoot {
 }
 
 impl TrustRoot {
-    /// Reads the bytes of trust.json. Expiry and rollback are for the caller to look at, who knows
-    /// the time and the highest version that was used.
+    /// Parses and validates trust.json. The caller must check for expiry and rollback, which need
+    /// the current time and the highest version used so far.
     ///
     /// # Errors
     /// [`RootError`], with one variant per rule.
@@ -74,12 +74,12 @@ impl TrustRoot {
         let text = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
         let value = canonical::parse_strict(text).map_err(RootError::Read)?;
         let root = rules::load(raw::read(value.clone())?)?;
-        // No reader took a liberty: a list for an object, or an entry that is there twice.
+        // Round-trip to catch lenient parsing: a list in place of an object, or a duplicate entry.
         let written = canonical::parse_strict(&root.bytes).map_err(RootError::Read)?;
         if in_any_order(value) == in_any_order(written) { Ok(root) } else { Err(RootError::Shape) }
     }
 
-    /// The bytes of trust.json in the form that is written.
+    /// The normalized bytes of trust.json.
     pub fn to_bytes(&self) -> &[u8] {
         &self.bytes
     }
@@ -94,12 +94,12 @@ impl TrustRoot {
         self.version
     }
 
-    /// From when on it is refused.
+    /// When it expires.
     pub fn expires_at(&self) -> Instant {
         self.expires_at
     }
 
-    /// Whether it is refused at `now`.
+    /// Whether it has expired at `now`.
     pub fn is_expired(&self, now: Instant) -> bool {
         now >= self.expires_at
     }
@@ -124,12 +124,12 @@ impl TrustRoot {
         self.principals.get(id)
     }
 
-    /// The principal whose key this is; `None` also for a revoked key.
+    /// The owner of a key, or `None` if the key is unknown or revoked.
     pub fn principal_of(&self, key: &PublicKey) -> Option<&Principal> {
         self.holder_of(key).filter(|_| !self.is_revoked_key(key))
     }
 
-    /// The principal whose key this is or, if it is revoked, was: for messages.
+    /// The owner of a key, even if the key is revoked.
     pub fn holder_of(&self, key: &PublicKey) -> Option<&Principal> {
         self.principals.values().find(|principal| principal.keys.contains(key))
     }
@@ -140,8 +140,8 @@ impl TrustRoot {
         keys.filter(|key| !self.is_revoked_key(key)).collect()
     }
 
-    /// Every key there is, revoked ones too, so that a signature by one can be named. Whoever
-    /// verifies with these asks [`TrustRoot::principal_of`] next.
+    /// All keys, including revoked ones so that errors can name them. After verifying with these,
+    /// check for revocation, for example with [`TrustRoot::principal_of`].
     pub fn all_keys(&self) -> Vec<&PublicKey> {
         self.principals.values().flat_map(Principal::keys).collect()
     }
@@ -171,8 +171,8 @@ impl TrustRoot {
         self.quorum.keys()
     }
 
-    /// What a plan for `environment` whose worst class is `worst` needs: the entry of the highest
-    /// class not above it. `None` if the environment is not named, which refuses.
+    /// The requirement for a plan in `environment`: the entry with the highest class not above
+    /// `worst`. `None` for an unknown environment, whose plans must be refused.
     pub fn requirement(&self, environment: &Label, worst: Class) -> Option<Requirement> {
         let (class, entry) = self.quorum.get(environment)?.range(..=worst).next_back()?;
         Some(Requirement {
@@ -196,7 +196,7 @@ impl TrustRoot {
     }
 }
 
-/// A value whose lists are sorted.
+/// Recursively sorts all arrays.
 fn in_any_order(value: Value) -> Value {
     match value {
         Value::Array(items) => {

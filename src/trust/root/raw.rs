@@ -1,4 +1,4 @@
-//! The members of trust.json as they stand in the file, before any rule was looked at.
+//! The structure of trust.json before validation.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -14,7 +14,7 @@ use super::{Fingerprint, RootError};
 const API_VERSION: &str = "countersign/v1";
 const KIND: &str = "TrustRoot";
 
-/// The file. Members stand in the order of their names, as they are written.
+/// The whole file. Fields are in alphabetical order, as they are written.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(super) struct Written {
@@ -69,7 +69,7 @@ pub(super) struct Revoked {
 }
 
 impl Written {
-    /// A file of this kind with nothing in it yet.
+    /// An empty trust root document.
     pub(super) fn new(version: u64, expires_at: Instant, approval_max_hours: u32) -> Self {
         Self {
             api_version: API_VERSION.to_owned(),
@@ -83,7 +83,7 @@ impl Written {
         }
     }
 
-    /// The one spelling.
+    /// Serializes to the normalized form.
     pub(super) fn to_bytes(&self) -> Result<Vec<u8>, RootError> {
         // Through a `Value`, whose maps are sorted whatever the order of the fields above.
         let shape = |error| RootError::Read(CanonicalError::Shape(error));
@@ -94,9 +94,9 @@ impl Written {
     }
 }
 
-/// Reads the members; their meaning is not looked at.
+/// Deserializes the document without validating its rules.
 pub(super) fn read(value: Value) -> Result<Written, RootError> {
-    // Before the rest, so that another document is named as such.
+    // Check these first, for a clear error on a different kind of document.
     for (member, wanted) in [("apiVersion", API_VERSION), ("kind", KIND)] {
         let found = value.get(member).and_then(Value::as_str).unwrap_or_default();
         if found != wanted {

@@ -1,5 +1,4 @@
-//! Every rule for loading a trust root, in one pass over what is written; the only maker of
-//! [`TrustRoot`].
+//! Validates a raw trust root in one pass. This is the only way to create a [`TrustRoot`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +11,7 @@ use super::super::principal::is_machine_role;
 use super::raw::{Limits, Revoked, Written, WrittenDemand, WrittenEntry, WrittenPrincipal};
 use super::{Entry, Nature, Principal, PublicKey, RootError, TrustRoot};
 
-/// Checks everything, and writes the result down in its one spelling.
+/// Checks every rule and computes the normalized bytes.
 pub(super) fn load(written: Written) -> Result<TrustRoot, RootError> {
     let Written {
         api_version: _,
@@ -48,7 +47,7 @@ pub(super) fn load(written: Written) -> Result<TrustRoot, RootError> {
     Ok(root)
 }
 
-/// What stands in the file of a root; everything sorted.
+/// Converts a root back to its raw form, with everything sorted.
 pub(super) fn write(root: &TrustRoot) -> Written {
     let TrustRoot {
         version,
@@ -201,8 +200,8 @@ fn read_demands(
     Ok(require)
 }
 
-/// Every class has an entry, and a worse class never asks for less. As no role's count falls, the
-/// number of people does not either.
+/// Checks that every class is covered and that a higher class never requires less. If no role's
+/// count decreases, neither does the total.
 fn covers_and_rises(
     environment: &Label,
     entries: &BTreeMap<Class, Entry>,
@@ -236,7 +235,7 @@ fn covers_and_rises(
     Ok(())
 }
 
-/// There are people enough: of each role, and for all places of an entry at once.
+/// Checks that there are enough people for each role, and for all roles of an entry at once.
 fn can_be_filled(
     root: &TrustRoot,
     environment: &Label,
