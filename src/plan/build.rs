@@ -1,4 +1,4 @@
-//! From a proposal to its plan: the way that planning, applying and checking live all take.
+//! Builds the plan for a proposal. Planning, applying and live checks all use this path.
 
 use std::sync::Arc;
 
@@ -8,18 +8,18 @@ use super::{MakeError, Plan};
 use crate::document::proposal::Proposal;
 use crate::target::{ObserveError, Observed, Preview};
 
-/// Why a proposal gives no plan.
+/// Why a proposal cannot be planned.
 #[derive(Debug, Error)]
 pub enum PlanError {
     /// The target could not be observed.
     #[error(transparent)]
     Observe(#[from] ObserveError),
-    /// Nothing follows from what was observed.
+    /// No plan can be derived from the observation.
     #[error(transparent)]
     Make(#[from] MakeError),
 }
 
-/// Observes the target of a proposal and makes the plan that follows. Nothing is changed.
+/// Observes the target of a proposal and derives the plan. Changes nothing.
 ///
 /// # Errors
 /// [`PlanError`].
@@ -27,7 +27,7 @@ pub fn plan(proposal: Proposal, target: &dyn Preview) -> Result<Plan, PlanError>
     plan_of(target.observe(proposal)?, target)
 }
 
-/// Makes the plan that follows from what was observed of a target.
+/// Derives the plan from an observation of a target.
 ///
 /// # Errors
 /// [`PlanError`].

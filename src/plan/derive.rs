@@ -1,5 +1,5 @@
-//! The derived members of a plan, as a pure function of the rest of it: whoever makes a plan and
-//! whoever reads one runs this same code.
+//! Computes a plan's derived members as a pure function of the others. Creating a plan and opening
+//! one both run this code.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::objects::validate::{DeriveError, ValidatedChange};
 use crate::target::{Basis, FileTexts, WrittenFile};
 use crate::targets;
 
-/// Everything that is derived from but the facts: the proposal and the observed members.
+/// The inputs of a derivation other than the facts: the proposal and the observed members.
 pub(super) struct ObservedPlan<'a> {
     pub(super) proposal: &'a Proposal,
     pub(super) target: TargetIdentity,
@@ -30,23 +30,23 @@ pub(super) struct ObservedPlan<'a> {
     pub(super) masking: String,
 }
 
-/// What the rules rest on besides the changes, and what of it could not be read.
+/// The facts about related objects that the rules need, and what could not be read.
 pub(super) struct Around {
     pub(super) facts: Facts,
     pub(super) unresolved: BTreeSet<String>,
     pub(super) unread: Vec<UnreadFile>,
 }
 
-/// An effect, and what is derived beside it without being stored.
+/// An effect, together with derived data that is not stored in the plan.
 pub(super) struct DerivedPlan {
     pub(super) effect: Effect,
     pub(super) judgements: Vec<Assessment>,
-    /// Paths of the files in the order of execution: a file comes with the first of its objects.
+    /// File paths in execution order. Each file is ordered by its earliest object.
     pub(super) order: Vec<String>,
 }
 
-/// The whole effect, on the facts that are given for the cases: extracted by who makes a plan, and
-/// as they are stored by who reads one.
+/// Derives the whole effect. `around` supplies the facts: freshly collected when a plan is created,
+/// and the stored ones when it is opened.
 ///
 /// # Errors
 /// [`DeriveError`].
@@ -68,7 +68,7 @@ pub(super) fn derive(
     let Around { facts, unresolved, unread } = around(&cases)?;
     let (facts, mut judgements) = model.assess(basis, &cases, facts);
     if !unread.is_empty() {
-        // Any of them may say something else of what changes.
+        // Any unread file could affect the assessment.
         judgements.iter_mut().for_each(Assessment::is_uncertain);
     }
     let impact = blast_radius::impact(&cases, &judgements, &facts, &unresolved);
@@ -82,7 +82,7 @@ pub(super) fn derive(
     let judged = validated.into_iter().zip(&judgements);
     let changes = judged.map(|(one, judged)| change(one, judged)).collect();
     let order = order(&waves, &written);
-    // A folder takes no secrets.
+    // Folder targets never receive secrets, so they need no masking key.
     let masking = if target.folder().is_some() { String::new() } else { masking };
     let files = written.into_iter().map(|file| file.change).collect::<Vec<FileChange>>();
     let effect = Effect {
@@ -101,7 +101,7 @@ pub(super) fn derive(
     Ok(DerivedPlan { effect, judgements, order })
 }
 
-/// Whether it is known what the change makes, or will be known before it is made.
+/// Whether the result of a change is known, or will be known before it is applied.
 fn previewed(one: &ValidatedChange<'_>, ids: &BTreeSet<&ResourceId>) -> bool {
     match one.preview.state {
         PreviewState::Server | PreviewState::Local => true,
@@ -142,7 +142,7 @@ fn order(waves: &[Vec<ResourceId>], written: &[WrittenFile]) -> Vec<String> {
         .enumerate()
         .flat_map(|(rank, wave)| wave.iter().map(move |id| (id, rank)))
         .collect();
-    // A list of files comes last: what it names is there then.
+    // A file that only lists other files comes last, so that those exist by then.
     let first = |file: &WrittenFile| {
         file.ids.iter().filter_map(|id| ranks.get(id)).min().copied().unwrap_or(usize::MAX)
     };

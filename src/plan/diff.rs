@@ -1,5 +1,4 @@
-//! What differs between two objects or two texts, as pure functions: field by field with JSON
-//! pointers, and line by line as `diff -u` writes it.
+//! Pure diff functions: objects by field with JSON pointers, and texts by line like `diff -u`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -9,24 +8,24 @@ use similar::{Algorithm, DiffOp, capture_diff_slices, group_diff_ops};
 
 use crate::document::ids::Pointer;
 
-/// Unchanged lines around a change, as `diff -u` has them.
+/// Lines of context around a change, as in `diff -u`.
 const CONTEXT: usize = 3;
 
-/// One field that differs. Of a list whose items have names, a removed item stands at its old
-/// index and everything else at the new one.
+/// A changed field. In a list of named items, a removed item is reported at its old index and
+/// everything else at its new one.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FieldChange {
-    /// Where it stands.
+    /// The field's location.
     pub path: Pointer,
-    /// What was there; `None` if nothing was.
+    /// The old value; `None` if the field is added.
     pub before: Option<Value>,
-    /// What will be there; `None` if nothing will.
+    /// The new value; `None` if the field is removed.
     pub after: Option<Value>,
 }
 
-/// The fields that differ, sorted by pointer, each as small as can be said without losing the
-/// order of a list: objects by member; lists by `name` where every item has one of its own and
-/// those that stay keep their order; by index where the lengths agree; else the list as a whole.
+/// The changed fields, sorted by pointer, as fine-grained as possible without hiding a reordering.
+/// Objects are compared by member. Lists are compared by `name` if all names are unique and the
+/// remaining items keep their order, else by index if the lengths match, else as a whole.
 pub fn fields(before: &Value, after: &Value) -> Vec<FieldChange> {
     let mut found = Vec::new();
     compare(&Pointer::default(), before, after, &mut found);
@@ -114,14 +113,14 @@ fn same_order(old: &[Value], new: &BTreeMap<&str, usize>) -> bool {
     old.iter().filter_map(|item| new.get(name(item)?)).is_sorted()
 }
 
-/// What a line of a unified diff says.
+/// The kind of a line in a unified diff.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
-    /// It stands in both texts.
+    /// Unchanged.
     Both,
-    /// It goes.
+    /// Removed.
     Before,
-    /// It comes.
+    /// Added.
     After,
 }
 
@@ -139,7 +138,7 @@ impl Side {
 /// One line of a hunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Line<'a> {
-    /// In which text it stands.
+    /// Whether it is unchanged, removed or added.
     pub side: Side,
     /// The line, without its line feed. A carriage return is part of it.
     pub text: &'a str,
@@ -147,7 +146,7 @@ pub struct Line<'a> {
     pub unended: bool,
 }
 
-/// Changes that lie close together, with unchanged lines around them.
+/// A group of nearby changes with their context lines.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hunk<'a> {
     /// `@@ -1,2 +1,3 @@`.
@@ -227,8 +226,8 @@ fn quoted(path: &str) -> String {
 }
 
 /// The unified diff of one file, as `diff -u` writes it and `patch -p1` reads it; empty if the
-/// texts are equal. `None` is a file that does not exist. The texts stand in it as they are: for a
-/// person to read, it goes through `review`.
+/// texts are equal. `None` is a file that does not exist. The texts are not sanitized: use `review`
+/// to show them to a person.
 pub fn text(before: Option<&str>, after: Option<&str>, path: &str) -> String {
     if before == after {
         return String::new();

@@ -1,4 +1,4 @@
-//! What differs between a plan and the plan that its proposal gives now, in words.
+//! Describes how a plan differs from the one that its proposal produces now.
 
 use std::collections::BTreeMap;
 
@@ -12,11 +12,11 @@ use crate::document::plan::PlanDocument;
 use crate::manifest::object;
 use crate::targets;
 
-/// Differences that are named; the rest is counted.
+/// How many differences are listed. The rest are only counted.
 const MOST: usize = 5;
 
-/// The differences that a person can act on: objects first, then texts of files, then what stands
-/// around the changes, then whatever else. At least one, if the documents differ.
+/// Describes the most actionable differences: in objects, else in file contents, else in related
+/// objects, else anywhere. Never empty if the documents differ.
 pub fn differences(planned: &PlanDocument, now: &PlanDocument) -> Vec<String> {
     let mut found = objects(planned, now);
     if found.is_empty() {
@@ -35,8 +35,8 @@ pub fn differences(planned: &PlanDocument, now: &PlanDocument) -> Vec<String> {
     found
 }
 
-/// As [`differences`], for a plan of older rules: what was seen must still be so, and nothing may have
-/// become worse. How its files are written is the signed plan's own matter.
+/// Like [`differences`], for a plan made by older rules: the observed state must be unchanged and
+/// the risk no higher. The signed plan alone determines how its files are written.
 pub fn differences_from_older(planned: &PlanDocument, now: &PlanDocument) -> Vec<String> {
     let mut found = changes(planned, now);
     let (then, now) = (&planned.effect, &now.effect);
@@ -47,7 +47,7 @@ pub fn differences_from_older(planned: &PlanDocument, now: &PlanDocument) -> Vec
             found.push(format!("{shown}: its class is {is}, was {was} when planned"));
         }
         if !other.flags.is_subset(&change.flags) {
-            found.push(format!("{shown}: it has security flags that it had not when planned"));
+            found.push(format!("{shown}: it has security flags that it did not have when planned"));
         }
     }
     if now.impact.truncated && !then.impact.truncated {
@@ -63,8 +63,8 @@ pub fn differences_from_older(planned: &PlanDocument, now: &PlanDocument) -> Vec
     found
 }
 
-/// What could be read around the changes when they were planned, and cannot be now. Empty where the
-/// objects themselves differ: what is known to differ counts for more than what is not known.
+/// Related objects that were readable at planning time but are not now. Empty if the changed
+/// objects themselves differ, because known drift takes precedence.
 pub fn unread(planned: &PlanDocument, now: &PlanDocument) -> Vec<String> {
     match objects(planned, now).is_empty() {
         true => unread_now(&planned.effect, &now.effect.impact.unresolved).cloned().collect(),
@@ -72,7 +72,7 @@ pub fn unread(planned: &PlanDocument, now: &PlanDocument) -> Vec<String> {
     }
 }
 
-/// Reads that fail now, and did not when it was planned.
+/// Reads that fail now but did not at planning time.
 pub(super) fn unread_now<'n>(
     planned: &Effect,
     now: &'n [String],
@@ -80,7 +80,7 @@ pub(super) fn unread_now<'n>(
     now.iter().filter(|read| !planned.impact.unresolved.contains(read))
 }
 
-/// The changed objects and the texts of files that differ.
+/// Describes drift in the changed objects and in file contents.
 fn objects(planned: &PlanDocument, now: &PlanDocument) -> Vec<String> {
     let mut found = changes(planned, now);
     let files: BTreeMap<_, _> = now.effect.files.iter().map(|file| (&file.path, file)).collect();
@@ -98,7 +98,7 @@ fn objects(planned: &PlanDocument, now: &PlanDocument) -> Vec<String> {
     found
 }
 
-/// The changed objects that differ.
+/// Describes drift in the changed objects.
 fn changes(planned: &PlanDocument, now: &PlanDocument) -> Vec<String> {
     let mut found =
         targets::model(&planned.effect.target).differences(&planned.effect, &now.effect);
@@ -114,7 +114,7 @@ fn changes(planned: &PlanDocument, now: &PlanDocument) -> Vec<String> {
 
 const RECREATED: &str = "was deleted and recreated after planning";
 
-/// The first of these that differs explains the others.
+/// Reports only the first aspect that differs, because it explains the later ones.
 fn object(planned: &Change, now: &Change, found: &mut Vec<String>) {
     let shown = object::words(&planned.id);
     if planned.before != now.before {
@@ -173,7 +173,7 @@ fn before(shown: &str, planned: &Value, now: &Value, found: &mut Vec<String>) {
     }
 }
 
-/// What the changes would do, and did not when they were planned.
+/// Describes how the classes and the impact of the changes differ from the plan.
 fn around(planned: &Effect, now: &Effect, found: &mut Vec<String>) {
     for (change, other) in planned.changes.iter().zip(&now.changes) {
         if change.id == other.id && change.class != other.class {
@@ -203,7 +203,7 @@ fn taken(fields: &[Forced]) -> String {
     }
 }
 
-/// The mask of a value: of one that an entry of the configuration gives, with the entry's name.
+/// Returns a masked value's digest, and its name if it is a configured secret.
 fn masked(value: &Option<Value>) -> Option<(&str, Option<&str>)> {
     let value = value.as_ref()?;
     let text = |pointer| value.pointer(pointer).and_then(Value::as_str);
@@ -211,7 +211,7 @@ fn masked(value: &Option<Value>) -> Option<(&str, Option<&str>)> {
     mask.starts_with("hmac-sha256:").then(|| (mask, text("/$secret/name")))
 }
 
-/// What is there is what it was, and its source in the configuration gives another value.
+/// Describes a field whose live value is unchanged while its configured secret has changed.
 fn source(field: &FieldChange) -> Option<String> {
     let (planned, now) = (masked(&field.before)?, masked(&field.after)?);
     match (planned, now) {
@@ -225,7 +225,7 @@ fn source(field: &FieldChange) -> Option<String> {
     }
 }
 
-/// Where a masked value differs from a masked value: a digest says nothing to a person.
+/// The field's path if both values are masked, since their digests mean nothing to a reader.
 fn secret(field: &FieldChange) -> Option<&str> {
     let path = field.path.as_str();
     let both = masked(&field.before).is_some() && masked(&field.after).is_some();

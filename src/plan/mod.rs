@@ -1,5 +1,5 @@
-//! A proposal and what was observed become a plan: one canonical byte string, made the same way by
-//! everybody. Pure and deterministic.
+//! Turns a proposal and an observation into a plan: canonical bytes that are the same on every
+//! machine. Pure and deterministic.
 
 mod build;
 mod derive;

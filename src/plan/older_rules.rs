@@ -1,6 +1,6 @@
-//! Plans that older versions of the rules made. Their bytes and their digest stay what they are. Class,
-//! certainty, flags and impact are computed by today's rules as well, and the worse counts; every
-//! other derived member must still follow from the rest.
+//! Supports plans made by older versions of the rules. Their bytes and digest do not change. Class,
+//! certainty, flags and impact are recomputed with the current rules, and the more severe value
+//! applies. Every other derived member must still match.
 
 use std::collections::BTreeSet;
 
@@ -12,24 +12,24 @@ use crate::document::effect::{Certainty, Change, Edge, Effect, Impact, PreviewSt
 use crate::document::plan::{PlanDocument, RULES};
 use crate::objects::assessment::Assessment;
 
-/// The first version that is still read.
+/// The oldest supported version.
 const FIRST: u64 = 1;
 
-/// Whether a document names an older version that is still read.
+/// Whether a document has an older but still supported version.
 pub(super) fn is_older(document: &Value) -> bool {
     let rules = document.get("rules").and_then(Value::as_u64);
     rules.is_some_and(|rules| (FIRST..u64::from(RULES)).contains(&rules))
 }
 
-/// Gives a document the members that its version did not have.
+/// Adds the members that a document's version did not have.
 pub(super) fn upgrade(document: &mut Value) {
     if let Some(Value::Object(effect)) = document.get_mut("effect") {
-        // One that has it all the same does not come out as its own bytes.
+        // If an old document already has this member, it fails the round-trip check.
         effect.insert("unread".to_owned(), json!([]));
     }
 }
 
-/// The bytes of a document as its own version wrote them.
+/// Serializes a document as its own version did.
 ///
 /// # Errors
 /// [`CanonicalError`].
@@ -46,7 +46,7 @@ pub(super) fn bytes(document: &PlanDocument) -> Result<Vec<u8>, CanonicalError> 
     canonical::to_bytes(&value)
 }
 
-/// Puts what today's rules make of a plan beside what was signed: both get the worse of the two.
+/// Merges the signed effect with the newly derived one. Both get the more severe values.
 ///
 /// # Errors
 /// [`OpenError::DerivedPlan`], if another member differs.
@@ -63,7 +63,7 @@ pub(super) fn reconcile(
         judgement.certainty = signed.certainty;
         judgement.flags.clone_from(&signed.flags);
     }
-    // Of a stack, the edges are those of what the classes reach.
+    // For a stack, the edges depend on the classes.
     let edges: BTreeSet<Edge> =
         signed.facts.edges.drain(..).chain(derived.facts.edges.drain(..)).collect();
     signed.facts.edges = edges.into_iter().collect();
@@ -102,7 +102,7 @@ fn worse(signed: &mut Change, derived: &mut Change) {
     derived.flags.clone_from(&signed.flags);
 }
 
-/// Whatever either of them reaches.
+/// Extends the signed impact to the union of both.
 fn impact(signed: &mut Impact, derived: &Impact) {
     fn union<T: Clone + Ord>(signed: &mut Vec<T>, derived: &[T]) {
         let both: BTreeSet<T> = signed.drain(..).chain(derived.iter().cloned()).collect();

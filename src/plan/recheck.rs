@@ -1,5 +1,5 @@
-//! Whether something has become worse since a plan was made: what stands around it, for the changes as
-//! they were approved, or the object that comes of one of them.
+//! Checks whether the risk of approved changes has increased since planning, because of related
+//! objects or because of the object that a change actually produces.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,17 +21,17 @@ use crate::objects::{blast_radius, facts};
 use crate::target::{Basis, FileTexts, ObserveError, Preview};
 use crate::targets;
 
-/// What is worse than when a plan was made.
+/// How a plan's risk has increased since planning.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Worse {
-    /// What is known: a worse class, a security-relevant fact, dependents that nobody was told of; in words.
+    /// Descriptions of known increases: a higher class, new security flags, or new dependents.
     pub known: Vec<String>,
-    /// Lists that cannot be read any more, each with why.
+    /// Lists that can no longer be read, each with the reason.
     pub unread: Vec<String>,
 }
 
 impl Worse {
-    /// All of it, in words; empty where nothing is worse.
+    /// All findings as text; empty if the risk has not increased.
     pub fn lines(self) -> Vec<String> {
         let Self { mut known, unread } = self;
         known.extend(unread.iter().map(|read| format!("not readable any more: {read}")));
@@ -39,19 +39,19 @@ impl Worse {
     }
 }
 
-/// A plan whose surroundings are looked at again and again.
+/// Repeatedly rechecks a plan's related objects.
 #[derive(Debug)]
 pub struct Watch<'p> {
     plan: &'p Plan,
     seen: Vec<ObservedChange>,
-    /// The objects that change: the plan says of them what counts.
+    /// The objects that the plan changes, for which the plan's own data is used.
     known: Arc<BTreeSet<ResourceId>>,
-    /// What the last look read, where it found nothing worse: as long as the same lists hold the
-    /// same, nothing else follows from them.
+    /// What the last check read, if it found no increase. While these lists are unchanged, the
+    /// result is the same.
     good: RefCell<Option<Read>>,
 }
 
-/// Lists, and what they held.
+/// A set of lists and their contents.
 #[derive(Debug)]
 struct Read {
     lists: BTreeSet<ResourceList>,
@@ -59,28 +59,28 @@ struct Read {
 }
 
 impl Plan {
-    /// The plan, to be looked at again and again.
+    /// Creates a monitor for repeated checks of this plan.
     pub fn watch(&self) -> Watch<'_> {
         let known = self.document().effect.changes.iter().map(|change| change.id.clone());
         let known = Arc::new(known.collect());
         Watch { plan: self, seen: self.seen(), known, good: RefCell::default() }
     }
 
-    /// What is worse now, by one look; see [`Watch::worse_by_now`].
+    /// Checks once whether the risk has increased; see [`RiskMonitor::risk_increase_now`].
     ///
     /// # Errors
-    /// [`DeriveError`] where it cannot be said.
+    /// [`DeriveError`] if the risk cannot be assessed.
     pub fn worse_by_now(&self, target: &dyn Preview) -> Result<Worse, DeriveError> {
         self.watch().worse_by_now(target)
     }
 }
 
 impl Watch<'_> {
-    /// What the changes would do now that they did not do when they were planned, and what cannot be
-    /// said of it any more. Nothing for a folder, around which nothing is read.
+    /// Reports new effects that the changes would have now, and what can no longer be read. Always
+    /// empty for targets without lists of related objects, such as folders.
     ///
     /// # Errors
-    /// [`DeriveError`] where it cannot be said.
+    /// [`DeriveError`] if the risk cannot be assessed.
     pub fn worse_by_now(&self, target: &dyn Preview) -> Result<Worse, DeriveError> {
         if !target.has_lists() || self.is_as_good(target) {
             return Ok(Worse::default());
@@ -96,16 +96,16 @@ impl Watch<'_> {
         Ok(worse)
     }
 
-    /// Whether what the last look read is still the same, and was good.
+    /// Whether the last check passed and the lists it read are unchanged.
     fn is_as_good(&self, target: &dyn Preview) -> bool {
         let good = self.good.borrow();
         let Some(Read { lists, held }) = &*good else { return false };
-        // Whatever is wrong with this look, the whole one finds it too, and says it.
+        // On an error, fall back to the full check, which reports it.
         let now = target.lists(lists, &self.known);
         now.is_ok_and(|now| now == *held)
     }
 
-    /// What is worse by what `look` reads, and what that was.
+    /// Assesses the risk with the objects that `look` reads, and also returns those objects.
     fn judged(
         &self,
         look: impl FnMut(&BTreeSet<ResourceList>) -> Result<Surroundings, ObserveError>,
@@ -146,8 +146,8 @@ impl Watch<'_> {
     }
 }
 
-/// What a change would be that nobody could preview when it was planned, if its object became `after`:
-/// each security-relevant fact that was not told, and a worse class, in words.
+/// For a change that could not be previewed at planning time, describes any new security flags and
+/// higher class it would have if its object became `after`.
 pub fn worse_as(change: &Change, facts: &Facts, after: &Value) -> Vec<String> {
     let judged = |after: &Value| {
         let case = Case {
@@ -160,12 +160,12 @@ pub fn worse_as(change: &Change, facts: &Facts, after: &Value) -> Vec<String> {
             difference: Difference::between(&change.resource, &change.before, after).into(),
             unknown: &change.unknown,
             uid: change.guard.get("uid").map_or("", String::as_str),
-            // Such a change deletes only to create anew.
+            // Such a change only deletes as part of a replacement.
             propagation: change.actions.contains(&Step::Delete).then_some(Propagation::Foreground),
         };
         class::classify(&[case], facts).pop()
     };
-    // Both by the same facts: the other changes of the plan count for neither.
+    // Classify both with the same facts, ignoring the plan's other changes.
     let (Some(then), Some(now)) = (judged(&change.after), judged(after)) else { return Vec::new() };
     let told = |flag: &&Flag| !then.flags.contains(*flag) && !change.flags.contains(*flag);
     let flags = now.flags.iter().filter(told).map(|flag| {

@@ -1,5 +1,5 @@
-//! Whether what a plan writes is what its kinds have. A cluster says so itself; for a folder of
-//! manifests nobody would, until the objects are applied.
+//! Validates the objects that a plan writes against their schemas. A cluster does this itself, but
+//! errors in a folder of manifests would go unnoticed until deployment.
 
 use crate::document::ids::ResourceId;
 use crate::document::plan::PlanDocument;
@@ -7,9 +7,9 @@ use crate::manifest::diagnostic::Problem;
 use crate::manifest::object;
 use crate::manifest::schema::{self, Mismatch};
 
-/// Every place of a changed object that is not what its kind says, and was not so before.
+/// All schema violations that the plan introduces.
 pub fn mismatches(plan: &PlanDocument) -> Vec<(ResourceId, Problem)> {
-    // Others check what they are sent.
+    // Other targets validate what they are sent.
     if plan.effect.target.folder().is_none() {
         return Vec::new();
     }

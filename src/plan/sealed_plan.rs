@@ -1,5 +1,5 @@
-//! A plan is its own canonical bytes: made in one place, and reopened only if deriving it again
-//! gives the same bytes.
+//! Creates and opens plans. A plan is defined by its canonical bytes, and opens only if deriving it
+//! again produces the same bytes.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,20 +20,19 @@ use crate::objects::observed::{ObservedChange, ResourceList, Surroundings};
 use crate::objects::validate::DeriveError;
 use crate::target::{FileTexts, ObserveError, Observed};
 
-/// Why no plan can be made of what was observed.
+/// Why no plan can be made from an observation.
 #[derive(Debug, Error)]
 pub enum MakeError {
-    /// Nothing follows from it.
+    /// The derivation failed.
     #[error("the plan cannot be made")]
     Derive(#[from] DeriveError),
-    /// It has no canonical bytes.
+    /// The plan cannot be encoded as canonical JSON.
     #[error("the plan cannot be written")]
     Canonical(#[from] CanonicalError),
 }
 
 impl MakeError {
-    /// What to write instead of something that would be found out only when the plan is applied, if that
-    /// is why there is none.
+    /// If the input has a part that only resolves at apply time, suggests what to write instead.
     pub fn instead(&self) -> Option<&'static str> {
         match self {
             Self::Derive(DeriveError::Unpinned { instead, .. }) => Some(instead),
@@ -42,7 +41,7 @@ impl MakeError {
     }
 }
 
-/// Why bytes are not a plan that can be believed.
+/// Why bytes are not a valid plan.
 #[derive(Debug, Error)]
 pub enum OpenError {
     /// Not canonical, or not a plan document.
@@ -53,13 +52,13 @@ pub enum OpenError {
         "plan.json was made by version {found} of the rules; this program reads up to version {RULES}"
     )]
     Rules {
-        /// What stands in it.
+        /// The version in the plan.
         found: String,
     },
     /// The document contradicts itself.
     #[error("plan.json contradicts itself")]
     Contradiction(#[from] DeriveError),
-    /// A derived member is not what follows from the rest.
+    /// A derived member differs from its recomputed value.
     #[error("{at} in plan.json does not follow from the rest of it")]
     DerivedPlan {
         /// The first member that differs.
@@ -67,7 +66,7 @@ pub enum OpenError {
     },
 }
 
-/// A sealed plan: its bytes, their digest, and what they mean.
+/// A sealed plan: its bytes, their digest, and the parsed document.
 #[derive(Clone, Debug)]
 pub struct Plan {
     bytes: Vec<u8>,
@@ -78,8 +77,8 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Makes the plan of what was observed of a folder of manifests, or of a stack: what stands around
-    /// the changes was read with them.
+    /// Makes a plan from an observation that already includes its related objects, as for a folder
+    /// of manifests or a stack.
     ///
     /// # Errors
     /// [`MakeError`].
@@ -97,8 +96,8 @@ impl Plan {
         })
     }
 
-    /// Makes the plan of what was observed of a cluster: `look` reads what stands around the changes,
-    /// and is asked for as little as class and radius need, until nothing is missing.
+    /// Makes a plan from an observation of a cluster. `look` lists related objects. It is called
+    /// until nothing is missing, and only for what the class and blast radius need.
     ///
     /// # Errors
     /// [`MakeError`].
@@ -138,12 +137,12 @@ impl Plan {
         Ok(Self { bytes, digest, document, judgements, order })
     }
 
-    /// Opens the bytes of a plan: canonical, and derived again to the same. The one function by which
-    /// everything that reads a plan believes it. One of older rules keeps its bytes and digest; its
-    /// document has the worse of what was signed and what these rules say.
+    /// Opens a plan, checking that its bytes are canonical and that deriving it again gives the
+    /// same result. Every reader of a plan relies on this check. A plan made by older rules keeps
+    /// its bytes and digest, but its document gets the more severe of the two assessments.
     ///
     /// # Errors
-    /// [`OpenError`], which names the first member that is not as it must be.
+    /// [`OpenError`], which names the first invalid member.
     pub fn open(bytes: Vec<u8>) -> Result<Self, OpenError> {
         let mut document = read(&bytes)?;
         let older = document.rules < RULES;
@@ -193,17 +192,17 @@ impl Plan {
         self.digest
     }
 
-    /// What the bytes mean.
+    /// The parsed document.
     pub fn document(&self) -> &PlanDocument {
         &self.document
     }
 
-    /// Whether it was made by older rules, so that its document may say worse than its bytes.
+    /// Whether older rules made it, so that its document may show a higher risk than its bytes.
     pub fn is_of_older_rules(&self) -> bool {
         self.document.rules < RULES
     }
 
-    /// The bytes, and the proposal in them. What else they mean is let go.
+    /// Returns the bytes and the proposal, and drops the rest.
     pub fn into_proposal(self) -> (Vec<u8>, Proposal) {
         (self.bytes, self.document.proposal)
     }
@@ -222,7 +221,7 @@ impl Plan {
     /// Whether nothing would be changed.
     pub fn is_empty(&self) -> bool {
         let Effect { changes, files, .. } = &self.document.effect;
-        // An edited comment changes a file, and no object.
+        // Editing a comment changes a file but no object.
         changes.iter().all(|change| change.actions.is_empty()) && files.is_empty()
     }
 
@@ -236,7 +235,7 @@ impl Plan {
     }
 }
 
-/// The document in canonical bytes.
+/// Parses a plan document, requiring canonical bytes.
 fn read(bytes: &[u8]) -> Result<PlanDocument, OpenError> {
     let mut value = canonical::parse_strict(bytes)?;
     let older = older_rules::is_older(&value);
@@ -249,8 +248,8 @@ fn read(bytes: &[u8]) -> Result<PlanDocument, OpenError> {
     if older {
         older_rules::upgrade(&mut value);
     }
-    // Written once, from the document: that it gives these bytes says that they are canonical, and
-    // also that its readers took no liberty (an array for a struct, an absent option).
+    // A single round trip proves both that the bytes are canonical and that deserialization was not
+    // lenient (an array for a struct, an absent option).
     let shaped = serde_json::from_value(value).map_err(CanonicalError::Shape);
     let written = shaped.and_then(|document: PlanDocument| {
         let again = match older {
@@ -260,7 +259,7 @@ fn read(bytes: &[u8]) -> Result<PlanDocument, OpenError> {
         if again == bytes { Ok(document) } else { Err(CanonicalError::Bytes { at: 0 }) }
     });
     written.or_else(|error| {
-        // Bytes that are not canonical are named first, with their place.
+        // Prefer the error for non-canonical bytes, which has their position.
         canonical::check(bytes)?;
         Err(error.into())
     })
@@ -282,8 +281,8 @@ fn stored((change, (before, after)): (&Change, (Arc<Value>, Arc<Value>))) -> Obs
     }
 }
 
-/// The large members that a derivation hands through as they are: taken out of an effect, so that
-/// they are neither copied nor compared with themselves.
+/// Large members that a derivation passes through unchanged. They are moved out of an effect to
+/// avoid copying and comparing them.
 struct Held {
     /// `None` where they are derived, as for a stack.
     facts: Option<Facts>,
@@ -325,7 +324,7 @@ pub(super) fn first_difference(a: &Effect, b: &Effect) -> Pointer {
     differing(&plain(a), &plain(b), &Pointer::default().join("effect"))
 }
 
-/// The innermost place, in document order, at which two values differ.
+/// The deepest pointer to the first difference between two values, in document order.
 pub(super) fn differing(a: &Value, b: &Value, at: &Pointer) -> Pointer {
     match (a, b) {
         (Value::Object(a), Value::Object(b)) => {
