@@ -1,5 +1,5 @@
-//! The trusted side of a commit: configuration, trust root and policies as that has them, in a folder of
-//! their own, so that no checkout of it is needed.
+//! Exports a commit's trusted side (configuration, trust root and policies) to a scratch folder, so
+//! that the commit need not be checked out.
 
 use super::edits::WorkTree;
 use super::error::RequestError;
@@ -7,7 +7,7 @@ use crate::config::{Config, ConfigError};
 use crate::files::{Scratch, read_path};
 use crate::git::{EntryKind, ObjectId, TreeEntry};
 
-/// Bytes of all these files together.
+/// Maximum number of bytes read for each exported path.
 const MOST: u64 = 64 << 20;
 
 /// Writes the trusted side of a commit into an empty folder.
@@ -18,7 +18,7 @@ pub fn write_rules(tree: &WorkTree, commit: &ObjectId, to: &Scratch) -> Result<(
     for file in ["countersign.toml", "trust.json"] {
         write(tree, commit, &format!("{}{file}", tree.prefix()), to)?;
     }
-    // Whatever is wrong with it is said by whoever loads it.
+    // Errors in the configuration are reported when it is loaded.
     let text = read_path(&to.path().join("countersign.toml"), MOST).unwrap_or_default();
     let config: Result<Config, ConfigError> = Config::parse(&String::from_utf8_lossy(&text));
     for bundle in config.map(|config| config.policy.bundles).unwrap_or_default() {
@@ -27,7 +27,7 @@ pub fn write_rules(tree: &WorkTree, commit: &ObjectId, to: &Scratch) -> Result<(
     Ok(())
 }
 
-/// Writes what a commit has at a path, or beneath it.
+/// Exports the files that a commit has at or under a path.
 fn write(tree: &WorkTree, commit: &ObjectId, path: &str, to: &Scratch) -> Result<(), RequestError> {
     let repository = tree.repository();
     let entries = repository.tree(commit, Some(path))?;

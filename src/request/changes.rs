@@ -1,4 +1,4 @@
-//! What a request changes: the tip of the protected branch compared with the result of the merge.
+//! Finds a pull request's changes by comparing the protected branch with the merge result.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -13,47 +13,47 @@ use crate::git::{Difference, Entry, EntryKind, Merged, ObjectId, Repository};
 use crate::manifest::read::{self, Document};
 use crate::manifest::{Limits, object};
 
-/// Folders and files by which a pipeline is told what to do, and Git how files are checked out.
+/// Folders and files that configure CI pipelines, or how Git checks files out.
 const WORKFLOW_FOLDERS: [&str; 2] = [".github/", ".gitlab/"];
 const WORKFLOWS: [&str; 2] = [".gitlab-ci.yml", "ci/countersign"];
 const ATTRIBUTES: &str = ".gitattributes";
-/// Bytes of rules that a request fixes.
+/// Maximum total size of the files in a pull request that only fixes rules.
 const MOST: u64 = 64 << 20;
 
-/// A file of a target that a request changes.
+/// A target's file that a pull request changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangedFile {
-    /// From the project.
+    /// Relative to the project.
     pub path: String,
     /// Its bytes on the protected branch; `None` if it is not there.
     pub before: Option<Vec<u8>>,
-    /// Its bytes once the request is merged.
+    /// Its bytes once the pull request is merged.
     pub after: Option<Vec<u8>>,
-    /// Why no plan can have this change: it is more than one of a plain file's text.
+    /// Why no plan can cover this change, if it is more than a text edit of a regular file.
     pub beyond_text: Option<String>,
 }
 
-/// What a request changes, as far as that concerns targets and plans.
+/// The changes in a pull request that concern targets and plans.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Request {
     /// Files of targets, sorted by path.
     pub files: Vec<ChangedFile>,
-    /// What it changes in the manifests of targets that are built, by environment and target.
+    /// Changes to the manifests of rendered targets, by environment and target.
     pub built: BTreeMap<(Label, Label), Vec<ChangedFile>>,
-    /// Changed files that decide about plans, and workflows.
+    /// Changed files of the trusted side, and changed CI workflows.
     pub rules: Vec<String>,
     /// Plans whose `plan.json` is new or changed, by the names of their folders.
     pub plans: BTreeSet<String>,
-    /// What a merge gives: a commit or a tree.
+    /// The merge result: a commit or a tree.
     pub merged: Option<ObjectId>,
 }
 
-/// What a commit is compared with.
+/// What the base commit is compared with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Compared {
-    /// What a merge of the checkout gives.
+    /// The result of merging HEAD into it.
     Merge,
-    /// The checkout as it is: it was pushed.
+    /// HEAD itself, for a commit that was pushed.
     Checkout,
 }
 
@@ -67,8 +67,8 @@ impl Request {
         Repository::open(trusted, surroundings)?.head()?.ok_or(RequestError::Unborn)
     }
 
-    /// Compares the tip of the protected branch with the checkout, or with what its merge gives. The targets are
-    /// those of the trusted configuration.
+    /// Compares the tip of the protected branch with HEAD or with the merge result. Targets come
+    /// from the trusted configuration.
     ///
     /// # Errors
     /// [`RequestError`].
@@ -122,20 +122,19 @@ fn tells_git_or_a_pipeline(path: &str) -> bool {
         || is_attributes(path)
 }
 
-/// Whether a file needs no plan as it is a rule, though a target has it: the target is the whole project, or has
-/// attributes for Git.
+/// Whether a file counts as a rule and needs no plan even though a target contains it:
+/// `.gitattributes`, or CI configuration in a target that spans the whole project.
 pub(super) fn is_only_rule(path: &str, owners: &[Owner<'_>]) -> bool {
     let of_project = || owners.iter().all(|owner| owner.folder.is_project());
     is_attributes(path) || (tells_git_or_a_pipeline(path) && of_project())
 }
 
-/// In whatever folder it lies.
+/// Whether this is a `.gitattributes` file, in any folder.
 fn is_attributes(path: &str) -> bool {
     path.rsplit('/').next() == Some(ATTRIBUTES)
 }
 
-/// What a merge gives, where that changes the configuration, the trust root or rules in `policies/` and nothing
-/// else.
+/// Returns the merge result if it changes only the configuration, the trust root or `policies/`.
 ///
 /// # Errors
 /// [`RequestError`].
@@ -157,7 +156,7 @@ pub fn mended_rules(tree: &WorkTree, base: &ObjectId) -> Result<Option<ObjectId>
     Ok(fixes.then_some(merged))
 }
 
-/// The tree or commit that a commit is compared with.
+/// The tree or commit to compare `base` with.
 fn merged(
     repository: &Repository,
     base: &ObjectId,
@@ -176,8 +175,8 @@ fn merged(
     }
 }
 
-/// Files of no target that may be deployed with one all the same, and why: they take the place of a target's
-/// folder, or are manifests in a project that is deployed as a whole.
+/// Files outside every target that could still be deployed, each with the reason: they replace a
+/// target's folder, or are manifests in a project that is deployed as a whole.
 fn elsewhere(
     others: Vec<(String, Entry)>,
     repository: &Repository,
@@ -205,13 +204,13 @@ fn elsewhere(
     }
     let most = u64::try_from(config.limits.max_tree_bytes).unwrap_or(u64::MAX);
     let because =
-        "it is a manifest, and a target is the whole project: whoever deploys that may read it";
+        "it is a manifest, and a target is the whole project: a deployment tool may read it";
     let manifests = manifests(plain, repository, most)?;
     found.extend(manifests.into_iter().map(|path| (path, because.to_owned())));
     Ok(found)
 }
 
-/// Those of the files that somebody may take for manifests.
+/// The files that a deployment tool could treat as manifests.
 fn manifests(
     files: Vec<(String, Entry)>,
     repository: &Repository,
@@ -226,7 +225,7 @@ fn manifests(
     Ok(found.map(|(path, _)| path).collect())
 }
 
-/// What `kubectl` looks at first.
+/// The fields by which `kubectl` recognizes an object.
 #[derive(serde::Deserialize)]
 struct Head {
     #[serde(rename = "apiVersion")]
@@ -244,9 +243,9 @@ impl Head {
     }
 }
 
-/// Whether a text has objects, or nobody can say so.
+/// Whether a text contains objects. True if it cannot be parsed.
 fn has_objects(text: &[u8]) -> bool {
-    // A large plan is read quickly so.
+    // Fast path for large plans.
     if let Ok(head) = serde_json::from_slice::<Head>(text) {
         return head.is_object();
     }
@@ -265,7 +264,7 @@ fn plan_of(path: &str) -> Option<&str> {
     (!name.contains('/')).then_some(name)
 }
 
-/// Whether a file of the project decides about plans.
+/// Whether a project file is part of the trusted side.
 fn decides(path: &str, config: &Config) -> bool {
     let Ok(path) = TargetPath::try_from(path.to_owned()) else { return false };
     let reserved = path.reserved().is_some_and(|name| name != "plans");

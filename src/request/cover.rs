@@ -1,4 +1,4 @@
-//! Whether every changed file of a target is as exactly one approved plan has it.
+//! Checks that each changed file of a target matches exactly one approved plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,9 +22,9 @@ use crate::targets::directory::model::edited_objects;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Covered {
-    /// From the project.
+    /// Relative to the project.
     pub path: String,
-    /// Name of the plan; `None` for a file that needs none, as the trusted configuration says.
+    /// Name of the plan; `None` if the trusted configuration exempts the file.
     pub plan: Option<String>,
 }
 
@@ -32,41 +32,41 @@ pub struct Covered {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Uncovered {
-    /// From the project.
+    /// Relative to the project.
     pub path: String,
-    /// Why, in words.
+    /// Why it is not covered.
     pub because: String,
-    /// The plan that would cover it, were it approved, or if it had this text.
+    /// The plan that would cover it if it were approved or had the same text.
     pub plan: Option<String>,
     /// Whether only approvals are missing.
     pub planned: bool,
 }
 
-/// What approved plans cover of a request.
+/// Which files of a pull request are covered by approved plans.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Coverage {
-    /// Files that are as approved.
+    /// Files that match an approved plan or are exempt.
     pub covered: Vec<Covered>,
-    /// Files that are not.
+    /// All other changed files.
     pub uncovered: Vec<Uncovered>,
 }
 
-/// A plan of the request, and whether nothing stands against it.
+/// A plan in the pull request that may cover changed files.
 struct Candidate<'p> {
     name: &'p str,
     approved: bool,
-    /// Its files, by their paths from the project.
+    /// Its files, relative to the project.
     files: BTreeSet<String>,
-    /// The first of them that the request does not have as planned.
+    /// The first of them that differs between the pull request and the plan.
     differs: Option<String>,
-    /// Those that other environments have, too, and of which more changes than objects: whose they are decides
-    /// who has to approve them.
+    /// Files shared with other environments in which more than objects change. It is ambiguous
+    /// whose approval they need.
     contested: BTreeSet<String>,
 }
 
 impl Coverage {
-    /// Compares the changed files of a request with its plans: name, plan, and whether it is approved.
+    /// Compares a pull request's changed files with its plans, given as (name, plan, approved).
     pub fn of(request: &Request, config: &Config, plans: &[(String, &Plan, bool)]) -> Self {
         let of_built = |plan: &Plan| {
             let Proposal { environment, target, .. } = &plan.document().proposal;
@@ -75,7 +75,7 @@ impl Coverage {
         let others: Vec<_> = plans.iter().filter(|(_, plan, _)| of_built(plan).is_none()).collect();
         let mut coverage = Self::default();
         coverage.add(&request.files, None, config, &others);
-        // What is built for a target is covered by a plan of that target only.
+        // Rendered manifests can only be covered by a plan for the same target.
         for (target, files) in &request.built {
             let own =
                 |(_, plan, _): &&(String, &Plan, bool)| of_built(plan).as_ref() == Some(target);
@@ -85,7 +85,7 @@ impl Coverage {
         coverage
     }
 
-    /// `built`: the target that these files are built for. They are no files of the project.
+    /// `built` is the target that these files were rendered for, if they are not project files.
     fn add(
         &mut self,
         files: &[ChangedFile],
@@ -105,7 +105,7 @@ impl Coverage {
             .iter()
             .filter_map(|(name, plan, approved)| candidate(name, plan, *approved, &changed, config))
             .collect();
-        // Edits that were taken back would come with the plan.
+        // Applying the plan would bring back edits that the pull request has reverted.
         for (name, plan, _) in
             plans.iter().filter(|(_, plan, _)| plan.document().proposal.edit().is_some())
         {
@@ -161,7 +161,7 @@ fn candidate<'p>(
         built || owners.any(|owner| (owner.environment, owner.name) == (environment, target))
     };
     if declared.as_directory().is_none() {
-        // The operations are those that the request's own edits give.
+        // The plan's operations must equal those derived from the pull request's edits.
         let edited: Vec<&&ChangedFile> =
             changed.values().filter(|one| of_target(&one.path)).collect();
         let files: BTreeSet<String> = edited.iter().map(|one| one.path.clone()).collect();
@@ -192,7 +192,7 @@ fn candidate<'p>(
     Some(Candidate { name, approved, files: files.into_keys().collect(), differs, contested })
 }
 
-/// The one approved plan that has this change.
+/// The one approved plan that covers this change.
 fn covering<'p>(file: &ChangedFile, candidates: &[Candidate<'p>]) -> Result<&'p str, Uncovered> {
     let path = &file.path;
     let refuse = |because: String, plan: Option<&str>, planned: bool| {
@@ -205,7 +205,7 @@ fn covering<'p>(file: &ChangedFile, candidates: &[Candidate<'p>]) -> Result<&'p 
     let about: Vec<&Candidate<'p>> =
         candidates.iter().filter(|one| one.files.contains(path)).collect();
     if let Some(plan) = about.iter().find(|one| one.contested.contains(path)) {
-        let because = "several environments have it, and more changes than their objects; leave it out of all but one with `exclude`";
+        let because = "several environments share it, and the edit changes more than their objects; leave it out of all but one with `exclude`";
         return refuse(because.to_owned(), Some(plan.name), false);
     }
     let whole: Vec<&&Candidate<'p>> = about.iter().filter(|one| one.differs.is_none()).collect();
@@ -224,16 +224,16 @@ fn covering<'p>(file: &ChangedFile, candidates: &[Candidate<'p>]) -> Result<&'p 
                 Some(other) if other != path => {
                     format!("plan {} also changes {other}, which is not as planned", plan.name)
                 }
-                Some(_) | None => format!("it is not as in plan {}", plan.name),
+                Some(_) | None => format!("it differs from plan {}", plan.name),
             };
             refuse(because, Some(plan.name), false)
         }
-        ([], None, None) => refuse("no plan of this request has it".to_owned(), None, false),
+        ([], None, None) => refuse("no plan in this pull request covers it".to_owned(), None, false),
     }
 }
 
-/// Whether a changed file has both texts of a plan. A plan has placeholders for secret values, which
-/// must be the same on both sides.
+/// Whether a file's old and new text both match the plan. The plan has placeholders for secret
+/// values, which must be the same on both sides.
 fn has_texts(file: &ChangedFile, planned: &FileChange) -> bool {
     if file.beyond_text.is_some() {
         return false;
@@ -248,7 +248,7 @@ fn has_texts(file: &ChangedFile, planned: &FileChange) -> bool {
     masked.is_some_and(|edit| (&edit.before, &edit.after) == (&planned.before, &planned.after))
 }
 
-/// Both texts of a changed file as a plan would have them; `None` where it could not.
+/// A file's old and new text, masked as in a plan; `None` if a plan could not hold them.
 fn masked(file: &ChangedFile) -> Option<FileChange> {
     fn text(bytes: &Option<Vec<u8>>) -> Result<Option<&str>, std::str::Utf8Error> {
         bytes.as_deref().map(std::str::from_utf8).transpose()
@@ -258,7 +258,7 @@ fn masked(file: &ChangedFile) -> Option<FileChange> {
     Some(FileChange { path: file.path.clone(), before, after })
 }
 
-/// The object in a built file, in words.
+/// Describes the object in a rendered file.
 fn object_of(file: &ChangedFile) -> String {
     let text = file.after.as_deref().or(file.before.as_deref()).unwrap_or_default();
     let first = kustomization::first_document(text).ok().flatten();
@@ -278,9 +278,9 @@ fn is_exempt(file: &ChangedFile, is_built: bool, config: &Config) -> bool {
     masked(file).is_some_and(|edit| changes_nothing(&edit))
 }
 
-/// Whether an edit has class `none`: it changes comments and blanks.
+/// Whether an edit has class `none`, that is, changes only comments and whitespace.
 pub fn changes_nothing(edit: &FileChange) -> bool {
-    // What Helm runs may stand in a comment.
+    // Helm evaluates templates even inside comments.
     let runs = |text: &Option<String>| text.as_ref().is_some_and(|text| text.contains("{{"));
     !runs(&edit.before)
         && !runs(&edit.after)

@@ -1,4 +1,4 @@
-//! The files of folder targets that somebody edited in the work tree.
+//! Finds the edited files of targets in the work tree.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -16,38 +16,38 @@ use crate::manifest::{object, secret_values};
 
 const LINE_ENDS: &str = "core.autocrlf";
 
-/// The edits of one target, as a plan has them: with placeholders for secret values, sorted by path.
+/// The edits to one target, sorted by path, with placeholders for secret values as in a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TargetEdits {
     /// The environment.
     pub environment: Label,
     /// The target.
     pub target: Label,
-    /// Paths beneath the target's folder.
+    /// The files, with paths relative to the target's folder.
     pub files: Vec<FileChange>,
 }
 
-/// What was edited.
+/// All edits in a work tree.
 #[derive(Clone, Debug)]
 pub struct Edits {
     /// By target.
     pub targets: Vec<TargetEdits>,
-    /// Manifests that belong to no target, from the project.
+    /// Manifests that belong to no target, relative to the project.
     pub strays: Vec<String>,
 }
 
-/// The checkout that a project lies in.
+/// The Git checkout that contains a project.
 #[derive(Debug)]
 pub struct WorkTree {
     repository: Repository,
     project: PathBuf,
     top: PathBuf,
-    /// The way from the top of the checkout to the project.
+    /// The project's path relative to the root of the checkout.
     prefix: String,
 }
 
 impl WorkTree {
-    /// The checkout of a project.
+    /// Finds the checkout that contains a project.
     ///
     /// # Errors
     /// [`RequestError`].
@@ -64,17 +64,17 @@ impl WorkTree {
         &self.repository
     }
 
-    /// The uppermost folder of the checkout.
+    /// The root of the checkout.
     pub fn top(&self) -> &Path {
         &self.top
     }
 
-    /// The way from the top of the checkout to the project, each part followed by `/`.
+    /// The project's path relative to the root of the checkout, each segment followed by `/`.
     pub fn prefix(&self) -> &str {
         &self.prefix
     }
 
-    /// The branch that is checked out, in short.
+    /// The short name of the checked-out branch.
     ///
     /// # Errors
     /// [`RequestError`].
@@ -82,8 +82,7 @@ impl WorkTree {
         Ok(self.repository.head_branch()?.map(|branch| branch.short().to_owned()))
     }
 
-    /// The commit that edits are compared with: the one that is checked out, or the newest that it has in
-    /// common with `base`.
+    /// The commit that edits are compared with: HEAD, or its merge base with `base`.
     ///
     /// # Errors
     /// [`RequestError`].
@@ -96,14 +95,14 @@ impl WorkTree {
         common.ok_or_else(|| RequestError::Unrelated(base.to_owned()))
     }
 
-    /// Whether Git converts line ends.
+    /// Whether Git converts line endings.
     fn converts(&self) -> Result<bool, RequestError> {
         let settings = self.repository.settings(&[LINE_ENDS])?;
         Ok(settings.get(LINE_ENDS).is_some_and(|value| value != "false"))
     }
 
-    /// What was edited since a commit, by target. Of several targets of one folder, the first is taken
-    /// that `wanted` takes.
+    /// The edits since a commit, by target. If several targets share a folder, a file goes to the
+    /// first one that `wanted` accepts.
     ///
     /// # Errors
     /// [`RequestError`].
@@ -155,7 +154,7 @@ impl WorkTree {
             let mut after = live.map(text).transpose()?;
             let has_cr = before.as_ref().is_some_and(|text| text.contains('\r'));
             if converts && !has_cr {
-                // Git stores what was checked out with CRLF as it was before.
+                // Git converts CRLF back to LF when it stores the file.
                 after =
                     after.map(|text| String::from_utf8_lossy(&with_lf(text.into())).into_owned());
             }
@@ -176,7 +175,7 @@ impl WorkTree {
     }
 }
 
-/// Whether a file looks like a manifest that somebody would want in a target.
+/// Whether a file looks like a manifest that was meant to be in a target.
 fn is_stray(path: &str) -> bool {
     let name = path.rsplit('/').next().unwrap_or(path);
     let own = ["plans/", "policies/", "."].iter().any(|start| path.starts_with(start));
@@ -195,7 +194,7 @@ fn read(root: &Folder, path: &str, most: u64) -> Result<Option<Vec<u8>>, FileErr
     }
 }
 
-/// Refuses what is not the text of a plain file on both sides.
+/// Refuses changes that involve symlinks, submodules or file modes.
 pub(super) fn plain(path: &str, difference: &Difference) -> Result<(), RequestError> {
     let refuse = |what: String| Err(RequestError::NoFile { path: path.to_owned(), what });
     let kind = |side: &Option<Entry>| side.as_ref().map(|entry| entry.kind);
@@ -210,7 +209,7 @@ pub(super) fn plain(path: &str, difference: &Difference) -> Result<(), RequestEr
             refuse("becomes executable".to_owned())
         }
         (Some(EntryKind::Executable), Some(EntryKind::File)) => {
-            refuse("is executable no longer".to_owned())
+            refuse("is no longer executable".to_owned())
         }
         (Some(EntryKind::File | EntryKind::Executable) | None, _) => Ok(()),
     }

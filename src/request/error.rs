@@ -1,4 +1,4 @@
-//! Why edits cannot be planned, or a request cannot be looked at.
+//! Errors from working with edits and pull requests.
 
 use std::path::PathBuf;
 
@@ -8,54 +8,54 @@ use crate::files::FileError;
 use crate::git::GitError;
 use crate::manifest::secret_values::SecretError;
 
-/// See the module.
+/// Why edits cannot be planned, or a pull request cannot be checked.
 #[derive(Debug, Error)]
 pub enum RequestError {
-    /// Git fails.
-    #[error("git does not say what was edited")]
+    /// A git command failed.
+    #[error("cannot get the changes from git")]
     Git(#[from] Box<GitError>),
-    /// The project is in no checkout.
-    #[error("{} is in no checkout of Git", .0.display())]
+    /// The project is not in a Git work tree.
+    #[error("{} is not in a Git checkout", .0.display())]
     NoCheckout(PathBuf),
     /// Nothing is committed yet.
     #[error("nothing is committed yet, so nothing was edited")]
     Unborn,
-    /// A revision that is not there.
+    /// An unknown revision.
     #[error("{0:?} names no commit of this clone")]
     Unknown(String),
-    /// Two commits without a common one in this clone.
+    /// Two commits have no merge base in this clone.
     #[error("{0} and what is checked out have no commit in common")]
     Unrelated(String),
-    /// The base of the request is not in this clone.
+    /// The pull request's base commit is not in this clone.
     #[error("commit {0} of the trusted checkout is not in this clone")]
     NoBase(String),
-    /// A commit without its branch.
-    #[error("a commit is checked out without its branch")]
+    /// HEAD is detached.
+    #[error("no branch is checked out (detached HEAD)")]
     Detached,
-    /// The remote did not take a commit.
+    /// The push failed.
     #[error("branch {0} did not take the commit: {1}")]
     NotPushed(String, String),
-    /// The remote's branch has commits that are not here.
+    /// The remote branch has commits that the checkout lacks.
     #[error("somebody else pushed to branch {0}")]
     Moved(String),
-    /// The request cannot be merged.
+    /// The pull request has merge conflicts.
     #[error("the request cannot be merged: {} in conflict with the base branch", .0.join(", "))]
     Conflicts(Vec<String>),
     /// A file that cannot be read.
     #[error("an edited file cannot be read")]
     File(#[from] FileError),
-    /// Something else than a plain file.
-    #[error("{path} {what}; a plan has texts of plain files, and nothing else")]
+    /// A change other than to the content of a regular file.
+    #[error("{path} {what}; a plan can only change the text of regular files")]
     NoFile {
-        /// From the project.
+        /// Relative to the project.
         path: String,
         /// What is wrong: `becomes a symlink`.
         what: String,
     },
-    /// A file that is no text.
-    #[error("{0} is no text in UTF-8, so it cannot stand in a plan")]
+    /// A file is not valid UTF-8.
+    #[error("{0} is not UTF-8 text, so a plan cannot contain it")]
     NoText(String),
-    /// Edits of a cluster's manifests that are no operations.
+    /// Edits to a cluster's manifests that cannot be turned into operations.
     #[error("the edits cannot be planned for a cluster: {0}")]
     Objects(String),
     /// Edits of a cluster's manifests that change no object.
@@ -64,18 +64,18 @@ pub enum RequestError {
     /// Secret values that cannot be kept out of the plan.
     #[error("{path} has secret values that cannot be kept out of the plan")]
     Secrets {
-        /// From the project.
+        /// Relative to the project.
         path: String,
-        /// Why.
+        /// The cause.
         source: SecretError,
     },
 }
 
 impl RequestError {
-    /// What to do next; empty where the error says it.
+    /// What to do next; empty if the error already says so.
     pub fn hint(&self) -> &'static str {
         match self {
-            Self::Git(_) => "see that git works here: `git status`",
+            Self::Git(_) => "check that git works here: `git status`",
             Self::NoCheckout(_) => "name what to plan with `-f FILE`",
             Self::Unborn => "commit the manifests first, then edit them; or name a file with `-f`",
             Self::Unknown(_) => "fetch it: `git fetch origin`",
@@ -87,12 +87,12 @@ impl RequestError {
             Self::Moved(_) => "`git pull`, then run the same command again",
             Self::NotPushed(..) => "fetch the branch, then run the same command again",
             Self::Objects(_) => {
-                "keep plain manifests in `source`, and let secret values come from `[secrets]`"
+                "keep plain manifests in `source`, and supply secret values through `[secrets]`"
             }
-            Self::NoObject => "let `exempt-class-none` of `[requests]` pass edits of comments",
+            Self::NoObject => "set `exempt-class-none` in `[requests]` to allow edits of comments",
             Self::File(_) => "",
             Self::NoFile { .. } | Self::NoText(_) => {
-                "take that back, or let `exempt` of `[requests]` name the path"
+                "revert that change, or add the path to `exempt` in `[requests]`"
             }
             Self::Secrets { .. } => {
                 "encrypt the value (SealedSecret, sops), or let a controller fetch it"

@@ -1,5 +1,5 @@
-//! Changes in Git: which edited files belong to which target, and whether approved plans cover what a
-//! request changes.
+//! Changes in Git: which target each edited file belongs to, and whether approved plans cover a
+//! pull request.
 
 mod base_files;
 mod changes;

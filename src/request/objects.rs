@@ -1,5 +1,4 @@
-//! Edits of the manifests of a cluster: each object that changes becomes an operation, as if somebody had
-//! written a Proposal of it.
+//! Turns edits to a cluster's manifests into a proposal with one operation per changed object.
 
 use serde_json::{Value, json};
 
@@ -14,10 +13,10 @@ use crate::intake::{self, Defaults, Source};
 use crate::manifest::secret_values;
 use crate::targets::directory::model::edited_objects;
 
-/// The proposal of these edits for a cluster.
+/// Builds a cluster proposal from these edits.
 ///
 /// # Errors
-/// [`RequestError`], also for an edit that changes more than objects.
+/// [`RequestError`], including for an edit that changes something other than objects.
 pub fn object_proposal(
     names: Names,
     edits: &[FileChange],
@@ -27,7 +26,7 @@ pub fn object_proposal(
     let mut operations = Vec::new();
     for one in changed {
         if let Some(path) = edited_file::path_of(&one.resource.id()) {
-            let message = format!("{path} has an edit of something that is no object");
+            let message = format!("{path} has an edit of something that is not an object");
             return Err(RequestError::Objects(message));
         }
         if holds_placeholder(&one.after) {
@@ -51,7 +50,7 @@ pub fn object_proposal(
     operations_proposal(names, operations, limits)
 }
 
-/// The proposal of these operations, as if somebody had written it.
+/// Builds a proposal from these operations, with the same intake checks as a handwritten one.
 ///
 /// # Errors
 /// [`RequestError::Objects`].

@@ -1,25 +1,25 @@
-//! Which target a file of the project is a part of.
+//! Finds the targets that a project file belongs to.
 
 use crate::config::{Config, TargetPath};
 use crate::document::ids::Label;
 
-/// A target that a file is a part of.
+/// A target that a file belongs to.
 #[derive(Clone, Debug)]
 pub struct Owner<'c> {
     /// The environment.
     pub environment: &'c Label,
-    /// Its target.
+    /// The target's name.
     pub name: &'c Label,
-    /// The target's folder; of a cluster, that of its manifests.
+    /// The target's folder. For a cluster, the folder of its manifests.
     pub folder: &'c TargetPath,
-    /// Path of the file beneath that folder.
+    /// The file's path relative to that folder.
     pub path: String,
 }
 
-/// The targets that a file is a part of, by its path in the project; none for a file outside of all. Of
-/// nested targets it is the one that reads the file. Where none does, as `exclude` leaves it out, it is the
-/// innermost: whoever deploys the folder may read it. Only targets of one folder, for different
-/// namespaces or for a folder and a cluster, are several.
+/// The targets that own a file, given its path in the project. Among nested targets, the one that
+/// reads the file owns it. If all of them `exclude` it, the innermost does, because a deployment
+/// tool may still read it. There are several owners only if targets share a folder: for different
+/// namespaces, or as a folder and a cluster.
 pub fn owners<'c>(config: &'c Config, path: &str) -> Vec<Owner<'c>> {
     let mut found: Vec<((bool, usize), Owner<'c>)> = Vec::new();
     for (environment, inner) in &config.environments {
@@ -40,11 +40,11 @@ pub fn owners<'c>(config: &'c Config, path: &str) -> Vec<Owner<'c>> {
 }
 
 fn decides_nothing(path: &str) -> bool {
-    // A name that is none for a target is none that decides about plans.
+    // A path that is not a valid target path cannot be a reserved one.
     TargetPath::try_from(path.to_owned()).map_or(true, |path| path.reserved().is_none())
 }
 
-/// The rest of a path in a folder. Letter case is no difference: on some file systems it is none.
+/// Strips a folder prefix from a path. Ignores case, as some file systems do.
 fn beneath(prefix: &str, path: &str) -> Option<String> {
     let start = path.get(..prefix.len())?;
     let rest = path.get(prefix.len()..)?;

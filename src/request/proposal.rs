@@ -1,11 +1,11 @@
-//! The edit is the proposal: one operation that names the edited files by the digests of their texts.
+//! Turns edits into a proposal with one operation that lists the edited files and their digests.
 
 use crate::document::effect::FileChange;
 use crate::document::ids::{Digest, IdentError, Label};
 use crate::document::operation::{Action, Consent, EditBody, Operation, Wait};
 use crate::document::proposal::{Intent, Proposal};
 
-/// What a plan of edits is called, and who is behind it.
+/// The name, target and originators of a proposal made from edits.
 #[derive(Clone, Debug)]
 pub struct Names {
     /// The project.
@@ -18,12 +18,12 @@ pub struct Names {
     pub target: Label,
     /// Who signs the planner's statement.
     pub planner: Label,
-    /// Who asked.
+    /// Who requested the plan.
     pub requested_by: Option<Label>,
 }
 
 impl Names {
-    /// Those of a proposal.
+    /// Copies these fields from a proposal.
     pub fn of(proposal: &Proposal) -> Self {
         Self {
             project: proposal.project.clone(),
@@ -36,11 +36,11 @@ impl Names {
     }
 }
 
-/// The proposal of these edits, sorted by path. `replace`: whether objects may be deleted and created anew
-/// where a field cannot be changed.
+/// Builds the proposal for these edits, sorted by path. `replace` says whether objects may be
+/// deleted and recreated to change an immutable field.
 ///
 /// # Errors
-/// Never: the name of the operation is a label.
+/// None in practice: the fixed operation id is a valid label.
 pub fn proposal(
     names: Names,
     edits: &[FileChange],

@@ -1,4 +1,4 @@
-//! What the protected branch has, as far as a clone knows that branch.
+//! Reads the protected branch, as last fetched into this clone.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,17 +7,17 @@ use super::error::RequestError;
 use crate::config::Config;
 use crate::git::{ObjectId, RefName};
 
-/// Most bytes of a configuration.
+/// Maximum size of the configuration, in bytes.
 const MOST: u64 = 1 << 20;
-/// Most bytes of the plans that it has.
+/// Maximum total size of the branch's plans, in bytes.
 const MOST_OF_PLANS: u64 = 1 << 30;
-/// What a clone calls the protected branch; without a remote, only its own branches can be that.
+/// Candidate refs for the protected branch. Local ones are used only if no remote one exists.
 const REMOTE: [&str; 3] =
     ["refs/remotes/origin/HEAD", "refs/remotes/origin/main", "refs/remotes/origin/master"];
 const LOCAL: [&str; 2] = ["refs/heads/main", "refs/heads/master"];
 
-/// The configuration that the protected branch has; `None` if there is no such branch here, or it has
-/// none that can be read.
+/// The configuration on the protected branch; `None` if the clone has no such branch, or the file
+/// is missing or invalid.
 ///
 /// # Errors
 /// [`RequestError`].
@@ -29,8 +29,8 @@ pub fn protected_config(tree: &WorkTree) -> Result<Option<Config>, RequestError>
     Ok(text.and_then(|text| Config::parse(&text).ok()))
 }
 
-/// The bytes of the plans that the protected branch has, by the names of their folders. None where that branch or
-/// an older commit of it is checked out.
+/// The bytes of the plans on the protected branch, by folder name. Empty if HEAD is that branch's
+/// tip or an ancestor of it.
 ///
 /// # Errors
 /// [`RequestError`].
@@ -48,8 +48,8 @@ pub fn merged_plans(tree: &WorkTree) -> Result<BTreeMap<String, Vec<u8>>, Reques
     Ok(found.filter_map(|(name, text)| Some((name, text?))).collect())
 }
 
-/// Names of plans that are merged, so that a plan of other edits needs another one: those of `base`, or of the
-/// protected branch where that is not what is checked out.
+/// The names of merged plans, which a new plan must not reuse: those in `base`, or else those on
+/// the protected branch unless it is checked out.
 ///
 /// # Errors
 /// [`RequestError`].

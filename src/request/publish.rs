@@ -1,5 +1,5 @@
-//! Plans and their signatures get into the branch that they belong to: one commit of their folders, pushed
-//! at once. The files and the index of the checkout stay as they are, but for these folders.
+//! Commits plan folders with their signatures and pushes them to their branch. The rest of the work
+//! tree and the index is left untouched.
 
 use super::edits::WorkTree;
 use super::error::RequestError;
@@ -9,26 +9,26 @@ use crate::git::{
     Edit, NewCommit, ObjectId, Person, Pushed, RefName, RefUpdate, Remote, Repository, Staged,
 };
 
-/// Bytes of a file of a plan's folder at most.
+/// Maximum size of a file in a plan's folder, in bytes.
 const MOST: u64 = 1 << 30;
 
-/// Where folders of plans go.
+/// Where plan folders are pushed.
 #[derive(Clone, Debug)]
 pub struct Destination {
     /// The remote.
     pub remote: Remote,
     /// Its branch.
     pub branch: RefName,
-    /// The commit that gets a successor.
+    /// The parent of the new commit.
     pub parent: ObjectId,
 }
 
-/// A commit that the remote has.
+/// A commit that was pushed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Published {
     /// Its full id.
     pub commit: String,
-    /// The branch, in short.
+    /// The branch's short name.
     pub branch: String,
 }
 
@@ -48,8 +48,8 @@ impl Destination {
         let upstream = settings.remove(&remote).filter(|name| name != ".");
         let elsewhere = settings.remove(&push).or_else(|| settings.remove(ALL));
         let elsewhere = elsewhere.filter(|name| Some(name) != upstream.as_ref());
-        // What it is called there may be another name. A branch that was made from the protected one has that as
-        // its upstream, and is not pushed to it.
+        // The upstream branch may have a different name. A branch created from the protected branch
+        // has that as its upstream, but must not be pushed to it.
         let merge: Option<RefName> =
             settings.remove(&merge).map(|name| name.parse()).transpose()?;
         let to = match (merge, &upstream, &elsewhere) {
@@ -65,11 +65,11 @@ impl Destination {
     }
 }
 
-/// Commits the folders `plans/NAME` as they lie in the checkout, and pushes that. `None` if the branch has
-/// them already.
+/// Commits the `plans/NAME` folders from the work tree and pushes the commit. Returns `None` if
+/// they are already committed.
 ///
 /// # Errors
-/// [`RequestError`]; the branch is as it was then, or has the commit and the answer is missing.
+/// [`RequestError`]. The branch is unchanged, unless the push succeeded and its response was lost.
 pub fn publish(
     tree: &WorkTree,
     names: &[String],
@@ -107,7 +107,7 @@ pub fn publish(
         false => made.commit,
     };
     let expected = repository.remote_ref(&to.remote, &to.branch)?;
-    // Commits of others that are not here would be lost.
+    // Do not overwrite remote commits that the checkout lacks.
     if let Some(there) = &expected
         && !(repository.contains(there)? && repository.is_ancestor(there, &to.parent)?)
     {
@@ -120,7 +120,7 @@ pub fn publish(
         Some(Pushed::Taken) => {}
         Some(Pushed::Moved) => return Err(RequestError::Moved(to.branch.short().to_owned())),
         Some(Pushed::Refused(why) | Pushed::Contended(why)) => return Err(refused(why)),
-        Some(Pushed::Withheld) | None => return Err(refused("it says nothing".to_owned())),
+        Some(Pushed::Withheld) | None => return Err(refused("no reason given".to_owned())),
     }
     if repository.head()?.as_ref() == Some(&to.parent) {
         follow(repository, to, &commit, edits, made.blobs)?;
@@ -128,7 +128,7 @@ pub fn publish(
     Ok(Some(Published { commit: commit.as_str().to_owned(), branch: to.branch.short().to_owned() }))
 }
 
-/// Lets the checkout follow its branch.
+/// Updates HEAD and the index to the pushed commit.
 fn follow(
     repository: &Repository,
     to: &Destination,

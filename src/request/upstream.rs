@@ -1,4 +1,4 @@
-//! What others pushed to the branch that is checked out, as far as it is about plans.
+//! Detects changes to plans that others have pushed to the checked-out branch.
 
 use std::collections::BTreeSet;
 
@@ -7,23 +7,23 @@ use super::error::RequestError;
 use super::publish::Destination;
 use crate::git::{Depth, ObjectId, Refspec};
 
-/// Where the newest commit of the branch stands in this clone.
+/// The local ref that the remote branch is fetched into.
 const HERE: &str = "refs/countersign/upstream";
 
 /// Plans that others changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct News {
-    /// The branch, in short.
+    /// The branch's short name.
     pub branch: String,
-    /// Its newest commit there.
+    /// The tip of the remote branch.
     pub commit: ObjectId,
-    /// Names of the plans that it has in another state.
+    /// Names of the plans that changed there.
     pub plans: Vec<String>,
-    /// Whether the checkout can simply follow: it has no commit of its own.
+    /// Whether the checkout has no commits of its own and can be fast-forwarded.
     pub follows: bool,
 }
 
-/// Asks the remote. `None` if it has nothing new about plans.
+/// Queries the remote. Returns `None` if no plans changed there.
 ///
 /// # Errors
 /// [`RequestError`], also if there is no branch or no remote.
@@ -56,10 +56,10 @@ pub fn news(tree: &WorkTree) -> Result<Option<News>, RequestError> {
     Ok((!plans.is_empty()).then_some(News { branch, commit, plans, follows }))
 }
 
-/// Brings the checkout to what others pushed.
+/// Fast-forwards the checkout to the remote branch.
 ///
 /// # Errors
-/// [`RequestError`], where an edited file is in the way: nothing changes then.
+/// [`RequestError`] if a local edit would be overwritten. Nothing changes in that case.
 pub fn follow(tree: &WorkTree, news: &News) -> Result<(), RequestError> {
     Ok(tree.repository().fast_forward(&news.commit)?)
 }
