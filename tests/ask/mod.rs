@@ -165,7 +165,7 @@ fn a_model_may_see_more_of_what_it_was_told_about_and_nothing_else() {
     shop(&server)
         .run(&["ask", "what is web made of?"])
         .exits(1)
-        .says(&["goes on asking for evidence"]);
+        .says(&["keeps asking for evidence"]);
     assert_eq!(server.requests().len(), 4);
 }
 
@@ -176,7 +176,7 @@ fn what_the_configuration_does_not_let_go_is_shown_and_asked_about() {
     configure(&shop, &server.url(), "chat", "");
     shop.run(&["ask", "is web fine?"])
         .exits(1)
-        .says(&["nobody can be asked", "countersign evidence"]);
+        .says(&["prompting is not possible", "countersign evidence"]);
     assert_eq!(server.requests(), [Value::Null; 0], "nothing was sent");
     for (answer, code) in [("no", 1), ("yes", 0)] {
         let typed = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/interop/typed.py");

@@ -96,7 +96,7 @@ fn what_is_ours_to_mend_is_not_sent_again_and_what_passes_is() {
             1,
             "no answer",
         ),
-        (vec![Reply::with(200, "", "<html>")], 1, 1, "no JSON"),
+        (vec![Reply::with(200, "", "<html>")], 1, 1, "not JSON"),
     ] {
         let server = Server::replying(replies);
         let run = shop(&server).run(&["ask", "is web fine?"]).exits(code);
@@ -125,5 +125,5 @@ fn an_endless_answer_ends() {
 fn plain_http_leads_only_to_this_machine() {
     let shop = Shop::new();
     configure(&shop, "http://models.example", "chat", "");
-    shop.run(&["ask", "is web fine?"]).exits(17).says(&["no `https://` address"]);
+    shop.run(&["ask", "is web fine?"]).exits(17).says(&["must use `https://`"]);
 }

@@ -133,12 +133,12 @@ fn a_log_has_a_json_document_in_each_line() {
 #[test]
 fn the_file_for_reports_is_shown_and_asked_about() {
     let shop = Shop::planned();
-    shop.run(&["debug-bundle"]).exits(1).says(&["nobody can be asked", "--yes"]);
+    shop.run(&["debug-bundle"]).exits(1).says(&["prompting is not possible", "--yes"]);
     assert!(!shop.path("shop/countersign-debug.txt").exists());
     let run = shop.run(&["debug-bundle", "--yes"]).exits(0);
     let text = shop.text("shop/countersign-debug.txt");
     for part in ["## Program", "git: git version", "## countersign.toml", "plans/scale-web: "] {
         assert!(text.contains(part) && run.stdout.contains(part), "{part}: {text}");
     }
-    shop.run(&["debug-bundle", "--yes"]).exits(1).says(&["not there yet"]);
+    shop.run(&["debug-bundle", "--yes"]).exits(1).says(&["does not exist yet"]);
 }

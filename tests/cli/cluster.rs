@@ -67,7 +67,7 @@ fn init_in_a_project_prints_the_lines_of_a_cluster_and_changes_nothing() {
     let line = ["init", "--context", "prod", "--namespace", "shop"];
     shop.run(&line).exits(0);
     let before = shop.text("shop/countersign.toml");
-    let again = shop.run(&line).exits(0).says(&["stays as it is; add these lines to it"]);
+    let again = shop.run(&line).exits(0).says(&["was not changed; add these lines to it"]);
     // `main` is taken.
     assert!(again.stdout.starts_with("[environments.prod.targets.prod]\nkind = \"kubernetes\"\n"));
     assert_eq!(shop.text("shop/countersign.toml"), before);

@@ -64,7 +64,7 @@ fn a_plan_that_comes_out_otherwise_drops_its_approvals_and_says_so() {
     shop.run(&locked).exits(13);
     let line: Vec<&str> = line.into_iter().filter(|word| *word != "-q").collect();
     shop.run(&line).exits(0).says(&["and 1 old approval for it was removed"]);
-    shop.run(&line).exits(0).says(&["comes out the same"]);
+    shop.run(&line).exits(0).says(&["plan.json is unchanged"]);
     assert_eq!(shop.names("shop/plans/scale-web/approvals"), Vec::<String>::new());
     shop.approve().exits(0);
     shop.run(&["apply", "plans/scale-web", "--trusted", "."]).exits(0);

@@ -144,8 +144,8 @@ fn a_requester_who_is_nobody_is_refused_before_anything_is_read() {
     let shop = Shop::new();
     let line = ["plan", "-f", "nowhere.yaml", "--requested-by", "alicf"];
     shop.run(&line).exits(1).says(&[
-        "alicf is nobody in trust.json version 1",
-        "people there: alice",
+        "alicf is not listed in trust.json version 1",
+        "known people: alice",
         "countersign trust add alicf",
     ]);
     assert!(shop.names("shop/plans").is_empty());

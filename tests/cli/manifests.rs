@@ -39,7 +39,7 @@ fn what_kubectl_prints_is_planned_without_what_the_server_wrote() {
     shop.write("shop/live.yaml", LIVE);
     shop.run(&["plan", "-f", "live.yaml", "--name", "cache"])
         .exits(0)
-        .says(&["left out of 1 object what only a server writes", "metadata.uid"]);
+        .says(&["dropped server-managed fields from 1 object", "metadata.uid"]);
     let plan = shop.text("shop/plans/cache/plan.json");
     for word in ["4711", "last-applied", "revision", "\"status\"", "6f1e2a3b"] {
         assert!(!plan.contains(word), "{word}: {plan}");
@@ -56,7 +56,7 @@ fn every_value_that_no_api_server_takes_is_named_before_anybody_approves() {
     };
     shop.write("shop/more.yaml", merge("        replicas: \"5\"\n        replica: 5\n"));
     shop.run(&["plan", "-f", "more.yaml"]).exits(1).says(&[
-        "more.yaml: line 9, column 9: /spec/replicas: must be a whole number, and is the text \"5\", in Deployment shop/web (write 5 without quotes)",
+        "more.yaml: line 9, column 9: /spec/replicas: must be a whole number, but is the string \"5\", in Deployment shop/web (write 5 without quotes)",
         "more.yaml: line 10, column 9: /spec/replica: unknown field, in Deployment shop/web (did you mean `replicas`?)",
     ]);
     let broken = LIVE.replace("replicas: 2\n  selector", "replicas: two\n  selector");

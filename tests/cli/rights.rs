@@ -232,7 +232,7 @@ fn an_agent_with_the_rights_that_init_writes_proposes_and_writes_nothing() {
     assert!(said.contains("kubectl --context") && said.contains("agent/prod-main.yaml"), "{said}");
     // Written again, it is the same; what somebody changed is left alone.
     shop.run(&["init", "--agent", "robot"]).exits(0);
-    shop.run(&["init", "--agent", "other"]).exits(1).says(&["is there already"]);
+    shop.run(&["init", "--agent", "other"]).exits(1).says(&["already exists"]);
     let text = std::fs::read_to_string(shop.path("shop/agent/prod-main.yaml")).unwrap();
     let objects: Vec<Value> = serde_saphyr::from_multiple(&text).unwrap();
     assert!(!text.contains("planner") && !text.contains("applier"), "{text}");

@@ -107,7 +107,7 @@ fn a_ledger_in_a_bucket_is_made_once_its_store_has_proved_itself() {
     };
     run(&APPLY, "").exits(18).says(&["there is no ledger at", "`countersign ledger create`"]);
     let made = run(&["ledger", "create"], "").exits(0);
-    for part in ["keeps to conditions", "Made an empty ledger at s3://"] {
+    for part in ["enforces conditional writes", "Made an empty ledger at s3://"] {
         assert!(made.stdout.contains(part), "no {part:?} in {made:#?}");
     }
     run(&["ledger", "create"], "").exits(18).says(&["already"]);
@@ -145,7 +145,7 @@ fn a_ledger_in_a_namespace_is_made_shown_missed_and_let_go_of() {
     let there_is_none = format!("there is no ledger at namespace {} of cluster", namespace.name());
     run(&APPLY, "").exits(18).says(&[&there_is_none, "`countersign ledger create`"]);
     let made = run(&["ledger", "create"], "").exits(0);
-    for part in ["keeps to conditions", "Made an empty ledger at namespace ledger-"] {
+    for part in ["enforces conditional writes", "Made an empty ledger at namespace ledger-"] {
         assert!(made.stdout.contains(part), "no {part:?} in {made:#?}");
     }
     run(&["ledger", "create"], "").exits(18).says(&["already"]);

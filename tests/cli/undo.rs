@@ -18,7 +18,7 @@ fn an_undone_plan_leaves_every_file_as_it_was() {
     let project = project.with_plan(MANY);
     project.run(&["plan", "--undo", "plans/change"]).must_say(
         Code::NotApplyable,
-        "there is nothing to take back: the plan is waiting for approvals",
+        "there is nothing to undo: the plan is waiting for approvals",
     );
     let project = project.with_approvals();
     project.apply().must(Code::Ok);

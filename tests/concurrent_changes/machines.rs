@@ -153,7 +153,7 @@ fn an_apply_killed_after_any_request_is_finished_by_a_machine_that_knows_only_th
         let run = shared.elsewhere("second", &["apply", PLAN, "--trusted", ".", "--resume"]);
         assert_eq!(run.code, Some(0), "request {number}: {run:#?}");
         // Nobody is left to wonder what takes so long.
-        run.says(&["waiting up to 20 s to see whether applier is still at work on prod/main"]);
+        run.says(&["waiting up to 20 s to see whether applier is still working on prod/main"]);
         for at in 0..4 {
             assert_eq!(shared.data(&format!("made-{at}")), json!({"a": "2"}), "request {number}");
             assert_eq!(shared.data(&format!("changed-{at}")), json!({"a": "2"}));

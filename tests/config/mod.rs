@@ -123,7 +123,7 @@ fn a_target_is_a_folder_inside_the_project_that_decides_nothing() {
         assert!(Config::parse(&text).is_ok(), "{path}: {:?}", Config::parse(&text));
     }
     let all = format!("{TARGET}path = \"m\"\n\n[policy]\nbundles = [\".\"]\n");
-    assert!(Config::parse(&all).unwrap_err().to_string().contains("no folder of policies"));
+    assert!(Config::parse(&all).unwrap_err().to_string().contains("cannot be a policy folder"));
 }
 
 fn folder(lines: &str) -> countersign::config::DirectoryTarget {
@@ -306,28 +306,28 @@ fn parts_that_contradict_themselves_are_named() {
     };
     let place = "pointers = [\"Secret/a/b#/data/c\"]";
     for (text, said) in [
-        (secret(&format!("targets = [\"c\"]\n{place}")), "not exactly one source"),
-        (secret(&format!("env = \"A\"\nfile = \"b\"\ntargets = [\"c\"]\n{place}")), "not exactly one"),
+        (secret(&format!("targets = [\"c\"]\n{place}")), "needs exactly one source"),
+        (secret(&format!("env = \"A\"\nfile = \"b\"\ntargets = [\"c\"]\n{place}")), "needs exactly one"),
         (secret(&format!("command = []\ntargets = [\"c\"]\n{place}")), "command is empty"),
         (secret(&format!("env = \"A\"\ntargets = [\"x\"]\n{place}")), "no environment has"),
         (secret(&format!("env = \"A\"\ntargets = [\"d\"]\n{place}")), "takes no secrets"),
-        (secret("env = \"A\"\ntargets = [\"c\"]\npointers = [\"data\"]"), "is no place like"),
+        (secret("env = \"A\"\ntargets = [\"c\"]\npointers = [\"data\"]"), "is not of the form"),
         ("name = \"a\"\n[limits]\nmax-bytes = 0\n".to_owned(), "lets nothing through"),
         ("name = \"a\"\n[limits]\nmax-depth = 65\n".to_owned(), "at most 64"),
         ("name = \"a\"\n[ledger]\nkind = \"local\"\npath = \"here\"\n".to_owned(), "not absolute"),
-        (ledger("kind = \"git\"\nremote = \"-x\""), "no name or address of a remote"),
-        (ledger("kind = \"git\"\nremote = \"\""), "no name or address of a remote"),
+        (ledger("kind = \"git\"\nremote = \"-x\""), "not a valid remote name or URL"),
+        (ledger("kind = \"git\"\nremote = \"\""), "not a valid remote name or URL"),
         (ledger("kind = \"git\"\nremote = \"ext::sh -c x\""), "runs a helper program"),
-        (ledger("kind = \"git\"\nbranch = \"a..b\""), "no name of a branch"),
-        (ledger("kind = \"git\"\nbranch = \"-d\""), "no name of a branch"),
-        (ledger("kind = \"git\"\nbranch = \"a b\""), "no name of a branch"),
-        (ledger("kind = \"git\"\nbranch = \"a/.b\""), "no name of a branch"),
-        (ledger("kind = \"git\"\nbranch = \"a.lock\""), "no name of a branch"),
+        (ledger("kind = \"git\"\nbranch = \"a..b\""), "not a valid branch name"),
+        (ledger("kind = \"git\"\nbranch = \"-d\""), "not a valid branch name"),
+        (ledger("kind = \"git\"\nbranch = \"a b\""), "not a valid branch name"),
+        (ledger("kind = \"git\"\nbranch = \"a/.b\""), "not a valid branch name"),
+        (ledger("kind = \"git\"\nbranch = \"a.lock\""), "not a valid branch name"),
         (ledger("kind = \"git\"\nlease-seconds = 0"), "from 1 to 3600, not 0"),
         (ledger("kind = \"git\"\ntimeout-seconds = 601"), "from 1 to 600, not 601"),
         (
             ledger("kind = \"git\"\nlease-seconds = 11\ntimeout-seconds = 6"),
-            "lease-seconds (11) is not twice timeout-seconds (6) or more",
+            "lease-seconds (11) must be at least twice timeout-seconds (6)",
         ),
         (kubernetes("context = \"\""), "context is empty"),
         (kubernetes("cluster = \"\""), "is not the uid of a namespace"),
@@ -335,20 +335,20 @@ fn parts_that_contradict_themselves_are_named() {
         (kubernetes("namespace = \"a/b\""), "is not a DNS label"),
         (kubernetes("ca = \"sha256:00\""), "is not `sha256:` and 64 hexadecimal digits"),
         (kubernetes(&format!("ca = \"sha256:{}\"", "A".repeat(64))), "64 hexadecimal digits"),
-        (kubernetes("lease-seconds = 59"), "lease-seconds (59) is not twice"),
-        (ledger("kind = \"object-store\"\nurl = \"/tmp/x\""), "begins with none of s3://"),
-        (ledger("kind = \"object-store\"\nurl = \"s3://k:s@b\""), "it holds no credentials"),
+        (kubernetes("lease-seconds = 59"), "lease-seconds (59) must be at least twice"),
+        (ledger("kind = \"object-store\"\nurl = \"/tmp/x\""), "must start with s3://"),
+        (ledger("kind = \"object-store\"\nurl = \"s3://k:s@b\""), "with no credentials"),
         (
             ledger("kind = \"object-store\"\nurl = \"s3://b\"\nendpoint = \"http://k:s@h\""),
-            "no plain http(s) address",
+            "must be a plain http(s) URL",
         ),
         (changed(CA, "sha256:00"), "is not `sha256:` and 64 hexadecimal digits"),
         (changed(CA, &format!("sha256:{}", "AB".repeat(32))), "is not `sha256:` and 64"),
         (changed(CA, &CA[7..]), "is not `sha256:` and 64"),
         (changed("cluster = \"x\"", "cluster = \"\""), "is not the uid of a namespace"),
-        (changed("namespaces = []", "namespaces = []\nignore = {\"v1/ConfigMap\" = [\"/data\"]}"), "is no kind"),
-        (changed("namespaces = []", "namespaces = []\nignore = {configmap = [\"/data\"]}"), "is no kind"),
-        (changed("namespaces = []", "namespaces = []\nignore = {ConfigMap = [\"/metadata\"]}"), "says what an object is"),
+        (changed("namespaces = []", "namespaces = []\nignore = {\"v1/ConfigMap\" = [\"/data\"]}"), "is not a kind"),
+        (changed("namespaces = []", "namespaces = []\nignore = {configmap = [\"/data\"]}"), "is not a kind"),
+        (changed("namespaces = []", "namespaces = []\nignore = {ConfigMap = [\"/metadata\"]}"), "identifies the object"),
         (changed("cluster = \"x\"", "cluster = \" x\""), "is not the uid of a namespace"),
         (changed("context = \"c\"", "context = \"\""), "context is empty"),
         (
@@ -427,7 +427,7 @@ fn a_bundle_is_a_folder_or_a_table() {
         ("[{path = \"a\", input = \"objects\"}]", "did you mean `object`?"),
         ("[{path = \"../a\"}]", "is not a folder inside the project"),
         ("[{input = \"object\"}]", "missing field `path`"),
-        ("[{path = \".\", input = \"object\"}]", "no folder of policies"),
+        ("[{path = \".\", input = \"object\"}]", "cannot be a policy folder"),
         ("[{path = \"a\", namespaces = [\"main\"]}]", "`namespaces` without `input = \"object\"`"),
         ("[1]", "a folder, or a table"),
     ] {

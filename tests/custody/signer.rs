@@ -157,7 +157,7 @@ fn a_setting_is_named_and_its_value_never_shown() {
     for (value, why) in [
         (path("nowhere"), "No such file"),
         (path("open"), "may be read or changed by others"),
-        (path(""), "is no plain file"),
+        (path(""), "is not a plain file"),
         ("../../etc/nothing".to_owned(), "No such file"),
     ] {
         let refused = from_setting("KEY", &value, &mut passphrase::nobody).unwrap_err();

@@ -108,18 +108,18 @@ fn a_plan_that_contradicts_itself_is_refused_offline() {
     let before = "/effect/changes/0/before/data/beta";
     let cases = [
         ("/effect/changes/0/after/data/beta", json!("maybe"), "`after` is not what"),
-        (before, json!("maybe"), "does not stand in the files as `before` says"),
+        (before, json!("maybe"), "in the files does not match `before`"),
         ("/effect/changes/0/before", Value::Null, "the object is not there"),
         ("/effect/changes/0/after", Value::Null, "`after` is not what"),
         ("/effect/changes/0/unknown", json!(["/data/beta"]), "has no unknown"),
         ("/effect/changes/0/guard", json!({"uid": "1"}), "has no unknown"),
         ("/effect/changes/0/warnings", json!(["w"]), "has no unknown"),
-        ("/effect/changes/0/operation", json!("other"), "do not belong to each other"),
+        ("/effect/changes/0/operation", json!("other"), "does not match exactly one change"),
         ("/effect/changes/0/resource/name", json!("limits"), "does not name the object"),
-        ("/effect/changes", json!([]), "do not belong to each other"),
-        ("/effect/files", json!([]), "as `before` says"),
-        ("/effect/files/0/before", json!("a: b\n"), "as `before` says"),
-        ("/effect/files/0/before", Value::Null, "as `before` says"),
+        ("/effect/changes", json!([]), "does not match exactly one change"),
+        ("/effect/files", json!([]), "does not match `before`"),
+        ("/effect/files/0/before", json!("a: b\n"), "does not match `before`"),
+        ("/effect/files/0/before", Value::Null, "does not match `before`"),
         ("/effect/files/0/path", json!("../flags.yaml"), "no change of this plan belongs there"),
         ("/effect/files/0/path", json!("/etc/flags.yaml"), "no change of this plan belongs there"),
         ("/effect/files/0/path", json!("a\u{0}.yaml"), "no change of this plan belongs there"),
@@ -130,10 +130,10 @@ fn a_plan_that_contradicts_itself_is_refused_offline() {
             json!({"template": null, "parameters": {}, "role": "",
             "notifications": [], "rollback": null, "onFailure": "", "deploymentMode": "STANDARD", "importExisting": false, "tags": {},
             "capabilities": [], "resolved": {}, "deployed": null, "said": [], "exports": []}),
-            "plans no such target",
+            "does not support this kind of target",
         ),
-        ("/proposal/operations", json!([]), "do not belong to each other"),
-        ("/proposal/operations/0/id", json!("other"), "do not belong to each other"),
+        ("/proposal/operations", json!([]), "does not match exactly one change"),
+        ("/proposal/operations/0/id", json!("other"), "does not match exactly one change"),
     ];
     let honest = document(&Project::planned());
     for (at, value, what) in cases {
@@ -175,11 +175,11 @@ fn an_observed_member_that_lies_is_stale_when_observed_again() {
 #[test]
 fn another_target_planner_or_version_is_refused() {
     let cases = [
-        ("/proposal/project", json!("mart"), Code::NotApplyable, "the plan is of project mart"),
+        ("/proposal/project", json!("mart"), Code::NotApplyable, "the plan is for project mart"),
         ("/proposal/environment", json!("dev"), Code::NotApplyable, "has no environment dev"),
         ("/proposal/target", json!("other"), Code::NotApplyable, "has no target other"),
-        ("/proposal/planner", json!("applier"), Code::PlanIntegrity, "who is no `planner`"),
-        ("/proposal/planner", json!("nobody"), Code::PlanIntegrity, "who is no `planner`"),
+        ("/proposal/planner", json!("applier"), Code::PlanIntegrity, "who is not a `planner`"),
+        ("/proposal/planner", json!("nobody"), Code::PlanIntegrity, "who is not a `planner`"),
         ("/effect/target/path", json!("other"), Code::PlanStale, "the plan was made against"),
         ("/effect/target/project", json!("mart"), Code::PlanStale, "the plan was made against"),
         ("/rules", json!(3), Code::PlanIntegrity, "by version 3 of the rules"),

@@ -35,7 +35,7 @@ fn a_target_that_changed_since_the_plan_is_stale_and_says_where() {
         (|p| p.edit(FLAGS, "name: flags", "name: flags2"), "the object is not there"),
         (
             |p| assert!(std::fs::copy(p.file(FLAGS), p.file("manifests/again.yaml")).unwrap() > 0),
-            "stands in again.yaml (line 2) and shop/flags.yaml",
+            "is defined in again.yaml (line 2) and shop/flags.yaml",
         ),
         (
             |p| std::fs::rename(p.file(FLAGS), p.file("manifests/moved.yaml")).unwrap(),

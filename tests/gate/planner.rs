@@ -66,7 +66,7 @@ fn a_planner_whose_key_or_self_is_gone_planned_nothing() {
 
     let project = Project::approved();
     project.works(&["trust", "remove", "planner"]);
-    project.refuses(Code::PlanIntegrity, "who is no `planner` in trust.json version 6");
+    project.refuses(Code::PlanIntegrity, "who is not a `planner` in trust.json version 6");
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn only_an_applier_applies() {
         let key = format!("../keys/{person}");
         let before = project.snapshot();
         let said = project.apply_with(&["--key", &key]);
-        said.must_say(Code::Error, "trust.json version 5 has it for no applier");
+        said.must_say(Code::Error, "trust.json version 5 does not list it for any applier");
         assert!(project.snapshot() == before);
     }
 }

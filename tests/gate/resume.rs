@@ -135,10 +135,10 @@ fn a_clock_that_was_set_back_lets_nothing_count_again() {
     project.works(&["plan", "-f", "../proposal.yaml", "--requested-by", "erin"]);
     let project = project.with_approvals();
     let before = project.manifests();
-    project.apply().must_say(Code::LedgerUnusable, "set the clock of this machine right");
+    project.apply().must_say(Code::LedgerUnusable, "correct this machine's clock");
     project
         .apply()
-        .must_say(Code::LedgerUnusable, "that of the machine which applied last was ahead");
+        .must_say(Code::LedgerUnusable, "the last applier's clock was ahead");
     assert_eq!(project.manifests(), before);
     project.later(0).apply().must(Code::Ok);
 }

@@ -124,18 +124,18 @@ fn what_may_be_cut_off_or_meant_otherwise_is_refused_with_its_line() {
         (format!("x\n```yaml\n{cut}"), 2, "never closed"),
         (format!("x\n```yaml\n{cut}```sh\nls\n```\n"), 2, "never closed"),
         (format!("> ```yaml\n{}\nx\n", indented(PROPOSAL, "> ")), 1, "never closed"),
-        (format!("```yaml\n{at_the_margin}```\n"), 18, "outside of the fence"),
-        (format!("```yaml\n{alone}\n        Then release it.\n```\n"), 19, "outside of the fence"),
-        (format!("```yaml\n{headings}```\n"), 11, "ends before it"),
+        (format!("```yaml\n{at_the_margin}```\n"), 18, "outside the fence"),
+        (format!("```yaml\n{alone}\n        Then release it.\n```\n"), 19, "outside the fence"),
+        (format!("```yaml\n{headings}```\n"), 11, "closes before its content"),
         (
             format!("```yaml\n{PROPOSAL}```\nOr, to undo it:\n```yaml\n- delete:\n    apiVersion: v1\n```\n"),
             25,
-            "outside of the fence",
+            "outside the fence",
         ),
         (
             format!("```yaml\n{PROPOSAL}```\n- {{id: x, delete: {{apiVersion: v1, kind: Pod}}}}\n"),
             23,
-            "outside of the fence",
+            "outside the fence",
         ),
         (
             format!("First:\n```yaml\n{short}```\nNo, better:\n```yaml\n{PROPOSAL}```\n"),

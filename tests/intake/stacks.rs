@@ -149,7 +149,7 @@ fn parameters_that_cannot_be_used_are_refused_in_their_file() {
             json!([{"ParameterKey": "Size", "ParameterValue": "1", "UsePreviousValue": true}]),
             "a value and `UsePreviousValue`",
         ),
-        (json!(["Size=1", "Size=2"]), "stands twice"),
+        (json!(["Size=1", "Size=2"]), "appears twice"),
         (json!({"Parameters": {}, "StackPolicy": {}}), "a stack policy"),
         (json!({"Size": "3"}), "unknown member"),
         (json!("Size=3"), "where parameters are expected"),
@@ -170,7 +170,7 @@ fn a_file_of_parameters_that_sets_nothing_is_told_of() {
     for text in ["", "\n", "# later\n", "null"] {
         let error = given(TEMPLATE, as_stack(Some(text))).unwrap_err();
         let found: Vec<String> = error.problems.iter().map(Problem::with_hint).collect();
-        let said = "parameters.json: line 1, column 1: the file of parameters is empty (leave `--parameters` out, or name the file that is meant)";
+        let said = "parameters.json: line 1, column 1: the parameters file is empty (leave `--parameters` out, or name the correct file)";
         assert!(found.iter().any(|one| one == said), "{text:?}: {found:?}");
     }
     let plain = "Resources:\n  Q: {Type: AWS::SQS::Queue}\n";
@@ -202,7 +202,7 @@ fn tags_are_read_in_templates_alone() {
     assert!(problems(beside)[0].message.contains("a tag"));
     for (text, message) in [
         ("Resources: {Q: {Type: !!binary x}}\n", "a tag"),
-        ("Resources: {Q: {Type: !Exec x}}\n", "is no function of CloudFormation"),
+        ("Resources: {Q: {Type: !Exec x}}\n", "is not a CloudFormation function"),
         ("Resources: {Q: {Type: AWS::SQS::Queue, Properties: {A: 0755}}}\n", "octal"),
         ("Resources: {}\n", "without `Resources`"),
         ("[]\n", "where a template is expected"),

@@ -44,12 +44,12 @@ fn what_an_api_server_refuses_is_told_with_the_way_out() {
         (
             "/spec/replicas",
             json!("5"),
-            "/spec/replicas: must be a whole number, and is the text \"5\" (write 5 without quotes)",
+            "/spec/replicas: must be a whole number, but is the string \"5\" (write 5 without quotes)",
         ),
         (
             "/spec/replicas",
             json!(1.5),
-            "/spec/replicas: must be a whole number, and is 1.5 (see `kubectl explain deployment.spec.replicas`)",
+            "/spec/replicas: must be a whole number, but is 1.5 (see `kubectl explain deployment.spec.replicas`)",
         ),
         ("/spec/replicas", json!(3_000_000_000_u64), "/spec/replicas: 3000000000 is too large"),
         ("/spec/replica", json!(5), "/spec/replica: unknown field (did you mean `replicas`?)"),
@@ -66,42 +66,42 @@ fn what_an_api_server_refuses_is_told_with_the_way_out() {
         (
             "/spec/selector",
             json!(null),
-            "/spec/selector: required, and missing (see `kubectl explain deployment.spec.selector`)",
+            "/spec/selector: missing required field (see `kubectl explain deployment.spec.selector`)",
         ),
         (
             &format!("{container}/ports/0/containerPort"),
             json!("80"),
-            "/spec/template/spec/containers/0/ports/0/containerPort: must be a whole number, and is the text \"80\" (write 80 without quotes)",
+            "/spec/template/spec/containers/0/ports/0/containerPort: must be a whole number, but is the string \"80\" (write 80 without quotes)",
         ),
         (
             &format!("{container}/readinessProbe/httpGet/port"),
             json!("8080"),
-            "/spec/template/spec/containers/0/readinessProbe/httpGet/port: must be a number, a name or a percentage, and is the text \"8080\" (write 8080 without quotes)",
+            "/spec/template/spec/containers/0/readinessProbe/httpGet/port: must be a number, a name or a percentage, but is the string \"8080\" (write 8080 without quotes)",
         ),
         (
             &format!("{container}/env/0/value"),
             json!(true),
-            "/spec/template/spec/containers/0/env/0/value: must be a text, and is true (quote it)",
+            "/spec/template/spec/containers/0/env/0/value: must be a string, but is true (quote it)",
         ),
         (
             &format!("{container}/env"),
             json!({"A": "b"}),
-            "/spec/template/spec/containers/0/env: must be a list, and is a map (begin each item with `- `)",
+            "/spec/template/spec/containers/0/env: must be a list, but is a map (begin each item with `- `)",
         ),
         (
             &format!("{container}/imagePullPolicy"),
             json!("always"),
-            "/spec/template/spec/containers/0/imagePullPolicy: the text \"always\" is not a value that this field takes (did you mean `Always`?)",
+            "/spec/template/spec/containers/0/imagePullPolicy: the string \"always\" is not an allowed value (did you mean `Always`?)",
         ),
         (
             &format!("{container}/resources/limits/memory"),
             json!("512MB"),
-            "/spec/template/spec/containers/0/resources/limits/memory: the text \"512MB\" is no quantity (write a number with a unit of Kubernetes: `500m`, `512Mi`, `2G`)",
+            "/spec/template/spec/containers/0/resources/limits/memory: the string \"512MB\" is not a valid quantity (write a number with a Kubernetes unit: `500m`, `512Mi`, `2G`)",
         ),
         (
             "/metadata/labels",
             json!({"a": 1}),
-            "/metadata/labels/a: must be a text, and is 1 (quote it: \"1\")",
+            "/metadata/labels/a: must be a string, but is 1 (quote it: \"1\")",
         ),
         ("/specs", json!({}), "/specs: unknown field (did you mean `spec`?)"),
     ] {

@@ -33,7 +33,7 @@ fn it_applies_what_people_approved_and_nothing_else() {
     client.refuses("plan_apply", &order(&project), "approval_required");
     client.refuses("plan_apply", &json!({"plan": "change"}), "missing field `digest`");
     let other = json!({"plan": "change", "digest": "0".repeat(64)});
-    client.refuses("plan_apply", &other, "is another plan than the one that was asked for");
+    client.refuses("plan_apply", &other, "is not the requested plan");
     for more in ["approved", "key", "resume", "trusted"] {
         let mut order = order(&project);
         order[more] = json!("yes");
@@ -94,10 +94,10 @@ fn an_apply_goes_on_when_nobody_waits_for_it() {
     let begun = Instant::now();
     let text = client.works("plan_apply", &order(&project));
     assert!(begun.elapsed() < Duration::from_secs(10));
-    assert!(text.contains("is at work, and goes on by itself"), "{text}");
+    assert!(text.contains("is still running in the background"), "{text}");
     let status = json!({"plan": "change"});
-    assert!(client.works("plan_status", &status).contains("plan_apply is at work on it"));
-    client.refuses("plan_apply", &order(&project), "at work on change already");
+    assert!(client.works("plan_status", &status).contains("plan_apply is still running"));
+    client.refuses("plan_apply", &order(&project), "already running for change");
     assert!(!applied(&project).starts_with("plans/change: applied"));
     // The client goes away, and so does the server, without any chance to tidy up.
     client.server.kill().unwrap();

@@ -194,10 +194,10 @@ fn an_agent_gets_no_further_than_the_tools() {
         assert_eq!(answer["error"]["code"], -32602, "{answer}");
     }
     for file in ["../secret.yaml", "/etc/hostname", "link.yaml", "manifests/../../secret.yaml"] {
-        client.refuses("plan_propose", &json!({"files": [file]}), "is no path within the project");
+        client.refuses("plan_propose", &json!({"files": [file]}), "is not a path within the project");
     }
     for plan in ["../change", "plans/change", "/", ""] {
-        client.refuses("plan_review", &json!({"plan": plan}), "the arguments do not fit");
+        client.refuses("plan_review", &json!({"plan": plan}), "invalid arguments");
     }
     for more in ["approved", "confirm", "trusted", "key"] {
         client.refuses("plan_propose", &json!({"content": SMALL, more: "yes"}), "unknown field");

@@ -79,7 +79,7 @@ fn what_cannot_be_carried_out_is_refused_with_its_operation() {
         ),
         (
             "- apply: {apiVersion: v1, kind: Secret, metadata: {name: k, namespace: s}, data: {p: {$secret: x}}}\n".to_owned(),
-            "a Secret with values may not stand in a plan",
+            "a Secret with values is not allowed in a plan",
         ),
         ("- stack: {name: a, template: null}\n".to_owned(), "names no object"),
     ] {

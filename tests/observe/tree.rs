@@ -99,7 +99,7 @@ fn an_object_that_stands_twice_is_in_the_way_only_if_it_changes() {
             ("b/a.yaml", &second),
         ]);
         let refused = said(&observed(folder.path(), &target(""), &patch("a")).unwrap_err());
-        assert!(refused.contains("ConfigMap s/a stands in b/a.yaml (line 1) and z.yaml (line "));
+        assert!(refused.contains("ConfigMap s/a is defined in b/a.yaml (line 1) and z.yaml (line "));
         assert!(
             refused.contains("`path` of target m") && refused.contains("`exclude`"),
             "{refused}"

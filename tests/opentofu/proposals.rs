@@ -62,10 +62,10 @@ fn what_a_proposal_may_not_say_is_refused() {
         (json!({"variables": {"text": "other"}}), "countersign.toml sets variable text"),
         (json!({"variables": {"size": 1}}), "no variable size"),
         (json!({"variables": {"db_password": "hunter2-hunter2"}}), "a literal secret value"),
-        (json!({"import": {"shelf_file.one }\nresource": "x"}}), "no address of a resource"),
+        (json!({"import": {"shelf_file.one }\nresource": "x"}}), "not a resource address"),
         (
             json!({"replace": ["shelf_file.one[\"${file(\"/etc/passwd\")}\"]"]}),
-            "no address of a resource",
+            "not a resource address",
         ),
         (json!({"target": ["shelf_file.one"]}), "unknown member"),
     ] {

@@ -75,7 +75,7 @@ fn the_same_module_gives_the_same_bytes_in_another_folder() {
         std::fs::remove_dir_all(world.shop.path("shop/.terraform")).unwrap();
         crate::cli::shop::copy(&world.shop.path("shop"), &copy);
         let line = ["-C", copy.to_str().unwrap(), "plan", "--locked"];
-        world.run(&line).exits(0).says(&["plan.json is what comes out"]);
+        world.run(&line).exits(0).says(&["plan.json is up to date"]);
         world.run(&["plan", "--again", &format!("plans/{plan}"), "--locked"]).exits(0);
     }
 }

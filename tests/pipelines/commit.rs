@@ -31,7 +31,7 @@ fn what_is_not_as_the_branch_has_it_is_refused_before_the_lock() {
         )
     };
     let cases: [(&str, &str, i32, &[&str]); 18] = [
-        ("git checkout -q --detach", "", 1, &["without its branch", "--branch NAME"]),
+        ("git checkout -q --detach", "", 1, &["detached HEAD", "--branch NAME"]),
         ("git switch -qc other", "--branch main", 1, &["branch other is checked out"]),
         ("git switch -qc other", "", 1, &["origin has no branch other"]),
         ("git commit -qm More --allow-empty", "", 1, &["is checked out, and branch main", "push"]),
@@ -45,14 +45,14 @@ fn what_is_not_as_the_branch_has_it_is_refused_before_the_lock() {
             "echo '# here' >> manifests/shop/api.yaml",
             "",
             1,
-            &["manifests/shop/api.yaml (other bytes)", "git stash -u"],
+            &["manifests/shop/api.yaml (modified)", "git stash -u"],
         ),
         (
             "echo '# here' >> manifests/shop/api.yaml\n\
              git update-index --assume-unchanged manifests/shop/api.yaml",
             "",
             1,
-            &["manifests/shop/api.yaml (other bytes)"],
+            &["manifests/shop/api.yaml (modified)"],
         ),
         ("echo > manifests/shop/new.yaml", "", 1, &["manifests/shop/new.yaml (not committed)"]),
         (
@@ -296,7 +296,7 @@ fn a_branch_that_moved_meanwhile_gets_nothing_and_neither_does_the_ledger() {
     for words in [
         "nothing was committed; the files are written in this checkout only [apply_failed_clean]",
         "branch main did not take the commit; neither it nor the ledger was changed",
-        "check out what the branch is at now, then `countersign apply plans/scale-web --resume --commit`",
+        "check out the current tip of the branch, then `countersign apply plans/scale-web --resume --commit`",
     ] {
         assert!(ended.stderr.contains(words), "no {words:?} in {ended:#?}");
     }
@@ -389,7 +389,7 @@ fn an_apply_that_stopped_half_way_commits_nothing_and_is_ended_from_a_fresh_clon
     let line = ["apply", "plans/scale-web", "--trusted", ".", "--commit"];
     let (code, told) = world.in_process(&line, clock);
     assert_eq!(code, Code::ApplyPartial, "{told}");
-    assert!(told.contains("a part of a change never is"), "{told}");
+    assert!(told.contains("because the apply is partial"), "{told}");
     assert!(told.contains("`countersign apply plans/scale-web --resume --commit`"), "{told}");
     assert_eq!(world.head("main"), before);
     assert!(world.alice("countersign log").stdout.contains("PARTIAL"));
@@ -398,7 +398,7 @@ fn an_apply_that_stopped_half_way_commits_nothing_and_is_ended_from_a_fresh_clon
     // Ended without its commit, it would be lost with the checkout.
     fresh("countersign apply plans/scale-web --trusted . --resume")
         .exits(15)
-        .says("was begun that commits to branch main")
+        .says("unfinished apply of this plan commits to branch main")
         .says("`--resume --commit`");
     assert_eq!(world.head("main"), before);
     fresh("countersign apply plans/scale-web --trusted . --commit --resume").exits(0);

@@ -22,7 +22,7 @@ fn a_lock_is_shown_with_its_holder_and_lease() {
     for words in [
         "LOCKED prod/manifests by applier on ",
         "    renewed 20",
-        "; a holder that lives renews within 12 s\n",
+        "; a running holder renews within 12 s\n",
     ] {
         assert!(shown.contains(words), "no {words:?} in {shown}");
     }
@@ -47,7 +47,7 @@ fn no_hint_about_a_branch_speaks_of_a_folder_alone() {
     let other = "sed -i 's/^name = .*/name = \"other\"/' countersign.toml";
     fresh(&world, &format!("{other} && {show}"))
         .exits(18)
-        .says("another place in countersign.toml");
+        .says("location in countersign.toml");
     world.alice("git checkout -q countersign.toml");
     world.remote(&["update-ref", "refs/heads/countersign-ledger", "refs/heads/main"]);
     fresh(&world, show).exits(18).says("it is no ledger").says("reach, read and write it");

@@ -98,7 +98,7 @@ fn a_document_that_is_no_object_of_a_tree_is_refused() {
                 files.iter_mut().map(|file| &mut file["before"]).find(|t| t.is_string()).unwrap();
             *slot = json!(format!("{}---\n{document}", slot.as_str().unwrap()));
         });
-        assert!(said.contains("holds what no tree can hold"), "{said}");
+        assert!(said.contains("is not a valid manifest"), "{said}");
         assert!(said.contains(why), "{said}");
     }
 }

@@ -44,40 +44,40 @@ fn a_plan_that_no_rule_minds_passes() {
 #[test]
 fn an_answer_of_another_shape_is_an_error_that_names_the_rule() {
     for (kind, answer, says) in [
-        ("deny", "true", "neither a text nor an object"),
-        ("deny", "5", "neither a text nor an object"),
-        ("deny", "null", "neither a text nor an object"),
-        ("deny", "[[]]", "neither a text nor an object"),
-        ("deny", "{\"a\"}", "neither a text nor an object"),
+        ("deny", "true", "neither a string nor an object"),
+        ("deny", "5", "neither a string nor an object"),
+        ("deny", "null", "neither a string nor an object"),
+        ("deny", "[[]]", "neither a string nor an object"),
+        ("deny", "{\"a\"}", "neither a string nor an object"),
         ("deny", "\"\"", "missing or empty"),
         ("deny", "\" \\n\"", "missing or empty"),
         ("deny", "{}", "missing or empty"),
         ("deny", "{\"message\": \"x\"}", "\"message\""),
-        ("deny", "{\"msg\": 5}", "`msg` is no text"),
+        ("deny", "{\"msg\": 5}", "`msg` is not a string"),
         ("deny", "{\"msg\": \"\"}", "missing or empty"),
         ("deny", "{\"msg\": \"x\", \"id\": \"a b\"}", "letters, digits"),
-        ("deny", "{\"msg\": \"x\", \"id\": 1}", "`id` is no text"),
+        ("deny", "{\"msg\": \"x\", \"id\": 1}", "`id` is not a string"),
         ("deny", "{\"msg\": \"x\", \"severity\": \"high\"}", "\"severity\""),
         (
             "deny",
             "{\"msg\": \"x\", \"change\": \"apps/Deployment/shop/wep\"}",
-            "no change of this plan",
+            "is not in this plan",
         ),
         ("warn", "{\"msg\": \"x\", \"role\": \"dba\"}", "\"role\""),
-        ("warn", "false", "neither a text nor an object"),
+        ("warn", "false", "neither a string nor an object"),
         ("require_approval", "\"x\"", "names no `role`"),
         ("require_approval", "{\"msg\": \"x\"}", "names no `role`"),
         ("require_approval", "{\"msg\": \"x\", \"role\": \"\"}", "DNS label"),
-        ("require_approval", "{\"msg\": \"x\", \"role\": \"a\", \"count\": 0}", "above 0"),
-        ("require_approval", "{\"msg\": \"x\", \"role\": \"a\", \"count\": 1.5}", "above 0"),
-        ("require_approval", "{\"msg\": \"x\", \"role\": \"a\", \"count\": \"2\"}", "above 0"),
-        ("require_approval", "{\"msg\": \"x\", \"role\": \"a\", \"count\": -1}", "above 0"),
+        ("require_approval", "{\"msg\": \"x\", \"role\": \"a\", \"count\": 0}", "positive integer"),
+        ("require_approval", "{\"msg\": \"x\", \"role\": \"a\", \"count\": 1.5}", "positive integer"),
+        ("require_approval", "{\"msg\": \"x\", \"role\": \"a\", \"count\": \"2\"}", "positive integer"),
+        ("require_approval", "{\"msg\": \"x\", \"role\": \"a\", \"count\": -1}", "positive integer"),
         ("require_approval", "{\"role\": \"a\", \"count\": 1}", "missing or empty"),
     ] {
         let rules = format!("package main\n\n{kind} contains x if x := {answer}\n");
         let problems = problems_of(&[("main.rego", &rules)]);
         assert!(
-            problems.starts_with("p/main.rego:3: an answer of data.main."),
+            problems.starts_with("p/main.rego:3: a result of data.main."),
             "{answer}: {problems}"
         );
         assert!(problems.contains(says), "{answer}: {problems}");

@@ -106,9 +106,9 @@ fn settings_are_overridden_by_name_and_type_or_not_at_all() {
         ("settings: {max_deletes: -1}", "must be a whole number"),
         ("settings: {max_deletes: 1.5}", "must be a whole number"),
         ("settings: {max_deletes: null}", "must be a whole number"),
-        ("settings: {destroy_allowed: x}", "must be a list of texts"),
-        ("settings: {destroy_allowed: [1]}", "must be a list of texts"),
-        ("settings: {outage_role: 1}", "must be a text"),
+        ("settings: {destroy_allowed: x}", "must be a list of strings"),
+        ("settings: {destroy_allowed: [1]}", "must be a list of strings"),
+        ("settings: {outage_role: 1}", "must be a string"),
         ("settings: [1]", "must be an object"),
     ] {
         let problems = match load(text) {

@@ -66,7 +66,7 @@ fn a_name_that_is_nearly_one_that_is_asked_is_refused() {
     ] {
         let rules =
             format!("package main\ndeny contains \"x\" if false\n{name} contains \"x\" if true\n");
-        refused(&[("main.rego", &rules)], &["p/main.rego:3", &format!("nothing asks `{name}`")]);
+        refused(&[("main.rego", &rules)], &["p/main.rego:3", &format!("nothing evaluates `{name}`")]);
     }
     for name in ["destroys", "deny_list_size", "warmth", "dense"] {
         let rules = format!("package main\ndeny contains \"x\" if {name} > 1\n{name} := 2\n");
@@ -81,8 +81,8 @@ fn a_function_that_does_not_exist_is_found_although_nothing_reaches_it() {
         &["main.rego:7", "no function cuont", "did you mean count?"],
     );
     refused_body("startwith(\"a\", \"b\")", &["did you mean startswith?"]);
-    refused_body("limits.most(3)", &["limits.most is no function"]);
-    refused_body("data.other.f(3)", &["data.other.f is no function"]);
+    refused_body("limits.most(3)", &["limits.most is not a function"]);
+    refused_body("data.other.f(3)", &["data.other.f is not a function"]);
     refused_body("crypto.sha256(\"x\") == \"y\"", &["no function crypto.sha256"]);
     refused_body("count(1, 2, 3)", &["count takes 1 arguments, 3 are given"]);
     refused_body("startswith(\"a\")", &["startswith takes 2 arguments"]);
@@ -158,14 +158,14 @@ fn every_way_to_give_a_variable_its_value_is_known() {
 
 #[test]
 fn a_reference_to_nothing_is_refused() {
-    refused_body("limits.mots > 1", &["nothing stands at data.limits.mots"]);
-    refused_body("data.limits.most.x > 1", &["nothing stands at data.limits.most.x"]);
-    refused_body("data.typo.rule", &["nothing stands at data.typo.rule"]);
+    refused_body("limits.mots > 1", &["nothing is defined at data.limits.mots"]);
+    refused_body("data.limits.most.x > 1", &["nothing is defined at data.limits.most.x"]);
+    refused_body("data.typo.rule", &["nothing is defined at data.typo.rule"]);
     refused_body("count(data) > 1", &["all of `data`"]);
     refused_body("data[x].y\n\tx == 1", &["all of `data`"]);
-    refused_body("1 == 1 with data.limits.mots as 3", &["nothing stands at data.limits.mots"]);
+    refused_body("1 == 1 with data.limits.mots as 3", &["nothing is defined at data.limits.mots"]);
     let import = "package main\nimport data.lib.typo\ndeny contains \"x\" if false\n";
-    refused(&[("main.rego", import)], &["main.rego:2", "nothing stands at data.lib.typo"]);
+    refused(&[("main.rego", import)], &["main.rego:2", "nothing is defined at data.lib.typo"]);
 }
 
 #[test]
@@ -270,7 +270,7 @@ fn reserved_packages_are_refused() {
         let rules = format!("package {package}\ndeny contains \"x\" if true\n");
         refused(&[("m.rego", &rules)], &["p/m.rego:1"]);
     }
-    refused(&[("m.rego", "package a[\"b c\"]\ndeny contains \"x\" if true\n")], &["no plain name"]);
+    refused(&[("m.rego", "package a[\"b c\"]\ndeny contains \"x\" if true\n")], &["not an identifier"]);
     let target = "package main\n__target__ := \"x\"\ndeny contains \"x\" if true\n";
     refused(&[("m.rego", target)], &["m.rego"]);
 }
@@ -340,5 +340,5 @@ fn data_that_nothing_reads_is_told() {
     let data = r#"{"limits": {"changes": 9}, "teams": ["sre"]}"#;
     let verdict = verdict_of(&[("m.rego", &reads), ("data.json", data)]).unwrap();
     let warned: Vec<_> = verdict.warn.iter().map(|found| found.message.as_str()).collect();
-    assert_eq!(warned, ["no rule reads data.teams, so it decides nothing"]);
+    assert_eq!(warned, ["no rule reads data.teams, so it has no effect"]);
 }

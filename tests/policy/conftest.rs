@@ -187,14 +187,14 @@ fn an_exception_takes_out_its_rules_for_its_object_and_is_shown() {
             "[\"root\"]",
             [
                 "deny main.deny root: plainly",
-                "warn main.deny_root root: does not count, by an exception: runs as root",
+                "warn main.deny_root root: waived by an exception: runs as root",
             ],
         ),
         (
             "[\"\", \"other\"]",
             [
                 "deny main.deny_root root: runs as root",
-                "warn main.deny root: does not count, by an exception: plainly",
+                "warn main.deny root: waived by an exception: plainly",
             ],
         ),
         (
@@ -257,7 +257,7 @@ fn rules_for_plans_and_for_objects_do_not_meet() {
         [
             "deny main : plan",
             "deny main.deny web: Deployment",
-            "warn data.unread : no rule reads data.unread, so it decides nothing",
+            "warn data.unread : no rule reads data.unread, so it has no effect",
         ]
     );
 }
@@ -266,10 +266,10 @@ fn rules_for_plans_and_for_objects_do_not_meet() {
 fn a_rule_that_no_object_can_make_true_is_refused() {
     let rule = |body: &str| format!("package main\n\ndeny[msg] {{\n  msg := \"x\"\n  {body}\n}}\n");
     for (body, says) in [
-        ("input.resource_changes[_].type == \"aws_instance\"", "that is of Terraform"),
-        ("r := input.planned_values\n  r.x", "that is of Terraform"),
-        ("input[i].Cmd == \"from\"", "one object and no list"),
-        ("input[_].contents.kind == \"Pod\"", "one object and no list"),
+        ("input.resource_changes[_].type == \"aws_instance\"", "it belongs to Terraform"),
+        ("r := input.planned_values\n  r.x", "it belongs to Terraform"),
+        ("input[i].Cmd == \"from\"", "one object, not a list"),
+        ("input[_].contents.kind == \"Pod\"", "one object, not a list"),
         ("input.review.object.kind == \"Pod\"", "a request of Gatekeeper"),
         ("input.effect.impact.delete > 0", "leave out `input = \"object\"`"),
         ("input.Resources[_].Type == \"AWS::S3::Bucket\"", "a whole template"),
@@ -277,9 +277,9 @@ fn a_rule_that_no_object_can_make_true_is_refused() {
         ("m := input.metadata\n  m.anotations.x", "did you mean `annotations`?"),
         ("input.kind == \"deployment\"", "a kind begins with a capital letter"),
         ("k := input.kind\n  k == \"pod\"", "a kind begins with a capital letter"),
-        ("terraform", "that is of Terraform"),
-        ("one(1)", "that is of Terraform"),
-        ("many[_]", "that is of Terraform"),
+        ("terraform", "it belongs to Terraform"),
+        ("one(1)", "it belongs to Terraform"),
+        ("many[_]", "it belongs to Terraform"),
     ] {
         let helpers = "terraform { input.resource_changes }\nterraform { input.prior_state }\n\
                        one(x) { terraform }\nmany[x] { x := input.resource_changes[_] }\n";
@@ -311,14 +311,14 @@ fn what_conftest_would_pass_over_is_refused() {
         ("deny { true }", "`deny` must be a set"),
         ("deny[msg] = x { msg := \"a\"; x := 1 }", "`deny` must be a set"),
         ("default deny = false", "`deny` must be a set"),
-        ("Deny[msg] { msg := \"x\" }", "nothing asks `Deny`"),
-        ("warns[msg] { msg := \"x\" }", "nothing asks `warns`"),
-        ("deny[x] { x := 1 }", "neither a text nor an object"),
+        ("Deny[msg] { msg := \"x\" }", "nothing evaluates `Deny`"),
+        ("warns[msg] { msg := \"x\" }", "nothing evaluates `warns`"),
+        ("deny[x] { x := 1 }", "neither a string nor an object"),
         ("deny[x] { x := {\"message\": \"x\"} }", "`msg` is missing"),
         ("deny[\"\"] { true }", "`msg` is missing"),
         ("deny = x { x := {\"a\": 1} }", "neither a set nor a list"),
-        ("exception[x] { x := \"root\" }", "no list of names"),
-        ("deny[x] { x := data.conftest.file.name }", "nothing stands at data.conftest"),
+        ("exception[x] { x := \"root\" }", "not a list of names"),
+        ("deny[x] { x := data.conftest.file.name }", "nothing is defined at data.conftest"),
         ("deny[x] { x := http.send({}).body }", "http.send is not available"),
         ("deny[x] { x := parse_config_file(\"x\") }", "no function parse_config_file"),
     ] {

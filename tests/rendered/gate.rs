@@ -21,7 +21,7 @@ fn plan(shop: &Shop) -> crate::support::project::CommandOutput {
 fn is_seen(shop: &Shop, file: &str, from: &str, to: &str) {
     shop.project.edit(file, from, to);
     shop.commit("Edited");
-    shop.verify().must_say(Code::ApprovalRequired, "no plan of this request has it");
+    shop.verify().must_say(Code::ApprovalRequired, "no plan in this pull request covers it");
     shop.project
         .run(&["plan", "--trusted", ".", "--base", "main", "--requested-by", "erin"])
         .must(Code::Ok);
@@ -82,7 +82,7 @@ fn rules_and_what_is_built_are_two_requests() {
     shop.write("countersign.toml", &format!("{}\n# changed\n", shop.read("countersign.toml")));
     shop.commit("Both");
     shop.verify()
-        .must_say(Code::NotApplyable, "changes what decides about plans together with a target");
+        .must_say(Code::NotApplyable, "changes both the rules and a target");
 }
 
 #[test]

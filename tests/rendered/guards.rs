@@ -63,7 +63,7 @@ fn a_generator_that_needs_a_plugin_is_refused_with_the_reason_alone() {
     shop.write("overlays/prod/kustomization.yaml", &text);
     let run = plan(&shop);
     run.must_say(Code::Error, "kubectl failed: loading generator plugins");
-    run.must_say(Code::Error, "no plugin is run (ksops, say)");
+    run.must_say(Code::Error, "plugins such as ksops are disabled");
 }
 
 /// A shop where `kubectl` is this script.

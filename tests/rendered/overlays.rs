@@ -85,7 +85,7 @@ fn a_request_may_build_nothing_else_than_was_approved() {
     shop.verify().must(Code::Ok);
     shop.project.edit("base/web.yaml", "web:1", "web:9");
     shop.commit("Another image");
-    shop.verify().must_say(Code::PlanStale, "it is not as in plan");
+    shop.verify().must_say(Code::PlanStale, "it differs from plan");
     shop.git(&["reset", "--quiet", "--hard", "HEAD^"]);
     shop.write("overlays/prod/kustomization.yaml", &format!("{OVERLAY}namePrefix: x-\n"));
     shop.commit("Other names");

@@ -12,7 +12,7 @@ fn a_request_passes_with_the_change_that_was_approved_and_no_other() {
     shop.verify().must(Code::Ok);
     shop.edit();
     shop.commit("Edited");
-    shop.verify().must_say(Code::ApprovalRequired, "no plan of this request has it");
+    shop.verify().must_say(Code::ApprovalRequired, "no plan in this pull request covers it");
     shop.plan(&["--base", "main"]);
     shop.commit("Planned");
     shop.verify().must_say(Code::ApprovalRequired, "is not approved");
@@ -24,7 +24,7 @@ fn a_request_passes_with_the_change_that_was_approved_and_no_other() {
     // One more line, and one more file.
     shop.write(FLAGS, &format!("{}# more\n", shop.read(FLAGS)));
     shop.commit("More");
-    shop.verify().must_say(Code::PlanStale, "it is not as in plan");
+    shop.verify().must_say(Code::PlanStale, "it differs from plan");
     shop.git(&["reset", "--quiet", "--hard", "HEAD^"]);
     shop.write("manifests/notes/README", "Read me.\n");
     shop.commit("Notes");
@@ -75,7 +75,7 @@ fn rules_are_changed_by_requests_of_their_own() {
     // After these, no request could be checked.
     shop.write("countersign.toml", "name = \"other");
     shop.commit("Broken rules");
-    shop.verify().must_say(Code::TrustInvalid, "no later request could be checked");
+    shop.verify().must_say(Code::TrustInvalid, "would break all later checks");
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn the_merge_counts_and_not_the_branch() {
     let text = std::fs::read_to_string(&flags).unwrap();
     std::fs::write(&flags, format!("# First.\n{text}")).unwrap();
     git(&trusted, &["commit", "--quiet", "--all", "--message", "The same file"]);
-    shop.verify().must_say(Code::PlanStale, "it is not as in plan");
+    shop.verify().must_say(Code::PlanStale, "it differs from plan");
     // In the same place: Git itself finds that.
     std::fs::write(&flags, text.replace("off", "maybe")).unwrap();
     git(&trusted, &["commit", "--quiet", "--all", "--message", "The same line"]);

@@ -61,7 +61,7 @@ fn a_protected_branch_that_moved_back_is_checked_like_any_push() {
     let new = git(&merged, &["rev-parse", "HEAD"]);
     git(&merged, &["reset", "--quiet", "--hard", "HEAD^1"]);
     let said = ci(&shop, &merged, &json!({"before": new}), &["merged"]);
-    said.must_say(Code::ApprovalRequired, &format!("{FLAGS}: no plan of this request has it"));
+    said.must_say(Code::ApprovalRequired, &format!("{FLAGS}: no plan in this pull request covers it"));
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn gitlab_compares_with_the_tip_of_the_protected_branch() {
         ("CI_COMMIT_SHA", &head),
     ];
     run(&shop, &shop.path(), &request, &["ci", "request"])
-        .must_say(Code::PlanStale, "it is not as in plan");
+        .must_say(Code::PlanStale, "it differs from plan");
     // A pipeline of the fork has the fork's copy of the ledger.
     let fork = [&request[..6], &[("CI_PROJECT_PATH", "fork/web")], &request[7..]].concat();
     let fork = [&fork[..], &[("CI_MERGE_REQUEST_PROJECT_PATH", "shop/web")]].concat();
@@ -279,7 +279,7 @@ fn what_is_exempt_is_not_planned_and_a_template_is_no_comment() {
     shop.verify().must(Code::Ok);
     shop.write("manifests/chart/web.yaml", "# {{ fail \"no\" }}\na: b\n");
     shop.commit("A template");
-    shop.verify().must_say(Code::ApprovalRequired, "no plan of this request has it");
+    shop.verify().must_say(Code::ApprovalRequired, "no plan in this pull request covers it");
 }
 
 #[test]
@@ -298,7 +298,7 @@ fn a_checkout_without_the_request_says_nothing_about_it() {
     shop.commit("Edited");
     let event = event(&shop, "fork/web");
     ci(&shop, &shop.project.root().join("trusted"), &event, &["request"])
-        .must_say(Code::NotApplyable, "the request is not what is checked out");
+        .must_say(Code::NotApplyable, "the pull request is not checked out");
 }
 
 #[test]

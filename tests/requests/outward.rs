@@ -48,7 +48,7 @@ fn an_address_counts_once_the_protected_branch_or_a_person_says_so() {
     }
     let said = shop.project.answered("no\n", &["status"]);
     assert!(said.out.contains("Not checked: what is spent or applied"), "{said:?}");
-    shop.project.run(&["log"]).must_say(Code::Error, "nobody confirmed on this machine");
+    shop.project.run(&["log"]).must_say(Code::Error, "not confirmed on this machine");
     assert!(!was_called(&listener));
 
     // The listener hangs up, so that none of these finds a ledger.

@@ -163,7 +163,7 @@ fn a_fork_is_checked_and_plans_nothing() {
     shop.edit();
     shop.commit("Edited");
     let said = ci(&shop, &shop.path(), &event(&shop, "mallory/web"), &["request"]);
-    said.must_say(Code::ApprovalRequired, "no plan of this request has it");
+    said.must_say(Code::ApprovalRequired, "no plan in this pull request covers it");
     assert!(!shop.project.file("plans").exists());
     // A program gets one document, whatever the verdict.
     for (more, code) in [(&["--report-only"][..], Code::Ok), (&[], Code::ApprovalRequired)] {
@@ -183,5 +183,5 @@ fn what_was_merged_without_a_plan_is_found() {
     let merged = shop.merged();
     let push = json!({"before": shop.git(&["rev-parse", "main"])});
     ci(&shop, &merged, &push, &["merged"])
-        .must_say(Code::ApprovalRequired, "no plan of this request has it");
+        .must_say(Code::ApprovalRequired, "no plan in this pull request covers it");
 }

@@ -32,7 +32,7 @@ fn an_edit_is_planned_byte_for_byte_and_named_after_its_branch() {
     let said = shop.plan(&[]);
     assert!(said.out.starts_with("No change"), "{}", said.out);
     let said = shop.plan(&["--base", "main", "--locked"]);
-    assert!(said.err.contains("is what comes out"), "{}", said.err);
+    assert!(said.err.contains("is up to date"), "{}", said.err);
 }
 
 #[test]
@@ -67,7 +67,7 @@ fn an_edited_manifest_of_no_target_is_named() {
     let shop = Shop::new();
     shop.write("elsewhere/one.yaml", "kind: ConfigMap\n");
     let said = shop.plan(&[]);
-    assert!(said.err.contains("of no target in countersign.toml: elsewhere/one.yaml"), "{said:?}");
+    assert!(said.err.contains("not part of any target in countersign.toml: elsewhere/one.yaml"), "{said:?}");
 }
 
 #[test]

@@ -123,7 +123,7 @@ fn a_hostile_plan_in_markdown_has_nothing_alive() {
             _ => {}
         }
     }
-    assert_eq!(html, ["<details><summary>3 texts: 6 lines come, 2 go</summary>", "</details>"]);
+    assert_eq!(html, ["<details><summary>3 diffs: 6 lines added, 2 removed</summary>", "</details>"]);
     assert_snapshot!(text);
 }
 
@@ -132,5 +132,5 @@ fn a_hostile_plan_as_json_is_only_ascii_where_it_matters() {
     let text = with(|page| review::escape::json(&review::json(page)));
     assert_harmless(&text);
     let again: serde_json::Value = serde_json::from_str(&text).unwrap();
-    assert_eq!(again["next"], "settle [1], then plan again.");
+    assert_eq!(again["next"], "resolve [1], then plan again.");
 }

@@ -129,11 +129,11 @@ fn a_text_of_thousands_of_lines_is_folded_with_a_count() {
     let rows = |of: &str| -> String { (0..5_000).map(|n| format!("  {of}-{n}\n")).collect() };
     let new = plan(json!(null), json!({"a": 1}), [None, Some(rows("row"))]);
     let text = shown(&new, Detail::Folded).text;
-    assert!(text.contains("more lines come"), "{text}");
+    assert!(text.contains("more lines added"), "{text}");
     // Written anew: some of both sides, and a count of each.
     let all = plan(json!({"a": 1}), json!({"a": 2}), [Some(rows("old")), Some(rows("new"))]);
     let text = shown(&all, Detail::Folded).text;
-    for part in ["-  old-0", "more lines go", "+  new-0", "more lines come"] {
+    for part in ["-  old-0", "more lines removed", "+  new-0", "more lines added"] {
         assert!(text.contains(part), "{part:?} is not in {text}");
     }
     // A small change in it is shown whole.

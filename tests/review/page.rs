@@ -122,7 +122,7 @@ fn a_plan_that_is_approved_or_rejected_says_what_comes_next() {
     standing.missing.clear();
     for (rejected, state, next) in [
         (vec![], " APPROVED\n", "Next: `countersign apply plans/x`\n"),
-        (vec![label("bob")], " REJECTED\n", "Next: talk to whoever rejected it"),
+        (vec![label("bob")], " REJECTED\n", "Next: talk to the person who rejected it"),
     ] {
         standing.rejected = rejected;
         let view =
@@ -142,7 +142,7 @@ fn the_part_about_the_plan_is_the_same_whatever_stands_beside_it() {
     let beside = text(&Page { standing: Some(&view), ..page(&plan) });
     let body = |text: &str| {
         let (_, body) = text.split_once("\n[1] ").unwrap();
-        let body = body.split("Beside the plan").next().unwrap();
+        let body = body.split("Additional information").next().unwrap();
         body.lines().filter(|l| !l.starts_with("sha256")).collect::<Vec<_>>().join("\n")
     };
     assert_eq!(body(&alone).trim_end(), body(&beside).trim_end());

@@ -217,8 +217,8 @@ fn what_goes_with_a_deleted_object_is_not_said_to_stay() {
 fn what_a_deferred_change_waits_for_is_said_in_words() {
     let deployment = "apps/Deployment/shop/web";
     for (by, because, told) in [
-        ("/Namespace//shop", "namespace", "known once [2] made its namespace."),
-        ("/Namespace//shop", "crd", "known once [2] made its kind."),
+        ("/Namespace//shop", "namespace", "known once [2] has created its namespace."),
+        ("/Namespace//shop", "crd", "known once [2] has created its kind."),
         (deployment, "replace", "known once the old one is gone."),
     ] {
         let plan = plan(&[(deployment, false), ("/Namespace//shop", false)], &[]);

@@ -166,7 +166,7 @@ fn a_template_too_large_for_a_request_goes_through_a_bucket() {
     let bucket = localstack::bucket().url;
     let name = bucket.strip_prefix("s3://").unwrap().split('/').next().unwrap();
     project.configure("region = ", &format!("bucket = \"{name}\"\nregion = "));
-    project.plan(stack, &[]).exits(1).says(&["the bucket keeps no versions"]);
+    project.plan(stack, &[]).exits(1).says(&["the bucket is not versioned"]);
     let versions = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
     let (status, answer) =
         localstack::request("PUT", &format!("/{name}?versioning"), versions.as_bytes());

@@ -52,8 +52,8 @@ fn a_secret_parameter_is_in_no_file_and_no_message() {
         };
         let told = run(FIRST, &plan, 0);
         assert!(
-            told.stderr.contains("Output Told tells a secret value")
-                || told.stdout.contains("Output Told tells a secret value"),
+            told.stderr.contains("Output Told reveals a secret value")
+                || told.stdout.contains("Output Told reveals a secret value"),
             "{told:?}"
         );
         project.approve(stack);

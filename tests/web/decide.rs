@@ -32,7 +32,7 @@ fn an_approval_asks_what_the_terminal_asks() {
     let page = page.has(
         200,
         &[
-            "PersistentVolumeClaim orders loses data. Type its name to go on:",
+            "PersistentVolumeClaim orders loses data. Type its name to continue:",
             "Type the first 8 digits of the plan&#39;s digest to sign:",
             "You sign as <b>alice</b>",
         ],
@@ -47,7 +47,7 @@ fn an_approval_asks_what_the_terminal_asks() {
     approve("order", &digest[..8]).has(422, &["declined: nothing was signed"]);
     approve("orders", "00000000").has(422, &["declined: nothing was signed"]);
     let fields = [("form", form.as_str()), ("digest", &digest), ("answer", "orders")];
-    web.post("/plans/drop-orders/approve", &fields).has(422, &["an answer is missing"]);
+    web.post("/plans/drop-orders/approve", &fields).has(422, &["an answer is required"]);
     assert_eq!(approvals(), 0);
     approve("orders", &digest[..8]).has(200, &["Approved by alice", "ready"]);
     assert_eq!(approvals(), 1);
@@ -147,7 +147,7 @@ fn it_applies_only_where_it_was_started_so_and_goes_on_without_the_page() {
     let form = web.get("/plans/scale-web/reject").field("form");
     let fields = [("form", form.as_str()), ("digest", &digest)];
     assert!(!web.get("/plans/scale-web").body.contains("Apply…"));
-    web.post("/plans/scale-web/apply", &fields).has(422, &["this page applies nothing"]);
+    web.post("/plans/scale-web/apply", &fields).has(422, &["applying is disabled on this server"]);
     drop(web);
     assert!(shop.text("shop/manifests/shop/web.yaml").contains("replicas: 3"));
 

@@ -70,7 +70,7 @@ fn another_user_of_the_machine_finds_no_way_in() {
 
     // Whoever has the address without the cookie gets nothing, and it listens nowhere else.
     let root = answer.body.split_once("url=").unwrap().1.split_once("/\"").unwrap().0;
-    web.send("GET", &format!("{root}/"), &[], "").has(403, &["was not let in"]);
+    web.send("GET", &format!("{root}/"), &[], "").has(403, &["is not logged in"]);
     assert!(TcpStream::connect(format!("[::1]:{}", web.port)).is_err());
     assert!(web.ends());
     assert!(!file.exists());

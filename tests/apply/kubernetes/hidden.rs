@@ -66,7 +66,7 @@ fn a_plan_that_would_write_what_it_does_not_show_does_not_open() {
         let opened = Plan::open(bytes);
         let said =
             opened.err().map(|error| countersign::error_chain::line(&error)).unwrap_or_default();
-        assert!(said.contains("no plan shows"), "{what}: {said:?}");
+        assert!(said.contains("omitted from plans"), "{what}: {said:?}");
     }
 }
 

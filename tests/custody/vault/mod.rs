@@ -188,7 +188,7 @@ fn a_source_that_gives_nothing_is_refused_and_nothing_of_it_is_repeated() {
         (json!({"env": "EMPTY"}), "its environment variable is empty"),
         (json!({"file": "empty"}), "its file is empty"),
         (json!({"file": "canary-missing"}), "its file cannot be used: it cannot be"),
-        (json!({"file": "link-canary"}), "it is no plain file"),
+        (json!({"file": "link-canary"}), "it is not a plain file"),
         (json!({"file": "."}), "its file cannot be used"),
         (json!({"file": "large-canary"}), "larger than 1048576 bytes"),
         (shell("true"), "its command is empty"),
@@ -269,7 +269,7 @@ fn a_reference_beyond_its_reach_is_refused_before_a_source_is_touched() {
         (
             entry(&[good]),
             json!({"data": {"password": {"$secret": "bd"}}}),
-            "secret bd is no entry of countersign.toml; it has db, first",
+            "secret bd is not defined in countersign.toml; it has db, first",
         ),
     ] {
         let first = secret("first", touch.clone(), &["Secret/shop/db#/data/first"]);

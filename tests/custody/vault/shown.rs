@@ -20,7 +20,7 @@ fn what_is_sent_has_the_values_and_what_is_shown_has_not() {
         &json!({"data": {"password": encoded, "gone": null}, "stringData": {"other": CANARY}}),
     );
     assert_eq!(*filled.body(), expected);
-    assert_eq!(format!("{filled:?}"), "Filled(not shown)");
+    assert_eq!(format!("{filled:?}"), "SubstitutedBody(not shown)");
     let patch = json!([
         {"op": "add", "path": "/data/password", "value": db},
         {"op": "replace", "path": "/stringData", "value": {"other": db}},

@@ -46,11 +46,11 @@ fn what_readers_read_differently_is_refused_in_place() {
     check(&[
         raw(
             "apiVersion: v1\napiVersion: v1\n",
-            "a member that stands twice",
+            "duplicate key",
             (2, 1),
             "/apiVersion",
         ),
-        raw("{\"kind\": 1,\n \"kind\": 1}", "a member that stands twice", (2, 2), "/kind"),
+        raw("{\"kind\": 1,\n \"kind\": 1}", "duplicate key", (2, 2), "/kind"),
         raw("apiVersion: v1\nkind: !!int Pod\n", "a tag", (2, 13), "/kind"),
         raw("apiVersion: v1\ndata: {a: no}\n", "a boolean in YAML 1.1", (2, 11), "/data/a"),
         raw("apiVersion: v1\ndata:\n  mode: 0755\n", "octal", (3, 9), "/data/mode"),

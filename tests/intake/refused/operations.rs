@@ -17,12 +17,12 @@ fn unknown_members_get_the_nearest_known_one() {
         (
             proposal(&format!("- {CONFIGMAP}\n")) + "context: prod\n",
             "context",
-            "countersign.toml alone says this",
+            "only countersign.toml can set this",
         ),
         (
             proposal(&format!("- {CONFIGMAP}\n")) + "profile: prod\n",
             "profile",
-            "countersign.toml alone says this",
+            "only countersign.toml can set this",
         ),
         (
             proposal(&format!("- {CONFIGMAP}\n")) + "requestedBy: bob\n",
@@ -32,12 +32,12 @@ fn unknown_members_get_the_nearest_known_one() {
         (
             proposal(&format!("- {CONFIGMAP}\n")) + "planner: bob\n",
             "planner",
-            "the key that signs says who plans",
+            "the signing key determines the planner",
         ),
         (
             proposal(&format!("- {CONFIGMAP}\n  role: admin\n")),
             "role",
-            "countersign.toml alone says this",
+            "only countersign.toml can set this",
         ),
         (
             proposal(&format!("- {CONFIGMAP}\n  dependson: []\n")),
@@ -53,12 +53,12 @@ fn unknown_members_get_the_nearest_known_one() {
         (
             proposal("- stack: {name: a, template: null, roleArn: x}\n"),
             "roleArn",
-            "countersign.toml alone says this",
+            "only countersign.toml can set this",
         ),
         (
             proposal("- delete: {apiVersion: v1, kind: Pod, metadata: {}}\n"),
             "metadata",
-            "`namespace` and `name` stand here themselves",
+            "write `namespace` and `name` without `metadata`",
         ),
     ] {
         let found = problems(text.as_str());
@@ -85,8 +85,8 @@ fn an_operation_does_one_thing_and_has_one_name() {
             (5, 3),
             "/operations/0/delete",
         ),
-        op(&two("id: a", "id: a"), "id a stands twice", (7, 7), "/operations/1/id"),
-        op(&two("id: op-2", "reason: x"), "id op-2 stands twice", (6, 3), "/operations/1"),
+        op(&two("id: a", "id: a"), "id a appears twice", (7, 7), "/operations/1/id"),
+        op(&two("id: op-2", "reason: x"), "id op-2 appears twice", (6, 3), "/operations/1"),
         op(&two("id: A_B", "id: b"), "is not a DNS label", (5, 7), "/operations/0/id"),
         op(
             &two("id: a", "dependsOn: [c]"),
@@ -137,7 +137,7 @@ fn an_operation_does_one_thing_and_has_one_name() {
         ),
         op(
             "- delete: {apiVersion: v1, kind: Pod, namespace: a, name: b, propagation: Never}\n",
-            "is no way to delete",
+            "is not a propagation policy",
             (4, 75),
             "/operations/0/delete/propagation",
         ),
@@ -149,7 +149,7 @@ fn an_operation_does_one_thing_and_has_one_name() {
         ),
         op(
             "- patch: {resource: {apiVersion: v1, kind: Pod, namespace: a, name: b}, operations: [{op: ad, path: /a}]}\n",
-            "is no operation of RFC 6902",
+            "is not an RFC 6902 operation",
             (4, 91),
             "/operations/0/patch/operations/0/op",
         ),

@@ -30,7 +30,7 @@ fn a_namespace_is_proved_and_keeps_only_the_probe() {
     assert_eq!(proof.place, store.place());
     let left = format!("ConfigMap {}/probe.{}", ground.namespace.name(), "07".repeat(16));
     assert_eq!(proof.left, Some(left));
-    assert!(proof.to_string().contains("it let one through"), "{proof}");
+    assert!(proof.to_string().contains("it accepted only one"), "{proof}");
     for event in cluster().writes(ground.user.name(), mark) {
         assert!(["create", "update"].contains(&event.verb.as_str()), "{event:?}");
         assert_eq!(event.namespace, ground.namespace.name());

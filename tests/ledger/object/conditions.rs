@@ -167,7 +167,7 @@ fn a_store_that_keeps_to_conditions_is_proved_and_left_clean() {
     for store in [objects(&bucket), over(Arc::new(InMemory::new()))] {
         let proof = store.prove([7; 16]).unwrap();
         assert_eq!((&proof.place, &proof.left), (&store.place(), &None));
-        assert!(proof.to_string().contains("let one through"), "{proof}");
+        assert!(proof.to_string().contains("accepted only one"), "{proof}");
         assert!(store.names(&name("probe")).unwrap().is_empty());
         store.prove([7; 16]).unwrap();
     }

@@ -131,7 +131,7 @@ fn what_a_part_leaves_out_and_must_not_is_refused_with_the_way_to_change_parts()
     });
     let list = json!({"spec": {"template": {"spec": {"containers": [{"name": "web"}]}}}});
     let said = stage.refused(json!({"patch": {"resource": resource, "merge": list}}));
-    assert!(said.contains("Required value") && said.contains("by `operations`"), "{said}");
+    assert!(said.contains("Required value") && said.contains("with `operations`"), "{said}");
 }
 
 #[test]

@@ -56,13 +56,13 @@ fn what_does_not_follow_from_the_stack_is_refused() {
             "another role over the deployed one",
             "/effect/stack/role".into(),
             json!("arn:aws:iam::1:role/a"),
-            "changes, and the plan does not say it",
+            "changes, but the plan omits it",
         ),
         (
             "a change set that says nothing",
             "/effect/stack/said".into(),
             json!([]),
-            "does not fit what the change set does not say",
+            "is invalid for a change that the change set omits",
         ),
         (
             "a replacement that is none",
@@ -80,7 +80,7 @@ fn what_does_not_follow_from_the_stack_is_refused() {
             "a preview that the service never made",
             at(other, "/preview"),
             json!({"state": "server", "because": "", "by": ""}),
-            "does not fit",
+            "`preview` is invalid",
         ),
         (
             "consent that nobody gave",
@@ -104,7 +104,7 @@ fn what_does_not_follow_from_the_stack_is_refused() {
             "a guard of nobody",
             at(topic, "/guard"),
             json!({"uid": "x"}),
-            "`guard` names another thing",
+            "`guard` does not match",
         ),
     ];
     let mut missed = Vec::new();
@@ -120,7 +120,7 @@ fn what_does_not_follow_from_the_stack_is_refused() {
         let mut document = honest.clone();
         document["effect"]["changes"].as_array_mut().unwrap().remove(change);
         match refused(&document) {
-            Some(said) if said.contains("changes, and the plan does not say it") => {}
+            Some(said) if said.contains("changes, but the plan omits it") => {}
             other => missed.push(format!("without change {change}: {other:?}")),
         }
     }
@@ -128,7 +128,7 @@ fn what_does_not_follow_from_the_stack_is_refused() {
     let said = document["effect"]["stack"]["said"].as_array_mut().unwrap();
     said.push(said[0].clone());
     match refused(&document) {
-        Some(said) if said.contains("not in order, or stands twice") => {}
+        Some(said) if said.contains("unsorted or duplicated") => {}
         other => missed.push(format!("said twice: {other:?}")),
     }
     assert!(missed.is_empty(), "{}", missed.join("\n"));

@@ -117,7 +117,7 @@ fn imports_and_drift_are_refused_by_name() {
     let one = |action: &str| change_set(&change(action, "Db", "AWS::RDS::DBInstance", ""), "");
     for (answer, says) in [
         (one("Import"), "Db: the service would import it into the stack"),
-        (one("SyncWithActual"), "Db: the service would set back what has drifted"),
+        (one("SyncWithActual"), "Db: the service would revert its drift"),
         (deployed_so("", whole), "the service would import resources, and was not asked to"),
     ] {
         let script = updated(vec![answer]);
@@ -215,14 +215,14 @@ fn what_a_template_may_make_has_to_be_acknowledged() {
 fn a_stack_that_is_busy_stuck_nested_or_protected_is_named_so() {
     for (status, more, says) in [
         ("UPDATE_IN_PROGRESS", "", "another operation is under way"),
-        ("UPDATE_ROLLBACK_FAILED", "", "the service updates no such stack"),
-        ("ROLLBACK_COMPLETE", "", "the service updates no such stack"),
-        ("UPDATE_FAILED", "", "the service updates no such stack"),
-        ("CREATE_FAILED", "", "the service updates no such stack"),
+        ("UPDATE_ROLLBACK_FAILED", "", "and cannot be updated"),
+        ("ROLLBACK_COMPLETE", "", "and cannot be updated"),
+        ("UPDATE_FAILED", "", "and cannot be updated"),
+        ("CREATE_FAILED", "", "and cannot be updated"),
         (
             "UPDATE_COMPLETE",
             "<ParentId>arn:aws:cloudformation:r:1:stack/all/1</ParentId>",
-            "is a part of",
+            "is a nested stack managed by",
         ),
     ] {
         let script = Script::new(&[("DescribeStacks", vec![stack(status, more)])]);

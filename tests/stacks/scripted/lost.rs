@@ -50,5 +50,5 @@ fn what_somebody_else_does_is_not_taken_for_what_was_approved() {
     script.says("ExecuteChangeSet", trouble());
     let report = applied(&script);
     assert_eq!(report.outcome(), Outcome::Indeterminate, "{}", why(&report));
-    assert!(why(&report).contains("whether it was begun is not known"), "{}", why(&report));
+    assert!(why(&report).contains("the operation may or may not have started"), "{}", why(&report));
 }

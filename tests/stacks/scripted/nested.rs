@@ -232,7 +232,7 @@ fn a_secret_does_not_leave_its_stack_in_clear_text() {
     used["Resources"]["News"]["Properties"]["DisplayName"] =
         json!({"Fn::GetAtt": ["Network", "Outputs.Told"]});
     let said = refused(&used);
-    assert!(said.contains("its output Told is made of a secret"), "{said}");
+    assert!(said.contains("its output Told contains a secret"), "{said}");
     // What a stack gives on of its own secrets is one there, too.
     let handing = json!({
         "Parameters": {"Word": {"Type": "String", "NoEcho": true}},
