@@ -6,7 +6,7 @@ mod exclude;
 mod ledger;
 mod model;
 mod opentofu;
-mod outward;
+mod external_access;
 mod overlap;
 mod path;
 mod parse_error;
