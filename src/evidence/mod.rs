@@ -1,7 +1,7 @@
 //! Facts about a live system, for a person, an agent or a model. Targets gather them read-only;
 //! this module ranks them, fits them to a budget and masks them.
 
-mod collected;
+mod report;
 pub mod log_groups;
 pub mod object;
 mod rank;
@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 
 pub use crate::config::EvidenceKind as Source;
 #[cfg(feature = "model")]
-pub(crate) use collected::tokens;
-pub use collected::{Evidence, Heading, Wanted};
+pub(crate) use report::tokens;
+pub use report::{Evidence, Heading, Wanted};
 
 /// What the user wants to know.
 #[derive(Clone, Debug, Default)]
