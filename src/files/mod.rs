@@ -5,7 +5,7 @@
 
 mod fingerprint;
 mod lock;
-pub mod line_ends;
+pub mod line_endings;
 mod permissions;
 mod read;
 pub mod failpoints;

@@ -3,7 +3,7 @@
 
 use thiserror::Error;
 
-use crate::files::line_ends::with_lf;
+use crate::files::line_endings::with_lf;
 use crate::files::{FileError, Folder};
 
 /// Maximum size of a statement, in bytes.

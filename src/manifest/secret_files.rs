@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use super::secret_values::{self, SecretError};
 use super::{Limits, read, text};
 use crate::document::effect::FileChange;
-use crate::files::line_ends::{holds_text, length_with_crlf};
+use crate::files::line_endings::{holds_text, length_with_crlf};
 
 /// How many bytes a file's secret values may add to the size of its masked text.
 const MOST_VALUES: u64 = 4 << 20;

@@ -11,7 +11,7 @@ use super::{ENGINE_NAME, ENGINE_VERSION, builtin};
 use crate::config::PolicyInput;
 use crate::document::canonical::{self, CanonicalError};
 use crate::document::ids::Digest;
-use crate::files::line_ends::with_lf;
+use crate::files::line_endings::with_lf;
 use crate::files::{FileError, Folder};
 use crate::manifest::diagnostic::Problem;
 use crate::manifest::{self, Limits, text};

@@ -9,7 +9,7 @@ use super::owner::owners;
 use crate::config::Config;
 use crate::document::effect::FileChange;
 use crate::document::ids::Label;
-use crate::files::line_ends::with_lf;
+use crate::files::line_endings::with_lf;
 use crate::files::{self, FileError, Folder};
 use crate::git::{Difference, Entry, EntryKind, ObjectId, Repository, Surroundings, Within};
 use crate::manifest::{object, secret_values};

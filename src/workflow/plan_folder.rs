@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::document::exit_code::Code;
-use crate::files::line_ends::with_lf;
+use crate::files::line_endings::with_lf;
 use crate::files::{self, FileError, Folder, Mode};
 use crate::gate::{self, Attestations, Examined, Inputs, PapersError, Refusal, Refused, Trusted};
 use crate::ledger::Ledger;

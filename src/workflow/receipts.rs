@@ -5,7 +5,7 @@ use super::plan_folder::PlanFolder;
 use crate::document::ids::Digest;
 use crate::document::statement::{Outcome, Receipt, Statement};
 use crate::error_chain;
-use crate::files::line_ends::with_lf;
+use crate::files::line_endings::with_lf;
 use crate::files::{FileError, Folder};
 use crate::ledger;
 use crate::review::approvals::SetAside;

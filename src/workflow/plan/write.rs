@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::document::exit_code::Code;
 use crate::document::ids::{Digest, Label};
-use crate::files::line_ends::with_lf;
+use crate::files::line_endings::with_lf;
 use crate::files::{self, Folder, Mode};
 use crate::plan::Plan;
 use crate::trust::envelope;
