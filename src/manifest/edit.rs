@@ -11,7 +11,7 @@ mod document;
 mod entries;
 mod indent;
 mod json;
-mod prose;
+mod folding;
 mod quoted;
 mod rewrite;
 mod scalar;

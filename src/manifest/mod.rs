@@ -18,7 +18,7 @@ pub mod resolve;
 pub mod scalar;
 pub mod secret_files;
 pub mod schema;
-pub mod secret_places;
+pub mod secret_locations;
 pub mod secret_values;
 pub mod limits;
 pub mod text;

@@ -6,7 +6,7 @@
 
 mod document;
 mod map;
-mod name;
+mod key;
 mod scalar;
 
 use std::borrow::Cow;
@@ -93,7 +93,7 @@ pub fn reading(text: &str, limits: &Limits) -> Reading {
 /// Finds the first duplicate key. Kubernetes uses the last value, but Kustomize rejects the file.
 pub fn member_that_stands_twice(text: &str, limits: &Limits) -> Option<Problem> {
     let found = reading_as(text, limits, Dialect::Proposal).problems.into_iter();
-    found.into_iter().find(|problem| problem.message == name::TWICE)
+    found.into_iter().find(|problem| problem.message == key::TWICE)
 }
 
 /// Parses as much as possible in the given dialect.

@@ -12,7 +12,7 @@ use serde_json::Value;
 use thiserror::Error;
 
 use super::read::{self, Document};
-use super::secret_places::{self, Held, Place, has_secret, visit};
+use super::secret_locations::{self, Held, Place, has_secret, visit};
 use super::span::{Node, NodeKind};
 use super::{Limits, emit, object};
 use crate::document::ids::Pointer;
@@ -179,7 +179,7 @@ pub fn mask_edit(
 fn literals(text: Option<&str>) -> Result<Vec<(Place, Spot)>, SecretError> {
     let Some(text) = text else { return Ok(Vec::new()) };
     let Ok(documents) = read::documents(text, &Limits::default()) else {
-        return match secret_places::in_unreadable(text) {
+        return match secret_locations::in_unreadable(text) {
             None => Ok(Vec::new()),
             Some(error) => Err(error),
         };
@@ -305,7 +305,7 @@ fn spots(text: &str, documents: &[Document]) -> Result<BTreeMap<Place, Spot>, Se
         if let Some(replaced) = replaced {
             return Err(SecretError::Replaced { line: line_of(text, replaced.start) });
         }
-        if let Some(at) = secret_places::patch_with_values(&document.value) {
+        if let Some(at) = secret_locations::patch_with_values(&document.value) {
             let (node, _) = descend(&document.node, &at).unwrap_or((&document.node, 0));
             return Err(SecretError::Patch { line: line_of(text, node.span.start) });
         }

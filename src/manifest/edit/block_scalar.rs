@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use similar::{Algorithm, DiffOp, capture_diff_slices};
 
-use super::prose::{self, Margin, Prose};
+use super::folding::{self, Margin, Prose};
 use super::scan;
 use crate::manifest::emit;
 
@@ -101,7 +101,7 @@ impl Block {
         } else {
             let source = lines.concat();
             let bare = source.trim_end_matches('\n').trim_end_matches('\r');
-            let changed = prose::edit(Prose::Folded, bare, margin, old_text, new_text)?;
+            let changed = folding::edit(Prose::Folded, bare, margin, old_text, new_text)?;
             changed + source.get(bare.len()..)?
         };
 

@@ -3,7 +3,7 @@
 use granit_parser::ScalarStyle;
 use serde_json::{Number, Value};
 
-use super::prose::{self, Margin, Prose};
+use super::folding::{self, Margin, Prose};
 use super::{quoted, scan};
 use crate::manifest::emit;
 
@@ -80,14 +80,14 @@ fn folded(source: &str, style: ScalarStyle, old: &str, new: &str, place: Place) 
         ScalarStyle::DoubleQuoted => (Prose::Double, "\""),
         ScalarStyle::Literal | ScalarStyle::Folded => return None,
     };
-    if prose == Prose::Plain && !prose::stays_plain(new, source, place.in_flow) {
+    if prose == Prose::Plain && !folding::stays_plain(new, source, place.in_flow) {
         return None;
     }
     let inner = source.strip_prefix(quote)?.strip_suffix(quote)?;
     let next = source.lines().skip(1).find(|line| !line.trim().is_empty())?;
     let indent = next.len() - next.trim_start().len();
     let margin = Margin { end: scan::line_end(source, 0), indent };
-    let inner = prose::edit(prose, inner, margin, old, new)?;
+    let inner = folding::edit(prose, inner, margin, old, new)?;
     Some(format!("{quote}{inner}{quote}"))
 }
 

@@ -8,7 +8,7 @@ use crate::document::operation::ResourceRef;
 use crate::manifest::diagnostic::Problem;
 use crate::manifest::object::{self, ObjectError};
 use crate::manifest::secret_files;
-use crate::manifest::secret_places::has_generated;
+use crate::manifest::secret_locations::has_generated;
 use crate::manifest::secret_values::{self, SecretError};
 use crate::manifest::{self, read, text};
 
