@@ -4,7 +4,7 @@
 mod agent;
 mod apply;
 mod http;
-mod pages;
+mod pagination;
 mod propose;
 mod tools;
 

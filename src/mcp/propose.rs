@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::agent::Agent;
-use super::pages;
+use super::pagination;
 use crate::document::exit_code::Code;
 use crate::document::ids::Label;
 use crate::review::Detail;
@@ -170,7 +170,7 @@ pub(super) fn propose(proposed: Proposed, context: &Arc<Context>) -> Result<Stri
     if let Some(strays) = workflow::strays(&done.strays) {
         text.push_str(&format!("{strays}\n"));
     }
-    let mut text = pages::page(&text, 1)?;
+    let mut text = pagination::page(&text, 1)?;
     if !done.plans.is_empty() {
         text.push_str(
             "\nNothing was changed. Only people approve, each on their own machine; plan_status says what \

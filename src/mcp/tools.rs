@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::agent::Agent;
 use super::apply::{Applies, Order, apply};
-use super::pages::page;
+use super::pagination::page;
 use super::propose::{Proposed, folder, propose};
 use crate::document::exit_code::Code;
 use crate::document::ids::Label;
