@@ -5,7 +5,7 @@ pub(crate) mod field_diff;
 mod immutable;
 pub(crate) mod rule_context;
 mod rules;
-pub(crate) mod short;
+pub(crate) mod aliases;
 mod table;
 pub(crate) mod change_kind;
 

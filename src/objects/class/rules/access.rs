@@ -8,7 +8,7 @@ use super::rbac_diff::{Widened, widened};
 use crate::document::effect::{Flag, Known};
 use crate::objects::class::change_kind::Verb;
 use crate::objects::class::rule_context::{Findings, Look};
-use crate::objects::class::short::{M, MAY, O, SURE};
+use crate::objects::class::aliases::{M, MAY, O, SURE};
 use crate::objects::facts::edge_types;
 use crate::objects::facts::properties::bound_role;
 use crate::objects::object_fields::{labels, list, members, text};

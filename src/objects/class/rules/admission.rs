@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::document::effect::{Flag, Known};
 use crate::objects::class::change_kind::Verb;
 use crate::objects::class::rule_context::{Findings, Look};
-use crate::objects::class::short::{A, M, MAY, O, SURE, UNREAD};
+use crate::objects::class::aliases::{A, M, MAY, O, SURE, UNREAD};
 use crate::objects::facts::edge_types;
 use crate::objects::object_fields::{id, list, text};
 

@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::document::effect::Flag;
 use crate::objects::class::change_kind::Verb;
 use crate::objects::class::rule_context::{Findings, Look};
-use crate::objects::class::short::{M, MAY, O, R, SURE};
+use crate::objects::class::aliases::{M, MAY, O, R, SURE};
 use crate::objects::object_fields::{list, members, text};
 
 pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {

@@ -3,7 +3,7 @@
 use crate::document::effect::{Certainty, Class, Edge, Flag};
 use crate::objects::class::change_kind::Verb;
 use crate::objects::class::rule_context::{Findings, Look};
-use crate::objects::class::short::{D, MAY, O, R};
+use crate::objects::class::aliases::{D, MAY, O, R};
 use crate::objects::facts::edge_types;
 use crate::objects::object_fields::{controller, text};
 

@@ -8,7 +8,7 @@ use super::admission::backend;
 use crate::document::effect::{Flag, Known};
 use crate::objects::class::change_kind::Verb;
 use crate::objects::class::rule_context::{Findings, Look};
-use crate::objects::class::short::{D, M, MAY, O, R, SURE, UNREAD};
+use crate::objects::class::aliases::{D, M, MAY, O, R, SURE, UNREAD};
 use crate::objects::object_fields::{list, members, text, yes};
 
 pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {

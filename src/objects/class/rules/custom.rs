@@ -6,7 +6,7 @@ use crate::document::edited_file;
 use crate::objects::class::change_kind::Verb;
 use crate::objects::class::field_diff::Changed;
 use crate::objects::class::rule_context::{Findings, Look};
-use crate::objects::class::short::{A, D, M, R, SURE, UNREAD};
+use crate::objects::class::aliases::{A, D, M, R, SURE, UNREAD};
 use crate::objects::object_fields::{annotation, list, text};
 
 /// Classifies the creation, deletion or replacement of an unknown kind.

@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::document::effect::{Certainty, Flag, OwnerState};
 use crate::objects::class::change_kind::Verb;
 use crate::objects::class::rule_context::{Findings, Look};
-use crate::objects::class::short::{M, MAY, R, SURE, UNREAD};
+use crate::objects::class::aliases::{M, MAY, R, SURE, UNREAD};
 use crate::objects::object_fields::{label, list, text, yes};
 
 pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {

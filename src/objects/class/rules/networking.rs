@@ -8,7 +8,7 @@ use crate::document::effect::{Flag, Known};
 use crate::document::ids::ResourceId;
 use crate::objects::class::change_kind::Verb;
 use crate::objects::class::rule_context::{Findings, Look};
-use crate::objects::class::short::{M, MAY, O, SURE, UNREAD};
+use crate::objects::class::aliases::{M, MAY, O, SURE, UNREAD};
 use crate::objects::facts::edge_types;
 use crate::objects::facts::references;
 use crate::objects::facts::references::managed_by;

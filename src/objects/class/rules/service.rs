@@ -9,7 +9,7 @@ use crate::document::effect::Flag;
 use crate::document::ids::ResourceId;
 use crate::objects::class::change_kind::Verb;
 use crate::objects::class::rule_context::{Findings, Look, Selects};
-use crate::objects::class::short::{M, MAY, O, R, SURE};
+use crate::objects::class::aliases::{M, MAY, O, R, SURE};
 use crate::objects::facts::edge_types;
 use crate::objects::object_fields::{Workload, labels, list, members, size, template, text};
 

@@ -3,7 +3,7 @@
 use crate::document::effect::{Flag, Known};
 use crate::objects::class::change_kind::Verb;
 use crate::objects::class::rule_context::{Findings, Look};
-use crate::objects::class::short::{D, M, MAY, O, SURE, UNREAD};
+use crate::objects::class::aliases::{D, M, MAY, O, SURE, UNREAD};
 use crate::objects::facts::edge_types;
 use crate::objects::object_fields::text;
 

@@ -8,7 +8,7 @@ use crate::document::effect::Certainty;
 use crate::document::operation::Propagation;
 use crate::objects::class::change_kind::Verb;
 use crate::objects::class::rule_context::{Findings, Look};
-use crate::objects::class::short::{A, M, MAY, O, R, SURE, UNREAD};
+use crate::objects::class::aliases::{A, M, MAY, O, R, SURE, UNREAD};
 use crate::objects::object_fields::{Workload, controller, list, number, share, size, text, yes};
 
 pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
