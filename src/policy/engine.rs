@@ -8,7 +8,7 @@ use regorus::utils::limits::ExecutionTimerConfig;
 use regorus::{Engine, Value};
 
 use super::functions;
-use super::words;
+use super::rego_version;
 use crate::manifest::diagnostic::Problem;
 
 /// Name of the engine, part of the policy digest.
@@ -40,7 +40,7 @@ pub(super) fn add_module(engine: &mut Engine, file: &str, text: &str) -> Result<
     };
     let Err(mut found) = add(false) else { return Ok(()) };
     // The engine accepts v1 keywords in v0 mode, but does not treat them as keywords.
-    if !words::speaks_v1(text) {
+    if !rego_version::speaks_v1(text) {
         let Err(of_v0) = add(true) else { return Ok(()) };
         if of_v0.line > found.line {
             found = of_v0;

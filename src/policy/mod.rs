@@ -19,7 +19,7 @@ mod protocol;
 pub mod test;
 mod unread_data;
 pub mod verdict;
-mod words;
+mod rego_version;
 pub mod worker;
 
 pub use engine::{ENGINE_NAME, ENGINE_VERSION};

@@ -4,13 +4,13 @@
 mod date;
 mod glob;
 mod go_regex;
-mod old;
+mod rego_v0;
 mod order;
 mod paths;
 mod range;
 mod regex;
 mod sprintf;
-mod texts;
+mod strings;
 
 use regorus::{Engine, Value};
 use thiserror::Error;
@@ -33,13 +33,13 @@ type Function = fn(&[Value]) -> Result<Value, CallError>;
 
 /// Functions that the engine lacks or implements differently, with their arity.
 const OWN: &[(&str, u8, Function)] = &[
-    ("count", 1, texts::size),
+    ("count", 1, strings::size),
     ("glob.match", 3, glob::matches),
     ("glob.quote_meta", 1, glob::quote_meta),
     ("json.filter", 2, paths::filter),
-    ("json.marshal", 1, texts::to_json),
+    ("json.marshal", 1, strings::to_json),
     ("json.remove", 2, paths::remove),
-    ("lower", 1, texts::lower),
+    ("lower", 1, strings::lower),
     ("max", 1, order::max),
     ("min", 1, order::min),
     ("numbers.range", 2, range::range),
@@ -53,19 +53,19 @@ const OWN: &[(&str, u8, Function)] = &[
     ("regex.template_match", 4, regex::template_match),
     ("sort", 1, order::sort),
     ("sprintf", 2, sprintf::sprintf),
-    ("strings.count", 2, texts::count),
-    ("strings.replace_n", 2, texts::replace_n),
+    ("strings.count", 2, strings::count),
+    ("strings.replace_n", 2, strings::replace_n),
     ("time.add_date", 4, date::add_date),
-    ("to_number", 1, texts::to_number),
-    ("upper", 1, texts::upper),
+    ("to_number", 1, strings::to_number),
+    ("upper", 1, strings::upper),
 ];
 
 /// Functions that exist only in Rego v0, with their arity.
 const OLD: &[(&str, u8, Function)] = &[
-    ("all", 1, old::all),
-    ("any", 1, old::any),
+    ("all", 1, rego_v0::all),
+    ("any", 1, rego_v0::any),
     ("re_match", 2, regex::matches),
-    ("set_diff", 2, old::set_diff),
+    ("set_diff", 2, rego_v0::set_diff),
 ];
 
 /// A failed call. It aborts the evaluation, because an undefined result would let the plan pass.

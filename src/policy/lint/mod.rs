@@ -9,7 +9,7 @@ mod recursion;
 mod symbols;
 mod input_paths;
 mod literals;
-mod never;
+mod unsatisfiable;
 mod object;
 mod scope;
 mod syntax;

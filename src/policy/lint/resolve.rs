@@ -8,7 +8,7 @@ use regorus::unstable::{AssignOp, Expr, Literal, Query, Ref, Rule, RuleBody, Rul
 use super::super::data::nearest;
 use super::entrypoints::{gathers, is_asked};
 use super::input_paths::Shape;
-use super::never::{self, Definition, Need};
+use super::unsatisfiable::{self, Definition, Need};
 use super::object;
 use super::recursion::Uses;
 use super::scope::{self, Scope};
@@ -53,7 +53,7 @@ pub(super) fn walk(index: &Index<'_>, problems: &mut Vec<Problem>) -> Uses {
         }
     }
     if index.input != PolicyInput::Plan {
-        never::look(index, &definitions, problems);
+        unsatisfiable::look(index, &definitions, problems);
     }
     uses
 }
