@@ -2,7 +2,7 @@
 //! spans or fenced blocks, where it is not interpreted.
 
 mod changes;
-mod texts;
+mod diffs;
 
 use super::Detail;
 use super::escape::code_span;
@@ -105,7 +105,7 @@ fn section(out: &mut Document, page: &Page<'_>, room: usize) {
     out.line("");
     whole &= out.add(&remarks(out, &shown), left(out) / 4);
     out.line("");
-    let (texts, folded) = texts::blocks(out, &shown.texts, left(out) / 4 * 3);
+    let (texts, folded) = diffs::blocks(out, &shown.texts, left(out) / 4 * 3);
     out.text.push_str(&texts.text);
     whole &= folded == 0 && !shown.texts.files.iter().any(|file| file.cut);
     whole &= out.add(&others(out, &shown), left(out));

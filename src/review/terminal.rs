@@ -3,7 +3,7 @@
 
 mod changes;
 mod summary;
-mod texts;
+mod diffs;
 
 use super::Detail;
 use super::change::Item;
@@ -46,7 +46,7 @@ pub fn terminal(page: &Page<'_>, style: Style) -> Rendered {
         Detail::Full => usize::MAX,
         Detail::Folded => PAGE.saturating_sub(taken),
     };
-    let texts = texts::Rows::of(&sheet, &shown.texts);
+    let texts = diffs::Rows::of(&sheet, &shown.texts);
     let reserved = if room == usize::MAX { 0 } else { texts.rows().min(room / 2) };
     let (changes, named) = changes::write(&sheet, &shown.changes, room.saturating_sub(reserved));
     let left = if room == usize::MAX { room } else { room.saturating_sub(changes.rows()) };
@@ -77,7 +77,7 @@ pub fn differences(files: &[FileChange], style: Style) -> String {
     let sheet = Sheet::new(style);
     let texts = text_diff::of_files(files);
     let room = if style.detail == Detail::Full { usize::MAX } else { PAGE / 2 };
-    texts::Rows::of(&sheet, &texts).write(&sheet, room).0.finish()
+    diffs::Rows::of(&sheet, &texts).write(&sheet, room).0.finish()
 }
 
 /// Repeats the changes of class outage or worse, to end an approver's review; empty if none.
