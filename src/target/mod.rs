@@ -2,7 +2,7 @@
 //! a plan, and [`Preview`] reads the live target. Writing is done by `apply::Execute`.
 
 mod error;
-mod texts;
+mod file_texts;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -24,7 +24,7 @@ use crate::objects::waves::{self, Item};
 pub(crate) use error::Unreachable;
 pub(crate) use error::all_or;
 pub use error::{ObserveError, TargetError};
-pub use texts::{FileTexts, WrittenFile};
+pub use file_texts::{FileTexts, WrittenFile};
 
 /// A proposal with everything that the target reported about it.
 #[derive(Debug)]
