@@ -5,7 +5,7 @@
 
 mod create;
 mod deployed;
-mod drifted;
+mod drift;
 mod error;
 mod evidence;
 mod change_set;
@@ -35,7 +35,7 @@ use crate::target::Observed;
 pub use change_set::Made;
 pub use connection::{Here, Reach};
 pub use desired::{STUCK, is_busy};
-pub use drifted::drifted;
+pub use drift::drifted;
 pub use error::{ObserveError, OtherAccount};
 pub use target::StackTarget;
 

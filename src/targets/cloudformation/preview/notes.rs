@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{Reach, drifted};
+use super::{Reach, drift};
 use crate::config::CloudformationTarget;
 use crate::document::effect::{Change, Effect};
 use crate::targets::cloudformation::model::lost_exports;

@@ -12,7 +12,7 @@ use crate::custody::vault;
 use crate::document::ids::Pointer;
 use crate::document::stack::Stack;
 use crate::targets::cloudformation::template::Filled;
-use crate::targets::cloudformation::template::place::{landed, settled};
+use crate::targets::cloudformation::template::pointers::{landed, settled};
 use crate::targets::cloudformation::template::references::{function, references};
 
 /// Pseudo parameters that CloudFormation generates: the stack ID, and a nested stack's name.

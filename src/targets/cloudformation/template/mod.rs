@@ -5,7 +5,7 @@ pub mod resolve;
 pub mod unpinned;
 pub mod nested;
 pub mod partition;
-pub mod place;
+pub mod pointers;
 pub mod references;
 pub(crate) mod secret_names;
 pub(crate) mod secret_text;

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
-use super::place::{landed, settled};
+use super::pointers::{landed, settled};
 use super::references::{Reference, function, references};
 use super::resolve::is_mask;
 use super::secret_names::{is_name, is_secret};

@@ -6,7 +6,7 @@
 //! since a merge may have written them. A race of microseconds remains between the last check of a
 //! file and its replacement.
 
-mod built;
+mod rendered;
 mod write;
 
 use std::collections::BTreeSet;

@@ -1,7 +1,7 @@
 //! The change that an operation makes to the tree.
 
 use super::error::listed;
-use super::located::{self, Located};
+use super::locator::{self, Located};
 use super::{ObserveError, Tree, unread};
 use crate::config::DirectoryTarget;
 use crate::document::effect::{Because, Preview, PreviewState};
@@ -25,7 +25,7 @@ pub(super) fn change<'t>(
     let placed = tree.placed(&named);
     let id = placed.id();
     if !Tree::is_placed(&placed) {
-        let (words, instead) = (object::words(&id), located::default_namespace(target));
+        let (words, instead) = (object::words(&id), locator::default_namespace(target));
         return Err(refuse(format!("{words} has no metadata.namespace; write it, or {instead}")));
     }
     let found = located.find(&id).map_err(|places| {

@@ -1,23 +1,23 @@
 //! Reads a folder of manifests through one open folder handle and evaluates operations on its
 //! objects in memory. The result does not depend on the order of directory entries.
 
-mod built;
+mod rendered;
 mod connection;
 mod content;
 mod error;
 mod evidence;
 mod kind_scope;
 mod layout;
-mod live_texts;
-mod located;
+mod drift;
+mod locator;
 mod observe_edits;
 mod evaluate;
 mod related;
 mod snapshot;
-mod survey;
+mod inventory;
 mod tree;
 mod unread;
-mod words;
+mod word_search;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -36,17 +36,17 @@ use crate::objects::observed::{ObservedChange, Surroundings};
 use crate::target::{Observed, all_or};
 
 use layout::Layout;
-use located::Located;
+use locator::Located;
 use snapshot::Closed;
-use words::Words;
+use word_search::Words;
 
-pub use built::{BuiltError, BuiltFolder};
+pub use rendered::{BuiltError, BuiltFolder};
 pub use connection::Directory;
 pub use error::ObserveError;
-pub use live_texts::unexpected_texts;
+pub use drift::unexpected_texts;
 pub use observe_edits::observe_edits;
 pub use related::Related;
-pub use survey::{Build, Standing, Survey, survey};
+pub use inventory::{Build, Standing, Survey, survey};
 pub use tree::{Place, Tree};
 
 /// Always searched for, because an owner reference may identify an object by uid alone.

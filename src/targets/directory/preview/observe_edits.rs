@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::tree::{Tree, kind_of};
-use super::words::Words;
+use super::word_search::Words;
 use super::{
     Evaluated, OWNERS, ObserveError, Observed, ObservedChange, Related, Surroundings, all_or,
     check_scopes, edited_objects, unread,

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::content::Object;
 use super::tree::{File, Tree};
-use super::words::Words;
+use super::word_search::Words;
 use crate::document::ids::ResourceId;
 use crate::objects::observed::{ResourceList, UnparsedObjects};
 

@@ -10,7 +10,7 @@ use super::ObserveError;
 use super::content::{Content, Object};
 use super::kind_scope::KindScopes;
 use super::snapshot::{Closed, Snapshot};
-use super::words::Words;
+use super::word_search::Words;
 use crate::config::{DirectoryTarget, Limits};
 use crate::document::effect::FileChange;
 use crate::document::ids::{Label, ResourceId};

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::tree::Tree;
-use super::words::Words;
+use super::word_search::Words;
 use crate::document::effect::UnreadFile;
 use crate::document::ids::{ResourceId, at};
 use crate::manifest::diagnostic::Problem;

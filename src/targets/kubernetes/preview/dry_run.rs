@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::definition;
+use super::crd;
 use super::dry_run_result::{self, Asked};
 use super::error::ObserveError;
 use super::kubectl;
@@ -97,7 +97,7 @@ fn defined(subject: &Subject) -> Result<(), ObserveError> {
     else {
         return Ok(());
     };
-    definition::mismatch(definition, body).map_or(Ok(()), |why| Err(refuse(subject, &why)))
+    crd::mismatch(definition, body).map_or(Ok(()), |why| Err(refuse(subject, &why)))
 }
 
 async fn round(scene: &Scene<'_>) -> Result<Round, ObserveError> {

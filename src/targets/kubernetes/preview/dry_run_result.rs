@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::definition;
+use super::crd;
 use super::error::ObserveError;
 use super::field_path;
 use super::observer::Observer;
@@ -86,7 +86,7 @@ pub(super) async fn meaning(
         }
         Reason::Invalid | Reason::Malformed
             if let Some(definition) = &subject.definition
-                && definition::changes(observer, subject).await? =>
+                && crd::changes(observer, subject).await? =>
         {
             Ok(Asked::Redefined(definition.id.clone()))
         }

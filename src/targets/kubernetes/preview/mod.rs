@@ -7,7 +7,7 @@ mod dry_run_result;
 mod external_writers;
 mod local_preview;
 mod related_objects;
-mod definition;
+mod crd;
 mod error;
 mod evidence;
 mod kubectl;

@@ -6,7 +6,7 @@
 mod event;
 mod failure;
 mod program;
-mod room;
+mod work_dir;
 mod run;
 mod sandbox;
 mod settings;
@@ -15,7 +15,7 @@ mod write;
 pub use event::{Event, Hook};
 pub use failure::{Diagnostic, Failure, Why};
 pub use program::{PlanOptions, Program, in_path};
-pub use room::Room;
+pub use work_dir::Room;
 pub use sandbox::{BUBBLEWRAP, Sandbox};
 pub use settings::{Installation, command_line_settings, imports, local_backend, quoted};
 pub use write::Writer;

@@ -5,7 +5,7 @@
 //! A resumed apply plans again. The new plan may contain only the rest of what was approved.
 
 mod error;
-mod follow;
+mod tracker;
 mod resume;
 mod send;
 mod verify;
@@ -28,7 +28,7 @@ use crate::files;
 use crate::ledger::Ledger;
 use crate::plan::{self, Plan};
 
-use follow::Followed;
+use tracker::Followed;
 
 pub use error::ModuleError;
 pub use send::Order;
@@ -195,18 +195,18 @@ impl Work<'_> {
     ) -> Result<(), Stop> {
         for (at, change) in open {
             match followed.fate(change) {
-                follow::Fate::Done => report.wrote(*at, digest(change)),
-                follow::Fate::Untouched => {}
-                follow::Fate::Failed(why) => {
+                tracker::Fate::Done => report.wrote(*at, digest(change)),
+                tracker::Fate::Untouched => {}
+                tracker::Fate::Failed(why) => {
                     report.failed(*at, None, self.target.vault.filter(&why));
                     report.took_effect();
                 }
-                follow::Fate::Unknown if failure.why == Why::Killed => {
+                tracker::Fate::Unknown if failure.why == Why::Killed => {
                     report.failed(*at, None, "whether it was changed is not known".to_owned());
                     report.lost_sight();
                 }
                 // The program exited on its own and saved what it knows.
-                follow::Fate::Unknown => {
+                tracker::Fate::Unknown => {
                     report.failed(*at, None, "it was begun, and failed".to_owned());
                     report.took_effect();
                 }
