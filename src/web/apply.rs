@@ -11,11 +11,11 @@ use std::time::Instant;
 use askama::Template;
 
 use super::Server;
-use super::board::Board;
+use super::plan_cache::Board;
 use super::frame::{Reply, Tab};
 use super::plans::find;
 use super::routes::{Fields, field};
-use super::visitor::Visitor;
+use super::browser_user::Visitor;
 use crate::custody::state_dir::State;
 use crate::document::exit_code::Code;
 use crate::document::ids::{Digest, Label};

@@ -8,11 +8,11 @@ use askama::Template;
 use axum::http::StatusCode;
 
 use super::Server;
-use super::board::Board;
+use super::plan_cache::Board;
 use super::frame::{self, Reply, Tab};
 use super::plans::find;
 use super::routes::{Fields, field};
-use super::visitor::Visitor;
+use super::browser_user::Visitor;
 use crate::document::exit_code::Code;
 use crate::document::ids::{Digest, Label};
 use crate::document::statement::Decision;

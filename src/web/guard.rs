@@ -3,8 +3,8 @@
 use axum::http::header::{COOKIE, HOST, HeaderMap, HeaderName, ORIGIN};
 use axum::http::{Method, StatusCode};
 
-use super::address::Listener;
-use super::door::Door;
+use super::listener::Listener;
+use super::login::Door;
 use crate::document::ids::Digest;
 
 /// Name of the cookie.

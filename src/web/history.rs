@@ -6,10 +6,10 @@ use std::sync::Arc;
 use askama::Template;
 
 use super::Server;
-use super::board::Board;
+use super::plan_cache::Board;
 use super::frame::{Reply, Tab, fault};
 use super::routes::{Fields, field};
-use super::visitor::Visitor;
+use super::browser_user::Visitor;
 use crate::clock::Instant;
 use crate::review::html::{self, Html};
 use crate::review::log::Entry;

@@ -1,35 +1,35 @@
 //! The local web interface. It shows plans, signs decisions with the user's key and, if enabled,
 //! applies plans. It listens only locally and serves only browsers that have logged in.
 
-mod address;
+mod listener;
 mod apply;
-mod board;
+mod plan_cache;
 mod decide;
-mod door;
+mod login;
 mod frame;
 mod guard;
 mod history;
 mod plans;
 mod routes;
 mod upstream;
-mod visitor;
+mod browser_user;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Semaphore;
 
-use self::address::Listener;
+use self::listener::Listener;
 use self::apply::Applies;
-use self::board::Board;
-use self::door::Door;
+use self::plan_cache::Board;
+use self::login::Door;
 use self::guard::Guard;
 use self::upstream::Upstream;
 use crate::document::exit_code::Code;
 use crate::workflow::{Context, WorkflowError};
 
-pub use address::Place;
-pub use door::Invitation;
+pub use listener::Place;
+pub use login::Invitation;
 
 /// Further requests wait.
 const AT_ONCE: usize = 4;

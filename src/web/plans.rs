@@ -6,7 +6,7 @@ use askama::Template;
 use axum::http::StatusCode;
 
 use super::Server;
-use super::board::{Board, Known, Snapshot};
+use super::plan_cache::{Board, Known, Snapshot};
 use super::frame::{Reply, Tab, fault};
 use super::routes::{Fields, field};
 use crate::document::effect::Class;

@@ -10,7 +10,7 @@ use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 
-use super::board::Board;
+use super::plan_cache::Board;
 use super::frame::{self, Reply, failed, framed};
 use super::{Server, apply, decide, history, plans};
 use crate::document::exit_code::Code;

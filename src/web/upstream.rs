@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::Server;
-use super::visitor::Visitor;
+use super::browser_user::Visitor;
 use crate::request::News;
 use crate::workflow::{Session, WorkflowError, upstream};
 

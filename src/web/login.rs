@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
-use super::address::Listener;
+use super::listener::Listener;
 use crate::custody::random;
 use crate::custody::state_dir::State;
 use crate::document::exit_code::Code;

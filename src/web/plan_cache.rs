@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::Server;
-use super::visitor::Visitor;
+use super::browser_user::Visitor;
 use crate::document::effect::Effect;
 use crate::document::ids::Label;
 use crate::files;
