@@ -33,7 +33,7 @@ use crate::files::{self, Folder};
 use crate::trust::root::{Initial, TrustRoot};
 use crate::workflow::plan_folder::file_fault;
 use crate::workflow::state_fault;
-use crate::workflow::{WorkflowError, outward};
+use crate::workflow::{WorkflowError, external_access};
 use attributes::Attributes;
 use policies::Policies;
 
@@ -168,7 +168,7 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
     attributes.write(&root)?;
     scaffold::write(&root, &toml, &trust)?;
     // The user just chose these programs and addresses, so they need no confirmation.
-    outward::remember(&config, &session.work())?;
+    external_access::remember(&config, &session.work())?;
 
     let next = first.next();
     if session.json() {

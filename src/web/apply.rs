@@ -22,7 +22,7 @@ use crate::document::ids::{Digest, Label};
 use crate::files;
 use crate::review::html::Html;
 use crate::workflow::apply::process;
-use crate::workflow::{Session, State as Standing, WorkflowError, outward, state_fault};
+use crate::workflow::{Session, State as Standing, WorkflowError, external_access, state_fault};
 
 /// Maximum size of a log that the page shows.
 const MOST: u64 = 1 << 20;
@@ -120,7 +120,7 @@ pub(super) fn begin(
     let mut visitor = Visitor::reading();
     let session = &mut Session::new(&context, &mut visitor);
     // Check now: the child gets the trusted side explicitly and will not ask for confirmation.
-    outward::confirmed(&session.trusted(true)?.config, session)?;
+    external_access::confirmed(&session.trusted(true)?.config, session)?;
     let failed = |error: std::io::Error| WorkflowError::of(Code::Error, &error);
     let state = State::made(&context.state()?).map_err(|error| state_fault(Code::Error, &error))?;
     let folder = state.folder().private_folder_made("web");

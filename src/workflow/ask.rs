@@ -2,18 +2,18 @@
 //! Evidence is shown for confirmation first, unless the trusted configuration allows its kind.
 
 mod conversation;
-mod giving;
+mod input;
 mod key;
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use self::conversation::{Conversation, system};
-use self::giving::Giving;
+use self::input::Giving;
 use super::evidence::{EvidenceRequest, Found, evidence};
 use super::plan::{PlanRequest, Planned, plan};
 use super::plan_folder::file_fault;
-use super::{Event, Session, WorkflowError, masker, outward};
+use super::{Event, Session, WorkflowError, masker, external_access};
 use crate::config::{EvidenceKind, ModelEntry};
 use crate::document::exit_code::Code;
 use crate::document::ids::{Digest, Label};
@@ -81,7 +81,7 @@ pub fn ask(args: &AskRequest, session: &mut Session<'_>) -> Result<Asked, Workfl
     let trusted = session.trusted(false)?;
     let (name, entry) = chosen(args, &trusted)?;
     // The API key is sent to the configured URL, so a pull request must not be able to set it.
-    outward::confirmed(&trusted.config, session)?;
+    external_access::confirmed(&trusted.config, session)?;
     session.catch_signals().map_err(|error| WorkflowError::of(Code::Error, &error))?;
     let found = evidence(&args.evidence, session)?;
     let key = if args.dry_run { None } else { key::of(&name, &entry, session)? };

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::{outward, rendered, secrets};
+use super::{external_access, rendered, secrets};
 use crate::apply::Execute;
 use crate::config::Target;
 use crate::custody::vault::Vault;
@@ -50,7 +50,7 @@ pub(crate) fn target<'a>(
     let target = config.target(&proposal.environment, &proposal.target).ok();
     let starts = target.is_some_and(Target::is_previewed_by_writing) && !purpose.files_only;
     if starts {
-        outward::confirmed(config, session)?;
+        external_access::confirmed(config, session)?;
         session.catch_signals().map_err(|error| WorkflowError::of(Code::Error, &error))?;
     }
     if let Some(Target::Directory(directory)) = target

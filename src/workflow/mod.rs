@@ -16,7 +16,7 @@ pub(crate) mod keys;
 pub(crate) mod ledger;
 pub(crate) mod log;
 pub(crate) mod masker;
-pub(crate) mod outward;
+pub(crate) mod external_access;
 pub(crate) mod plan;
 pub(crate) mod plan_folder;
 pub(crate) mod receipts;

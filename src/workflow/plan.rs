@@ -1,25 +1,25 @@
 //! Creates plans from a proposal or from edited files, then writes, evaluates and shows them.
 
-mod again;
-mod earlier;
+mod replan;
+mod existing;
 pub(crate) mod edits;
-mod fault;
+mod error;
 mod input;
-mod listed;
-mod of_request;
+mod kustomize;
+mod pull_request;
 mod schema;
 mod set;
 mod target;
 mod template;
 mod undo;
-pub(crate) mod whole;
+pub(crate) mod modules;
 mod write;
 
 use std::path::{Path, PathBuf};
 
 use self::edits::Edits;
-pub(crate) use self::fault::{observe_fault, policy_fault};
-pub(crate) use self::of_request::{Asked, Brought, of_request};
+pub(crate) use self::error::{observe_fault, policy_fault};
+pub(crate) use self::pull_request::{Asked, Brought, of_request};
 use self::schema::Written;
 use super::connect::{self, Purpose};
 use super::keys::{self, Machine};
@@ -147,11 +147,11 @@ pub fn plan(args: &PlanRequest, session: &mut Session<'_>) -> Result<Planned, Wo
     let root = files::open_folder(&project).map_err(|error| file_fault(&error))?;
     let again = args.again.as_ref().map(|typed| {
         let most = trusted.config.limits.max_plan_bytes;
-        again::proposal(typed, &planner.principal, args.requested_by.as_ref(), most, session)
+        replan::proposal(typed, &planner.principal, args.requested_by.as_ref(), most, session)
     });
     let again = again.transpose()?;
     // A plan of edits is recreated from the current files.
-    let edits = again.as_ref().and_then(|(asked, _)| again::as_edits(asked, args));
+    let edits = again.as_ref().and_then(|(asked, _)| replan::as_edits(asked, args));
     let is_edits = edits.is_some() || (args.file.is_empty() && again.is_none() && !args.delete);
     let args = edits.as_ref().unwrap_or(args);
     let planning = Planning { args, project, root, trusted, planner };
@@ -221,7 +221,7 @@ impl Planning<'_> {
     /// Plans what was edited in the work tree.
     fn edits(&self, session: &mut Session<'_>) -> Result<Planned, WorkflowError> {
         let config = &self.trusted.config;
-        let whole = whole::targets(self.args, config);
+        let whole = modules::targets(self.args, config);
         let mut done = Planned { of_edits: true, ..Planned::default() };
         if whole.is_empty() || config.folders().next().is_some() {
             let found = edits::find(self.args, self, session)?;

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::Duration;
 
-use super::{Session, WorkflowError, checkout, outward};
+use super::{Session, WorkflowError, checkout, external_access};
 use crate::config::{Config, Rendering};
 use crate::document::effect::FileChange;
 use crate::document::exit_code::Code;
@@ -127,7 +127,7 @@ fn with<T>(
     session: &mut Session<'_>,
     work: impl FnOnce(&Builder<'_>) -> Result<T, WorkflowError>,
 ) -> Result<T, WorkflowError> {
-    outward::confirmed(config, session)?;
+    external_access::confirmed(config, session)?;
     session.progress(&format!("building {}", target.name));
     let interrupted = Arc::clone(&session.interrupted);
     let interrupted = move || interrupted.load(Ordering::SeqCst);

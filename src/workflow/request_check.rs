@@ -15,7 +15,7 @@ use crate::request::{Compared, Coverage, Request, Uncovered, WorkTree};
 use crate::review::Untrusted;
 use crate::trust::root::TrustRoot;
 use crate::workflow::WorkflowError;
-use crate::workflow::plan::whole;
+use crate::workflow::plan::modules;
 use crate::workflow::{Session, trusted_fault};
 
 /// The timeout for comparing a pull request with its base.
@@ -108,7 +108,7 @@ fn unplanned(
     }
     let found = tree.repository().differences(base, merged);
     let found = found.map_err(|error| checkout::fault(&error.into()))?;
-    whole::touched(&found.into_iter().map(|one| one.path).collect(), trusted, session)
+    modules::touched(&found.into_iter().map(|one| one.path).collect(), trusted, session)
 }
 
 fn brought(

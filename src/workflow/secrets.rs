@@ -5,7 +5,7 @@ use std::path::Path;
 
 use zeroize::Zeroizing;
 
-use super::outward;
+use super::external_access;
 use crate::config::Target;
 use crate::custody::masking::{MaskingError, MaskingKey, PlanMask};
 use crate::custody::state_dir::{State, StateError};
@@ -48,7 +48,7 @@ pub(crate) fn vault(
     // Secret sources are relative to the folder that the configuration was read from.
     let folder = session.trusted_folder(false)?;
     if !references.is_empty() {
-        outward::confirmed(&trusted.config, session)?;
+        external_access::confirmed(&trusted.config, session)?;
     }
     session.progress("reading the secrets");
     read(&folder, session, |sources| {

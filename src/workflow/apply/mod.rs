@@ -1,12 +1,12 @@
 //! Applies a plan, or resumes or abandons a partial apply.
 
-mod concluded;
+mod recovery;
 mod git_commit;
 pub(crate) mod process;
 
 use std::path::{Path, PathBuf};
 
-use self::concluded::concluded;
+use self::recovery::concluded;
 use super::connect::{self, Purpose};
 use super::ledger::selection::LedgerSelection;
 use super::plan_folder::{self, PlanFolder};

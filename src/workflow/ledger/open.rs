@@ -21,7 +21,7 @@ use crate::ledger::local::Local;
 use crate::ledger::store::{Store, StoreError};
 use crate::ledger::{Home, LedgerError, Memory};
 use crate::workflow::WorkflowError;
-use crate::workflow::outward;
+use crate::workflow::external_access;
 use crate::workflow::{Session, state_fault};
 
 /// Whether to open an existing ledger or create one.
@@ -53,7 +53,7 @@ pub(crate) fn open(
     session: &mut Session<'_>,
 ) -> Result<Result<Opened, LedgerError>, WorkflowError> {
     if !matches!(ledger, config::Ledger::Local(_)) {
-        outward::confirmed(config, session)?;
+        external_access::confirmed(config, session)?;
     }
     let opened = match ledger {
         config::Ledger::Local(local) => return folder(config, local, purpose, session),

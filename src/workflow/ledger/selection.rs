@@ -13,7 +13,7 @@ use crate::gate::Trusted;
 use crate::ledger::{Ledger, LedgerError, TargetKey};
 use crate::workflow::Session;
 use crate::workflow::WorkflowError;
-use crate::workflow::outward;
+use crate::workflow::external_access;
 
 /// The part of a plan that is read before verification, to find its target.
 #[derive(serde::Deserialize)]
@@ -108,7 +108,7 @@ impl LedgerSelection {
     ) -> Result<Option<Arc<Ledger>>, WorkflowError> {
         if !self.is_local(&trusted.config) {
             let told = session.known(|known| known.outward.is_some());
-            if let Err(fault) = outward::confirmed(&trusted.config, session) {
+            if let Err(fault) = external_access::confirmed(&trusted.config, session) {
                 if !told {
                     session.warn(&fault.lines(None));
                 }

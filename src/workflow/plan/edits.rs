@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::{PlanRequest, Planning, earlier, listed, observe_fault, observed};
+use super::{PlanRequest, Planning, existing, kustomize, observe_fault, observed};
 use crate::config::{Config, Target, TargetPath};
 use crate::document::effect::FileChange;
 use crate::document::exit_code::Code;
@@ -165,7 +165,7 @@ impl Edits {
             PlanError::Make(error) => WorkflowError::of(Code::Error, &error),
         })?;
         let notes = match folder.render {
-            None => listed::check(files, folder, of)?,
+            None => kustomize::check(files, folder, of)?,
             Some(_) => Vec::new(),
         };
         Ok((plan, notes, input))
@@ -183,10 +183,10 @@ impl Edits {
         let since_commit = args.base.is_none() && args.name.is_none();
         let is_taken = |name: &Label| args.name.is_none() && self.taken.contains(name.as_str());
         let stays =
-            |name: &Label| is_taken(name) || (since_commit && earlier::stays(name, edits, of));
+            |name: &Label| is_taken(name) || (since_commit && existing::stays(name, edits, of));
         let free = super::write::unapplied(&of.root, name, stays);
         if let Some(name) = free.as_ref().filter(|_| since_commit) {
-            earlier::none_goes_on(name, edits, of)?;
+            existing::none_goes_on(name, edits, of)?;
         }
         Ok(free)
     }

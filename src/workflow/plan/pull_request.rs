@@ -1,6 +1,6 @@
 //! Plans a pull request, with one plan per edited target.
 
-use super::{PlanRequest, Planned, Planning, earlier, edits, strays, write};
+use super::{PlanRequest, Planned, Planning, existing, edits, strays, write};
 use crate::document::ids::{Digest, Label};
 use crate::files;
 use crate::plan::Plan;
@@ -60,7 +60,7 @@ pub(crate) fn of_request(
             continue;
         }
         if !write::is_there(&planning.root, &plan) {
-            let other = earlier::by_another_name(plan.document(), &found.taken, &planning);
+            let other = existing::by_another_name(plan.document(), &found.taken, &planning);
             let name = &plan.document().proposal.name;
             if let Some(other) = other.filter(|other| other != name.as_str()) {
                 names.push(other);

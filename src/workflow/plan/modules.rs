@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{PlanRequest, Planned, Planning, earlier, edits, observe_fault, observed, write};
+use super::{PlanRequest, Planned, Planning, existing, edits, observe_fault, observed, write};
 use crate::config::{Config, Target};
 use crate::document::canonical;
 use crate::document::exit_code::Code;
@@ -167,7 +167,7 @@ impl Planning<'_> {
             let stays = |one: &Label| {
                 taken.contains(one.as_str())
                     || found.iter().any(|other| other.name == *one)
-                    || earlier::is_of_another(one, (environment, name), self)
+                    || existing::is_of_another(one, (environment, name), self)
             };
             proposal.name = write::unapplied(&self.root, whole.trim_matches('-'), stays)
                 .unwrap_or(proposal.name);
