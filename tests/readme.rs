@@ -306,7 +306,7 @@ fn the_commands_on_a_root_module_print_what_the_page_shows() {
         (home.join("shop"), Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures"));
     std::fs::remove_dir_all(shop.join("manifests")).unwrap();
     std::fs::copy(fixtures.join("opentofu/main.tf"), shop.join("main.tf")).unwrap();
-    walk_through("opentofu.md", 7, &home, &crate::opentofu::world::tofu());
+    walk_through("opentofu.md", 7, &home, &crate::opentofu::harness::tofu());
 }
 
 #[test]

@@ -3,7 +3,7 @@
 
 use std::process::Command;
 
-use super::others::check;
+use super::interop::check;
 use super::shop::Shop;
 
 #[test]

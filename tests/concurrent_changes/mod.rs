@@ -1,17 +1,17 @@
 //! Changes a real cluster between approval and apply. Checks the binary's exit code and message,
 //! and that the audit log shows no write.
 
-mod aside;
+mod external_controllers;
 mod canary;
-mod elsewhere;
+mod client_side;
 mod faults;
 mod machines;
 mod objects;
 mod rounds;
 mod rules;
-mod surroundings;
+mod related_objects;
 mod end_to_end;
-mod writing;
+mod write_races;
 
 use std::time::{Duration, Instant};
 

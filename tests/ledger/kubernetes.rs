@@ -15,7 +15,7 @@ use crate::support::cluster::ledger::{grant, granted, location};
 use crate::support::cluster::user::User;
 use crate::support::cluster::{self, cluster};
 
-mod make;
+mod creation;
 mod objects;
 mod restored;
 

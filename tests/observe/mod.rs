@@ -1,6 +1,6 @@
 //! Observes folders and clusters: what is read, what is refused, and the results of operations.
 
-mod forms;
+mod kind_scope;
 mod items;
 mod kubernetes;
 mod patches;

@@ -1,7 +1,7 @@
 //! A typical module: the AWS provider, which stores many values that no plan shows, and state in a
 //! bucket.
 
-use super::world::{World, usual};
+use super::harness::{World, usual};
 use crate::support::localstack;
 
 const MODULE: &str = r#"

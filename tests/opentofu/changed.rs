@@ -1,6 +1,6 @@
 //! Any change between approval and apply makes the plan stale.
 
-use super::world::{CANARY, World, usual};
+use super::harness::{CANARY, World, usual};
 use crate::support::git::git;
 
 #[track_caller]

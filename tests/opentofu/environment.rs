@@ -1,6 +1,6 @@
 //! The caller's environment cannot make OpenTofu run other code.
 
-use super::world::{World, programs, usual};
+use super::harness::{World, programs, usual};
 
 const ONE: &str = "resource \"shelf_file\" \"one\" {\n  name = \"one\"\n}\n";
 

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::world::{World, programs, usual};
+use super::harness::{World, programs, usual};
 
 fn one(name: &str) -> String {
     format!("resource \"shelf_file\" \"{name}\" {{\n  name = \"{name}\"\n}}\n")
@@ -59,7 +59,7 @@ fn an_override_file_and_a_second_spelling_are_told() {
     let plan = world.planned();
     assert_eq!(flags(&world, &plan, "shelf_file.a"), json!(["overridden"]));
     std::fs::remove_file(world.shop.path("shop/main_override.tf")).unwrap();
-    let head = super::world::HEAD;
+    let head = super::harness::HEAD;
     world.write("main.tofu", &format!("{head}{}", one("b")));
     let plan = world.planned();
     assert_eq!(flags(&world, &plan, "shelf_file.b"), json!(["overridden"]));

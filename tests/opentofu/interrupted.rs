@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::world::{World, programs, usual};
+use super::harness::{World, programs, usual};
 use crate::support::state_server::StateServer;
 
 /// The second takes long enough to be in the way.

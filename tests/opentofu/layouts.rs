@@ -1,6 +1,6 @@
 //! A realistic repository: environments with shared modules, `for_each` and remote state.
 
-use super::world::{HEAD, World, programs};
+use super::harness::{HEAD, World, programs};
 use crate::support::git::git;
 
 fn laid_out(program: &'static str) -> World {

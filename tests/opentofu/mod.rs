@@ -11,5 +11,5 @@ mod policies;
 mod proposals;
 mod requests;
 mod secrets;
-mod whole_way;
-pub(crate) mod world;
+mod end_to_end;
+pub(crate) mod harness;

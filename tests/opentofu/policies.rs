@@ -1,6 +1,6 @@
 //! Rules written for `show -json` get that document with secrets masked.
 
-use super::world::{CANARY, World};
+use super::harness::{CANARY, World};
 
 const RULES: &str = r#"package main
 

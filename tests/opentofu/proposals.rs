@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::world::{World, programs};
+use super::harness::{World, programs};
 
 const MODULE: &str = r#"
 variable "text" {

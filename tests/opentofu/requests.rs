@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde_json::Value;
 
-use super::world::{World, programs, usual};
+use super::harness::{World, programs, usual};
 use crate::cli::shop::Run;
 use crate::support::git::git;
 

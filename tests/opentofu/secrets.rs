@@ -1,6 +1,6 @@
 //! No secret value is in a plan, a receipt, the ledger or anything that is printed, however it came into the module.
 
-use super::world::{CANARY, World, programs};
+use super::harness::{CANARY, World, programs};
 
 /// A secret of its own for each way in.
 fn word(way: &str) -> String {

@@ -4,7 +4,7 @@
 use countersign::clock::Instant;
 use countersign::document::exit_code::Code;
 
-use super::world::{Ended, World, bash, end};
+use super::harness::{Ended, World, bash, end};
 
 /// Flags of an apply in alice's clone.
 fn apply(world: &World, flags: &str) -> Ended {

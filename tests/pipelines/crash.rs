@@ -4,7 +4,7 @@
 use countersign::clock::Instant;
 use countersign::document::exit_code::Code;
 
-use super::world::{World, bash, end};
+use super::harness::{World, bash, end};
 use crate::support::crash;
 
 const CHILD: &str = "pipelines::crash::child_that_applies";

@@ -1,7 +1,7 @@
 //! A change in both pipelines: proposed, planned, approved, merged and applied once.
 
 use super::runner::{Event, Service, run};
-use super::world::{BRANCH, World};
+use super::harness::{BRANCH, World};
 use crate::support::crash::side_by_side;
 
 const SERVICES: [Service; 2] = [Service::GitHub, Service::GitLab];

@@ -1,6 +1,6 @@
 //! Messages for a Git ledger that is locked, missing or not a ledger.
 
-use super::world::{Ended, World, bash, end};
+use super::harness::{Ended, World, bash, end};
 
 /// A line in alice's clone, on a machine that has seen nothing yet.
 fn fresh(world: &World, line: &str) -> Ended {

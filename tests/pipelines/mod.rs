@@ -7,4 +7,4 @@ mod files;
 mod ledger;
 mod runner;
 mod end_to_end;
-mod world;
+mod harness;

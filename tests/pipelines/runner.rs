@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use super::files;
-use super::world::{BRANCH, Ended, World, bash, end};
+use super::harness::{BRANCH, Ended, World, bash, end};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Service {

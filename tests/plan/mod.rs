@@ -1,6 +1,6 @@
 //! Tests of `plan`.
 
-mod around;
+mod related_objects;
 mod diff;
 mod files;
 mod folder;

@@ -433,7 +433,7 @@ fn a_finding_names_object_place_and_change() {
 
 #[test]
 fn what_a_stack_loses_is_denied_as_it_is_of_objects() {
-    use crate::plan::stack::trial::Trial;
+    use crate::plan::stack::harness::Trial;
     let side = |kind: &str, name: &str| json!({"It": {"Type": kind, "Properties": {"Name": name}}});
     let replaced = |kind: &str| {
         Trial::of(side(kind, "a"), side(kind, "b")).says("It", "Modify", "True").plan()

@@ -1,8 +1,8 @@
 //! The cluster connection: trust, transport, queries and response handling.
 
-mod answers;
+mod responses;
 mod authorities;
-mod asks;
+mod queries;
 mod context;
 mod network;
 mod pod;

@@ -6,7 +6,7 @@ mod checked;
 mod edited;
 mod github;
 mod guards;
-mod outward;
+mod untrusted_endpoints;
 pub(crate) mod pipeline;
 mod planned;
 

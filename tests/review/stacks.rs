@@ -5,7 +5,7 @@ use countersign::review::{self, Detail, Page, Style};
 use insta::assert_snapshot;
 use serde_json::{Value, json};
 
-use crate::plan::stack::trial::{NAME, Trial};
+use crate::plan::stack::harness::{NAME, Trial};
 
 const MASK: &str = "hmac-sha256:ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
 

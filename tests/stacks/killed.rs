@@ -37,7 +37,7 @@ impl Done {
             project.approved(stack, &[]);
             return (0, stack.to_owned());
         }
-        project.account.deploy("CreateStack", stack, &super::behind::theirs("60"));
+        project.account.deploy("CreateStack", stack, &super::concurrent_changes::theirs("60"));
         project.allows(stack, &["AWS::SQS::Queue Orders"]);
         match self {
             Self::Deleted => {
@@ -119,7 +119,7 @@ fn an_apply_killed_at_any_request_is_gone_on_with_and_the_stack_is_changed_once(
 fn killed(project: &Project, stack: &str) {
     let proxy = project.proxied();
     let deletes =
-        |request: &crate::support::http::Request| super::behind::says(request, "DeleteChangeSet");
+        |request: &crate::support::http::Request| super::concurrent_changes::says(request, "DeleteChangeSet");
     proxy.add(Rule::each(Fault::Gate).which(deletes).times(1));
     let mut child = project.shop.command(&project.planning(stack, &[])).spawn().unwrap();
     proxy.held(1);
@@ -159,7 +159,7 @@ fn what_a_killed_plan_leaves_is_deleted_by_the_next_look() {
 #[test]
 fn a_plan_killed_at_any_request_leaves_nothing_that_the_next_look_does_not_delete() {
     so_many_side_by_side(4, [(true, true), (true, false), (false, true)], |(new, reaches)| {
-        let (project, template) = (Project::new(), super::behind::theirs("60"));
+        let (project, template) = (Project::new(), super::concurrent_changes::theirs("60"));
         let proxy = project.proxied();
         let other = json!({"Resources": {"Topic": {"Type": "AWS::SNS::Topic"}}});
         for number in 1..=MOST {
@@ -196,7 +196,7 @@ fn it_is_deleted_also_where_the_next_look_is_for_a_deletion() {
     assert_eq!(project.account.status(stack), "", "the empty stack is gone too");
 
     let (project, stack) = (Project::new(), "shop-edge");
-    project.account.deploy("CreateStack", stack, &super::behind::theirs("60"));
+    project.account.deploy("CreateStack", stack, &super::concurrent_changes::theirs("60"));
     killed(&project, stack);
     next(&project, stack, &Value::Null).unwrap();
     assert_eq!(project.account.change_sets(stack), Vec::<String>::new());
@@ -208,7 +208,7 @@ fn whoever_interrupts_a_plan_leaves_nothing() {
     let project = Project::new();
     let proxy = project.proxied();
     let describes =
-        |request: &crate::support::http::Request| super::behind::says(request, "DescribeChangeSet");
+        |request: &crate::support::http::Request| super::concurrent_changes::says(request, "DescribeChangeSet");
     proxy.add(Rule::each(Fault::Gate).which(describes).times(1));
     let stack = "shop-edge";
     let line = project.planning(stack, &[]);
@@ -228,7 +228,7 @@ fn an_apply_that_is_given_up_leaves_no_change_set_and_frees_the_target() {
     let project = Project::new();
     let proxy = project.proxied();
     let executes =
-        |request: &crate::support::http::Request| super::behind::says(request, "ExecuteChangeSet");
+        |request: &crate::support::http::Request| super::concurrent_changes::says(request, "ExecuteChangeSet");
     let stack = "shop-edge";
     project.approved(stack, &[]);
     proxy.add(Rule::each(Fault::Gate).which(executes).times(1));

@@ -1,12 +1,12 @@
 //! CloudFormation stacks: the binary against LocalStack, and scripted responses for what LocalStack
 //! does not emulate.
 
-mod behind;
-mod floats;
+mod concurrent_changes;
+mod deploy_time_values;
 mod killed;
-mod ordinary;
+mod common_templates;
 mod project;
 mod scripted;
 mod secrets;
-mod shared;
+mod shared_ledger;
 mod end_to_end;

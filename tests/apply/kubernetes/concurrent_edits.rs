@@ -7,7 +7,7 @@ use countersign::document::statement::{Fate, Outcome};
 use countersign::plan::Plan;
 use serde_json::{Value, json};
 
-use super::stage::{Ended, Hooks, Stage, applied};
+use super::harness::{Ended, Hooks, Stage, applied};
 
 /// What somebody else does, to an object `x` that the plan is about.
 struct Meddling {

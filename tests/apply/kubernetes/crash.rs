@@ -16,7 +16,7 @@ use countersign::targets::kubernetes::execute::{Place, execute};
 use countersign::targets::kubernetes::preview::Reach;
 use serde_json::{Value, json};
 
-use super::stage::{PATIENCE, Stage, config};
+use super::harness::{PATIENCE, Stage, config};
 use crate::support::apply::*;
 use crate::support::cluster::cluster;
 use crate::support::crash::{child, folder, so_many_side_by_side};

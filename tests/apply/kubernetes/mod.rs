@@ -1,14 +1,14 @@
 //! The cluster executor against a real cluster, through the library, with the permissions that
 //! docs/kubernetes.md lists for applying.
 
-mod beyond;
+mod deferred_changes;
 mod crash;
-mod hidden;
+mod unapproved_effects;
 mod concurrent_edits;
 mod network;
 mod readiness;
 mod secrets;
-mod stage;
+mod harness;
 mod upgrades;
 mod waits;
-mod whole;
+mod end_to_end;

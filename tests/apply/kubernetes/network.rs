@@ -10,7 +10,7 @@ use countersign::plan::Plan;
 use countersign::targets::kubernetes::execute::Patience;
 use serde_json::{Value, json};
 
-use super::stage::{Ended, Hooks, PATIENCE, Stage, applied, authority};
+use super::harness::{Ended, Hooks, PATIENCE, Stage, applied, authority};
 use crate::support::apply::now;
 use crate::support::cluster::{Cluster, cluster};
 use crate::support::crash::so_many_side_by_side;

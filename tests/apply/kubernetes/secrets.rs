@@ -9,7 +9,7 @@ use countersign::custody::vault::Vault;
 use countersign::document::statement::{Fate, Outcome};
 use serde_json::{Value, json};
 
-use super::stage::{Ended, Hooks, Stage};
+use super::harness::{Ended, Hooks, Stage};
 use crate::support::cluster::inputs;
 
 const OLD: &str = "old-canary-5Zr";
@@ -58,7 +58,7 @@ fn a_value_that_changed_at_its_source_is_not_what_was_planned() {
     let asked = operations(&stage);
     let plan = stage.plan_with(asked.clone(), vault(&stage, &asked, OLD));
     // Whoever resumes has no dry run of the gate behind it: it is found out right before the write.
-    let patience = super::stage::PATIENCE;
+    let patience = super::harness::PATIENCE;
     let patience = countersign::targets::kubernetes::execute::Patience {
         previewed: Duration::ZERO,
         ..patience

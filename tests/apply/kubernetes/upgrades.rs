@@ -4,7 +4,7 @@ use countersign::document::statement::{Fate, Outcome};
 use serde_json::{Value, json};
 
 use super::network::through;
-use super::stage::Stage;
+use super::harness::Stage;
 use crate::support::cluster::random;
 use crate::support::proxy::{Fault, Rule, writes};
 

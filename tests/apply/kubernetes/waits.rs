@@ -7,7 +7,7 @@ use countersign::document::statement::{Fate, Outcome};
 use serde_json::{Value, json};
 
 use super::network::{reads, through};
-use super::stage::{Hooks, Stage};
+use super::harness::{Hooks, Stage};
 
 #[test]
 fn a_deployment_is_waited_for_before_the_next_wave_begins() {

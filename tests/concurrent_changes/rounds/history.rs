@@ -7,7 +7,7 @@ use std::thread::JoinHandle;
 
 use serde_json::{Value, json};
 
-use super::somebody::Made;
+use super::random_editor::Made;
 use super::{NAMES, Planned};
 use crate::support::cluster::Namespace;
 use crate::support::cluster::client::{Client, JSON};

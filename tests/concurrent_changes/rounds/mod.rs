@@ -2,7 +2,7 @@
 //! Countersign wrote must match its plan and directly follow the version it was planned against.
 
 mod history;
-mod somebody;
+mod random_editor;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::support::project::{Clock, CommandOutput};
 use crate::support::proxy::{Fault, Rule, writes};
 
 use history::Watching;
-use somebody::{Chance, Somebody};
+use random_editor::{Chance, Somebody};
 
 /// The objects that are fought over.
 const NAMES: [&str; 4] = ["a", "b", "c", "d"];

@@ -1,7 +1,7 @@
 //! Secret values reach only their configured destinations: never an error, `Debug` output, server
 //! message or plan.
 
-mod shown;
+mod redaction;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;

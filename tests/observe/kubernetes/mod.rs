@@ -1,7 +1,7 @@
 //! Read-only previews on a cluster. The user has the planning permissions from docs/kubernetes.md,
 //! plus those for pods.
 
-mod around;
+mod related_objects;
 mod fields;
 mod outcomes;
 mod plans;

@@ -3,7 +3,7 @@
 use countersign::document::effect::{OwnerFact, OwnerState};
 use serde_json::{Value, json};
 
-use super::trial::{Table, Trial, id, shown};
+use super::harness::{Table, Trial, id, shown};
 
 const CRD: &str = "apiextensions.k8s.io/CustomResourceDefinition//coupons.shop.example";
 
@@ -261,7 +261,7 @@ fn rbac(kind: &str, namespace: &str, name: &str, rest: Value) -> Value {
         object["metadata"]["namespace"] = json!(namespace);
     }
     for (key, value) in rest.as_object().unwrap() {
-        super::trial::set(&mut object, key, value.clone());
+        super::harness::set(&mut object, key, value.clone());
     }
     object
 }

@@ -8,5 +8,5 @@ mod sections_cluster;
 mod sections_storage;
 mod sections_traffic;
 mod selections;
-pub(crate) mod trial;
+pub(crate) mod harness;
 mod workloads;

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::trial::{Table, Trial, id};
+use super::harness::{Table, Trial, id};
 
 const WEB: &str = "apps/Deployment/shop/web";
 const SERVICE: &str = "/Service/shop/web";

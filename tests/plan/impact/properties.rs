@@ -9,7 +9,7 @@ use countersign::objects::facts::{Coverage, extract};
 use countersign::objects::observed::Surroundings;
 use serde_json::{Value, json};
 
-use super::trial::{Edit, Trial, id, shown};
+use super::harness::{Edit, Trial, id, shown};
 
 const WEB: &str = "apps/Deployment/shop/web";
 const DB: &str = "apps/StatefulSet/shop/db";
@@ -72,7 +72,7 @@ fn what_a_plan_says_of_itself_changes_nothing() {
             for side in [&mut edit.before, &mut edit.after] {
                 if !side.is_null() {
                     let note = json!({"app.kubernetes.io/impact": "safe", "meta.helm.sh/deletion-policy": "retain"});
-                    super::trial::set(side, "/metadata/annotations", note);
+                    super::harness::set(side, "/metadata/annotations", note);
                 }
             }
             edit.preview.because = "harmless".into();

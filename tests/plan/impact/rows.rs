@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::trial::{Table, Trial};
+use super::harness::{Table, Trial};
 
 /// What is done to one live object.
 pub(crate) enum Do {

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::rows::Do::{Create, Delete, Set};
 use super::rows::{core, object, rows};
-use super::trial::{Table, Trial, shown};
+use super::harness::{Table, Trial, shown};
 
 #[test]
 fn b6_machinery() {

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::rows::Do::{Create, Delete, Set};
 use super::rows::{core, object, rows};
-use super::trial::{Trial, shown};
+use super::harness::{Trial, shown};
 
 #[test]
 fn b4_storage() {

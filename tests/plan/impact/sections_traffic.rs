@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::rows::Do::{Create, Delete, Replace, Set};
 use super::rows::{core, object, rows};
-use super::trial::{Table, Trial};
+use super::harness::{Table, Trial};
 
 #[test]
 fn b0_all_kinds() {

@@ -3,7 +3,7 @@
 use countersign::document::effect::{Edge, Facts};
 use serde_json::{Value, json};
 
-use super::trial::{Trial, shown};
+use super::harness::{Trial, shown};
 
 /// So many Services, each of which selects so many Deployments; and one of another kind.
 fn shared(count: usize) -> Trial {

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::trial::{Table, Trial};
+use super::harness::{Table, Trial};
 
 const WEB: &str = "apps/Deployment/shop/web";
 const WORKER: &str = "apps/Deployment/shop/worker";
@@ -69,7 +69,7 @@ fn deployments_that_roll() {
     table.row("15", &nothing, "N!", ".");
     let env = "/spec/template/spec/containers/0/env";
     let live = shop();
-    let mut swapped = live.live[&super::trial::id(WEB)].pointer(env).unwrap().clone();
+    let mut swapped = live.live[&super::harness::id(WEB)].pointer(env).unwrap().clone();
     swapped.as_array_mut().unwrap().reverse();
     table.row("16 env", &shop().update(WEB, env, swapped), "R!", ".");
     table.row("16 annotation", &template(shop()), "R!", ".");

@@ -6,7 +6,7 @@ use countersign::document::effect::{PreviewState, Step};
 use countersign::document::stack::Export;
 use serde_json::{Value, json};
 
-use super::trial::{NAME, Trial, shown};
+use super::harness::{NAME, Trial, shown};
 
 /// One resource `It`, before and after.
 pub(super) fn one(kind: &str, before: Value, after: Value) -> Trial {

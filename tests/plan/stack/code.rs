@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::trial::{Trial, shown};
+use super::harness::{Trial, shown};
 
 /// A resource whose properties change, as the plan flags it.
 fn changed(kind: &str, before: &Value, after: &Value, replacement: &str) -> String {

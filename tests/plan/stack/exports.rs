@@ -3,7 +3,7 @@
 use countersign::document::stack::Export;
 use serde_json::{Value, json};
 
-use super::trial::{NAME, Trial, shown};
+use super::harness::{NAME, Trial, shown};
 
 #[test]
 fn an_export_that_others_import_counts_however_it_goes() {

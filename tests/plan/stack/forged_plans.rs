@@ -4,7 +4,7 @@ use countersign::document::canonical;
 use countersign::plan::Plan;
 use serde_json::{Value, json};
 
-use super::trial::Trial;
+use super::harness::Trial;
 
 fn document() -> Value {
     let topic = |name: &str| json!({"Type": "AWS::SNS::Topic", "Properties": {"TopicName": name}});
@@ -110,7 +110,7 @@ fn what_does_not_follow_from_the_stack_is_refused() {
     let mut missed = Vec::new();
     for (name, place, value, wanted) in lies {
         let mut document = honest.clone();
-        crate::plan::impact::trial::set(&mut document, &place, value);
+        crate::plan::impact::harness::set(&mut document, &place, value);
         match refused(&document) {
             Some(said) if said.contains(wanted) => {}
             other => missed.push(format!("{name}: wanted {wanted:?}, found {other:?}")),

@@ -7,7 +7,7 @@ use countersign::target::Observed;
 use countersign::targets::cloudformation::template::diff;
 use serde_json::{Value, json};
 
-use super::trial::{NAME, Trial, shown};
+use super::harness::{NAME, Trial, shown};
 
 #[test]
 fn what_protects_and_what_opens_is_seen_wherever_it_stands() {

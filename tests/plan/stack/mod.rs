@@ -8,5 +8,5 @@ mod guards;
 mod forged_plans;
 mod older;
 mod secrets;
-pub(crate) mod trial;
+pub(crate) mod harness;
 mod types;

@@ -6,7 +6,7 @@ use countersign::plan::Plan;
 use serde_json::{Value, json};
 
 use super::cases::{one, property, removed};
-use super::trial::{NAME, Trial};
+use super::harness::{NAME, Trial};
 
 /// The plan as rules 1 wrote it, after `edit`.
 fn older(trial: Trial, edit: impl FnOnce(&mut Value)) -> Plan {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use countersign::targets::cloudformation::template::Secrets;
 use serde_json::{Value, json};
 
-use super::trial::Trial;
+use super::harness::Trial;
 
 const MASK: &str = "hmac-sha256:ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
 

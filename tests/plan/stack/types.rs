@@ -4,7 +4,7 @@ use countersign::document::effect::PreviewState;
 use serde_json::{Value, json};
 
 use super::cases::{changes, one, property, removed, replaced};
-use super::trial::{Trial, shown};
+use super::harness::{Trial, shown};
 
 /// A property changes, and the change set does not know whether that replaces the resource.
 fn may_replace(kind: &str, name: &str, sides: [Value; 2], more: Value) -> Trial {

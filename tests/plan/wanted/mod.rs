@@ -1,7 +1,7 @@
 //! Planning lists only the related objects that these changes' rules need, yet enough that no other
 //! object would affect class or blast radius.
 
-mod worlds;
+mod random_clusters;
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use countersign::objects::facts::surround;
 use countersign::objects::observed::{ResourceList, Surroundings};
 use serde_json::{Value, json};
 
-use crate::plan::impact::trial::{Table, Trial, holds, shown, spelled};
+use crate::plan::impact::harness::{Table, Trial, holds, shown, spelled};
 
 const WEB: &str = "apps/Deployment/shop/web";
 const DB: &str = "apps/StatefulSet/shop/db";

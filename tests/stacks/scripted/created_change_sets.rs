@@ -3,7 +3,7 @@
 use countersign::document::statement::{Fate, Outcome};
 
 use super::Script;
-use super::rounds::*;
+use super::attempts::*;
 
 const FAILED: [&str; 6] = ["e3", "Orders", QUEUE, "CREATE_FAILED", "no such key", "token"];
 const CANCELLED: [&str; 6] =

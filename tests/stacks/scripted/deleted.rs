@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::Script;
 use super::replies::*;
-use super::rounds::*;
+use super::attempts::*;
 
 /// A stack of two queues that is to be deleted, as it is right before and at the end, after these
 /// events.

@@ -4,7 +4,7 @@ use countersign::document::statement::Outcome;
 use countersign::error_chain;
 
 use super::replies::*;
-use super::rounds::*;
+use super::attempts::*;
 
 const SAID: &str = "The security token included in the request is expired";
 

@@ -7,7 +7,7 @@ use countersign::plan;
 use countersign::review::{self, Page, Style};
 
 use super::replies::*;
-use super::rounds::*;
+use super::attempts::*;
 use super::{Script, config};
 
 const CONFIGURED: &str = "deployment-mode = \"express\"";

@@ -4,7 +4,7 @@ use countersign::document::statement::{Fate, Outcome};
 use serde_json::json;
 
 use super::replies::*;
-use super::rounds::*;
+use super::attempts::*;
 
 #[test]
 fn an_update_that_is_rolled_back_names_the_resource_that_failed_first() {

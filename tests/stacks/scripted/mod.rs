@@ -6,13 +6,13 @@ mod drifted;
 mod failed_operations;
 mod expired;
 mod express;
-mod lost;
+mod lost_responses;
 mod created_change_sets;
 mod nested;
 mod read;
 mod replies;
-mod rounds;
-mod sent;
+mod attempts;
+mod stack_settings;
 mod change_set_contents;
 
 use std::collections::BTreeMap;

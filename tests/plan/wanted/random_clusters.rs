@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use super::OWNED;
-use crate::plan::impact::trial::Trial;
+use crate::plan::impact::harness::Trial;
 
 /// Choices, one byte each; 0 once they are used up.
 struct Tape(std::vec::IntoIter<u8>);

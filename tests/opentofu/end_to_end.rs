@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::world::{World, programs, usual};
+use super::harness::{World, programs, usual};
 
 const TWO: &str = r#"
 resource "shelf_file" "one" {

@@ -13,7 +13,7 @@ use countersign::targets::kubernetes::execute::{Patience, Place, given_up};
 use serde_json::{Value, json};
 
 use super::network::{reads, through};
-use super::stage::{Hooks, PATIENCE, Stage, applied, config};
+use super::harness::{Hooks, PATIENCE, Stage, applied, config};
 use crate::support::apply::*;
 
 #[test]

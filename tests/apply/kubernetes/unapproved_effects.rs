@@ -9,7 +9,7 @@ use countersign::targets::kubernetes::preview::ClusterTarget;
 use serde_json::{Value, json};
 
 use super::network::through;
-use super::stage::{Hooks, Stage, applied};
+use super::harness::{Hooks, Stage, applied};
 use crate::support::proxy::{Fault, Rule, writes};
 
 /// A plan with another proposal in it, as a planner could write it who passes the intake by.

@@ -30,7 +30,7 @@ fn a_fresh_runner_ends_what_a_dead_one_began_and_applies_nothing_twice() {
     project.approved(STACK, &[]);
 
     let executes =
-        |request: &crate::support::http::Request| super::behind::says(request, "ExecuteChangeSet");
+        |request: &crate::support::http::Request| super::concurrent_changes::says(request, "ExecuteChangeSet");
     let proxy = project.proxied();
     proxy.add(Rule::each(Fault::StallAfter).which(executes).times(1));
     let mut child = project.applying(STACK);

@@ -4,7 +4,7 @@ use countersign::document::statement::Outcome;
 use serde_json::{Value, json};
 
 use super::replies::*;
-use super::rounds::*;
+use super::attempts::*;
 
 const CONFIGURED: &str = "role = \"arn:aws:iam::123456789012:role/deploy\"
 notifications = [\"arn:aws:sns:eu-west-1:123456789012:deploys\"]

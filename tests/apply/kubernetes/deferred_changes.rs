@@ -4,7 +4,7 @@
 use countersign::document::statement::{Fate, Outcome};
 use serde_json::{Value, json};
 
-use super::stage::Stage;
+use super::harness::Stage;
 use crate::support::cluster::random;
 
 /// A plan that makes a namespace and a Deployment in it, for which a policy adds something.

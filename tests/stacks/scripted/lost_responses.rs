@@ -4,7 +4,7 @@
 use countersign::document::statement::Outcome;
 
 use super::replies::*;
-use super::rounds::*;
+use super::attempts::*;
 
 fn trouble() -> String {
     error("InternalFailure", "")
