@@ -1,6 +1,6 @@
 //! `countersign evidence` on a cluster with many failing pods.
 
-use crate::scene::Scene;
+use crate::setup::Scene;
 use crate::support::cluster::Cluster;
 use crate::support::cluster::egress::Egress;
 use crate::support::kubelet::{kubelet, pod};

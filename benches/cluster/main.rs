@@ -17,7 +17,7 @@ mod objects;
 #[allow(dead_code, reason = "another bench's, of which this uses a part")]
 mod process;
 mod requests;
-mod scene;
+mod setup;
 #[path = "../../tests/support/mod.rs"]
 #[allow(
     dead_code,
@@ -35,7 +35,7 @@ use std::time::Duration;
 
 use process::Used;
 use requests::Requests;
-use scene::Scene;
+use setup::Scene;
 use support::cluster::Cluster;
 
 /// What was measured of one piece of work, once for each round.

@@ -8,11 +8,11 @@
 //! defaults to 3.
 #![expect(clippy::expect_used, reason = "a measurement stops at the first surprise")]
 
-mod by_hand;
+mod aws_cli;
 #[path = "../whole_way/process.rs"]
 #[allow(dead_code, reason = "another bench's, of which this uses a part")]
 mod process;
-mod scene;
+mod setup;
 #[path = "../../tests/support/mod.rs"]
 #[allow(
     dead_code,
@@ -27,9 +27,9 @@ mod support;
 
 use std::time::Duration;
 
-use by_hand::Steps;
+use aws_cli::Steps;
 use process::Used;
-use scene::Scene;
+use setup::Scene;
 
 /// Resources of the stack that is updated, and of the large one.
 const FEW: usize = 20;

@@ -9,7 +9,7 @@ use countersign::document::ids::Digest;
 use countersign::files;
 use serde_json::{Map, Value, json};
 
-use crate::by_hand::{Names, Steps};
+use crate::aws_cli::{Names, Steps};
 use crate::process::{Used, ends};
 use crate::support::localstack;
 use crate::support::proxy::Proxy;
