@@ -26,13 +26,13 @@ pub struct InstantError(String);
 impl Instant {
     /// Reads the system clock.
     pub fn now() -> Self {
-        Self::whole(OffsetDateTime::now_utc())
+        Self::truncate_to_seconds(OffsetDateTime::now_utc())
     }
 
     /// Adds `seconds`, which may be negative. Saturates at the limits of the calendar.
     #[must_use]
     pub fn plus_seconds(self, seconds: i64) -> Self {
-        Self::whole(self.0.saturating_add(Duration::seconds(seconds)))
+        Self::truncate_to_seconds(self.0.saturating_add(Duration::seconds(seconds)))
     }
 
     /// Seconds from `earlier` to this instant; negative if `earlier` is later.
@@ -45,7 +45,7 @@ impl Instant {
         self.0.unix_timestamp()
     }
 
-    fn whole(time: OffsetDateTime) -> Self {
+    fn truncate_to_seconds(time: OffsetDateTime) -> Self {
         Self(time.replace_nanosecond(0).unwrap_or(time))
     }
 }
@@ -62,7 +62,7 @@ impl Deadline {
     }
 
     /// The remaining time; `None` once the deadline has passed.
-    pub fn left(self) -> Option<std::time::Duration> {
+    pub fn remaining(self) -> Option<std::time::Duration> {
         let left = self.0.saturating_duration_since(std::time::Instant::now());
         Some(left).filter(|left| !left.is_zero())
     }
@@ -74,9 +74,9 @@ impl Deadline {
 /// This is `CLOCK_BOOTTIME` on Linux and `CLOCK_MONOTONIC` on macOS. Neither detects that a virtual
 /// machine was paused by its host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Moment(std::time::Duration);
+pub struct MonotonicTime(std::time::Duration);
 
-impl Moment {
+impl MonotonicTime {
     /// Reads the monotonic clock.
     pub fn now() -> Self {
         #[cfg(any(target_os = "linux", target_os = "android"))]
@@ -88,7 +88,7 @@ impl Moment {
     }
 
     /// Adds a duration; `None` on overflow.
-    pub fn after(self, time: std::time::Duration) -> Option<Self> {
+    pub fn checked_add(self, time: std::time::Duration) -> Option<Self> {
         self.0.checked_add(time).map(Self)
     }
 
@@ -103,7 +103,7 @@ impl FromStr for Instant {
     fn from_str(text: &str) -> Result<Self, InstantError> {
         let wrong = || InstantError(text.to_owned());
         let time = OffsetDateTime::parse(text, &Rfc3339).map_err(|_| wrong())?;
-        let instant = Self::whole(time);
+        let instant = Self::truncate_to_seconds(time);
         // Accept one format only: `+00:00`, fractions, leap seconds and lower case fail the round
         // trip.
         let same = time.offset() == UtcOffset::UTC && instant.to_string() == text;
@@ -160,14 +160,14 @@ mod tests {
         }
     }
     #[test]
-    fn a_moment_is_followed_by_later_ones_as_fast_as_time_goes() {
-        let (by_this_clock, by_another) = (Moment::now(), std::time::Instant::now());
+    fn monotonic_time_tracks_elapsed_time() {
+        let (by_this_clock, by_another) = (MonotonicTime::now(), std::time::Instant::now());
         std::thread::sleep(std::time::Duration::from_millis(20));
-        let (least, now) = (by_another.elapsed(), Moment::now());
+        let (least, now) = (by_another.elapsed(), MonotonicTime::now());
         let passed = now.since(by_this_clock);
         assert!(passed >= least && passed < least + std::time::Duration::from_secs(5));
         assert_eq!(by_this_clock.since(now), std::time::Duration::ZERO);
-        assert_eq!(by_this_clock.after(passed), Some(now));
-        assert_eq!(now.after(std::time::Duration::MAX), None);
+        assert_eq!(by_this_clock.checked_add(passed), Some(now));
+        assert_eq!(now.checked_add(std::time::Duration::MAX), None);
     }
 }

@@ -4,7 +4,7 @@ use std::error::Error;
 
 /// The causes of an error, outermost first, excluding the error itself. Consecutive identical
 /// messages appear once.
-pub fn of(error: &(dyn Error + 'static)) -> Vec<String> {
+pub fn causes(error: &(dyn Error + 'static)) -> Vec<String> {
     let mut found: Vec<String> = Vec::new();
     let mut last = error.to_string();
     let mut source = error.source();
@@ -20,9 +20,9 @@ pub fn of(error: &(dyn Error + 'static)) -> Vec<String> {
 }
 
 /// Joins an error and its causes into one line.
-pub fn line(error: &(dyn Error + 'static)) -> String {
+pub fn to_line(error: &(dyn Error + 'static)) -> String {
     let mut text = error.to_string();
-    for cause in of(error) {
+    for cause in causes(error) {
         text.push_str(": ");
         text.push_str(&cause);
     }
@@ -42,11 +42,11 @@ mod tests {
     struct Middle(std::num::ParseIntError);
 
     #[test]
-    fn what_is_said_twice_stands_once() {
+    fn repeated_messages_appear_once() {
         let inner = "x".parse::<u8>().unwrap_err();
         let said = inner.to_string();
         let error = Outer(Middle(inner));
-        assert_eq!(line(&error), format!("outer: {said}"));
-        assert_eq!(of(&error), [said]);
+        assert_eq!(to_line(&error), format!("outer: {said}"));
+        assert_eq!(causes(&error), [said]);
     }
 }

@@ -227,7 +227,7 @@ fn a_module_uses_only_modules_above_it() {
 }
 
 #[test]
-fn every_way_around_the_order_is_seen() {
+fn every_form_of_layering_violation_is_detected() {
     let layers =
         ["document", "targets::*::model", "targets", "plan", "gate", "targets::*::execute"]
             .map(str::to_owned);

@@ -209,7 +209,7 @@ fn run(command: &str, home: &Path, tools: &Path) -> String {
     if let Some(code) = output.status.code().filter(|code| *code != 0) {
         text.push_str(&format!("[exit {code}]\n"));
     }
-    if let Some((_, address)) = localstack::for_children() {
+    if let Some((_, address)) = localstack::child_env() {
         // The service answers with its own address.
         text = text.replace(address.trim_start_matches("http://"), LOCALSTACK);
     }
@@ -251,7 +251,7 @@ fn the_commands_on_a_cluster_print_what_the_page_shows() {
     let (_folder, home) = scratch();
     let cluster = cluster();
     let admin = cluster.admin();
-    cluster.made(&rights::manifest("shop.yaml"));
+    cluster.apply_all(&rights::manifest("shop.yaml"));
     admin.wait_for(
         "/apis/apps/v1/namespaces/shop/deployments/web",
         "two replicas of web",
@@ -260,7 +260,7 @@ fn the_commands_on_a_cluster_print_what_the_page_shows() {
     let kube = home.join(".kube");
     std::fs::create_dir_all(&kube).unwrap();
     // Alice has only the rights that the page lists.
-    cluster.made(&rights::target("shop", "alice"));
+    cluster.apply_all(&rights::target("shop", "alice"));
     let alice = cluster.user_by_certificate("alice", &[]);
     let secrets = "/api/v1/namespaces/shop/secrets/none";
     alice.client().wait_for(secrets, "a right", serde_json::Value::is_null);
@@ -288,7 +288,7 @@ fn the_commands_on_a_stack_print_what_the_page_shows() {
     std::fs::write(home.join(".aws/credentials"), credentials).unwrap();
     // Whoever ran it before left the stack.
     let account = Account("123456789012".to_owned());
-    account.ask("DeleteStack", &[("StackName", "shop-edge")]);
+    account.request("DeleteStack", &[("StackName", "shop-edge")]);
     account.wait_until_stable("shop-edge");
     walk_through("cloudformation.md", 9, &home, Path::new("/nonexistent"));
 }
@@ -317,7 +317,7 @@ fn the_commands_of_an_agent_and_of_people_print_what_the_page_shows() {
     std::fs::create_dir(&tools).unwrap();
     let client = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/mcp/agent.py");
     let python = crate::support::trust::python();
-    let agent = SshAgent::asking(&home, &tools.join("askpass"));
+    let agent = SshAgent::with_askpass(&home, &tools.join("askpass"));
     for (name, text) in [
         ("agent", format!("#!/bin/sh\nexec {python} {} \"$@\"\n", client.display())),
         (

@@ -137,7 +137,7 @@ impl Project {
 }
 
 #[test]
-fn what_the_first_release_stored_is_read_and_goes_on() {
+fn data_from_the_first_release_is_still_usable() {
     let project = Project::of("e29c005");
     project.run(&["trust", "check"]).exits(0);
     let states = project.run(&["status", "-o", "json"]).exits(0).json();

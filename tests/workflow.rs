@@ -9,8 +9,8 @@ use countersign::document::exit_code::Code;
 use countersign::document::statement::Outcome;
 use countersign::review::Page;
 use countersign::workflow::{
-    self, ApplyRequest, ApproveRequest, Context, Event, PlanRequest, Session, State, Teller, User,
-    VerifyRequest, WorkflowError,
+    self, ApplyRequest, ApproveRequest, Context, Event, PlanRequest, PlanState, ProgressCallback,
+    Session, User, VerifyRequest, WorkflowError,
 };
 
 use crate::support::apply::now;
@@ -25,7 +25,7 @@ struct Listener {
 }
 
 impl User for Listener {
-    fn hear(&mut self, event: Event<'_>) {
+    fn on_event(&mut self, event: Event<'_>) {
         match event {
             Event::Plan(_) => self.plans += 1,
             Event::Signed(signed) => {
@@ -37,11 +37,11 @@ impl User for Listener {
             | Event::Note(_)
             | Event::Unchanged(_)
             | Event::Sending { .. }
-            | Event::Asking => {}
+            | Event::Prompting => {}
         }
     }
 
-    fn answers(&self) -> bool {
+    fn can_prompt(&self) -> bool {
         false
     }
 
@@ -58,7 +58,7 @@ impl User for Listener {
         &mut self.nothing
     }
 
-    fn teller(&self) -> Teller {
+    fn progress_callback(&self) -> ProgressCallback {
         Arc::new(|_| {})
     }
 }
@@ -83,7 +83,7 @@ fn change(name: &str, project: &Project, context: &Arc<Context>) -> String {
     let state = |session: &mut Session<'_>| {
         workflow::status(std::slice::from_ref(&plan), session).unwrap().remove(0).state
     };
-    assert_eq!(state(session), State::Waiting);
+    assert_eq!(state(session), PlanState::Waiting);
     for person in ["alice", "bob"] {
         let request = ApproveRequest {
             plan: Some(plan.clone()),
@@ -108,7 +108,7 @@ fn change(name: &str, project: &Project, context: &Arc<Context>) -> String {
         }
     };
     assert_eq!((done.plan, done.applied.receipt.outcome), (digest, Outcome::Applied));
-    assert_eq!(state(session), State::Applied);
+    assert_eq!(state(session), PlanState::Applied);
     assert_eq!((user.plans, user.signed), (1, 2));
     let [item] = done.applied.receipt.items.as_slice() else { panic!("{done:?}") };
     item.item.clone()
@@ -118,7 +118,7 @@ fn change(name: &str, project: &Project, context: &Arc<Context>) -> String {
 fn two_threads_take_plans_through_the_whole_workflow() {
     let project = Project::new();
     let root = project.root().to_owned();
-    let mut context = Context::of_this_process().in_folder(root.join("shop"));
+    let mut context = Context::from_process().in_folder(root.join("shop"));
     let text = |name: &str| root.join(name).display().to_string();
     context.variables = [("HOME", text("home")), ("COUNTERSIGN_STATE", text("state"))]
         .map(|(name, path)| (name.to_owned(), path))

@@ -27,7 +27,7 @@ pub(crate) fn measure(cluster: &Cluster, scene: &Scene, count: usize) {
             at,
             !(at / OWNERS).is_multiple_of(5),
         );
-        cluster.kept(&format!("pods/{}", scene.target()), &pod);
+        cluster.write_to_etcd(&format!("pods/{}", scene.target()), &pod);
     }
     let used = scene.evidence();
     println!(

@@ -36,7 +36,7 @@ impl Bare {
         stream.set_nodelay(true).expect("it is a socket");
         let stream =
             to_server(&self.tls, self.address, stream).expect("the server is the right one");
-        Connection::through(stream)
+        Connection::from_stream(stream)
     }
 
     fn ask(&self, connection: &mut Connection, method: &str, path: &str, body: &[u8]) {
@@ -48,7 +48,7 @@ impl Bare {
             body.len()
         );
         connection.send(&[head.as_bytes(), body].concat()).expect("it is sent");
-        let answer = connection.answer(method, &mut |_| Ok(())).expect("it is answered");
+        let answer = connection.read_response(method, &mut |_| Ok(())).expect("it is answered");
         let text = || String::from_utf8_lossy(&answer.body).into_owned();
         assert!(answer.status == 200 || answer.status == 201, "{path}: {}", text());
     }

@@ -65,7 +65,7 @@ fn main() {
     let named = arguments.iter().position(|argument| argument == "--rounds");
     let rounds = named.and_then(|at| arguments.get(at + 1)?.parse().ok());
     let (few, rounds) = if has("--quick") { (100, 1) } else { (1_000, rounds.unwrap_or(3)) };
-    let cluster = Cluster::alone();
+    let cluster = Cluster::dedicated();
     if has("--evidence") {
         return evidence::measure(&cluster, &Scene::new(&cluster, 0), 10 * few);
     }

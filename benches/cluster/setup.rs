@@ -77,7 +77,7 @@ impl Scene {
         let project = root.join("project");
         fs::create_dir(&project).expect("a folder");
         let top = files::open_folder(root).expect("the folder opens");
-        let keys = top.private_folder_made("keys").expect("a folder for keys");
+        let keys = top.ensure_private_folder("keys").expect("a folder for keys");
         SecretKey::create(&keys, "carol", "carol", &[1; 32]).expect("a key is made");
         let person = ["--person", "carol", "--key", "../keys/carol.pub"];
         let target = ["init", "--context", "prod", "--namespace", self.ours.name()];

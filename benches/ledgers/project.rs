@@ -10,13 +10,13 @@ use std::time::{Duration, Instant};
 use countersign::custody::key_file::SecretKey;
 use countersign::document::ids::Digest;
 use countersign::files;
-use countersign::targets::kubernetes::client::Identity;
+use countersign::targets::kubernetes::client::ClusterIdentity;
 use serde_json::json;
 
 use crate::Kind;
 use crate::support::cluster::{self, cluster};
 use crate::support::git::git;
-use crate::support::git_http::{GitHttp, Rights};
+use crate::support::git_http::{AccessRules, GitHttp};
 use crate::support::localstack;
 use crate::support::proxy::Proxy;
 use crate::trips::Counter;
@@ -41,10 +41,10 @@ impl Project {
         let counter = match kind {
             Kind::Local => Counter::Nobody,
             Kind::GitFile | Kind::GitCommit => Counter::program(&at.join("counting")),
-            Kind::GitHttp => Counter::Server(GitHttp::serve(at, Rights::open())),
+            Kind::GitHttp => Counter::Server(GitHttp::serve(at, AccessRules::open())),
             Kind::Object => {
                 let address = localstack::address().trim_start_matches("http://");
-                Counter::Proxy(Proxy::before(address.parse().expect("it is an address")))
+                Counter::Proxy(Proxy::new(address.parse().expect("it is an address")))
             }
             Kind::Kubernetes => Counter::Proxy(cluster().proxy()),
         };
@@ -68,7 +68,7 @@ impl Project {
             fs::write(path, manifest(file)).expect("a manifest is written");
         }
         let top = files::open_folder(root).expect("the folder opens");
-        let keys = top.private_folder_made("keys").expect("a folder for keys");
+        let keys = top.ensure_private_folder("keys").expect("a folder for keys");
         SecretKey::create(&keys, "carol", "carol", &[1; 32]).expect("a key is made");
         let init = ["init", "--name", "shop", "--person", "carol", "--key", "../keys/carol.pub"];
         self.desk(&init);
@@ -92,9 +92,9 @@ impl Project {
             }
             Counter::Program(_) | Counter::Server(_) => "kind = \"git\"\n".to_owned(),
             Counter::Proxy(proxy) if self.kind == Kind::Kubernetes => {
-                let (namespace, user) = cluster::ledger::granted();
+                let (namespace, user) = cluster::ledger::ledger_namespace_and_user();
                 user.kubeconfig_by(&self.path("home"), proxy);
-                let Identity { uid, ca_spki } = cluster::ledger::identity();
+                let ClusterIdentity { uid, ca_spki } = cluster::ledger::identity();
                 format!(
                     "kind = \"kubernetes\"\ncontext = \"prod\"\ncluster = \"{uid}\"\n\
                      ca = \"{ca_spki}\"\nnamespace = \"{}\"\n",

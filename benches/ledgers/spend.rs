@@ -1,4 +1,4 @@
-//! Sequential spends through the library, each on a fresh runner.
+//! Sequential spends through the library, each on a unique_id runner.
 
 use std::time::{Duration, Instant};
 
@@ -6,9 +6,9 @@ use countersign::document::statement::Outcome;
 
 use crate::Kind;
 use crate::kinds::{self, Ground};
-use crate::support::apply::{finish, fresh, ids, locked, plan, spend};
+use crate::support::apply::{finish, ids, locked, plan, spend, unique_id};
 use crate::support::git::git;
-use crate::support::git_http::{GitHttp, Rights};
+use crate::support::git_http::{AccessRules, GitHttp};
 use crate::times::Times;
 
 /// Longer than anything that is measured: no lock is renewed meanwhile.
@@ -41,7 +41,7 @@ pub(crate) fn measure(kind: Kind, rounds: u64) -> Option<Spends> {
     let ground = Ground::with_ledger(of_tests, LEASE);
     let folder = ground.folder.path();
     let address = format!("file://{}", folder.join("remote.git").display());
-    let http = (kind == Kind::GitHttp).then(|| GitHttp::serve(folder, Rights::open()));
+    let http = (kind == Kind::GitHttp).then(|| GitHttp::serve(folder, AccessRules::open()));
     // The first one makes what the next ones find.
     let laps: Vec<[Duration; 4]> = (0..=rounds)
         .map(|round| {
@@ -78,7 +78,7 @@ fn one(ground: &Ground, runner: &str, round: u64) -> [Duration; 4] {
     let opened = lap();
     let lock = locked(&ledger, "main", plan(runner), false);
     let taken = lap();
-    let spent = spend(&ledger, lock, &approvals, fresh(), false);
+    let spent = spend(&ledger, lock, &approvals, unique_id(), false);
     let spent = spent.expect("the approvals are new");
     let gone = lap();
     finish(&ledger, spent, Outcome::Applied).expect("the receipt follows the last one");

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::support::git::script_at;
+use crate::support::git::write_script;
 use crate::support::git_http::{GitHttp, GitRequest};
 use crate::support::proxy::Proxy;
 
@@ -30,7 +30,7 @@ impl Counter {
         fs::create_dir(folder).expect("a new folder");
         let script =
             format!("echo \"$*\" >> '{}/log'\nexec '{}' \"$@\"", folder.display(), git.display());
-        script_at(&folder.join("git"), &script);
+        write_script(&folder.join("git"), &script);
         Self::Program(folder.to_owned())
     }
 
@@ -58,7 +58,7 @@ impl Counter {
             }
             Self::Proxy(proxy) => {
                 let mut counts = BTreeMap::<String, usize>::new();
-                for seen in proxy.take_seen() {
+                for seen in proxy.take_requests() {
                     let list = ["list-type=", "limit="].iter().any(|of| seen.target.contains(of));
                     let what = if list { "LIST".to_owned() } else { seen.method };
                     *counts.entry(what).or_default() += 1;

@@ -137,7 +137,7 @@ impl Scene {
         fs::write(&tofu, script).expect("a script");
         fs::set_permissions(&tofu, fs::Permissions::from_mode(0o755)).expect("it can be run");
         let top = files::open_folder(at).expect("the folder opens");
-        let keys = top.private_folder_made("keys").expect("a folder for keys");
+        let keys = top.ensure_private_folder("keys").expect("a folder for keys");
         SecretKey::create(&keys, "carol", "carol", &[1; 32]).expect("a key is made");
         let scene = Self { root, kind };
         scene.module(0);

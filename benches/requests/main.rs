@@ -26,7 +26,7 @@ fn main() {
     let project = root.join("project");
     let files: Vec<PathBuf> = (0..FILES).map(|number| manifest(&project, number)).collect();
     let top = files::open_folder(&root).expect("the folder opens");
-    let keys = top.private_folder_made("keys").expect("a folder for keys");
+    let keys = top.ensure_private_folder("keys").expect("a folder for keys");
     let seed = random::bytes::<32>().expect("random bytes");
     SecretKey::create(&keys, "carol", "carol", &seed).expect("a key is made");
     let stage = Stage { root: &root, program: Path::new(env!("CARGO_BIN_EXE_countersign")) };
@@ -53,7 +53,7 @@ fn main() {
     }
     fs::remove_dir_all(&root).expect("the temporary folder goes");
     fs::create_dir_all(&root).expect("an empty folder");
-    let keys = files::open_folder(&root).and_then(|top| top.private_folder_made("keys"));
+    let keys = files::open_folder(&root).and_then(|top| top.ensure_private_folder("keys"));
     SecretKey::create(&keys.expect("a folder for keys"), "carol", "carol", &seed)
         .expect("a key is made");
     overlay::measure(&root);

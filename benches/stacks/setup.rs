@@ -31,13 +31,13 @@ impl Scene {
     /// An account without stacks, and a project for it.
     pub(crate) fn new() -> Self {
         let address = localstack::address().trim_start_matches("http://");
-        let proxy = Proxy::before(address.parse().expect("it is an address"));
+        let proxy = Proxy::new(address.parse().expect("it is an address"));
         let root = tempfile::tempdir().expect("a temporary folder");
         let scene = Self { root, account: Account::new(), proxy };
         let at = scene.root.path();
         fs::create_dir(at.join("project")).expect("a folder");
         let top = files::open_folder(at).expect("the folder opens");
-        let keys = top.private_folder_made("keys").expect("a folder for keys");
+        let keys = top.ensure_private_folder("keys").expect("a folder for keys");
         SecretKey::create(&keys, "carol", "carol", &[1; 32]).expect("a key is made");
         let endpoint = scene.endpoint();
         let target = ["init", "--stack", "shop-*", "--region", REGION, "--endpoint", &endpoint];
@@ -69,7 +69,7 @@ impl Scene {
 
     /// How many requests came since this was asked last.
     pub(crate) fn take_requests(&self) -> usize {
-        self.proxy.take_seen().len()
+        self.proxy.take_requests().len()
     }
 
     /// What a person does with `aws`, all of its processes together.

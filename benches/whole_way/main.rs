@@ -79,7 +79,7 @@ fn measure(stage: &Stage<'_>, size: usize) -> Measured {
     let written = tree::write(&stage.root.join("project/manifests")).expect("the tree is written");
     println!("{} objects in {written} files, {size} operations ...", tree::APPS * tree::KINDS);
     let top = files::open_folder(stage.root).expect("the folder opens");
-    let keys = top.private_folder_made("keys").expect("a folder for keys");
+    let keys = top.ensure_private_folder("keys").expect("a folder for keys");
     let seed = random::bytes::<32>().expect("random bytes");
     SecretKey::create(&keys, "carol", "carol", &seed).expect("a key is made");
     stage.run(&["init", "--person", "carol", "--key", "../keys/carol.pub"]);

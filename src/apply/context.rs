@@ -1,11 +1,11 @@
 //! The context shared by all executors, and the checks they run before each write.
 
-use super::report::Stop;
+use super::report::StopReason;
 use crate::clock::Instant;
 use crate::ledger::{Ledger, Spent};
 
 /// What an executor needs besides the plan.
-pub struct Run<'a> {
+pub struct ExecuteContext<'a> {
     /// Where each write is recorded before it is made.
     pub ledger: &'a Ledger,
     /// The spent approvals, and any attempts being resumed.
@@ -22,7 +22,7 @@ pub struct Run<'a> {
     pub recheck: &'a dyn Fn(usize) -> Result<(), String>,
 }
 
-impl Run<'_> {
+impl ExecuteContext<'_> {
     /// Whether this apply resumes unfinished attempts.
     pub(crate) fn resumes(&self) -> bool {
         !self.spent.resumes().is_empty()
@@ -32,26 +32,26 @@ impl Run<'_> {
     ///
     /// # Errors
     /// [`StopReason::Interrupted`].
-    pub(crate) fn wanted(&self) -> Result<(), Stop> {
-        if (self.interrupted)() { Err(Stop::Interrupted) } else { Ok(()) }
+    pub(crate) fn ensure_not_interrupted(&self) -> Result<(), StopReason> {
+        if (self.interrupted)() { Err(StopReason::Interrupted) } else { Ok(()) }
     }
 
     /// Checks that the approvals have not expired.
     ///
     /// # Errors
     /// [`StopReason::Expired`].
-    pub(crate) fn in_time(&self) -> Result<(), Stop> {
+    pub(crate) fn ensure_not_expired(&self) -> Result<(), StopReason> {
         let at = self.expires_at;
-        if (self.now)() >= at { Err(Stop::Expired { at }) } else { Ok(()) }
+        if (self.now)() >= at { Err(StopReason::Expired { at }) } else { Ok(()) }
     }
 
     /// Checks that a write may start: no interrupt, unexpired approvals, and the lock still held.
     ///
     /// # Errors
     /// [`StopReason::Interrupted`], [`StopReason::Expired`], [`StopReason::Ledger`].
-    pub(crate) fn may_begin(&self) -> Result<(), Stop> {
-        self.wanted()?;
-        self.in_time()?;
-        self.spent.holds().map_err(|error| Stop::Ledger(Box::new(error)))
+    pub(crate) fn ensure_may_write(&self) -> Result<(), StopReason> {
+        self.ensure_not_interrupted()?;
+        self.ensure_not_expired()?;
+        self.spent.ensure_lock_held().map_err(|error| StopReason::Ledger(Box::new(error)))
     }
 }

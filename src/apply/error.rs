@@ -22,27 +22,28 @@ pub enum ApplyError {
     Ledger(#[source] Box<LedgerError>),
     /// The receipt could not be stored in the ledger.
     #[error("the ledger did not take the receipt")]
-    Unrecorded(#[source] Box<LedgerError>),
+    ReceiptNotStored(#[source] Box<LedgerError>),
     /// The commit could not be created. The branch is unchanged.
     #[error("the commit cannot be made; the files are written in this checkout only")]
-    Uncommitted(#[source] Box<GitError>),
+    CommitFailed(#[source] Box<GitError>),
     /// The atomic push to the branch and the ledger failed. Both are unchanged.
     #[error("nothing was committed; the files are written in this checkout only")]
-    Unlanded(#[source] Box<LedgerError>),
+    PushFailed(#[source] Box<LedgerError>),
     /// The outcome of the atomic push to the branch and the ledger is unknown.
     #[error("cannot tell whether the commit was pushed; the files are written in this checkout")]
-    Adrift(#[source] Box<LedgerError>),
+    PushOutcomeUnknown(#[source] Box<LedgerError>),
 }
 
 impl ApplyError {
     /// The exit code. Without a receipt, only the journal shows how far the apply got.
     pub fn code(&self) -> Code {
         match self {
-            Self::Statement(_) | Self::Sign(_) | Self::Unrecorded(_) | Self::Adrift(_) => {
-                Code::Indeterminate
-            }
+            Self::Statement(_)
+            | Self::Sign(_)
+            | Self::ReceiptNotStored(_)
+            | Self::PushOutcomeUnknown(_) => Code::Indeterminate,
             // With `--commit` the real target is the branch, which is unchanged.
-            Self::Uncommitted(_) | Self::Unlanded(_) => Code::ApplyFailedClean,
+            Self::CommitFailed(_) | Self::PushFailed(_) => Code::ApplyFailedClean,
             Self::Ledger(error) => error.code(),
         }
     }
@@ -53,19 +54,21 @@ impl ApplyError {
             Self::Statement(_) | Self::Sign(_) => {
                 "fix the cause, then `countersign apply {plan} --resume`: the ledger knows what was begun"
             }
-            Self::Unrecorded(error) if matches!(**error, LedgerError::Unusable { .. }) => {
+            Self::ReceiptNotStored(error) if matches!(**error, LedgerError::Unusable { .. }) => {
                 "check that the ledger exists, is writable and is not full; then `countersign apply {plan} --resume`"
             }
-            Self::Uncommitted(_) => {
+            Self::CommitFailed(_) => {
                 "fix the cause, then `countersign apply {plan} --resume --commit`"
             }
-            Self::Unlanded(error) if matches!(**error, LedgerError::Branch { .. }) => {
+            Self::PushFailed(error) if matches!(**error, LedgerError::Branch { .. }) => {
                 "stash the files (`git stash -u`), check out the current tip of the branch, then `countersign apply {plan} --resume --commit`"
             }
-            Self::Unlanded(_) => {
+            Self::PushFailed(_) => {
                 "fix the cause, then `countersign apply {plan} --resume --commit`, here or in another checkout"
             }
-            Self::Ledger(error) | Self::Unrecorded(error) | Self::Adrift(error) => error.hint(),
+            Self::Ledger(error)
+            | Self::ReceiptNotStored(error)
+            | Self::PushOutcomeUnknown(error) => error.hint(),
         }
     }
 }

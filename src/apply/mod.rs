@@ -12,34 +12,34 @@ use crate::clock::Instant;
 use crate::document::ids::{Digest, Label};
 use crate::document::statement::{ApprovalId, Outcome, Receipt};
 use crate::error_chain;
-use crate::gate::{Authorized, Parts};
+use crate::gate::{Authorized, AuthorizedParts};
 use crate::ledger::{Holder, Ledger, LedgerError, Spent};
-use crate::plan::{Plan, Watch};
+use crate::plan::{Plan, RiskMonitor};
 use crate::target::Preview;
 use crate::targets;
-use crate::trust::quorum::Standing;
+use crate::trust::quorum::QuorumStatus;
 use crate::trust::sign::Sign;
 
-use receipt::{Said, receipt};
+use receipt::{ReceiptDetails, sign_receipt};
 
-pub use context::Run;
+pub use context::ExecuteContext;
 pub use error::ApplyError;
 pub use receipt::receipt_name;
-pub use report::{ItemReport, Report, Stop};
+pub use report::{ItemReport, Report, StopReason};
 
 /// A connection that can also write to its target. Each write needs the permission that the ledger
 /// returns after recording the intention.
 pub trait Execute: Preview {
     /// Carries out a plan.
-    fn execute(&self, plan: &Plan, run: &Run<'_>) -> Report;
+    fn execute(&self, plan: &Plan, run: &ExecuteContext<'_>) -> Report;
 
     /// Reports what abandoned attempts left behind. Changes nothing except their own leftovers.
-    fn abandoned(&self, plan: &Plan, attempts: &[ApprovalId], ledger: &Ledger) -> Report;
+    fn report_abandoned(&self, plan: &Plan, attempts: &[ApprovalId], ledger: &Ledger) -> Report;
 }
 
 /// The external dependencies of an apply.
 #[derive(Clone, Copy)]
-pub struct World<'a> {
+pub struct ApplyContext<'a> {
     /// The ledger that the approvals were spent in.
     pub ledger: &'a Ledger,
     /// The connection to the target.
@@ -53,16 +53,16 @@ pub struct World<'a> {
     /// Reports what the apply is waiting for, and why.
     pub progress: &'a dyn Fn(&str),
     /// The base to commit the result on, or `None` to commit nothing.
-    pub commit: Option<&'a commit::Base>,
+    pub commit: Option<&'a commit::CommitBase>,
 }
 
 /// The result of an apply.
 #[derive(Clone, Debug)]
-pub struct Applied {
+pub struct ApplyResult {
     /// The receipt.
     pub receipt: Receipt,
     /// The noun for its items in messages: `file`, `object`.
-    pub items: &'static str,
+    pub item_noun: &'static str,
     /// The signed envelope, as stored in the ledger.
     pub envelope: Vec<u8>,
     /// Why it stopped early, outermost cause first; empty if it completed.
@@ -70,18 +70,18 @@ pub struct Applied {
     /// Whether an interrupt stopped it.
     pub interrupted: bool,
     /// The pushed commit; `None` if none was requested or the plan was not fully applied.
-    pub landed: Option<commit::Landed>,
+    pub pushed: Option<commit::PushedCommit>,
 }
 
 /// Applies an authorized plan, consuming the authorization.
 ///
 /// # Errors
 /// [`ApplyError`] only where no receipt could be made; a failed write is an outcome, not an error.
-pub fn apply(authorized: Authorized, world: World<'_>) -> Result<Applied, ApplyError> {
+pub fn apply(authorized: Authorized, world: ApplyContext<'_>) -> Result<ApplyResult, ApplyError> {
     let parts = authorized.consume();
-    let watch = parts.plan.watch();
-    let recheck = |_| still_holds(&watch, &world);
-    let run = Run {
+    let watch = parts.plan.risk_monitor();
+    let recheck = |_| ensure_no_risk_increase(&watch, &world);
+    let run = ExecuteContext {
         ledger: world.ledger,
         spent: &parts.spent,
         expires_at: parts.expires_at,
@@ -91,10 +91,19 @@ pub fn apply(authorized: Authorized, world: World<'_>) -> Result<Applied, ApplyE
         recheck: &recheck,
     };
     let report = world.target.execute(&parts.plan, &run);
-    let stop = report.stop().map(told);
-    let interrupted = matches!(report.stop(), Some(Stop::Interrupted));
-    let Parts { plan, spent, started_at, applier, policy, trust_version, standing, .. } = parts;
-    let said = Said {
+    let stop = report.stop().map(describe_stop);
+    let interrupted = matches!(report.stop(), Some(StopReason::Interrupted));
+    let AuthorizedParts {
+        plan,
+        spent,
+        started_at,
+        applier,
+        policy,
+        trust_version,
+        quorum: standing,
+        ..
+    } = parts;
+    let said = ReceiptDetails {
         principal: applier,
         apply_id: spent.apply_id().clone(),
         outcome: report.outcome(),
@@ -102,71 +111,75 @@ pub fn apply(authorized: Authorized, world: World<'_>) -> Result<Applied, ApplyE
         policy_digest: policy,
         trust_version,
         approvals: spent.approvals().iter().cloned().collect(),
-        items: report.lines(),
+        items: report.receipt_items(),
         outputs: report.outputs().clone(),
         reason: String::new(),
     };
-    let (receipt, envelope) = receipt(&plan, said, spent.lock().previous(), &world)?;
-    let landed = land(&plan, spent, (&receipt, &envelope), &standing, &world)?;
-    let (items, stop) = (items(&plan), stop.unwrap_or_default());
-    Ok(Applied { receipt, items, envelope, stop, interrupted, landed })
+    let (receipt, envelope) = sign_receipt(&plan, said, spent.lock().previous_receipt(), &world)?;
+    let landed = finish_attempt(&plan, spent, (&receipt, &envelope), &standing, &world)?;
+    let (items, stop) = (item_noun(&plan), stop.unwrap_or_default());
+    Ok(ApplyResult { receipt, item_noun: items, envelope, stop, interrupted, pushed: landed })
 }
 
 /// Reconstructs the result of an earlier apply that stored its receipt but died before reporting.
-pub fn recorded(plan: &Plan, receipt: Receipt, envelope: Vec<u8>) -> Applied {
+pub fn result_from_receipt(plan: &Plan, receipt: Receipt, envelope: Vec<u8>) -> ApplyResult {
     let (stop, interrupted, landed) = (Vec::new(), false, None);
-    Applied { receipt, items: items(plan), envelope, stop, interrupted, landed }
+    ApplyResult { receipt, item_noun: item_noun(plan), envelope, stop, interrupted, pushed: landed }
 }
 
 /// Ends the attempt with its receipt. If a commit was requested and the whole plan was applied,
 /// pushes it atomically with the receipt. A partial change never reaches the branch.
-fn land(
+fn finish_attempt(
     plan: &Plan,
     spent: Spent,
     (receipt, envelope): (&Receipt, &[u8]),
-    standing: &Standing,
-    world: &World<'_>,
-) -> Result<Option<commit::Landed>, ApplyError> {
+    standing: &QuorumStatus,
+    world: &ApplyContext<'_>,
+) -> Result<Option<commit::PushedCommit>, ApplyError> {
     let base = world.commit.filter(|_| receipt.outcome == Outcome::Applied);
     let Some(base) = base else {
-        world.ledger.finish(spent, envelope, None).map_err(unrecorded)?;
+        world.ledger.finish(spent, envelope, None).map_err(receipt_not_stored)?;
         return Ok(None);
     };
-    let committed = base.commit(plan, envelope, &commit::Told { receipt, standing });
-    let committed = committed.map_err(|error| ApplyError::Uncommitted(Box::new(error)))?;
-    let finished = world.ledger.finish(spent, envelope, Some(base.along(&committed)));
+    let committed =
+        base.commit(plan, envelope, &commit::CommitDetails { receipt, quorum: standing });
+    let committed = committed.map_err(|error| ApplyError::CommitFailed(Box::new(error)))?;
+    let finished = world.ledger.finish(spent, envelope, Some(base.branch_update(&committed)));
     finished.map_err(|error| {
         let unknown = matches!(error, LedgerError::Unknown { .. });
-        let kind = if unknown { ApplyError::Adrift } else { ApplyError::Unlanded };
+        let kind = if unknown { ApplyError::PushOutcomeUnknown } else { ApplyError::PushFailed };
         kind(Box::new(error))
     })?;
-    Ok(Some(base.follow(&committed)))
+    Ok(Some(base.update_checkout(&committed)))
 }
 
-fn unrecorded(error: LedgerError) -> ApplyError {
-    ApplyError::Unrecorded(Box::new(error))
+fn receipt_not_stored(error: LedgerError) -> ApplyError {
+    ApplyError::ReceiptNotStored(Box::new(error))
 }
 
 /// Checks that changes to related objects have not increased the plan's risk.
-fn still_holds(watch: &Watch<'_>, world: &World<'_>) -> Result<(), String> {
-    match watch.worse_by_now(world.target) {
+fn ensure_no_risk_increase(
+    watch: &RiskMonitor<'_>,
+    world: &ApplyContext<'_>,
+) -> Result<(), String> {
+    match watch.risk_increase_now(world.target) {
         Ok(worse) => match worse.lines() {
             lines if lines.is_empty() => Ok(()),
             lines => Err(lines.join("; ")),
         },
-        Err(error) => Err(error_chain::line(&error)),
+        Err(error) => Err(error_chain::to_line(&error)),
     }
 }
 
 /// The noun for what this plan's target writes, such as `file`.
-fn items(plan: &Plan) -> &'static str {
-    targets::model(&plan.document().effect.target).item()
+fn item_noun(plan: &Plan) -> &'static str {
+    targets::model(&plan.document().effect.target).item_noun()
 }
 
 /// Why an apply stopped, outermost first.
-fn told(stop: &Stop) -> Vec<String> {
+fn describe_stop(stop: &StopReason) -> Vec<String> {
     let mut told = vec![stop.to_string()];
-    told.extend(error_chain::of(stop));
+    told.extend(error_chain::causes(stop));
     told
 }
 
@@ -177,24 +190,24 @@ fn told(stop: &Stop) -> Vec<String> {
 /// [`ApplyError`], including [`LedgerError::NothingBegun`].
 pub fn abandon(
     plan: &Plan,
-    giving_up: GivingUp<'_>,
-    world: World<'_>,
-) -> Result<Applied, ApplyError> {
-    let GivingUp { applier, host, process, ids, policy, trust_version, reason } = giving_up;
+    giving_up: AbandonRequest<'_>,
+    world: ApplyContext<'_>,
+) -> Result<ApplyResult, ApplyError> {
+    let AbandonRequest { applier, host, process, ids, policy, trust_version, reason } = giving_up;
     let now = (world.clock)();
     let target = crate::gate::target_key(plan);
     let holder =
         Holder { principal: applier.clone(), host: host.to_owned(), pid: process, since: now };
     let (apply_id, lock_id) = ids;
     let refused = |error| ApplyError::Ledger(Box::new(error));
-    let rounds = world.ledger.rounds(plan.digest()).map_err(refused)?;
+    let rounds = world.ledger.attempts(plan.digest()).map_err(refused)?;
     let Some(open) = rounds.last().filter(|round| round.state.is_open()) else {
         return Err(refused(LedgerError::NothingBegun(plan.digest())));
     };
     let lock = world.ledger.lock(&target, plan.digest(), lock_id, holder, true).map_err(refused)?;
     let ids: Vec<ApprovalId> = rounds.iter().map(|round| round.apply_id.clone()).collect();
-    let report = world.target.abandoned(plan, &ids, world.ledger);
-    let said = Said {
+    let report = world.target.report_abandoned(plan, &ids, world.ledger);
+    let said = ReceiptDetails {
         principal: applier,
         apply_id: apply_id.clone(),
         outcome: Outcome::Abandoned,
@@ -202,19 +215,19 @@ pub fn abandon(
         policy_digest: policy,
         trust_version,
         approvals: open.approvals.iter().cloned().collect(),
-        items: report.lines(),
+        items: report.receipt_items(),
         outputs: report.outputs().clone(),
         reason: reason.to_owned(),
     };
-    let (receipt, envelope) = receipt(plan, said, lock.previous(), &world)?;
-    world.ledger.abandon(lock, &apply_id, &envelope, now).map_err(unrecorded)?;
-    let stop = report.stop().map(told).unwrap_or_default();
-    let items = items(plan);
-    Ok(Applied { receipt, items, envelope, stop, interrupted: false, landed: None })
+    let (receipt, envelope) = sign_receipt(plan, said, lock.previous_receipt(), &world)?;
+    world.ledger.abandon(lock, &apply_id, &envelope, now).map_err(receipt_not_stored)?;
+    let stop = report.stop().map(describe_stop).unwrap_or_default();
+    let items = item_noun(plan);
+    Ok(ApplyResult { receipt, item_noun: items, envelope, stop, interrupted: false, pushed: None })
 }
 
 /// The arguments of [`abandon`].
-pub struct GivingUp<'a> {
+pub struct AbandonRequest<'a> {
     /// Principal of the applier.
     pub applier: Label,
     /// Host name, for the lock.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::World;
+use super::ApplyContext;
 use super::error::ApplyError;
 use crate::clock::Instant;
 use crate::document::ids::{Digest, Label};
@@ -26,7 +26,7 @@ pub fn receipt_name(receipt: &Receipt) -> String {
 }
 
 /// The fields of a receipt that come from the apply itself.
-pub(super) struct Said {
+pub(super) struct ReceiptDetails {
     /// Principal that applied.
     pub(super) principal: Label,
     /// Id of the attempt in the ledger.
@@ -50,13 +50,13 @@ pub(super) struct Said {
 }
 
 /// Builds and signs the receipt of a plan.
-pub(super) fn receipt(
+pub(super) fn sign_receipt(
     plan: &Plan,
-    said: Said,
+    said: ReceiptDetails,
     previous: Option<Digest>,
-    world: &World<'_>,
+    world: &ApplyContext<'_>,
 ) -> Result<(Receipt, Vec<u8>), ApplyError> {
-    let Said {
+    let ReceiptDetails {
         principal,
         apply_id,
         outcome,

@@ -15,7 +15,7 @@ use crate::ledger::LedgerError;
 
 /// Why an apply stopped.
 #[derive(Debug, Error)]
-pub enum Stop {
+pub enum StopReason {
     /// The apply was interrupted.
     #[error("it was interrupted")]
     Interrupted,
@@ -35,7 +35,7 @@ pub enum Stop {
     },
     /// The check before a wave found that related objects changed or cannot be read.
     #[error("related objects changed after planning: {found}")]
-    Facts {
+    RelatedObjectsChanged {
         /// What differs.
         found: String,
     },
@@ -105,10 +105,10 @@ pub struct Report {
     /// In the order of execution.
     items: Vec<ItemReport>,
     /// Why it stopped early.
-    stop: Option<Stop>,
-    unknown: bool,
+    stop: Option<StopReason>,
+    indeterminate: bool,
     /// A write took effect that no item's result reflects.
-    landed: bool,
+    changed: bool,
     /// Something that was written is not ready.
     unready: bool,
     /// The target rolled back all writes by itself.
@@ -124,7 +124,7 @@ impl Report {
     }
 
     /// Why it stopped early, if it did.
-    pub fn stop(&self) -> Option<&Stop> {
+    pub fn stop(&self) -> Option<&StopReason> {
         self.stop.as_ref()
     }
 
@@ -134,13 +134,13 @@ impl Report {
             Fate::Written | Fate::AlreadyWritten => true,
             Fate::NotWritten | Fate::Failed => false,
         };
-        if self.unknown {
+        if self.indeterminate {
             Outcome::Indeterminate
         } else if self.rolled_back {
             Outcome::RolledBack
         } else if self.items.iter().all(written) {
             if self.unready { Outcome::NotReady } else { Outcome::Applied }
-        } else if self.landed || self.items.iter().any(written) {
+        } else if self.changed || self.items.iter().any(written) {
             Outcome::Partial
         } else {
             Outcome::FailedClean
@@ -153,7 +153,7 @@ impl Report {
     }
 
     /// The items for the receipt.
-    pub fn lines(&self) -> Vec<ReceiptItem> {
+    pub fn receipt_items(&self) -> Vec<ReceiptItem> {
         let line = |item: &ItemReport| {
             let ItemReport { item, fate, digest, because } = item;
             ReceiptItem {
@@ -177,8 +177,8 @@ impl Report {
         Self {
             items,
             stop: None,
-            unknown: false,
-            landed: false,
+            indeterminate: false,
+            changed: false,
             unready: false,
             rolled_back: false,
             outputs: BTreeMap::new(),
@@ -189,42 +189,42 @@ impl Report {
         self.items.get(at).map(|item| item.fate)
     }
 
-    pub(crate) fn wrote(&mut self, at: usize, digest: Option<Digest>) {
+    pub(crate) fn mark_written(&mut self, at: usize, digest: Option<Digest>) {
         self.set(at, Fate::Written, digest, String::new());
     }
 
-    pub(crate) fn already_written(&mut self, at: usize, digest: Option<Digest>) {
+    pub(crate) fn mark_already_written(&mut self, at: usize, digest: Option<Digest>) {
         self.set(at, Fate::AlreadyWritten, digest, String::new());
     }
 
     /// Records what a written item gained beyond the plan.
-    pub(crate) fn adds(&mut self, at: usize, more: String) {
+    pub(crate) fn note_additions(&mut self, at: usize, more: String) {
         if let Some(item) = self.items.get_mut(at) {
             item.because = more;
         }
     }
 
     /// Records why an item was not started, and returns that reason.
-    pub(crate) fn refused(&mut self, at: usize, stop: Stop) -> Stop {
-        self.set(at, Fate::NotWritten, None, error_chain::line(&stop));
+    pub(crate) fn mark_refused(&mut self, at: usize, stop: StopReason) -> StopReason {
+        self.set(at, Fate::NotWritten, None, error_chain::to_line(&stop));
         stop
     }
 
     /// Marks every item as not inspected, so the effect of earlier attempts on it is unknown.
-    pub(crate) fn unseen(&mut self, why: &Stop) {
-        let why = format!("not looked at: {}", error_chain::line(why));
+    pub(crate) fn mark_all_unread(&mut self, why: &StopReason) {
+        let why = format!("not looked at: {}", error_chain::to_line(why));
         for item in &mut self.items {
             item.because.clone_from(&why);
         }
     }
 
     /// Records that a write was started but did not end as planned.
-    pub(crate) fn failed(&mut self, at: usize, digest: Option<Digest>, because: String) {
+    pub(crate) fn mark_failed(&mut self, at: usize, digest: Option<Digest>, because: String) {
         self.set(at, Fate::Failed, digest, because);
     }
 
     /// Records why a written item is not ready.
-    pub(crate) fn unready(&mut self, at: usize, why: &str) {
+    pub(crate) fn mark_not_ready(&mut self, at: usize, why: &str) {
         self.unready = true;
         if let Some(item) = self.items.get_mut(at) {
             item.because = format!("not ready: {why}");
@@ -232,31 +232,31 @@ impl Report {
     }
 
     /// Records that the outcome of a write is unknown.
-    pub(crate) fn lost_sight(&mut self) {
-        self.unknown = true;
+    pub(crate) fn mark_indeterminate(&mut self) {
+        self.indeterminate = true;
     }
 
     /// Records that the unknown outcome has since been determined.
-    pub(crate) fn in_sight(&mut self) {
-        self.unknown = false;
+    pub(crate) fn clear_indeterminate(&mut self) {
+        self.indeterminate = false;
     }
 
     /// Records that a write took effect, regardless of its item's result.
-    pub(crate) fn took_effect(&mut self) {
-        self.landed = true;
+    pub(crate) fn mark_changed(&mut self) {
+        self.changed = true;
     }
 
     /// Records that the target rolled back all writes by itself.
-    pub(crate) fn rolled_back(&mut self) {
+    pub(crate) fn mark_rolled_back(&mut self) {
         self.rolled_back = true;
     }
 
     /// Records the target's outputs.
-    pub(crate) fn gave(&mut self, outputs: BTreeMap<String, String>) {
+    pub(crate) fn set_outputs(&mut self, outputs: BTreeMap<String, String>) {
         self.outputs = outputs;
     }
 
-    pub(crate) fn stopped(&mut self, stop: Stop) {
+    pub(crate) fn set_stop(&mut self, stop: StopReason) {
         self.stop = Some(stop);
     }
 

@@ -6,7 +6,7 @@ use clap::Args;
 use serde_json::json;
 
 use super::session::Session;
-use crate::apply::Applied;
+use crate::apply::ApplyResult;
 use crate::document::exit_code::Code;
 use crate::document::ids::Digest;
 use crate::document::statement::{Fate, Outcome};
@@ -57,7 +57,7 @@ pub(super) struct ApplyArgs {
 
 impl ApplyArgs {
     /// The arguments that a pipeline uses after a merge.
-    pub(super) fn of(plan: PathBuf, commit: bool, branch: Option<String>) -> Self {
+    pub(super) fn for_pipeline(plan: PathBuf, commit: bool, branch: Option<String>) -> Self {
         Self { plan, commit, branch, ..Self::default() }
     }
 }
@@ -79,27 +79,27 @@ pub(super) fn run(args: &ApplyArgs, session: &mut Session<'_, '_>) -> Result<Cod
         commit: args.commit,
         branch: args.branch.clone(),
     };
-    let done = workflow::apply(&request, &mut session.work())?;
-    let (applied, code) = (&done.applied, code(&done.applied));
+    let done = workflow::apply(&request, &mut session.workflow())?;
+    let (applied, code) = (&done.applied, exit_code(&done.applied));
     if session.json() && code == Code::Ok {
         session.print_json(&json!({
             "outcome": applied.receipt.outcome, "plan": done.plan, "receipt": applied.receipt,
-            "file": done.file, "commit": applied.landed.as_ref().map(|landed| &landed.commit),
+            "file": done.file, "commit": applied.pushed.as_ref().map(|landed| &landed.commit),
         }));
-        landed(applied, session);
+        report_commit(applied, session);
         return Ok(code);
     }
-    tell(args, &done, session)
+    report_outcome(args, &done, session)
 }
 
 /// Reports the pushed commit, and warns if the checkout could not be updated to it.
-fn landed(applied: &Applied, session: &mut Session<'_, '_>) {
-    let Some(landed) = &applied.landed else { return };
+fn report_commit(applied: &ApplyResult, session: &mut Session<'_, '_>) {
+    let Some(landed) = &applied.pushed else { return };
     if !session.json() {
-        session.say(&format!("Committed to branch {}: {}", landed.branch, landed.commit));
+        session.print_line(&format!("Committed to branch {}: {}", landed.branch, landed.commit));
     }
-    if !landed.behind.is_empty() {
-        let why = landed.behind.join(": ");
+    if !landed.checkout_errors.is_empty() {
+        let why = landed.checkout_errors.join(": ");
         let line = format!(
             "warning: the remote has the commit, and this checkout does not follow it ({why}); `git fetch`, then `git reset --soft {}` here",
             landed.commit
@@ -108,22 +108,22 @@ fn landed(applied: &Applied, session: &mut Session<'_, '_>) {
     }
 }
 
-fn tell(
+fn report_outcome(
     args: &ApplyArgs,
     done: &AppliedPlan,
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
-    let (applied, plan, shown) = (&done.applied, &done.place, done.receipt_place());
+    let (applied, plan, shown) = (&done.applied, &done.place, done.receipt_location());
     let receipt = &applied.receipt;
     let count = |fate: Fate| receipt.items.iter().filter(|item| item.fate == fate).count();
     let written = count(Fate::Written) + count(Fate::AlreadyWritten);
     let left = count(Fate::NotWritten) + count(Fate::Failed);
-    let code = code(applied);
+    let code = exit_code(applied);
     let message = match receipt.outcome {
         Outcome::Applied => {
             let plural = if written == 1 { "" } else { "s" };
-            let items = applied.items;
-            session.say(&format!("Applied {plan}: {written} {items}{plural} written."));
+            let items = applied.item_noun;
+            session.print_line(&format!("Applied {plan}: {written} {items}{plural} written."));
             for item in &receipt.items {
                 let word = match item.fate {
                     Fate::Written => "written",
@@ -131,15 +131,15 @@ fn tell(
                     Fate::NotWritten => "not written",
                     Fate::Failed => "failed",
                 };
-                let item = Untrusted::value(object::item_words(&item.item));
+                let item = Untrusted::value(object::display_item(&item.item));
                 session.print(&format!("  {item}  {word}\n"));
             }
             for (name, value) in &receipt.outputs {
                 let (name, value) = (Untrusted::name(name), Untrusted::prose(value));
                 session.print(&format!("  output  {name} = {value}\n"));
             }
-            session.say(&format!("Receipt: {shown}"));
-            landed(applied, session);
+            session.print_line(&format!("Receipt: {shown}"));
+            report_commit(applied, session);
             return Ok(code);
         }
         Outcome::NotReady => "everything was written, but not everything is ready",
@@ -149,10 +149,10 @@ fn tell(
                 (0, [why, ..]) => format!("what is written of it is not known: {why}"),
                 _ => format!("{written} written, {left} not"),
             };
-            session.say(&format!(
+            session.print_line(&format!(
                 "Given up: {plan} stays half-applied ({how}); the target is free again."
             ));
-            session.say(&format!("Receipt: {shown}"));
+            session.print_line(&format!("Receipt: {shown}"));
             return Ok(Code::Ok);
         }
         Outcome::FailedClean => "apply failed before its first write; nothing was changed",
@@ -184,7 +184,7 @@ fn tell(
     Err(fault.hint(format!("fix the cause, then `countersign apply {plan} {resume}`, or give up with `--abandon --reason …`")))
 }
 
-fn code(applied: &Applied) -> Code {
+fn exit_code(applied: &ApplyResult) -> Code {
     match applied.receipt.outcome {
         Outcome::Applied | Outcome::Abandoned => Code::Ok,
         Outcome::FailedClean if applied.interrupted => Code::Interrupted,

@@ -9,7 +9,7 @@ use super::session::Session;
 use crate::document::effect::Class;
 use crate::document::exit_code::Code;
 use crate::document::ids::Digest;
-use crate::workflow::{self, ApproveRequest, RejectRequest, Signed, WorkflowError};
+use crate::workflow::{self, ApproveRequest, RejectRequest, SignedDecision, WorkflowError};
 
 /// Approve a plan, or all plans awaiting your approval
 ///
@@ -26,7 +26,7 @@ pub(super) struct ApproveArgs {
     #[arg(long, env = "COUNTERSIGN_KEY", hide_env_values = true)]
     key: Option<String>,
     /// How long the approval is valid, such as `30m`, `8h` or `2d`
-    #[arg(long, default_value = "8h", value_name = "TIME", value_parser = seconds)]
+    #[arg(long, default_value = "8h", value_name = "TIME", value_parser = parse_duration)]
     expires_in: i64,
     /// The reason to record in the approval
     #[arg(long, default_value = "")]
@@ -35,7 +35,7 @@ pub(super) struct ApproveArgs {
     #[arg(long, value_name = "HEX", value_delimiter = ',')]
     digest: Vec<Digest>,
     /// Classes of change to accept when using --digest, such as `data-loss,outage`
-    #[arg(long, value_delimiter = ',', value_name = "CLASS", value_parser = class)]
+    #[arg(long, value_delimiter = ',', value_name = "CLASS", value_parser = parse_class)]
     acknowledge: Vec<Class>,
     /// Write the statement to be signed by `ssh-keygen -Y sign`, and print the command
     #[arg(long)]
@@ -61,7 +61,7 @@ pub(super) struct RejectArgs {
     key: Option<String>,
 }
 
-fn seconds(text: &str) -> Result<i64, String> {
+fn parse_duration(text: &str) -> Result<i64, String> {
     let wrong = || format!("{text:?} is not a time like 30m, 8h or 2d");
     let split = text.len().checked_sub(1).ok_or_else(wrong)?;
     let (number, unit) = text.split_at_checked(split).ok_or_else(wrong)?;
@@ -75,7 +75,7 @@ fn seconds(text: &str) -> Result<i64, String> {
     number.checked_mul(unit).filter(|seconds| *seconds > 0).ok_or_else(wrong)
 }
 
-pub(super) fn class(text: &str) -> Result<Class, String> {
+pub(super) fn parse_class(text: &str) -> Result<Class, String> {
     serde_json::from_value(json!(text)).map_err(|_| {
         format!(
             "{text:?} is not a class; classes are data-loss, outage, disruptive, mutating, additive, none"
@@ -98,16 +98,16 @@ pub(super) fn run(
         prepare: args.prepare,
         shown: None,
     };
-    session.show_all(args.full);
-    let approved = workflow::approve(&request, &mut session.work())?;
-    let documents: Vec<Value> = approved.signed.iter().map(document).collect();
+    session.set_full_detail(args.full);
+    let approved = workflow::approve(&request, &mut session.workflow())?;
+    let documents: Vec<Value> = approved.signed.iter().map(to_json).collect();
     match (session.json(), &args.plan, documents.first()) {
         (true, Some(_), Some(document)) => session.print_json(document),
         (true, _, _) => session.print_json(&documents),
         (false, _, _) => {
             if let Some(pushed) = &approved.pushed {
                 let branch = &pushed.branch;
-                session.say(&match &pushed.commit {
+                session.print_line(&match &pushed.commit {
                     Some(commit) => format!("Pushed to branch {branch}: {commit}"),
                     None => format!("Branch {branch} has the signatures already"),
                 });
@@ -123,16 +123,16 @@ pub(super) fn reject(
 ) -> Result<Code, WorkflowError> {
     let (plan, reason, key) = (args.plan.clone(), args.reason.clone(), args.key.clone());
     let request = RejectRequest { plan, reason, key, shown: None, push: false };
-    let signed = workflow::reject(&request, &mut session.work())?;
+    let signed = workflow::reject(&request, &mut session.workflow())?;
     if session.json() {
-        session.print_json(&document(&signed));
+        session.print_json(&to_json(&signed));
     }
     Ok(Code::Ok)
 }
 
 /// The JSON output for a decision.
-fn document(signed: &Signed) -> Value {
-    let Signed { decision, id, principal, plan, expires, file, sign, next: _ } = signed;
+fn to_json(signed: &SignedDecision) -> Value {
+    let SignedDecision { decision, id, principal, plan, expires, file, sign, next: _ } = signed;
     match sign {
         Some(sign) => json!({"prepared": file, "approvalId": id, "sign": sign}),
         None => json!({

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::evidence::Place;
+use super::evidence::ScopeArgs;
 use super::session::Session;
 use crate::document::exit_code::Code;
 use crate::document::ids::Label;
@@ -19,7 +19,7 @@ pub(super) struct AskArgs {
     #[arg(value_name = "QUESTION")]
     question: String,
     #[command(flatten)]
-    place: Place,
+    place: ScopeArgs,
     /// Ask the model to propose a change and plan it, without applying it
     #[arg(long)]
     plan: bool,
@@ -42,7 +42,7 @@ pub(super) struct AskArgs {
 
 #[cfg(not(feature = "model"))]
 pub(super) fn run(_: &AskArgs, _: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
-    Err(WorkflowError::left_out("model"))
+    Err(WorkflowError::missing_feature("model"))
 }
 
 #[cfg(feature = "model")]
@@ -62,7 +62,7 @@ pub(super) fn run(args: &AskArgs, session: &mut Session<'_, '_>) -> Result<Code,
         save: args.save.clone(),
         dry_run: args.dry_run,
     };
-    let asked = workflow::ask(&request, &mut session.work())?;
+    let asked = workflow::ask(&request, &mut session.workflow())?;
     if args.dry_run {
         session.print(&String::from_utf8_lossy(&asked.request));
         return Ok(Code::Ok);
@@ -81,8 +81,8 @@ pub(super) fn run(args: &AskArgs, session: &mut Session<'_, '_>) -> Result<Code,
         }));
         return Ok(Code::Ok);
     }
-    if !asked.words.is_empty() {
-        session.quote(&format!("{} says (untrusted):", asked.model), &asked.words);
+    if !asked.explanation.is_empty() {
+        session.quote(&format!("{} says (untrusted):", asked.model), &asked.explanation);
     }
     if args.plan && planned.is_none() {
         session.note("It proposes no change, so nothing was planned.");

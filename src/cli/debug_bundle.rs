@@ -9,13 +9,13 @@ use super::session::Session;
 use crate::custody::masked::Masker;
 use crate::document::exit_code::Code;
 use crate::files::{self, Mode};
-use crate::workflow::plan_folder::file_fault;
+use crate::workflow::plan_folder::file_error;
 use crate::workflow::{self, WorkflowError, masker};
 
 /// How many bytes to include from the end of a log.
-const LOG: usize = 256 << 10;
+const MAX_LOG_BYTES: usize = 256 << 10;
 /// Variables whose values are useful for debugging and are not secret.
-const SHOWN: [&str; 8] =
+const SAFE_VARIABLES: [&str; 8] =
     ["CI", "COUNTERSIGN_STATE", "HOME", "KUBECONFIG", "NO_COLOR", "PATH", "TERM", "XDG_STATE_HOME"];
 
 /// Preview and write a diagnostics file for a bug report; nothing is sent
@@ -43,17 +43,17 @@ pub(super) fn run(
         text.push_str(&format!("## {title}\n\n{}\n\n", content.trim_end()));
     }
     let masker = match session.trusted(false) {
-        Ok(trusted) => masker::of(&trusted, &session.work())?,
+        Ok(trusted) => masker::build(&trusted, &session.workflow())?,
         Err(_) => {
-            let known = masker::of_environment(session);
-            Masker::knowing(known.iter().map(|value| value.as_slice()))
+            let known = masker::environment_secrets(session);
+            Masker::with_secrets(known.iter().map(|value| value.as_slice()))
         }
     };
-    let text = masker.text(&text);
-    session.page_lines(text.as_str());
+    let text = masker.mask_text(&text);
+    session.page_untrusted(text.as_str());
     if !args.yes {
         let question = format!("Type yes to write this to {}:", args.file.display());
-        if session.work_ask(&question, "--yes")? != "yes" {
+        if session.prompt(&question, "--yes")? != "yes" {
             session.note("Nothing was written.");
             return Ok(Code::Ok);
         }
@@ -61,13 +61,10 @@ pub(super) fn run(
     let path = session.path(&args.file);
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default().to_owned();
     let folder = files::open_folder(path.parent().unwrap_or(Path::new("/")));
-    let folder = folder.map_err(|error| file_fault(&error))?;
+    let folder = folder.map_err(|error| file_error(&error))?;
     let written = folder.create(&name, text.as_str().as_bytes(), Mode::Private);
-    written.map_err(|error| file_fault(&error).hint("name a file that does not exist yet"))?;
-    session.say(&format!(
-        "Wrote {}. Review it before you share it.",
-        args.file.display()
-    ));
+    written.map_err(|error| file_error(&error).hint("name a file that does not exist yet"))?;
+    session.print_line(&format!("Wrote {}. Review it before you share it.", args.file.display()));
     Ok(Code::Ok)
 }
 
@@ -76,8 +73,11 @@ fn sections(
     args: &DebugBundleArgs,
     session: &mut Session<'_, '_>,
 ) -> Result<Vec<(&'static str, String)>, WorkflowError> {
-    let mut sections =
-        vec![("Program", program()), ("Tools", tools()), ("Environment", environment(session))];
+    let mut sections = vec![
+        ("Program", build_info()),
+        ("Tools", tool_versions()),
+        ("Environment", environment(session)),
+    ];
     let project = session.trusted_folder(false);
     let read = |name: &str| match &project {
         Ok(folder) => match files::read_path(&folder.join(name), 1 << 20) {
@@ -88,27 +88,28 @@ fn sections(
     };
     sections.push(("countersign.toml", read("countersign.toml")));
     sections.push(("trust.json", read("trust.json")));
-    let status = workflow::status(&[], &mut session.work());
+    let status = workflow::status(&[], &mut session.workflow());
     sections.push((
         "Plans",
         match status {
             Ok(plans) if plans.is_empty() => "none".to_owned(),
-            Ok(plans) => {
-                plans.iter().map(|one| format!("{}: {}\n", one.typed, one.state.word())).collect()
-            }
-            Err(error) => error.lines(None),
+            Ok(plans) => plans
+                .iter()
+                .map(|one| format!("{}: {}\n", one.raw_path, one.state.word()))
+                .collect(),
+            Err(error) => error.render(None),
         },
     ));
     if let Some(typed) = &args.include {
         let bytes =
-            files::read_path(&session.path(typed), 64 << 20).map_err(|error| file_fault(&error))?;
-        let end = bytes.get(bytes.len().saturating_sub(LOG)..).unwrap_or_default();
+            files::read_path(&session.path(typed), 64 << 20).map_err(|error| file_error(&error))?;
+        let end = bytes.get(bytes.len().saturating_sub(MAX_LOG_BYTES)..).unwrap_or_default();
         sections.push(("Log", String::from_utf8_lossy(end).into_owned()));
     }
     Ok(sections)
 }
 
-fn program() -> String {
+fn build_info() -> String {
     let features = [
         ("kubernetes", cfg!(feature = "kubernetes")),
         ("cloudformation", cfg!(feature = "cloudformation")),
@@ -130,7 +131,7 @@ fn program() -> String {
 }
 
 /// The versions of external tools.
-fn tools() -> String {
+fn tool_versions() -> String {
     let version = |(name, arguments): &(&str, &[&str])| {
         let said = Command::new(name).args(*arguments).output();
         let said = said.map(|out| {
@@ -157,7 +158,7 @@ fn environment(session: &Session<'_, '_>) -> String {
             ["COUNTERSIGN_", "AWS_", "KUBE", "GIT_", "SSH_", "HTTP", "HTTPS_", "NO_PROXY"]
                 .iter()
                 .any(|start| name.to_ascii_uppercase().starts_with(start));
-        if SHOWN.contains(&name) {
+        if SAFE_VARIABLES.contains(&name) {
             lines.push(format!("{name}={value}"));
         } else if is_ours {
             lines.push(format!("{name} is set"));

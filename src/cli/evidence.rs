@@ -10,8 +10,8 @@ use crate::document::exit_code::Code;
 use crate::document::ids::Label;
 use crate::evidence::{Evidence, Question};
 use crate::files::Mode;
-use crate::workflow::evidence::TOKENS;
-use crate::workflow::plan_folder::file_fault;
+use crate::workflow::evidence::DEFAULT_TOKENS;
+use crate::workflow::plan_folder::file_error;
 use crate::workflow::{self, EvidenceRequest, WorkflowError};
 
 /// Show the masked evidence that `ask` would send about a target, without sending it
@@ -23,9 +23,9 @@ pub(super) struct EvidenceArgs {
     #[arg(value_name = "QUESTION", default_value = "")]
     question: String,
     #[command(flatten)]
-    place: Place,
+    place: ScopeArgs,
     /// The maximum number of tokens
-    #[arg(long, value_name = "N", default_value_t = TOKENS)]
+    #[arg(long, value_name = "N", default_value_t = DEFAULT_TOKENS)]
     tokens: usize,
     /// Also write the evidence to a new file
     #[arg(long, value_name = "FILE")]
@@ -34,7 +34,7 @@ pub(super) struct EvidenceArgs {
 
 /// What a question is about.
 #[derive(Clone, Debug, Args)]
-pub(super) struct Place {
+pub(super) struct ScopeArgs {
     /// An object that the question is about (repeatable)
     #[arg(long, value_name = "KIND/NS/NAME")]
     about: Vec<String>,
@@ -49,7 +49,7 @@ pub(super) struct Place {
     cost: bool,
 }
 
-impl Place {
+impl ScopeArgs {
     pub(super) fn request(&self, question: &str) -> EvidenceRequest {
         let Self { about, env, target, cost } = self.clone();
         let question = Question { text: question.to_owned(), about, with_cost: cost };
@@ -62,18 +62,18 @@ pub(super) fn run(
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
     let request = args.place.request(&args.question);
-    let found = workflow::evidence(&request, &mut session.work())?.within(args.tokens);
+    let found = workflow::evidence(&request, &mut session.workflow())?.within_budget(args.tokens);
     if let Some(typed) = &args.save {
         save(typed, &found, session)?;
     }
     if session.json() {
         session.print_json(&json!({
             "digest": found.digest(), "tokens": found.tokens(), "text": found.text(),
-            "shown": found.shown(), "shortened": found.shortened(), "sources": found.sources(),
+            "shown": found.included_ids(), "shortened": found.shortened_ids(), "sources": found.sources(),
         }));
         return Ok(Code::Ok);
     }
-    session.page_lines(found.text().as_str());
+    session.page_untrusted(found.text().as_str());
     session.note(&format!(
         "{} tokens at most, sha256 {}. Nothing was sent.",
         found.tokens(),
@@ -92,7 +92,7 @@ fn save(
     let (Some(folder), Some(name)) = (path.parent(), name) else {
         return Err(WorkflowError::new(Code::Usage, "--save must name a file"));
     };
-    let folder = crate::files::open_folder(folder).map_err(|error| file_fault(&error))?;
+    let folder = crate::files::open_folder(folder).map_err(|error| file_error(&error))?;
     let written = folder.create(name, found.text().as_str().as_bytes(), Mode::Private);
-    written.map_err(|error| file_fault(&error).hint("name a file that does not exist yet"))
+    written.map_err(|error| file_error(&error).hint("name a file that does not exist yet"))
 }

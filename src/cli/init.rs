@@ -26,13 +26,13 @@ use serde_json::{Value, json};
 use super::ledger;
 use super::session::Session;
 use crate::config::Config;
-use crate::custody::state_dir::State;
+use crate::custody::state_dir::StateDir;
 use crate::document::exit_code::Code;
 use crate::document::ids::Label;
 use crate::files::{self, Folder};
-use crate::trust::root::{Initial, TrustRoot};
-use crate::workflow::plan_folder::file_fault;
-use crate::workflow::state_fault;
+use crate::trust::root::{InitialRoot, TrustRoot};
+use crate::workflow::plan_folder::file_error;
+use crate::workflow::state_error;
 use crate::workflow::{WorkflowError, external_access};
 use attributes::Attributes;
 use policies::Policies;
@@ -104,19 +104,19 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
     let path = match &args.folder {
         Some(folder) => session.path(folder),
         // Other commands find the project from a subfolder and suggest `init`, so search here too.
-        None if args.is_of_a_new_project() => session.directory.clone(),
+        None if args.implies_new_project() => session.directory.clone(),
         None => session.project().unwrap_or_else(|_| session.directory.clone()),
     };
     if let Some(user) = &args.agent {
         return agent::write(user, &path, session);
     }
     let root = files::open_folder(&path).map_err(|error| {
-        file_fault(&error).hint("run init in an existing folder that contains manifests")
+        file_error(&error).hint("run init in an existing folder that contains manifests")
     })?;
-    let there = |name| root.kind(name).map_err(|error| file_fault(&error));
+    let there = |name| root.kind(name).map_err(|error| file_error(&error));
     if there("countersign.toml")?.is_some() {
-        return match elsewhere(args) {
-            true => add(&root, args, session),
+        return match has_target_option(args) {
+            true => print_target_config(&root, args, session),
             false => join::join(&path, args, session),
         };
     }
@@ -128,13 +128,15 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
         )
         .hint("restore countersign.toml with `git checkout`, or remove trust.json to start over"));
     }
-    let project = detect::name(args, &path)?;
+    let project = detect::project_name(args, &path)?;
     let person = detect::person(args, session)?;
     let key = detect::key(args, session)?;
-    let first = match pinned(&path, args, session)? {
-        Some(first) => First::Elsewhere(first),
-        None if args.gitops => First::Elsewhere(Box::new(gitops::find(&root, &from_top(&path)?)?)),
-        None => First::Folders(folders::find(args, &path, &root)?),
+    let first = match discover_target(&path, args, session)? {
+        Some(first) => InitialTarget::Discovered(first),
+        None if args.gitops => {
+            InitialTarget::Discovered(Box::new(gitops::find(&root, &repository_prefix(&path)?)?))
+        }
+        None => InitialTarget::Folders(folders::find(args, &path, &root)?),
     };
 
     let policies = Policies::find(&root, session)?;
@@ -147,15 +149,22 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
         .hint("rename it"));
     }
 
-    let state = State::made(&session.state()?).map_err(|error| state_fault(Code::Error, &error))?;
-    let (planner, _) = scaffold::machine(&state, &project, "planner")?;
-    let (applier, _) = scaffold::machine(&state, &project, "applier")?;
-    scaffold::masking(&state)?;
-    let toml = scaffold::toml(&project, &scaffold::id()?, &first.toml(&args.env)?, policies.folder);
+    let state = StateDir::open_or_create(&session.state()?)
+        .map_err(|error| state_error(Code::Error, &error))?;
+    let (planner, _) = scaffold::ensure_machine_key(&state, &project, "planner")?;
+    let (applier, _) = scaffold::ensure_machine_key(&state, &project, "applier")?;
+    scaffold::ensure_masking_key(&state)?;
+    let toml = scaffold::toml(
+        &project,
+        &scaffold::random_project_id()?,
+        &first.toml(&args.env)?,
+        policies.folder,
+    );
     // Validate the generated configuration, which also determines the ledger's name.
-    let config = Config::parse(&toml).map_err(|error| WorkflowError::of(Code::Error, &error))?;
+    let config =
+        Config::parse(&toml).map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
     let ledger = ledger::create(&config, &config.ledger, session)?.place;
-    let trust = TrustRoot::initial(&Initial {
+    let trust = TrustRoot::initial(&InitialRoot {
         person: &person,
         person_key: &key,
         planner_key: &planner,
@@ -163,22 +172,22 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
         environments: &first.environments(&args.env),
         now: session.now(),
     })
-    .map_err(|error| WorkflowError::of(Code::TrustInvalid, &error))?;
+    .map_err(|error| WorkflowError::from_error(Code::TrustInvalid, &error))?;
     policies.write(&root)?;
     attributes.write(&root)?;
     scaffold::write(&root, &toml, &trust)?;
     // The user just chose these programs and addresses, so they need no confirmation.
-    external_access::remember(&config, &session.work())?;
+    external_access::record_confirmation(&config, &session.workflow())?;
 
-    let next = first.next();
+    let next = first.next_command();
     if session.json() {
         let key = key.fingerprint();
         let made = match &first {
-            First::Folders(found) => json!({
+            InitialTarget::Folders(found) => json!({
                 "project": project, "person": person, "key": key, "ledger": ledger, "next": next,
-                "manifests": found.first(), "example": found.example(), "targets": found.json(),
+                "manifests": found.first_path(), "example": found.example(), "targets": found.json(),
             }),
-            First::Elsewhere(found) => json!({
+            InitialTarget::Discovered(found) => json!({
                 "project": project, "person": person, "key": key, "ledger": ledger, "next": next,
                 "target": found.json(),
             }),
@@ -187,8 +196,8 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
         return Ok(Code::Ok);
     }
     let target = match &first {
-        First::Folders(found) => format!("environment {}, {}", args.env, found.describe()),
-        First::Elsewhere(found) => found.placed_in(&args.env),
+        InitialTarget::Folders(found) => format!("environment {}, {}", args.env, found.describe()),
+        InitialTarget::Discovered(found) => found.describe_with_environment(&args.env),
     };
     session.print(&format!(
         "Made project {project} in {}\n\
@@ -206,15 +215,15 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
         attributes.describe(),
         session.state()?.display(),
     ));
-    if let First::Folders(found) = &first {
-        for because in found.because() {
+    if let InitialTarget::Folders(found) = &first {
+        for because in found.reasons() {
             session.note(&format!("Targets: {because}."));
         }
     }
     if !session.quiet() {
         let before = match &first {
-            First::Folders(found) => found.before(),
-            First::Elsewhere(found) => format!("{}:\n", found.before()),
+            InitialTarget::Folders(found) => found.instructions(),
+            InitialTarget::Discovered(found) => format!("{}:\n", found.instructions()),
         };
         session.print(&format!("Next: {before}  {next}\n"));
     }
@@ -223,41 +232,41 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
 
 impl InitArgs {
     /// Whether an option is set that only applies to a new project.
-    fn is_of_a_new_project(&self) -> bool {
+    fn implies_new_project(&self) -> bool {
         self.manifests.is_some() || self.name.is_some()
     }
 }
 
 /// The initial target of a project.
-enum First {
+enum InitialTarget {
     /// Folders of manifests.
     Folders(folders::Folders),
     /// A cluster, stacks, root modules or GitOps folders.
-    Elsewhere(Box<dyn Pinned>),
+    Discovered(Box<dyn DiscoveredTarget>),
 }
 
 /// A target that `init` discovered, pinned to its identity if it has one.
-trait Pinned {
+trait DiscoveredTarget {
     /// The name to use if `main` is taken.
     fn name(&self) -> Option<Label>;
     /// The lines of countersign.toml.
     fn toml(&self, environment: &Label, name: &Label) -> String;
     /// Describes the target for display.
-    fn told(&self) -> String;
+    fn describe(&self) -> String;
     /// Describes the target, including its name.
-    fn titled(&self, name: &str) -> String {
-        format!("target {name}: {}", self.told())
+    fn describe_with_name(&self, name: &str) -> String {
+        format!("target {name}: {}", self.describe())
     }
     /// Describes the target and its environment, for a new project.
-    fn placed_in(&self, environment: &Label) -> String {
-        format!("environment {environment}, {}", self.titled(MAIN))
+    fn describe_with_environment(&self, environment: &Label) -> String {
+        format!("environment {environment}, {}", self.describe_with_name(MAIN))
     }
     /// Describes the target as JSON.
     fn json(&self) -> Value;
     /// The command that comes next.
-    fn next(&self) -> String;
+    fn next_command(&self) -> String;
     /// The instructions that precede the next command.
-    fn before(&self) -> &'static str;
+    fn instructions(&self) -> &'static str;
     /// The environments that its configuration defines.
     fn environments(&self, environment: &Label) -> Vec<Label> {
         vec![environment.clone()]
@@ -265,8 +274,8 @@ trait Pinned {
 }
 
 /// The project's path from the repository root; empty at the root or outside a repository.
-fn from_top(project: &std::path::Path) -> Result<String, WorkflowError> {
-    let top = files::git_work_tree_above(project).map_err(|error| file_fault(&error))?;
+fn repository_prefix(project: &std::path::Path) -> Result<String, WorkflowError> {
+    let top = files::git_work_tree_above(project).map_err(|error| file_error(&error))?;
     let inner = top.and_then(|top| {
         let project = project.canonicalize().ok()?;
         Some(project.strip_prefix(top.canonicalize().ok()?).ok()?.to_string_lossy().into_owned())
@@ -275,16 +284,16 @@ fn from_top(project: &std::path::Path) -> Result<String, WorkflowError> {
 }
 
 /// Whether the options select a cluster, stacks, root modules or GitOps folders.
-fn elsewhere(args: &InitArgs) -> bool {
+fn has_target_option(args: &InitArgs) -> bool {
     args.context.is_some() || !args.stacks.is_empty() || !args.opentofu.is_empty() || args.gitops
 }
 
 /// Discovers the cluster, root modules or stacks that the options select, if any.
-fn pinned(
+fn discover_target(
     project: &std::path::Path,
     args: &InitArgs,
     session: &mut Session<'_, '_>,
-) -> Result<Option<Box<dyn Pinned>>, WorkflowError> {
+) -> Result<Option<Box<dyn DiscoveredTarget>>, WorkflowError> {
     let found = args.context.as_ref().map(|context| pinned_cluster(context, args, session));
     if let Some(found) = found {
         return found.map(Some);
@@ -300,7 +309,7 @@ fn pinned_cluster(
     context: &str,
     args: &InitArgs,
     session: &mut Session<'_, '_>,
-) -> Result<Box<dyn Pinned>, WorkflowError> {
+) -> Result<Box<dyn DiscoveredTarget>, WorkflowError> {
     Ok(Box::new(cluster::find(context, args, session)?))
 }
 
@@ -309,8 +318,8 @@ fn pinned_cluster(
     _: &str,
     _: &InitArgs,
     _: &mut Session<'_, '_>,
-) -> Result<Box<dyn Pinned>, WorkflowError> {
-    Err(WorkflowError::left_out("kubernetes"))
+) -> Result<Box<dyn DiscoveredTarget>, WorkflowError> {
+    Err(WorkflowError::missing_feature("kubernetes"))
 }
 
 #[cfg(feature = "opentofu")]
@@ -318,7 +327,7 @@ fn pinned_modules(
     project: &std::path::Path,
     args: &InitArgs,
     session: &mut Session<'_, '_>,
-) -> Result<Box<dyn Pinned>, WorkflowError> {
+) -> Result<Box<dyn DiscoveredTarget>, WorkflowError> {
     Ok(Box::new(opentofu::find(project, args, session)?))
 }
 
@@ -327,28 +336,31 @@ fn pinned_modules(
     _: &std::path::Path,
     _: &InitArgs,
     _: &mut Session<'_, '_>,
-) -> Result<Box<dyn Pinned>, WorkflowError> {
-    Err(WorkflowError::left_out("opentofu"))
+) -> Result<Box<dyn DiscoveredTarget>, WorkflowError> {
+    Err(WorkflowError::missing_feature("opentofu"))
 }
 
 #[cfg(feature = "cloudformation")]
 fn pinned_account(
     args: &InitArgs,
     session: &mut Session<'_, '_>,
-) -> Result<Box<dyn Pinned>, WorkflowError> {
+) -> Result<Box<dyn DiscoveredTarget>, WorkflowError> {
     Ok(Box::new(account::find(args, session)?))
 }
 
 #[cfg(not(feature = "cloudformation"))]
-fn pinned_account(_: &InitArgs, _: &mut Session<'_, '_>) -> Result<Box<dyn Pinned>, WorkflowError> {
-    Err(WorkflowError::left_out("cloudformation"))
+fn pinned_account(
+    _: &InitArgs,
+    _: &mut Session<'_, '_>,
+) -> Result<Box<dyn DiscoveredTarget>, WorkflowError> {
+    Err(WorkflowError::missing_feature("cloudformation"))
 }
 
-impl First {
+impl InitialTarget {
     fn toml(&self, environment: &Label) -> Result<String, WorkflowError> {
         Ok(match self {
             Self::Folders(found) => found.toml(environment),
-            Self::Elsewhere(found) => found.toml(environment, &main()?),
+            Self::Discovered(found) => found.toml(environment, &default_target_name()?),
         })
     }
 
@@ -356,15 +368,15 @@ impl First {
     fn environments(&self, environment: &Label) -> Vec<Label> {
         match self {
             Self::Folders(_) => vec![environment.clone()],
-            Self::Elsewhere(found) => found.environments(environment),
+            Self::Discovered(found) => found.environments(environment),
         }
     }
 
     /// The command that comes next.
-    fn next(&self) -> String {
+    fn next_command(&self) -> String {
         match self {
-            Self::Folders(found) => found.plan(),
-            Self::Elsewhere(found) => found.next(),
+            Self::Folders(found) => found.plan_command(),
+            Self::Discovered(found) => found.next_command(),
         }
     }
 }
@@ -372,22 +384,22 @@ impl First {
 /// The default name of a target that is not a folder.
 const MAIN: &str = "main";
 
-fn main() -> Result<Label, WorkflowError> {
-    MAIN.parse().map_err(|error| WorkflowError::of(Code::Error, &error))
+fn default_target_name() -> Result<Label, WorkflowError> {
+    MAIN.parse().map_err(|error| WorkflowError::from_error(Code::Error, &error))
 }
 
 /// Prints the configuration for adding a target to an existing project, without changing it.
-fn add(
+fn print_target_config(
     root: &Folder,
     args: &InitArgs,
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
-    let found = match pinned(root.path(), args, session)? {
+    let found = match discover_target(root.path(), args, session)? {
         Some(found) => found,
-        None => Box::new(gitops::find(root, &from_top(root.path())?)?),
+        None => Box::new(gitops::find(root, &repository_prefix(root.path())?)?),
     };
-    let text = root.read("countersign.toml", 1 << 20).map_err(|error| file_fault(&error))?;
-    let main = main()?;
+    let text = root.read("countersign.toml", 1 << 20).map_err(|error| file_error(&error))?;
+    let main = default_target_name()?;
     // Leave an invalid configuration for the next command to report.
     let config = std::str::from_utf8(&text).ok().and_then(|text| Config::parse(text).ok());
     let environment = config.and_then(|config| config.environments.get(&args.env).cloned());
@@ -398,7 +410,7 @@ fn add(
         session.print_json(&json!({"target": found.json(), "toml": lines}));
         return Ok(Code::Ok);
     }
-    session.note(&found.titled(name.as_str()));
+    session.note(&found.describe_with_name(name.as_str()));
     session.note("countersign.toml already exists and was not changed; add these lines to it:");
     session.print(&lines);
     Ok(Code::Ok)

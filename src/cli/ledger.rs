@@ -7,12 +7,12 @@ use super::session::Session;
 use crate::config::{self, Config};
 use crate::document::exit_code::Code;
 use crate::document::statement::ApprovalId;
-use crate::ledger::{Description, Ledger};
-use crate::review::sanitize::terminal as neutral;
+use crate::ledger::{Ledger, LedgerSummary};
+use crate::review::sanitize::sanitize_prose;
 use crate::workflow::WorkflowError;
 use crate::workflow::keys;
-use crate::workflow::ledger::ledger_fault;
-use crate::workflow::ledger::open::{Opened, Purpose};
+use crate::workflow::ledger::ledger_error;
+use crate::workflow::ledger::open::{OpenBackend, OpenMode};
 use crate::workflow::ledger::selection::LedgerSelection;
 
 /// Manage the ledger, which lets each approval be used once
@@ -66,14 +66,14 @@ pub(super) fn run(
     match command {
         LedgerCommand::Create(whose) => {
             let trusted = session.trusted(false)?;
-            let whose = whose.clone().known(&trusted.config)?;
+            let whose = whose.clone().resolve(&trusted.config)?;
             let ledger = whose.configured(&trusted.config);
-            let Made { place, proof } = create(&trusted.config, ledger, session)?;
+            let CreatedLedger { place, proof } = create(&trusted.config, ledger, session)?;
             if session.json() {
                 session.print_json(&json!({"created": place, "proof": proof}));
             } else {
-                proof.iter().for_each(|proof| session.say(proof));
-                session.say(&format!("Made an empty ledger at {place}"));
+                proof.iter().for_each(|proof| session.print_line(proof));
+                session.print_line(&format!("Made an empty ledger at {place}"));
             }
         }
         LedgerCommand::Show(whose) => show(whose, session)?,
@@ -84,7 +84,7 @@ pub(super) fn run(
 }
 
 /// A newly created ledger.
-pub(super) struct Made {
+pub(super) struct CreatedLedger {
     /// Where it is.
     pub(super) place: String,
     /// The result of the store's self-test, if one was required.
@@ -96,33 +96,39 @@ pub(super) fn create(
     config: &Config,
     ledger: &config::Ledger,
     session: &mut Session<'_, '_>,
-) -> Result<Made, WorkflowError> {
+) -> Result<CreatedLedger, WorkflowError> {
     let (id, now) = (keys::random_id()?, session.now());
-    let opened =
-        crate::workflow::ledger::open::open(config, ledger, Purpose::Make, &mut session.work())?;
-    let Opened { home, proof } = opened.map_err(|error| ledger_fault(&error))?;
+    let opened = crate::workflow::ledger::open::open(
+        config,
+        ledger,
+        OpenMode::Create,
+        &mut session.workflow(),
+    )?;
+    let OpenBackend { backend: home, proof } = opened.map_err(|error| ledger_error(&error))?;
     let ledger =
-        Ledger::create(home, &config.name, id, now).map_err(|error| ledger_fault(&error))?;
-    Ok(Made { place: ledger.place(), proof })
+        Ledger::create(home, &config.name, id, now).map_err(|error| ledger_error(&error))?;
+    Ok(CreatedLedger { place: ledger.location(), proof })
 }
 
 fn show(whose: &LedgerSelection, session: &mut Session<'_, '_>) -> Result<(), WorkflowError> {
     let trusted = session.trusted(false)?;
-    let ledger = whose.clone().known(&trusted.config)?.open(&trusted, &mut session.work())?;
-    let found = ledger.describe().map_err(|error| ledger_fault(&error))?;
+    let ledger = whose.clone().resolve(&trusted.config)?.open(&trusted, &mut session.workflow())?;
+    let found = ledger.describe().map_err(|error| ledger_error(&error))?;
     if session.json() {
         session.print_json(&found);
     } else {
-        let text = told(&found);
+        let text = render_summary(&found);
         session.print(&text);
     }
     Ok(())
 }
 
-fn told(found: &Description) -> String {
-    let Description { place, project, id, created_at, trust, locks, plans, chains } = found;
-    let mut text =
-        format!("Ledger {id} of project {project}, made {created_at}\n  {}\n", neutral(place));
+fn render_summary(found: &LedgerSummary) -> String {
+    let LedgerSummary { place, project, id, created_at, trust, locks, plans, chains } = found;
+    let mut text = format!(
+        "Ledger {id} of project {project}, made {created_at}\n  {}\n",
+        sanitize_prose(place)
+    );
     if let Some(trust) = trust {
         text.push_str(&format!("  newest trust.json seen: version {}\n", trust.version));
     }
@@ -132,7 +138,7 @@ fn told(found: &Description) -> String {
             "  LOCKED {} by {} on {} (process {}) since {}\n    for plan {}; lock id {}\n",
             held.target,
             holder.principal,
-            neutral(&holder.host),
+            sanitize_prose(&holder.host),
             holder.pid,
             holder.since,
             held.lock.plan,
@@ -165,9 +171,10 @@ fn told(found: &Description) -> String {
 
 fn unlock(args: &UnlockArgs, session: &mut Session<'_, '_>) -> Result<(), WorkflowError> {
     let trusted = session.trusted(false)?;
-    let ledger = args.whose.clone().known(&trusted.config)?.open(&trusted, &mut session.work())?;
+    let ledger =
+        args.whose.clone().resolve(&trusted.config)?.open(&trusted, &mut session.workflow())?;
     session.progress("checking whether the holder of the lock is alive");
-    let was = ledger.unlock(&args.id).map_err(|error| ledger_fault(&error))?;
+    let was = ledger.unlock(&args.id).map_err(|error| ledger_error(&error))?;
     let holder = &was.lock.holder;
     if session.json() {
         session.print_json(&json!({"unlocked": args.id, "target": was.target, "was": was.lock}));
@@ -182,11 +189,14 @@ fn unlock(args: &UnlockArgs, session: &mut Session<'_, '_>) -> Result<(), Workfl
 
 fn forget(args: &ForgetArgs, session: &mut Session<'_, '_>) -> Result<(), WorkflowError> {
     let trusted = session.trusted(false)?;
-    let whose = args.whose.clone().known(&trusted.config)?;
+    let whose = args.whose.clone().resolve(&trusted.config)?;
     let configured = whose.configured(&trusted.config);
-    let memory =
-        crate::workflow::ledger::open::memory_of(&trusted.config, configured, &mut session.work())?;
-    let memory = memory.map_err(|error| ledger_fault(&error))?;
+    let memory = crate::workflow::ledger::open::rollback_guard_for(
+        &trusted.config,
+        configured,
+        &mut session.workflow(),
+    )?;
+    let memory = memory.map_err(|error| ledger_error(&error))?;
     match memory.ledger() {
         Some(id) if id == args.id => {}
         Some(id) => {
@@ -200,7 +210,7 @@ fn forget(args: &ForgetArgs, session: &mut Session<'_, '_>) -> Result<(), Workfl
             return Err(WorkflowError::new(Code::Error, "this machine has seen no ledger there"));
         }
     }
-    memory.forget().map_err(|error| ledger_fault(&error))?;
+    memory.forget().map_err(|error| ledger_error(&error))?;
     if session.json() {
         session.print_json(&json!({"forgot": args.id}));
     } else {

@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 
 use super::session::Session;
 use crate::document::exit_code::Code;
-use crate::review::log::Link;
+use crate::review::log::ChainLink;
 use crate::workflow::WorkflowError;
 use crate::workflow::ledger::selection::LedgerSelection;
-use crate::workflow::log::{Logged, log};
+use crate::workflow::log::{LoggedReceipt, log};
 
 /// Show receipts and verify their chain and signatures
 ///
@@ -25,22 +25,22 @@ pub(super) struct LogArgs {
 }
 
 pub(super) fn run(args: &LogArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
-    let found = log(args.plan.as_deref(), &args.whose, &mut session.work())?;
+    let found = log(args.plan.as_deref(), &args.whose, &mut session.workflow())?;
     if session.json() {
-        session.print_json(&found.receipts.iter().map(document).collect::<Vec<_>>());
+        session.print_json(&found.receipts.iter().map(to_json).collect::<Vec<_>>());
     } else {
         let style = session.style();
-        let text = found.text(style, &session.work());
+        let text = found.text(style, &session.workflow());
         session.page(&text);
     }
-    Ok(if found.is_whole() { Code::Ok } else { Code::Error })
+    Ok(if found.is_intact() { Code::Ok } else { Code::Error })
 }
 
 /// The JSON output for a receipt.
-fn document(Logged { target, receipt, link }: &Logged) -> Value {
+fn to_json(LoggedReceipt { target, receipt, link }: &LoggedReceipt) -> Value {
     json!({
         "target": target.to_string(), "number": receipt.number, "digest": receipt.digest,
         "plan": receipt.statement.plan, "receipt": receipt.statement.predicate,
-        "verified": !matches!(link, Link::Broken(_)),
+        "verified": !matches!(link, ChainLink::Broken(_)),
     })
 }

@@ -19,13 +19,13 @@ use crate::workflow::{Context, WorkflowError, masker};
 ///
 /// # Errors
 /// The file cannot be written.
-pub(super) fn begin(typed: &Path, context: &Context) -> Result<(), WorkflowError> {
+pub(super) fn init(typed: &Path, context: &Context) -> Result<(), WorkflowError> {
     // Without a project, only the secrets in the environment are known.
-    let masker = match context.trusted(false).and_then(|trusted| masker::of(&trusted, context)) {
+    let masker = match context.trusted(false).and_then(|trusted| masker::build(&trusted, context)) {
         Ok(masker) => masker,
         Err(_) => {
-            let known = masker::of_environment(context);
-            Masker::knowing(known.iter().map(|value| value.as_slice()))
+            let known = masker::environment_secrets(context);
+            Masker::with_secrets(known.iter().map(|value| value.as_slice()))
         }
     };
     let file = File::options().append(true).create(true).mode(0o600).open(context.path(typed));
@@ -61,7 +61,7 @@ impl Write for MaskedFile {
     /// Takes one whole line, as the layer writes it.
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         let (file, masker) = &*self.0;
-        let masked = masker.text(&String::from_utf8_lossy(line));
+        let masked = masker.mask_text(&String::from_utf8_lossy(line));
         let mut file = file.lock().unwrap_or_else(PoisonError::into_inner);
         file.write_all(masked.as_str().as_bytes())?;
         Ok(line.len())

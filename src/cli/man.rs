@@ -9,7 +9,7 @@ use super::session::Session;
 use crate::document::exit_code::Code;
 use crate::files;
 use crate::workflow::WorkflowError;
-use crate::workflow::plan_folder::file_fault;
+use crate::workflow::plan_folder::file_error;
 
 /// Write the man pages of all commands into a folder
 ///
@@ -27,13 +27,13 @@ pub(super) fn run(
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
     let folder = session.path(&args.folder);
-    files::make_folder(&folder).map_err(|error| file_fault(&error))?;
+    files::open_or_create_folder(&folder).map_err(|error| file_error(&error))?;
     clap_mangen::generate_to(command, &folder)
-        .map_err(|error| WorkflowError::of(Code::Error, &error))?;
+        .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
     if session.json() {
         session.print_json(&json!({"folder": folder}));
     } else {
-        session.say(&format!("Wrote the man pages into {}", folder.display()));
+        session.print_line(&format!("Wrote the man pages into {}", folder.display()));
     }
     Ok(Code::Ok)
 }

@@ -54,7 +54,7 @@ fn serve(args: &McpArgs, session: &mut Session<'_, '_>) -> Result<Code, Workflow
     let context = session.context();
     if let Some(port) = args.http {
         mcp::serve_http(&context, applies, port, &mut |address| {
-            let mcp::Address { url, token, file } = address;
+            let mcp::HttpEndpoint { url, token, file } = address;
             session.print(&format!("{url}\nAuthorization: Bearer {token}\n"));
             session.note(&format!(
                 "Serving until Ctrl-C. Until then, {} has the token, too.",
@@ -77,7 +77,7 @@ fn can_apply(session: &mut Session<'_, '_>) -> Result<bool, WorkflowError> {
         Err(fault) if fault.code() == Code::Usage => Err(fault),
         Err(fault) => {
             session.warn("warning: plan_apply is not offered, because no apply would work:");
-            session.tell(&fault.lines(None));
+            session.print_stderr(&fault.render(None));
             Ok(false)
         }
     }
@@ -85,7 +85,7 @@ fn can_apply(session: &mut Session<'_, '_>) -> Result<bool, WorkflowError> {
 
 #[cfg(not(feature = "mcp"))]
 fn serve(_: &McpArgs, _: &Session<'_, '_>) -> Result<Code, WorkflowError> {
-    Err(WorkflowError::left_out("mcp"))
+    Err(WorkflowError::missing_feature("mcp"))
 }
 
 /// The name of a client's configuration file and the entry to add to it.

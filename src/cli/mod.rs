@@ -39,7 +39,7 @@ use clap::{Args, CommandFactory as _, Parser, Subcommand, ValueEnum};
 use crate::document::exit_code::Code;
 use crate::policy::worker;
 use crate::workflow::{WorkflowError, masker};
-use process::World;
+use process::ProcessContext;
 use session::Session;
 
 /// The help text on environment variables and exit codes.
@@ -66,52 +66,52 @@ changed, 20 to 25 apply did not succeed, 64 wrong usage, 130 interrupted.";
 /// Example: countersign demo
 #[derive(Debug, Parser)]
 #[command(name = "countersign", version, max_term_width = 100, after_help = ENVIRONMENT)]
-struct Line {
+struct Cli {
     #[command(flatten)]
-    options: Options,
+    options: GlobalOptions,
     #[command(subcommand)]
     command: Command,
 }
 
 /// Heading of the options that every command takes.
-const COMMON: &str = "Global options";
+const GLOBAL_HEADING: &str = "Global options";
 
 /// Options that every command takes.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct Options {
+pub(crate) struct GlobalOptions {
     /// Work as if started in this folder
-    #[arg(short = 'C', value_name = "DIR", global = true, help_heading = COMMON)]
+    #[arg(short = 'C', value_name = "DIR", global = true, help_heading = GLOBAL_HEADING)]
     directory: Option<std::path::PathBuf>,
     /// The output format
-    #[arg(short, long, value_enum, default_value_t = Output::Text, global = true, value_name = "FORMAT", help_heading = COMMON)]
-    output: Output,
+    #[arg(short, long, value_enum, default_value_t = OutputFormat::Text, global = true, value_name = "FORMAT", help_heading = GLOBAL_HEADING)]
+    output: OutputFormat,
     /// When to use colour
-    #[arg(long, value_enum, default_value_t = Colour::Auto, global = true, value_name = "WHEN", help_heading = COMMON)]
+    #[arg(long, value_enum, default_value_t = Colour::Auto, global = true, value_name = "WHEN", help_heading = GLOBAL_HEADING)]
     color: Colour,
     /// Hide progress and next-step hints
-    #[arg(short, long, global = true, help_heading = COMMON)]
+    #[arg(short, long, global = true, help_heading = GLOBAL_HEADING)]
     quiet: bool,
     /// Explain why each change has its class
-    #[arg(short, long, global = true, help_heading = COMMON)]
+    #[arg(short, long, global = true, help_heading = GLOBAL_HEADING)]
     verbose: bool,
     /// Never prompt; fail and name the required flag instead
-    #[arg(long, global = true, help_heading = COMMON)]
+    #[arg(long, global = true, help_heading = GLOBAL_HEADING)]
     no_input: bool,
     /// Do not use a pager
-    #[arg(long, global = true, help_heading = COMMON)]
+    #[arg(long, global = true, help_heading = GLOBAL_HEADING)]
     no_pager: bool,
     /// Read countersign.toml, trust.json and policies from this folder (`.` in a pipeline on the
     /// trusted branch)
-    #[arg(long, value_name = "DIR", global = true, help_heading = COMMON)]
+    #[arg(long, value_name = "DIR", global = true, help_heading = GLOBAL_HEADING)]
     trusted: Option<std::path::PathBuf>,
     /// Write a log to this file, as JSON lines with secrets masked
-    #[arg(long, value_name = "FILE", global = true, help_heading = COMMON)]
+    #[arg(long, value_name = "FILE", global = true, help_heading = GLOBAL_HEADING)]
     log: Option<std::path::PathBuf>,
 }
 
 /// The format of results on stdout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Output {
+pub(crate) enum OutputFormat {
     /// Human-readable text.
     Text,
     /// Exactly one JSON document.
@@ -170,10 +170,10 @@ pub fn main() -> ExitCode {
         let rest: Vec<String> = arguments.collect();
         return worker::serve(&rest, &mut std::io::stdin().lock(), &mut std::io::stdout().lock());
     }
-    let mut world = World::of_this_process();
-    if let Err(error) = process::fail_beyond_size_limit() {
-        let fault = WorkflowError::of(Code::Error, &error);
-        output::fault(&fault, Output::Text, &mut world);
+    let mut world = ProcessContext::from_process();
+    if let Err(error) = process::catch_file_size_signal() {
+        let fault = WorkflowError::from_error(Code::Error, &error);
+        output::write_error(&fault, OutputFormat::Text, &mut world);
         return ExitCode::from(fault.code().number());
     }
     let code = run(std::env::args_os(), &mut world);
@@ -181,42 +181,42 @@ pub fn main() -> ExitCode {
 }
 
 /// Runs one command line and returns its exit code. All output goes to the streams of `world`.
-pub fn run(arguments: impl IntoIterator<Item = OsString>, world: &mut World<'_>) -> Code {
+pub fn run(arguments: impl IntoIterator<Item = OsString>, world: &mut ProcessContext<'_>) -> Code {
     let arguments: Vec<OsString> = arguments.into_iter().collect();
-    let line = match Line::try_parse_from(&arguments) {
+    let line = match Cli::try_parse_from(&arguments) {
         Ok(line) => line,
         Err(error) => return usage::show(&error, &arguments, world),
     };
     let output = line.options.output;
     let mut session = Session::new(line.options, world);
-    let result = session.entered().and_then(|()| {
-        line.command.takes(output)?;
+    let result = session.check_directory().and_then(|()| {
+        line.command.check_output_format(output)?;
         if let Some(file) = session.options().log.clone() {
-            log_file::begin(&file, &session)?;
+            log_file::init(&file, &session)?;
         }
         tracing::debug!(command = ?arguments.iter().skip(1).collect::<Vec<_>>(), "begun");
         dispatch(line.command, &mut session)
     });
     // Stop progress output before printing the result.
-    session.pause();
+    session.pause_progress();
     match &result {
         Ok(code) => tracing::debug!(code = code.name(), "ended"),
         // It may quote values of a target.
         Err(fault) => {
-            let said = masker::unquoted(&fault.lines(None), "");
+            let said = masker::redact_quoted(&fault.render(None), "");
             tracing::debug!(code = fault.code().name(), "{said}");
         }
     }
     match result {
-        Ok(code) => unwritten(code, &mut session),
+        Ok(code) => check_stdout(code, &mut session),
         Err(fault) => {
-            let fault = interrupted(fault, &mut session);
-            let fault = match fault.says_unchanged() {
-                true => fault.beside_unfinished(&session.unfinished()),
+            let fault = attribute_to_interrupt(fault, &mut session);
+            let fault = match fault.claims_unchanged() {
+                true => fault.with_unfinished_applies(&session.unfinished_applies()),
                 false => fault,
             };
             let code = fault.code();
-            output::fault(&fault, output, session.world());
+            output::write_error(&fault, output, session.process());
             code
         }
     }
@@ -224,36 +224,36 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>, world: &mut World<'_>)
 
 impl Command {
     /// Rejects an output format that this command does not support.
-    fn takes(&self, output: Output) -> Result<(), WorkflowError> {
+    fn check_output_format(&self, output: OutputFormat) -> Result<(), WorkflowError> {
         let refused =
             |message: &str, hint: &str| Err(WorkflowError::new(Code::Usage, message).hint(hint));
         match (self, output) {
-            (Self::Review(_), _) | (_, Output::Text) => Ok(()),
-            (_, Output::Markdown) => refused(
+            (Self::Review(_), _) | (_, OutputFormat::Text) => Ok(()),
+            (_, OutputFormat::Markdown) => refused(
                 "only `review` writes Markdown",
                 "`countersign review PLAN -o markdown`; other commands take text or json",
             ),
-            (_, Output::Html) => refused(
+            (_, OutputFormat::Html) => refused(
                 "only `review` writes HTML",
                 "`countersign review PLAN -o html`; other commands take text or json",
             ),
-            (Self::Ci(ci::CiCommand::Merged(_)), Output::Json) => refused(
+            (Self::Ci(ci::CiCommand::Merged(_)), OutputFormat::Json) => refused(
                 "`ci merged` writes text only",
                 "leave `-o json` out; `countersign log PLAN -o json` has the receipts",
             ),
-            (Self::Mcp(_), Output::Json) => {
+            (Self::Mcp(_), OutputFormat::Json) => {
                 refused("`mcp` speaks a protocol of its own", "leave `-o json` out")
             }
-            (Self::DebugBundle(_), Output::Json) => {
+            (Self::DebugBundle(_), OutputFormat::Json) => {
                 refused("`debug-bundle` writes text only", "leave `-o json` out")
             }
-            (Self::Web(_), Output::Json) => {
+            (Self::Web(_), OutputFormat::Json) => {
                 refused("`web` serves pages", "leave `-o json` out; `status` and `log` write JSON")
             }
-            (Self::Demo(_), Output::Json) => {
+            (Self::Demo(_), OutputFormat::Json) => {
                 refused("the demo writes text only", "leave `-o json` out")
             }
-            (_, Output::Json) => Ok(()),
+            (_, OutputFormat::Json) => Ok(()),
         }
     }
 }
@@ -261,21 +261,21 @@ impl Command {
 /// Reports a failure as an interrupt if the run was interrupted before an apply started, because
 /// Ctrl-C also kills the policy worker. Later failures are kept, as they describe the target's
 /// state.
-fn interrupted(fault: WorkflowError, session: &mut Session<'_, '_>) -> WorkflowError {
-    if session.world().is_interrupted() && !session.spends() {
+fn attribute_to_interrupt(fault: WorkflowError, session: &mut Session<'_, '_>) -> WorkflowError {
+    if session.process().is_interrupted() && !session.apply_started() {
         return WorkflowError::new(Code::Interrupted, "interrupted; nothing was changed");
     }
     fault
 }
 
 /// Reports a failed write to stdout. Once an apply has started, its exit code takes precedence.
-fn unwritten(code: Code, session: &mut Session<'_, '_>) -> Code {
-    let Some(error) = session.unwritten() else { return code };
+fn check_stdout(code: Code, session: &mut Session<'_, '_>) -> Code {
+    let Some(error) = session.take_stdout_error() else { return code };
     let fault = WorkflowError::new(Code::Error, "standard output cannot be written")
         .because(error.to_string());
     // Use text on stderr, because JSON would go to the broken stdout.
-    output::fault(&fault, Output::Text, session.world());
-    if code == Code::Ok && !session.spends() { Code::Error } else { code }
+    output::write_error(&fault, OutputFormat::Text, session.process());
+    if code == Code::Ok && !session.apply_started() { Code::Error } else { code }
 }
 
 fn dispatch(command: Command, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
@@ -300,7 +300,7 @@ fn dispatch(command: Command, session: &mut Session<'_, '_>) -> Result<Code, Wor
         Command::Demo(args) => demo::run(&args, session),
         Command::Schema(args) => schema::run(&args, session),
         Command::DebugBundle(args) => debug_bundle::run(&args, session),
-        Command::Completion(args) => completion::run(&args, &mut Line::command(), session),
-        Command::Man(args) => man::run(&args, Line::command(), session),
+        Command::Completion(args) => completion::run(&args, &mut Cli::command(), session),
+        Command::Man(args) => man::run(&args, Cli::command(), session),
     }
 }

@@ -5,8 +5,8 @@ use std::os::fd::AsFd;
 
 use serde::Serialize;
 
-use super::Output;
-use super::process::World;
+use super::OutputFormat;
+use super::process::ProcessContext;
 use crate::review::{self, escape};
 use crate::workflow::WorkflowError;
 
@@ -23,13 +23,13 @@ pub(super) fn write(stream: &mut dyn Write, text: &str) -> io::Result<()> {
 }
 
 /// Writes text and ignores errors, for when there is nowhere to report them.
-pub(super) fn raw(stream: &mut dyn Write, text: &str) {
+pub(super) fn write_best_effort(stream: &mut dyn Write, text: &str) {
     let _nobody_to_tell = write(stream, text);
 }
 
 /// Writes a sanitized one-line message.
-pub(super) fn line(stream: &mut dyn Write, text: &str, columns: Option<usize>) {
-    raw(stream, &review::message("", text, columns));
+pub(super) fn write_line(stream: &mut dyn Write, text: &str, columns: Option<usize>) {
+    write_best_effort(stream, &review::message("", text, columns));
 }
 
 /// Formats a value as a JSON document.
@@ -38,16 +38,20 @@ pub(super) fn json<T: Serialize>(value: &T) -> String {
 }
 
 /// Writes a failure: JSON to stdout, or text to stderr.
-pub(super) fn fault(fault: &WorkflowError, output: Output, world: &mut World<'_>) {
-    if output == Output::Json {
-        return raw(world.stdout, &json(fault));
+pub(super) fn write_error(
+    fault: &WorkflowError,
+    output: OutputFormat,
+    world: &mut ProcessContext<'_>,
+) {
+    if output == OutputFormat::Json {
+        return write_best_effort(world.stdout, &json(fault));
     }
-    let columns = columns(std::io::stderr()).filter(|_| world.watched);
-    raw(world.stderr, &fault.lines(columns));
+    let columns = terminal_width(std::io::stderr()).filter(|_| world.real_streams);
+    write_best_effort(world.stderr, &fault.render(columns));
 }
 
 /// The terminal width; `None` if it is unknown or the stream is not a terminal.
-pub(super) fn columns(stream: impl AsFd) -> Option<usize> {
+pub(super) fn terminal_width(stream: impl AsFd) -> Option<usize> {
     let size = rustix::termios::tcgetwinsize(stream).ok()?;
     Some(usize::from(size.ws_col)).filter(|columns| *columns > 0)
 }

@@ -6,17 +6,17 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use super::process::World;
+use super::process::ProcessContext;
 
 /// Shows text in a pager and waits for it to exit. Returns `false` if no pager can be used.
-pub(super) fn show(text: &str, world: &World<'_>) -> bool {
+pub(super) fn show(text: &str, world: &ProcessContext<'_>) -> bool {
     // CI jobs can have a terminal without a user.
     let dumb = world.variable("TERM") == Some("dumb");
-    if !world.terminal || !world.watched || dumb || world.variable("CI").is_some() {
+    if !world.terminal || !world.real_streams || dumb || world.variable("CI").is_some() {
         return false;
     }
-    let path = absolute(world.environment.iter().find(|(name, _)| name == "PATH"));
-    let Some(mut command) = program(world, &path) else { return false };
+    let path = absolute_search_path(world.environment.iter().find(|(name, _)| name == "PATH"));
+    let Some(mut command) = pager_command(world, &path) else { return false };
     command.env_clear().envs(world.environment.iter().cloned()).env("PATH", &path);
     if world.environment.iter().all(|(name, _)| name != "LESS") {
         command.env("LESS", "FRX");
@@ -33,7 +33,7 @@ pub(super) fn show(text: &str, world: &World<'_>) -> bool {
 }
 
 /// The pager command; `None` if paging is unavailable or disabled.
-fn program(world: &World<'_>, path: &OsStr) -> Option<Command> {
+fn pager_command(world: &ProcessContext<'_>, path: &OsStr) -> Option<Command> {
     let chosen = ["COUNTERSIGN_PAGER", "PAGER"].iter().find_map(|name| world.variables.get(*name));
     match chosen.map(|chosen| chosen.trim()) {
         Some("" | "cat") => None,
@@ -52,7 +52,7 @@ fn program(world: &World<'_>, path: &OsStr) -> Option<Command> {
 }
 
 /// Removes relative entries from PATH, because they could point into the project.
-fn absolute(path: Option<&(OsString, OsString)>) -> OsString {
+fn absolute_search_path(path: Option<&(OsString, OsString)>) -> OsString {
     let folders: Vec<PathBuf> =
         path.iter().flat_map(|(_, path)| std::env::split_paths(path)).collect();
     let folders = folders.iter().filter(|folder| Path::is_absolute(folder));

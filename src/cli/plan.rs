@@ -9,7 +9,7 @@ use super::session::Session;
 use crate::document::exit_code::Code;
 use crate::document::ids::Label;
 use crate::review::{self, Detail};
-use crate::workflow::{self, PlanRequest, Planned, WorkflowError};
+use crate::workflow::{self, PlanOutcome, PlanRequest, WorkflowError};
 
 /// Turn a proposal into a plan, without changing the target
 ///
@@ -113,7 +113,7 @@ impl PlanArgs {
             requested_by: args.requested_by,
             model: args.model,
             prompt: args.prompt,
-            asked: None,
+            model_digests: None,
             locked: args.locked,
             stack: args.stack,
             delete: args.delete,
@@ -130,12 +130,12 @@ impl PlanArgs {
 
 pub(super) fn run(args: &PlanArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     let request = args.request(session);
-    session.show_all(args.full);
-    let done = workflow::plan(&request, &mut session.work())?;
+    session.set_full_detail(args.full);
+    let done = workflow::plan(&request, &mut session.workflow())?;
     let changes = !done.plans.is_empty();
     match session.json() {
-        true => documents(&done, session),
-        false => rest(&done, &request, session),
+        true => print_json(&done, session),
+        false => print_notes(&done, &request, session),
     }
     // The process is about to exit, so skip the cost of dropping large plans.
     std::mem::forget(done);
@@ -143,7 +143,7 @@ pub(super) fn run(args: &PlanArgs, session: &mut Session<'_, '_>) -> Result<Code
 }
 
 /// Prints one plan as JSON, or a list of plans when planning edits.
-fn documents(done: &Planned, session: &mut Session<'_, '_>) {
+fn print_json(done: &PlanOutcome, session: &mut Session<'_, '_>) {
     let reviews = session.take_reviews();
     let documents: Vec<_> = done
         .plans
@@ -156,7 +156,7 @@ fn documents(done: &Planned, session: &mut Session<'_, '_>) {
             })
         })
         .collect();
-    match (done.of_edits, documents.first()) {
+    match (done.from_edits, documents.first()) {
         (true, _) => session.print_json(&json!({"plans": documents})),
         (false, Some(document)) => session.print_json(document),
         (false, None) => {
@@ -166,9 +166,9 @@ fn documents(done: &Planned, session: &mut Session<'_, '_>) {
 }
 
 /// Prints the notes that follow the plans.
-fn rest(done: &Planned, request: &PlanRequest, session: &mut Session<'_, '_>) {
-    if done.of_edits && done.plans.is_empty() && done.unchanged.is_empty() {
-        session.print(&workflow::unedited(request.base.as_deref()));
+fn print_notes(done: &PlanOutcome, request: &PlanRequest, session: &mut Session<'_, '_>) {
+    if done.from_edits && done.plans.is_empty() && done.unchanged.is_empty() {
+        session.print(&workflow::no_edits_message(request.base.as_deref()));
         if done.has_exempt {
             session.note("Files that match `exempt` in `[requests]` need no plan.");
         }
@@ -178,9 +178,9 @@ fn rest(done: &Planned, request: &PlanRequest, session: &mut Session<'_, '_>) {
     }
     if !done.sources.is_empty() && !session.quiet() {
         session.print("\nBuilt from these edits, which are not part of a plan:\n\n");
-        session.print(&review::differences(&done.sources, session.style()));
+        session.print(&review::file_diffs(&done.sources, session.style()));
     }
-    if let Some(strays) = workflow::strays(&done.strays) {
+    if let Some(strays) = workflow::stray_files_message(&done.strays) {
         session.note(&strays);
     }
 }

@@ -7,11 +7,11 @@ use serde_json::json;
 
 use super::session::Session;
 use crate::document::exit_code::Code;
-use crate::policy::evaluate::{WorkerLimits, judge_plan};
+use crate::policy::evaluate::{WorkerLimits, evaluate_plan};
 use crate::policy::test::{Outcome, run_tests};
 use crate::review::{self, Untrusted};
 use crate::workflow::WorkflowError;
-use crate::workflow::plan::policy_fault;
+use crate::workflow::plan::policy_error;
 use crate::workflow::plan_folder;
 
 /// Evaluate and test the trusted policies
@@ -51,16 +51,16 @@ pub(super) fn run(
 
 fn check(args: &CheckArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     let trusted = session.trusted(false)?;
-    let worker = session.world().program.clone();
+    let worker = session.process().program.clone();
     let mut verdicts = Vec::new();
     for typed in &args.plan {
         let folder =
-            plan_folder::open(typed, trusted.config.limits.max_plan_bytes, &session.work())?;
+            plan_folder::open(typed, trusted.config.limits.max_plan_bytes, &session.workflow())?;
         let plan = folder.plan()?;
         session.progress("evaluating policies");
-        let verdict = judge_plan(&worker, &trusted.bundle, &plan, WorkerLimits::default())
-            .map_err(|error| policy_fault(&error))?;
-        verdicts.push((folder.typed, folder.shown, verdict));
+        let verdict = evaluate_plan(&worker, &trusted.bundle, &plan, WorkerLimits::default())
+            .map_err(|error| policy_error(&error))?;
+        verdicts.push((folder.raw_path, folder.display_path, verdict));
     }
     let denied = verdicts.iter().any(|(_, _, verdict)| !verdict.passes());
     if session.json() {
@@ -69,7 +69,7 @@ fn check(args: &CheckArgs, session: &mut Session<'_, '_>) -> Result<Code, Workfl
         session.print_json(&all);
     } else {
         for (_, plan, verdict) in &verdicts {
-            let text = review::verdict(plan, verdict, session.unbroken());
+            let text = review::verdict(plan, verdict, session.line_oriented_style());
             session.print(&text);
         }
     }
@@ -79,10 +79,10 @@ fn check(args: &CheckArgs, session: &mut Session<'_, '_>) -> Result<Code, Workfl
 /// Runs the Rego unit tests of every bundle.
 fn test(session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     let trusted = session.trusted(false)?;
-    let worker = session.world().program.clone();
+    let worker = session.process().program.clone();
     session.progress("running the tests");
     let report = run_tests(&worker, &trusted.bundle, WorkerLimits::default())
-        .map_err(|error| policy_fault(&error))?;
+        .map_err(|error| policy_error(&error))?;
     if session.json() {
         session.print_json(&report);
     } else {

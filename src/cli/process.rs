@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 use crate::clock::Instant;
 
 /// The process state that a command may use.
-pub struct World<'w> {
+pub struct ProcessContext<'w> {
     /// Standard input.
     pub stdin: &'w mut dyn Read,
     /// Results.
@@ -30,11 +30,11 @@ pub struct World<'w> {
     /// Host name, for locks.
     pub host: String,
     /// Whether stdin and stderr are terminals, so that the user can be prompted.
-    pub answers: bool,
+    pub interactive: bool,
     /// Whether stdout is a terminal.
     pub terminal: bool,
     /// Whether the streams are the process's own, so that a thread may print progress to stderr.
-    pub watched: bool,
+    pub real_streams: bool,
     /// Reads the clock.
     pub clock: Arc<dyn Fn() -> Instant + Send + Sync>,
     /// Asks for a passphrase without showing it.
@@ -44,7 +44,7 @@ pub struct World<'w> {
 }
 
 /// The variables that are read in addition to `COUNTERSIGN_*`.
-const KNOWN: [&str; 11] = [
+const KNOWN_VARIABLES: [&str; 11] = [
     "HOME",
     "PATH",
     "XDG_STATE_HOME",
@@ -58,10 +58,11 @@ const KNOWN: [&str; 11] = [
     "AWS_DEFAULT_REGION",
 ];
 
-impl World<'static> {
+impl ProcessContext<'static> {
     /// Captures the current process.
-    pub fn of_this_process() -> Self {
-        let known = |name: &str| name.starts_with("COUNTERSIGN_") || KNOWN.contains(&name);
+    pub fn from_process() -> Self {
+        let known =
+            |name: &str| name.starts_with("COUNTERSIGN_") || KNOWN_VARIABLES.contains(&name);
         let text = |(name, value): (OsString, OsString)| {
             Some((name.into_string().ok()?, value.into_string().ok()?))
         };
@@ -70,8 +71,8 @@ impl World<'static> {
         let stdin = std::io::stdin();
         let answers = stdin.is_terminal() && std::io::stderr().is_terminal();
         Self {
-            answers,
-            watched: true,
+            interactive: answers,
+            real_streams: true,
             terminal: std::io::stdout().is_terminal(),
             stdin: Box::leak(Box::new(stdin)),
             stdout: Box::leak(Box::new(std::io::BufWriter::new(std::io::stdout()))),
@@ -93,12 +94,12 @@ impl World<'static> {
 ///
 /// # Errors
 /// The signal handler cannot be registered.
-pub(super) fn fail_beyond_size_limit() -> std::io::Result<()> {
+pub(super) fn catch_file_size_signal() -> std::io::Result<()> {
     let signal = rustix::process::Signal::XFSZ.as_raw();
     signal_hook::flag::register(signal, Arc::new(AtomicBool::new(false))).map(drop)
 }
 
-impl World<'_> {
+impl ProcessContext<'_> {
     /// A variable that is set and not empty.
     pub fn variable(&self, name: &str) -> Option<&str> {
         self.variables.get(name).map(String::as_str).filter(|value| !value.is_empty())

@@ -4,15 +4,15 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::Output;
+use super::OutputFormat;
 use super::session::Session;
 use crate::config::Limits;
 use crate::document::exit_code::Code;
-use crate::review::html::{Extras, Html, RuleTexts};
-use crate::review::{self, Detail, Page, StandingView, Style};
+use crate::review::html::{Html, HtmlOptions, PolicySources};
+use crate::review::{self, ApprovalsView, Detail, Page, Style};
 use crate::workflow::plan_folder;
-use crate::workflow::view::{View, rule_texts};
-use crate::workflow::{self, Read, Reviewed, WorkflowError};
+use crate::workflow::view::{PageData, rule_texts};
+use crate::workflow::{self, PlanReview, ReviewContent, WorkflowError};
 
 /// Show plans for review: a summary, then the changes, most severe first
 ///
@@ -30,37 +30,37 @@ pub(super) struct ReviewArgs {
 pub(super) fn run(args: &ReviewArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     let detail = if args.full { Detail::Full } else { Detail::Folded };
     if session.json() {
-        return json(args, session);
+        return print_json(args, session);
     }
-    let plans = workflow::review(&args.plan, &mut session.work())?;
-    let views: Vec<Option<View<'_>>> = plans
+    let plans = workflow::review(&args.plan, &mut session.workflow())?;
+    let views: Vec<Option<PageData<'_>>> = plans
         .iter()
-        .map(|one| match &one.read {
-            Read::Examined(examined) => Some(View::of(examined)),
-            Read::Alone(..) => None,
+        .map(|one| match &one.content {
+            ReviewContent::Examined(examined) => Some(PageData::new(examined)),
+            ReviewContent::PlanOnly(..) => None,
         })
         .collect();
-    let standings: Vec<Option<StandingView<'_>>> =
-        views.iter().map(|view| view.as_ref().and_then(View::standing)).collect();
+    let standings: Vec<Option<ApprovalsView<'_>>> =
+        views.iter().map(|view| view.as_ref().and_then(PageData::approval_status)).collect();
     let pages: Vec<Page<'_>> = plans
         .iter()
         .zip(views.iter().zip(&standings))
-        .filter_map(|(Reviewed { place, read }, (view, standing))| match (read, view) {
-            (Read::Alone(plan, notes), _) => {
-                Some(Page { notes, ..Page::of(plan, Some(place.as_str())) })
+        .filter_map(|(PlanReview { place, content: read }, (view, standing))| match (read, view) {
+            (ReviewContent::PlanOnly(plan, notes), _) => {
+                Some(Page { notes, ..Page::new(plan, Some(place.as_str())) })
             }
-            (Read::Examined(_), view) => {
+            (ReviewContent::Examined(_), view) => {
                 view.as_ref().map(|view| view.page(standing.as_ref(), Some(place)))
             }
         })
         .collect();
-    if session.options().output == Output::Markdown {
+    if session.options().output == OutputFormat::Markdown {
         session.print(&review::markdown(&pages, detail));
         return Ok(Code::Ok);
     }
-    if session.options().output == Output::Html {
+    if session.options().output == OutputFormat::Html {
         let rules = session.trusted(false).map(|trusted| rule_texts(&trusted)).unwrap_or_default();
-        session.print(&html(&pages, detail, &rules));
+        session.print(&render_html(&pages, detail, &rules));
         return Ok(Code::Ok);
     }
     let style = Style { detail, ..session.style() };
@@ -70,11 +70,11 @@ pub(super) fn run(args: &ReviewArgs, session: &mut Session<'_, '_>) -> Result<Co
 }
 
 /// Renders a self-contained HTML document.
-fn html(pages: &[Page<'_>], detail: Detail, rules: &RuleTexts) -> String {
+fn render_html(pages: &[Page<'_>], detail: Detail, rules: &PolicySources) -> String {
     let several = pages.len() > 1;
     let article = |(at, page): (usize, &Page<'_>)| {
         let id = if several { format!("{}-", at + 1) } else { String::new() };
-        let extras = Extras { id: &id, rules, actions: &Html::default(), more: None };
+        let extras = HtmlOptions { id: &id, rules, actions: &Html::default(), more: None };
         review::html::article(page, detail, &extras)
     };
     let articles: Vec<Html> = pages.iter().enumerate().map(article).collect();
@@ -83,14 +83,15 @@ fn html(pages: &[Page<'_>], detail: Detail, rules: &RuleTexts) -> String {
 }
 
 /// Prints the plans as JSON, without verdicts or approvals.
-fn json(args: &ReviewArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
+fn print_json(args: &ReviewArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     let mut plans = Vec::with_capacity(args.plan.len());
     for typed in &args.plan {
         plans.push(
-            plan_folder::open(typed, Limits::default().max_plan_bytes, &session.work())?.plan()?,
+            plan_folder::open(typed, Limits::default().max_plan_bytes, &session.workflow())?
+                .plan()?,
         );
     }
-    let all: Vec<_> = plans.iter().map(|plan| review::json(&Page::of(plan, None))).collect();
+    let all: Vec<_> = plans.iter().map(|plan| review::json(&Page::new(plan, None))).collect();
     session.print_json(&all);
     Ok(Code::Ok)
 }

@@ -14,11 +14,11 @@ use crate::workflow::WorkflowError;
 pub(super) struct SchemaArgs {
     /// The document to describe
     #[arg(value_enum)]
-    of: Of,
+    of: SchemaKind,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
-enum Of {
+enum SchemaKind {
     /// What a model is asked to write.
     Proposal,
     /// plan.json.
@@ -31,10 +31,10 @@ enum Of {
 
 pub(super) fn run(args: &SchemaArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     let schema = match args.of {
-        Of::Proposal => schema::proposal(),
-        Of::Plan => schema::plan(),
-        Of::Receipt => schema::receipt(),
-        Of::Config => schema::config(),
+        SchemaKind::Proposal => schema::proposal(),
+        SchemaKind::Plan => schema::plan(),
+        SchemaKind::Receipt => schema::receipt(),
+        SchemaKind::Config => schema::config(),
     };
     session.print_json(&schema);
     Ok(Code::Ok)

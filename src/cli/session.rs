@@ -7,19 +7,21 @@ use std::sync::{Arc, Mutex};
 
 use serde_json::Value;
 
-use super::process::World;
+use super::process::ProcessContext;
 use super::progress::Progress;
-use super::{Colour, Options, Output, output, pager};
+use super::{Colour, GlobalOptions, OutputFormat, output, pager};
 use crate::document::exit_code::Code;
 use crate::document::statement::Decision;
-use crate::review::sanitize::{Kind, sanitize, terminal};
+use crate::review::sanitize::{TextKind, sanitize, sanitize_prose};
 use crate::review::{self, Detail, Page, Style};
-use crate::workflow::{self, Context, Event, Signed, Teller, User, WorkflowError};
+use crate::workflow::{
+    self, Context, Event, ProgressCallback, SignedDecision, User, WorkflowError,
+};
 
 /// The options and I/O state of one command.
 pub(crate) struct Session<'s, 'w> {
-    options: Options,
-    world: &'s mut World<'w>,
+    options: GlobalOptions,
+    process: &'s mut ProcessContext<'w>,
     context: Arc<Context>,
     progress: Progress,
     /// How much of a plan is shown.
@@ -27,14 +29,14 @@ pub(crate) struct Session<'s, 'w> {
     /// JSON reviews that have not been printed yet.
     reviews: Vec<Value>,
     /// Whether a result was printed, so that the next one needs a separator.
-    shown: bool,
+    needs_separator: bool,
     /// The first error from writing to stdout.
-    unwritten: Option<io::Error>,
+    stdout_error: Option<io::Error>,
 }
 
 /// Sanitizes an untrusted line, preserving its spaces.
-fn source(line: &str) -> String {
-    sanitize(line, Kind::Source, usize::MAX).text
+fn sanitize_line(line: &str) -> String {
+    sanitize(line, TextKind::Source, usize::MAX).text
 }
 
 impl Deref for Session<'_, '_> {
@@ -46,7 +48,7 @@ impl Deref for Session<'_, '_> {
 }
 
 impl<'s, 'w> Session<'s, 'w> {
-    pub(super) fn new(options: Options, world: &'s mut World<'w>) -> Self {
+    pub(super) fn new(options: GlobalOptions, world: &'s mut ProcessContext<'w>) -> Self {
         let directory = match &options.directory {
             Some(directory) => world.directory.join(directory),
             None => world.directory.clone(),
@@ -58,25 +60,25 @@ impl<'s, 'w> Session<'s, 'w> {
             trusted: options.trusted.clone(),
             program: world.program.clone(),
             host: world.host.clone(),
-            attended: world.answers,
+            attended: world.interactive,
             clock: Arc::clone(&world.clock),
             interrupted: Arc::clone(&world.interrupted),
-            known: Mutex::default(),
+            cache: Mutex::default(),
         };
         Self {
             options,
-            world,
+            process: world,
             context: Arc::new(context),
             progress: Progress::new(),
             detail: Detail::Folded,
             reviews: Vec::new(),
-            shown: false,
-            unwritten: None,
+            needs_separator: false,
+            stdout_error: None,
         }
     }
 
     /// Creates a session for calling a workflow.
-    pub(super) fn work(&mut self) -> workflow::Session<'_> {
+    pub(super) fn workflow(&mut self) -> workflow::Session<'_> {
         let context = Arc::clone(&self.context);
         workflow::Session::new(&context, self)
     }
@@ -87,16 +89,16 @@ impl<'s, 'w> Session<'s, 'w> {
         Arc::clone(&self.context)
     }
 
-    pub(super) fn options(&self) -> &Options {
+    pub(super) fn options(&self) -> &GlobalOptions {
         &self.options
     }
 
-    pub(super) fn world(&mut self) -> &mut World<'w> {
-        self.world
+    pub(super) fn process(&mut self) -> &mut ProcessContext<'w> {
+        self.process
     }
 
     /// Sets whether plans are shown in full or folded.
-    pub(super) fn show_all(&mut self, all: bool) {
+    pub(super) fn set_full_detail(&mut self, all: bool) {
         self.detail = if all { Detail::Full } else { Detail::Folded };
     }
 
@@ -106,12 +108,12 @@ impl<'s, 'w> Session<'s, 'w> {
     }
 
     /// Uses `folder` as the trusted side.
-    pub(super) fn trust(&mut self, folder: &Path) {
-        self.context = Arc::new(self.context.trusting(folder));
+    pub(super) fn set_trusted_folder(&mut self, folder: &Path) {
+        self.context = Arc::new(self.context.with_trusted_folder(folder));
     }
 
     pub(super) fn json(&self) -> bool {
-        self.options.output == Output::Json
+        self.options.output == OutputFormat::Json
     }
 
     pub(super) fn quiet(&self) -> bool {
@@ -122,60 +124,62 @@ impl<'s, 'w> Session<'s, 'w> {
         let colour = match self.options.color {
             Colour::Always => true,
             Colour::Never => false,
-            Colour::Auto => self.world.terminal && self.world.variable("NO_COLOR").is_none(),
+            Colour::Auto => self.process.terminal && self.process.variable("NO_COLOR").is_none(),
         };
         let style = Style { colour, reasons: self.options.verbose, ..Style::default() };
-        let columns = output::columns(std::io::stdout()).filter(|_| self.world.watched);
+        let columns =
+            output::terminal_width(std::io::stdout()).filter(|_| self.process.real_streams);
         Style { width: columns.unwrap_or(style.width).min(style.width), ..style }
     }
 
     /// A style that wraps lines only on a terminal, so that piped output can be searched.
-    pub(super) fn unbroken(&self) -> Style {
+    pub(super) fn line_oriented_style(&self) -> Style {
         let style = self.style();
-        let width = if self.world.terminal { style.width } else { usize::MAX };
+        let width = if self.process.terminal { style.width } else { usize::MAX };
         Style { width, ..style }
     }
 
     /// Writes long text to stdout, through a pager on a terminal.
     pub(super) fn page(&mut self, text: &str) {
         self.progress.pause();
-        if self.options.no_pager || !pager::show(text, self.world) {
-            self.put(text);
+        if self.options.no_pager || !pager::show(text, self.process) {
+            self.write_stdout(text);
         }
     }
 
     /// Sanitizes and pages untrusted multi-line text.
-    pub(super) fn page_lines(&mut self, text: &str) {
-        let text: String = text.lines().map(|line| source(line) + "\n").collect();
+    pub(super) fn page_untrusted(&mut self, text: &str) {
+        let text: String = text.lines().map(|line| sanitize_line(line) + "\n").collect();
         self.page(&text);
     }
 
     /// Pages untrusted text as a block quote.
     #[cfg(feature = "model")]
     pub(super) fn quote(&mut self, lead: &str, text: &str) {
-        let quoted: String = text.lines().map(|line| format!("> {}\n", source(line))).collect();
-        self.page(&format!("{}\n{quoted}", terminal(lead)));
+        let quoted: String =
+            text.lines().map(|line| format!("> {}\n", sanitize_line(line))).collect();
+        self.page(&format!("{}\n{quoted}", sanitize_prose(lead)));
     }
 
     /// Asks for one line.
-    pub(super) fn work_ask(&mut self, question: &str, flag: &str) -> Result<String, WorkflowError> {
+    pub(super) fn prompt(&mut self, question: &str, flag: &str) -> Result<String, WorkflowError> {
         self.ask(question, flag)
     }
 
     /// Writes text to stdout.
     pub(super) fn print(&mut self, text: &str) {
         self.progress.pause();
-        self.put(text);
+        self.write_stdout(text);
     }
 
-    fn put(&mut self, text: &str) {
-        let written = output::write(self.world.stdout, text);
-        self.unwritten = self.unwritten.take().or(written.err());
+    fn write_stdout(&mut self, text: &str) {
+        let written = output::write(self.process.stdout, text);
+        self.stdout_error = self.stdout_error.take().or(written.err());
     }
 
     /// Takes the first error from writing to stdout, if any.
-    pub(super) fn unwritten(&mut self) -> Option<io::Error> {
-        self.unwritten.take()
+    pub(super) fn take_stdout_error(&mut self) -> Option<io::Error> {
+        self.stdout_error.take()
     }
 
     /// Writes one JSON document to stdout.
@@ -184,16 +188,17 @@ impl<'s, 'w> Session<'s, 'w> {
     }
 
     /// Writes text to stderr, even with `--quiet`.
-    pub(super) fn tell(&mut self, text: &str) {
+    pub(super) fn print_stderr(&mut self, text: &str) {
         self.progress.pause();
-        output::raw(self.world.stderr, text);
+        output::write_best_effort(self.process.stderr, text);
     }
 
     /// Writes a sanitized one-line message to stdout.
-    pub(super) fn say(&mut self, text: &str) {
+    pub(super) fn print_line(&mut self, text: &str) {
         self.progress.pause();
-        let columns = output::columns(std::io::stdout()).filter(|_| self.world.watched);
-        self.put(&review::message("", text, columns));
+        let columns =
+            output::terminal_width(std::io::stdout()).filter(|_| self.process.real_streams);
+        self.write_stdout(&review::message("", text, columns));
     }
 
     /// Writes a sanitized message to stderr, unless `--quiet` is set.
@@ -206,24 +211,25 @@ impl<'s, 'w> Session<'s, 'w> {
     /// Writes a sanitized message to stderr, even with `--quiet`.
     pub(super) fn warn(&mut self, text: &str) {
         self.progress.pause();
-        let columns = output::columns(std::io::stderr()).filter(|_| self.world.watched);
-        output::line(self.world.stderr, text, columns);
+        let columns =
+            output::terminal_width(std::io::stderr()).filter(|_| self.process.real_streams);
+        output::write_line(self.process.stderr, text, columns);
     }
 
     /// Reports the current step if the command takes longer than half a second.
     pub(super) fn progress(&mut self, text: &str) {
-        if !self.options.quiet && self.world.watched {
-            self.progress.doing(text);
+        if !self.options.quiet && self.process.real_streams {
+            self.progress.set_step(text);
         }
     }
 
     /// Pauses progress output before a result or prompt.
-    pub(super) fn pause(&self) {
+    pub(super) fn pause_progress(&self) {
         self.progress.pause();
     }
 
     /// Fails if `-C` is not a folder. Otherwise a different project could be found above it.
-    pub(super) fn entered(&self) -> Result<(), WorkflowError> {
+    pub(super) fn check_directory(&self) -> Result<(), WorkflowError> {
         let Some(typed) = &self.options.directory else {
             return Ok(());
         };
@@ -238,48 +244,48 @@ impl<'s, 'w> Session<'s, 'w> {
 }
 
 impl User for Session<'_, '_> {
-    fn hear(&mut self, event: Event<'_>) {
+    fn on_event(&mut self, event: Event<'_>) {
         match event {
             Event::Progress(text) => self.progress(text),
             Event::Note(text) => self.note(text),
             Event::Warning(text) => self.warn(text),
-            Event::Asking => self.pause(),
+            Event::Prompting => self.pause_progress(),
             Event::Plan(page) if self.json() => self.reviews.push(review::json(page)),
             Event::Plan(page) => {
                 let style = Style { detail: self.detail, ..self.style() };
-                let place = page.place.filter(|_| !self.options.quiet);
-                let text = review::terminal(&Page { place, ..*page }, style).text;
-                self.set_off();
+                let place = page.folder.filter(|_| !self.options.quiet);
+                let text = review::terminal(&Page { folder: place, ..*page }, style).text;
+                self.print_separator();
                 self.print(&text);
             }
-            Event::Sending { text, address } => self.sending(text.as_str(), address),
+            Event::Sending { text, address } => self.print_outgoing(text.as_str(), address),
             Event::Unchanged(_) if self.json() => {}
             Event::Unchanged(target) => {
-                self.set_off();
-                self.print(&workflow::unchanged(target));
+                self.print_separator();
+                self.print(&workflow::unchanged_message(target));
             }
             Event::Signed(_) if self.json() => {}
-            Event::Signed(signed) => self.signed(signed),
+            Event::Signed(signed) => self.print_decision(signed),
         }
     }
 
-    fn answers(&self) -> bool {
-        self.world.answers && !self.options.no_input
+    fn can_prompt(&self) -> bool {
+        self.process.interactive && !self.options.no_input
     }
 
     fn ask(&mut self, question: &str, flag: &str) -> Result<String, WorkflowError> {
-        if !self.answers() {
+        if !self.can_prompt() {
             return Err(WorkflowError::unanswered(question, flag));
         }
         self.progress.pause();
-        output::raw(self.world.stderr, &format!("{} ", terminal(question)));
+        output::write_best_effort(self.process.stderr, &format!("{} ", sanitize_prose(question)));
         let mut line = Vec::new();
         let mut byte = [0_u8; 1];
         loop {
-            match self.world.stdin.read(&mut byte) {
+            match self.process.stdin.read(&mut byte) {
                 Ok(1) if byte != [b'\n'] && line.len() < 4096 => line.extend(byte),
                 Ok(_) => break,
-                Err(error) => return Err(WorkflowError::of(Code::Error, &error)),
+                Err(error) => return Err(WorkflowError::from_error(Code::Error, &error)),
             }
         }
         Ok(String::from_utf8_lossy(&line).trim().to_owned())
@@ -290,46 +296,46 @@ impl User for Session<'_, '_> {
         let rendered = review::terminal(page, style);
         if self.json() {
             // The plan must be shown before signing, even with `--quiet`.
-            self.tell(&rendered.text);
+            self.print_stderr(&rendered.text);
         } else {
             self.print(&rendered.text);
         }
-        self.tell(&review::gravest(&Page { place: None, ..*page }, style));
-        rendered.whole
+        self.print_stderr(&review::critical_changes(&Page { folder: None, ..*page }, style));
+        rendered.is_complete
     }
 
     fn input(&mut self) -> &mut dyn Read {
-        &mut self.world.stdin
+        &mut self.process.stdin
     }
 
-    fn teller(&self) -> Teller {
-        if self.options.quiet || !self.world.watched {
+    fn progress_callback(&self) -> ProgressCallback {
+        if self.options.quiet || !self.process.real_streams {
             return Arc::new(|_: &str| {});
         }
         // Progress messages can contain untrusted text.
-        let more = self.progress.more();
-        Arc::new(move |text: &str| more(&terminal(text)))
+        let more = self.progress.callback();
+        Arc::new(move |text: &str| more(&sanitize_prose(text)))
     }
 }
 
 impl Session<'_, '_> {
     /// Prints a blank line before every result except the first.
-    fn set_off(&mut self) {
-        if std::mem::replace(&mut self.shown, true) {
+    fn print_separator(&mut self) {
+        if std::mem::replace(&mut self.needs_separator, true) {
             self.print("\n");
         }
     }
 
     /// Shows the text that is about to be sent to `address`.
-    fn sending(&mut self, text: &str, address: &str) {
-        self.tell(&format!("This would be sent to {}:\n\n", terminal(address)));
-        let text: String = text.lines().map(|line| source(line) + "\n").collect();
-        self.tell(&(text + "\n"));
+    fn print_outgoing(&mut self, text: &str, address: &str) {
+        self.print_stderr(&format!("This would be sent to {}:\n\n", sanitize_prose(address)));
+        let text: String = text.lines().map(|line| sanitize_line(line) + "\n").collect();
+        self.print_stderr(&(text + "\n"));
     }
 
-    fn signed(&mut self, signed: &Signed) {
-        let Signed { decision, principal, expires, file, sign, next, .. } = signed;
-        let file = review::typed(file);
+    fn print_decision(&mut self, signed: &SignedDecision) {
+        let SignedDecision { decision, principal, expires, file, sign, next, .. } = signed;
+        let file = review::shell_quote(file);
         if let Some(sign) = sign {
             self.print(&format!("Prepared {file}. Sign it with:\n  {sign}\n"));
             return;
@@ -338,7 +344,7 @@ impl Session<'_, '_> {
             Decision::Approve => ("Approved", format!(" until {expires}")),
             Decision::Reject => ("Rejected", String::new()),
         };
-        self.say(&format!("{word} by {principal}{until}: {file}"));
+        self.print_line(&format!("{word} by {principal}{until}: {file}"));
         if !self.options.quiet {
             self.print(next);
         }

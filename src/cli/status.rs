@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::session::Session;
 use crate::document::exit_code::Code;
-use crate::workflow::{self, PlanStatus, State, WorkflowError};
+use crate::workflow::{self, PlanState, PlanStatus, WorkflowError};
 
 /// Show the status of plans: verdict, given and missing approvals, and the next step
 ///
@@ -19,14 +19,14 @@ pub(super) struct StatusArgs {
     plan: Vec<PathBuf>,
     /// Only plans in this state
     #[arg(long, value_enum)]
-    state: Option<State>,
+    state: Option<PlanState>,
 }
 
 pub(super) fn run(args: &StatusArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
-    let mut found = workflow::status(&args.plan, &mut session.work())?;
+    let mut found = workflow::status(&args.plan, &mut session.workflow())?;
     found.retain(|one| args.state.is_none_or(|wanted| wanted == one.state));
     if session.json() {
-        let documents: Vec<Value> = found.iter().map(document).collect();
+        let documents: Vec<Value> = found.iter().map(to_json).collect();
         session.print_json(&documents);
     } else if found.is_empty() {
         match args.state {
@@ -42,12 +42,12 @@ pub(super) fn run(args: &StatusArgs, session: &mut Session<'_, '_>) -> Result<Co
 }
 
 /// The JSON output for a plan's status.
-fn document(one: &PlanStatus) -> Value {
-    let PlanStatus { typed, state, refusals, next, .. } = one;
+fn to_json(one: &PlanStatus) -> Value {
+    let PlanStatus { raw_path: typed, state, refusals, next, .. } = one;
     match &one.examined {
         None => json!({"plan": typed, "state": state, "refusals": refusals}),
         Some(examined) => json!({
-            "plan": typed, "digest": one.digest, "state": state, "standing": examined.standing(),
+            "plan": typed, "digest": one.digest, "state": state, "standing": examined.quorum(),
             "denied": examined.verdict().map(|verdict| &verdict.deny),
             "refusals": refusals, "next": next,
         }),

@@ -15,12 +15,12 @@ use crate::document::ids::Label;
 use crate::files::{self, FileError};
 use crate::gate::read_settings;
 use crate::manifest::nearest::nearest;
-use crate::trust::principal::Nature;
-use crate::trust::quorum::Demand;
-use crate::trust::root::{Addition, Revocation, RootError, TrustRoot};
+use crate::trust::principal::PrincipalKind;
+use crate::trust::quorum::RoleRequirement;
+use crate::trust::root::{NewPrincipal, Revocation, RootError, TrustRoot};
 use crate::workflow::WorkflowError;
 use crate::workflow::keys;
-use crate::workflow::plan_folder::file_fault;
+use crate::workflow::plan_folder::file_error;
 
 /// Manage who may approve what; every change increments the version of trust.json
 #[derive(Debug, Subcommand)]
@@ -97,11 +97,11 @@ pub(super) struct QuorumArgs {
     /// The environment
     environment: Label,
     /// The lowest class of change that the quorum applies to
-    #[arg(long, value_name = "CLASS", value_parser = super::approve::class, default_value = "none")]
+    #[arg(long, value_name = "CLASS", value_parser = super::approve::parse_class, default_value = "none")]
     from: Class,
     /// Require N people with this role; each person counts once
-    #[arg(long, value_name = "ROLE=N", required = true, value_parser = demand)]
-    require: Vec<Demand>,
+    #[arg(long, value_name = "ROLE=N", required = true, value_parser = parse_requirement)]
+    require: Vec<RoleRequirement>,
     /// Let requesters approve their own plans (always shown as "self-approved")
     #[arg(long)]
     requester_may_approve: bool,
@@ -121,26 +121,26 @@ pub(super) struct RenewArgs {
 }
 
 /// The size limit for trust.json.
-const MOST: u64 = 4 << 20;
+const MAX_FILE_BYTES: u64 = 4 << 20;
 
-fn demand(text: &str) -> Result<Demand, String> {
+fn parse_requirement(text: &str) -> Result<RoleRequirement, String> {
     let wrong = || format!("{text:?} is not ROLE=N, such as approver=2");
     let (role, count) = text.split_once('=').ok_or_else(wrong)?;
     let role = role.parse().map_err(|_| wrong())?;
-    Ok(Demand { role, count: count.parse().map_err(|_| wrong())? })
+    Ok(RoleRequirement { role, count: count.parse().map_err(|_| wrong())? })
 }
 
 pub(super) fn run(
     command: &TrustCommand,
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
-    let folder = files::open_folder(&session.trusted_folder(false)?).map_err(|e| file_fault(&e))?;
-    let bytes = folder.read("trust.json", MOST).map_err(|error| {
-        WorkflowError::of(Code::TrustInvalid, &error).hint(
+    let folder = files::open_folder(&session.trusted_folder(false)?).map_err(|e| file_error(&e))?;
+    let bytes = folder.read("trust.json", MAX_FILE_BYTES).map_err(|error| {
+        WorkflowError::from_error(Code::TrustInvalid, &error).hint(
             "restore it (`git checkout trust.json`); in a new project `countersign init` makes it",
         )
     })?;
-    let root = TrustRoot::parse(&bytes).map_err(|error| root_fault(&error))?;
+    let root = TrustRoot::parse(&bytes).map_err(|error| root_error(&error))?;
     let changed = match command {
         TrustCommand::Show => {
             show::show(&root, session);
@@ -149,7 +149,7 @@ pub(super) fn run(
         TrustCommand::Check => return show::check(&root, session),
         TrustCommand::Whoami => return show::whoami(&root, session),
         TrustCommand::Format => {
-            let formatted = format::formatted(&root, folder.path(), session)?;
+            let formatted = format::format_root(&root, folder.path(), session)?;
             if formatted.to_bytes() == bytes {
                 session.note("trust.json is already formatted.");
                 return Ok(Code::Ok);
@@ -157,26 +157,28 @@ pub(super) fn run(
             formatted
         }
         TrustCommand::Add(args) => add(args, &root, session)?,
-        TrustCommand::Remove(args) => root.without(&args.name).map_err(|e| root_fault(&e))?,
-        TrustCommand::Revoke(args) => root.revoke(&args.id).map_err(|e| root_fault(&e))?,
+        TrustCommand::Remove(args) => {
+            root.without_principal(&args.name).map_err(|e| root_error(&e))?
+        }
+        TrustCommand::Revoke(args) => root.revoke(&args.id).map_err(|e| root_error(&e))?,
         TrustCommand::Quorum(args) => {
-            known_environment(&args.environment, session);
+            warn_unknown_environment(&args.environment, session);
             root.with_quorum(
                 &args.environment,
                 args.from,
                 &args.require,
                 args.requester_may_approve,
             )
-            .map_err(|e| root_fault(&e))?
+            .map_err(|e| root_error(&e))?
         }
         TrustCommand::Renew(args) => {
             let at = session.now().plus_seconds(i64::from(args.days) * 86_400);
-            root.renewed(at, args.approval_max_hours).map_err(|e| root_fault(&e))?
+            root.renewed(at, args.approval_max_hours).map_err(|e| root_error(&e))?
         }
     };
     folder
-        .replace_if("trust.json", changed.to_bytes(), MOST, &|found| found == bytes)
-        .map_err(|error| written_fault(&error))?;
+        .replace_if("trust.json", changed.to_bytes(), MAX_FILE_BYTES, &|found| found == bytes)
+        .map_err(|error| write_error(&error))?;
     if session.json() {
         session.print_json(&json!({"version": changed.version(), "digest": changed.digest()}));
     } else {
@@ -189,7 +191,7 @@ pub(super) fn run(
 }
 
 /// Warns if the environment is not configured, because the quorum would apply to no plan.
-fn known_environment(named: &Label, session: &mut Session<'_, '_>) {
+fn warn_unknown_environment(named: &Label, session: &mut Session<'_, '_>) {
     let folder = session.trusted_folder(false).ok();
     let Some((config, _)) = folder.and_then(|folder| read_settings(&folder).ok()) else { return };
     if config.environments.contains_key(named) {
@@ -202,18 +204,18 @@ fn known_environment(named: &Label, session: &mut Session<'_, '_>) {
 }
 
 /// Converts a write error. A concurrent edit is reported, never silently lost.
-fn written_fault(error: &FileError) -> WorkflowError {
+fn write_error(error: &FileError) -> WorkflowError {
     match matches!(error, FileError::Changed { .. }) {
         true => {
             WorkflowError::new(Code::TrustInvalid, "trust.json changed meanwhile; run it again")
                 .hint("the other change was kept, and this one was not made")
         }
-        false => file_fault(error),
+        false => file_error(error),
     }
 }
 
-fn root_fault(error: &RootError) -> WorkflowError {
-    WorkflowError::of(Code::TrustInvalid, error).hint("trust.json is unchanged")
+fn root_error(error: &RootError) -> WorkflowError {
+    WorkflowError::from_error(Code::TrustInvalid, error).hint("trust.json is unchanged")
 }
 
 fn add(
@@ -221,11 +223,12 @@ fn add(
     root: &TrustRoot,
     session: &mut Session<'_, '_>,
 ) -> Result<TrustRoot, WorkflowError> {
-    let key = keys::named_public_key(&args.key, &mut session.work())?;
+    let key = keys::read_public_key(&args.key, &mut session.workflow())?;
     let nature = match (&args.owner, args.machine) {
-        (Some(owner), true) => Nature::Machine { owner: owner.clone() },
-        (_, _) => Nature::Person,
+        (Some(owner), true) => PrincipalKind::Machine { owner: owner.clone() },
+        (_, _) => PrincipalKind::Person,
     };
-    let addition = Addition { id: args.name.clone(), nature, key, roles: args.role.clone() };
-    root.with(&addition).map_err(|error| root_fault(&error))
+    let addition =
+        NewPrincipal { id: args.name.clone(), kind: nature, key, roles: args.role.clone() };
+    root.with_principal(&addition).map_err(|error| root_error(&error))
 }

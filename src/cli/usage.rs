@@ -5,34 +5,38 @@ use std::ffi::OsString;
 use clap::CommandFactory as _;
 use clap::error::ErrorKind;
 
-use super::process::World;
-use super::{Line, Output, output};
+use super::process::ProcessContext;
+use super::{Cli, OutputFormat, output};
 use crate::document::exit_code::Code;
 use crate::workflow::WorkflowError;
 
 /// Prints clap's help, version or usage error, and returns the exit code.
-pub(super) fn show(error: &clap::Error, arguments: &[OsString], world: &mut World<'_>) -> Code {
+pub(super) fn show(
+    error: &clap::Error,
+    arguments: &[OsString],
+    world: &mut ProcessContext<'_>,
+) -> Code {
     let text = error.render().to_string();
     if !error.use_stderr() {
-        output::raw(world.stdout, &text);
+        output::write_best_effort(world.stdout, &text);
         return Code::Ok;
     }
-    let output = output(arguments);
+    let output = requested_format(arguments);
     if error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
-        if output == Output::Json {
+        if output == OutputFormat::Json {
             let fault = WorkflowError::new(Code::Usage, "a command is missing");
-            output::fault(&fault.hint("`countersign --help` lists them"), output, world);
+            output::write_error(&fault.hint("`countersign --help` lists them"), output, world);
         } else {
-            output::raw(world.stderr, &text);
+            output::write_best_effort(world.stderr, &text);
         }
         return Code::Usage;
     }
-    output::fault(&fault(&text, &named(arguments)), output, world);
+    output::write_error(&usage_error(&text, &command_path(arguments)), output, world);
     Code::Usage
 }
 
 /// Detects the requested output format in arguments that failed to parse.
-fn output(arguments: &[OsString]) -> Output {
+fn requested_format(arguments: &[OsString]) -> OutputFormat {
     let texts: Vec<&str> = arguments.iter().filter_map(|argument| argument.to_str()).collect();
     let json = texts.iter().zip(texts.iter().skip(1).chain([&""])).any(|(one, next)| {
         let inline = one.strip_prefix("--output=").or_else(|| one.strip_prefix("-o"));
@@ -42,12 +46,12 @@ fn output(arguments: &[OsString]) -> Output {
             None => matches!(*one, "--output" | "-qo" | "-vo") && *next == "json",
         }
     });
-    if json { Output::Json } else { Output::Text }
+    if json { OutputFormat::Json } else { OutputFormat::Text }
 }
 
 /// The recognizable command in the arguments, such as `countersign trust add`.
-fn named(arguments: &[OsString]) -> String {
-    let mut at = Line::command();
+fn command_path(arguments: &[OsString]) -> String {
+    let mut at = Cli::command();
     let mut named = String::from("countersign");
     for word in arguments.iter().skip(1).filter_map(|argument| argument.to_str()) {
         if let Some(inner) = at.find_subcommand(word).cloned() {
@@ -60,7 +64,7 @@ fn named(arguments: &[OsString]) -> String {
 }
 
 /// Splits clap's rendered error into a message, causes and hints.
-fn fault(text: &str, command: &str) -> WorkflowError {
+fn usage_error(text: &str, command: &str) -> WorkflowError {
     let mut parts = text.split("\n\n").map(|part| {
         part.lines().map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join(" ")
     });
@@ -85,19 +89,19 @@ mod tests {
     #[test]
     fn json_is_found_however_it_is_spelled() {
         for (line, wanted) in [
-            (&["-o", "json", "frob"][..], Output::Json),
-            (&["frob", "-ojson"], Output::Json),
-            (&["frob", "-o=json"], Output::Json),
-            (&["frob", "--output", "json"], Output::Json),
-            (&["frob", "--output=json"], Output::Json),
-            (&["-qo", "json", "frob"], Output::Json),
-            (&["frob", "json"], Output::Text),
-            (&["-o", "text", "json"], Output::Text),
-            (&["-o"], Output::Text),
-            (&["-oops"], Output::Text),
+            (&["-o", "json", "frob"][..], OutputFormat::Json),
+            (&["frob", "-ojson"], OutputFormat::Json),
+            (&["frob", "-o=json"], OutputFormat::Json),
+            (&["frob", "--output", "json"], OutputFormat::Json),
+            (&["frob", "--output=json"], OutputFormat::Json),
+            (&["-qo", "json", "frob"], OutputFormat::Json),
+            (&["frob", "json"], OutputFormat::Text),
+            (&["-o", "text", "json"], OutputFormat::Text),
+            (&["-o"], OutputFormat::Text),
+            (&["-oops"], OutputFormat::Text),
         ] {
             let line: Vec<OsString> = line.iter().map(Into::into).collect();
-            assert_eq!(output(&line), wanted, "{line:?}");
+            assert_eq!(requested_format(&line), wanted, "{line:?}");
         }
     }
 }

@@ -41,13 +41,13 @@ pub(super) fn run(args: &VerifyArgs, session: &mut Session<'_, '_>) -> Result<Co
     let request = VerifyRequest { plan, approvals: args.approvals.clone(), live: args.live };
     let (style, quiet) = (session.style(), session.quiet());
     let status = |page: &review::Page<'_>| {
-        review::status(&review::Page { place: page.place.filter(|_| !quiet), ..*page }, style)
+        review::status(&review::Page { folder: page.folder.filter(|_| !quiet), ..*page }, style)
     };
-    let done = workflow::verify(&request, status, &mut session.work())?;
+    let done = workflow::verify(&request, status, &mut session.workflow())?;
     if session.json() {
         session.print_json(&json!({
             "plan": done.cleared.plan().digest(), "verified": true,
-            "standing": done.cleared.standing(), "policy": done.policy,
+            "standing": done.cleared.quorum(), "policy": done.policy,
             "trustVersion": done.trust_version.to_string(), "notChecked": done.unchecked,
         }));
         return Ok(Code::Ok);

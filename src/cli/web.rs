@@ -29,27 +29,28 @@ pub(super) struct WebArgs {
 
 #[cfg(feature = "web")]
 pub(super) fn run(args: &WebArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
-    use crate::web::{self, Place, Settings};
+    use crate::web::{self, ListenAddress, Settings};
 
     let place = match &args.socket {
-        Some(path) => Place::Socket(session.path(path)),
-        None => Place::Port(args.port),
+        Some(path) => ListenAddress::Socket(session.path(path)),
+        None => ListenAddress::Port(args.port),
     };
     let opens = !args.no_browser && args.socket.is_none();
     let context = session.context();
-    web::serve(&context, &Settings { place, applies: args.apply }, &mut |invitation| {
-        let web::Invitation { file, address } = invitation;
+    web::serve(&context, &Settings { address: place, applies: args.apply }, &mut |invitation| {
+        let web::LoginLink { file, address } = invitation;
         let opened = opens && open::that_detached(file).is_ok();
         if !opened {
             session.print(&format!("{address}\n"));
         }
         let file = file.display();
-        session.note(&format!("Serving until Ctrl-C. To log in from another browser, open {file}."));
+        session
+            .note(&format!("Serving until Ctrl-C. To log in from another browser, open {file}."));
     })?;
     Ok(Code::Ok)
 }
 
 #[cfg(not(feature = "web"))]
 pub(super) fn run(_: &WebArgs, _: &Session<'_, '_>) -> Result<Code, WorkflowError> {
-    Err(WorkflowError::left_out("web"))
+    Err(WorkflowError::missing_feature("web"))
 }

@@ -37,7 +37,7 @@ pub struct DirectoryTarget {
 
 impl DirectoryTarget {
     /// A directory target with default settings.
-    pub fn at(path: TargetPath) -> Self {
+    pub fn new(path: TargetPath) -> Self {
         Self {
             path,
             namespace: None,
@@ -52,18 +52,18 @@ impl DirectoryTarget {
     }
 
     /// Whether cluster-scoped objects are in scope. A target that lists its namespaces must opt in.
-    pub fn takes_cluster_scoped(&self) -> bool {
+    pub fn covers_cluster_scoped(&self) -> bool {
         self.cluster_scoped.unwrap_or(self.namespaces.is_none())
     }
 
     /// Whether every object is in scope, namespaced or not.
-    pub fn takes_everything(&self) -> bool {
-        self.namespaces.is_none() && self.takes_cluster_scoped()
+    pub fn covers_everything(&self) -> bool {
+        self.namespaces.is_none() && self.covers_cluster_scoped()
     }
 
     /// Whether a plan may change this object.
     pub fn covers(&self, id: &ResourceId) -> bool {
-        covers(self.namespaces.as_deref(), self.takes_cluster_scoped(), id)
+        covers(self.namespaces.as_deref(), self.covers_cluster_scoped(), id)
     }
 
     /// Whether a file under the target's folder is neither reserved nor a policy. Files that are
@@ -76,18 +76,19 @@ impl DirectoryTarget {
         let whole = TargetPath::try_from(format!("{}{path}", self.path.prefix()));
         // An invalid target path cannot be a reserved one.
         whole.map_or(true, |whole| {
-            let policies = self.policies.iter().any(|bundle| whole.within(bundle).is_some());
+            let policies = self.policies.iter().any(|bundle| whole.relative_to(bundle).is_some());
             whole.reserved().is_none() && !policies
         })
     }
 
     /// Whether a file or folder under the target's folder is included: it is not hidden, reserved,
     /// a policy or excluded.
-    pub fn holds(&self, path: &str, is_folder: bool) -> bool {
+    pub fn includes(&self, path: &str, is_folder: bool) -> bool {
         if self.render.is_some() {
             return true;
         }
-        if path.split('/').any(|part| part.starts_with('.')) || self.exclude.takes(path, is_folder)
+        if path.split('/').any(|part| part.starts_with('.'))
+            || self.exclude.matches(path, is_folder)
         {
             return false;
         }

@@ -31,7 +31,7 @@ impl Exclude {
 
     /// Whether a path or one of its parent folders is excluded. As in Git, a `!` pattern cannot
     /// re-include anything inside an excluded folder.
-    pub fn takes(&self, path: &str, is_folder: bool) -> bool {
+    pub fn matches(&self, path: &str, is_folder: bool) -> bool {
         if self.is_empty() {
             return false;
         }

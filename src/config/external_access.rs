@@ -7,7 +7,7 @@ use super::{Config, Ledger, Target};
 
 impl Config {
     /// Describes each setting that runs a program or contacts a URL, for the user to review.
-    pub fn outward(&self) -> BTreeSet<String> {
+    pub fn external_access(&self) -> BTreeSet<String> {
         let commands = self.secrets.iter().filter_map(|(name, secret)| {
             let command = secret.command.as_ref()?;
             Some(format!("secret {name} runs {}", serde_json::json!(command)))
@@ -26,23 +26,23 @@ impl Config {
             Target::Directory(_) | Target::Kubernetes(_) | Target::Opentofu(_) => None,
         });
         let run = targets.clone().filter_map(|(name, target)| match target {
-            Target::Opentofu(target) => Some(target.outward(name)),
+            Target::Opentofu(target) => Some(target.describe_external_access(name)),
             Target::Directory(_) | Target::Kubernetes(_) | Target::Cloudformation(_) => None,
         });
         let built = targets.clone().filter_map(|(name, target)| {
-            let rendering = target.rendering()?;
+            let rendering = target.render_settings()?;
             let with = rendering.renderer.name();
             Some(format!("target {name} is built by {with} from {}", rendering.folder.as_str()))
         });
         let own = self.environments.values().filter_map(|environment| environment.ledger.as_ref());
         let ledgers = targets.filter_map(|(_, target)| target.ledger()).chain(own);
-        let ledgers = ledgers.chain([&self.ledger]).filter_map(place);
+        let ledgers = ledgers.chain([&self.ledger]).filter_map(describe_ledger_address);
         commands.chain(models).chain(endpoints).chain(run).chain(built).chain(ledgers).collect()
     }
 }
 
 /// Describes the ledger's address, if the configuration specifies it directly.
-fn place(ledger: &Ledger) -> Option<String> {
+fn describe_ledger_address(ledger: &Ledger) -> Option<String> {
     match ledger {
         Ledger::Git(git) if git.remote.contains(['/', ':', '.']) => {
             Some(format!("the ledger is at {}", git.remote))

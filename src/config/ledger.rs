@@ -5,13 +5,13 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Config, ConfigPlace, Target, validate};
+use super::{Config, QualifiedTargetName, Target, validate};
 use crate::document::ids::Label;
 
 /// Maximum lease, in seconds. A target stays locked for this long after a runner dies.
-const LONGEST_LEASE: u64 = 3600;
+const MAX_LEASE_SECONDS: u64 = 3600;
 /// Maximum request timeout, in seconds.
-const LONGEST_TIMEOUT: u64 = 600;
+const MAX_TIMEOUT_SECONDS: u64 = 600;
 
 /// The backend that stores used approvals, locks and receipts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -146,7 +146,7 @@ impl ObjectStoreLedger {
 
 impl KubernetesLedger {
     /// The location for display, independent of the local context name.
-    pub fn place(&self) -> String {
+    pub fn location(&self) -> String {
         format!("namespace {} of cluster {}", self.namespace, self.cluster)
     }
 
@@ -162,7 +162,7 @@ impl KubernetesLedger {
 }
 
 /// Validates the settings of a ledger.
-pub(super) fn shape(ledger: &Ledger) -> Result<(), String> {
+pub(super) fn validate_ledger(ledger: &Ledger) -> Result<(), String> {
     match ledger {
         Ledger::Local(LocalLedger { path: Some(path) }) if !path.starts_with('/') => {
             Err("path is not absolute; a ledger must be outside any checkout".to_owned())
@@ -175,10 +175,10 @@ pub(super) fn shape(ledger: &Ledger) -> Result<(), String> {
             if git.remote.contains("::") {
                 return Err(format!("remote {:?} runs a helper program", git.remote));
             }
-            if !is_branch(&git.branch) {
+            if !is_valid_branch_name(&git.branch) {
                 return Err(format!("branch {:?} is not a valid branch name", git.branch));
             }
-            times(git.lease_seconds, git.timeout_seconds)
+            validate_durations(git.lease_seconds, git.timeout_seconds)
         }
         Ledger::ObjectStore(store) => {
             let ObjectStoreLedger { url, endpoint, .. } = store;
@@ -199,21 +199,24 @@ pub(super) fn shape(ledger: &Ledger) -> Result<(), String> {
             if store.profile.is_some() && !url.starts_with("s3://") {
                 return Err("profile applies only to an s3:// url".into());
             }
-            times(store.lease_seconds, store.timeout_seconds)
+            validate_durations(store.lease_seconds, store.timeout_seconds)
         }
         Ledger::Kubernetes(cluster) => {
             if let Err(error) = cluster.namespace.parse::<Label>() {
                 return Err(format!("namespace {error}"));
             }
-            validate::pinned(&cluster.context, &cluster.cluster, &cluster.ca)?;
-            times(cluster.lease_seconds, cluster.timeout_seconds)
+            validate::check_cluster_pin(&cluster.context, &cluster.cluster, &cluster.ca)?;
+            validate_durations(cluster.lease_seconds, cluster.timeout_seconds)
         }
     }
 }
 
 /// Finds a target whose scope includes the ledger's namespace, so that its plans could modify the
 /// ledger.
-pub(super) fn reached<'c>(ledger: &Ledger, config: &'c Config) -> Option<ConfigPlace<'c>> {
+pub(super) fn find_covering_target<'c>(
+    ledger: &Ledger,
+    config: &'c Config,
+) -> Option<QualifiedTargetName<'c>> {
     let Ledger::Kubernetes(ledger) = ledger else {
         return None;
     };
@@ -225,16 +228,18 @@ pub(super) fn reached<'c>(ledger: &Ledger, config: &'c Config) -> Option<ConfigP
             }
             Target::Directory(_) | Target::Cloudformation(_) | Target::Opentofu(_) => false,
         })?;
-        Some(ConfigPlace(environment, name))
+        Some(QualifiedTargetName(environment, name))
     })
 }
 
-fn times(lease: u64, timeout: u64) -> Result<(), String> {
-    if !(1..=LONGEST_LEASE).contains(&lease) {
-        return Err(format!("lease-seconds must be from 1 to {LONGEST_LEASE}, not {lease}"));
+fn validate_durations(lease: u64, timeout: u64) -> Result<(), String> {
+    if !(1..=MAX_LEASE_SECONDS).contains(&lease) {
+        return Err(format!("lease-seconds must be from 1 to {MAX_LEASE_SECONDS}, not {lease}"));
     }
-    if !(1..=LONGEST_TIMEOUT).contains(&timeout) {
-        return Err(format!("timeout-seconds must be from 1 to {LONGEST_TIMEOUT}, not {timeout}"));
+    if !(1..=MAX_TIMEOUT_SECONDS).contains(&timeout) {
+        return Err(format!(
+            "timeout-seconds must be from 1 to {MAX_TIMEOUT_SECONDS}, not {timeout}"
+        ));
     }
     // One timed-out request must not lose the lock: leave time for another renewal.
     if lease < timeout.saturating_mul(2) {
@@ -246,7 +251,7 @@ fn times(lease: u64, timeout: u64) -> Result<(), String> {
 }
 
 /// Whether this is a valid branch name under the rules of `git check-ref-format`.
-fn is_branch(name: &str) -> bool {
+fn is_valid_branch_name(name: &str) -> bool {
     let bad = |c: char| c.is_ascii_control() || " ~^:?*[\\\u{7f}".contains(c);
     let part = |part: &str| {
         !part.is_empty()

@@ -31,7 +31,7 @@ pub use model::{EvidenceKind, KeySource, ModelEntry, Wire};
 pub use opentofu::{OpentofuTarget, Program};
 pub use path::TargetPath;
 pub use policy::{Policy, PolicyFolder, PolicyInput};
-pub use render::{HelmOptions, Rendering};
+pub use render::{HelmOptions, RenderSettings};
 pub use requests::Requests;
 pub use target::describe_planned;
 
@@ -355,10 +355,10 @@ impl Config {
     /// [`ConfigError`], with the line and the nearest known key.
     pub fn parse(text: &str) -> Result<Self, ConfigError> {
         let mut config: Self =
-            toml::from_str(text).map_err(|error| parse_error::read_error(text, &error))?;
-        validate::shape(&config)?;
-        config.keep_policies();
-        validate::reserved(&config)?;
+            toml::from_str(text).map_err(|error| parse_error::from_toml_error(text, &error))?;
+        validate::check_settings(&config)?;
+        config.exclude_policy_folders();
+        validate::check_reserved_paths(&config)?;
         overlap::check(&config)?;
         Ok(config)
     }
@@ -372,7 +372,7 @@ impl Config {
     }
 
     /// Whether any directory target has a default namespace.
-    pub fn places_objects(&self) -> bool {
+    pub fn has_default_namespace(&self) -> bool {
         let mut targets = self.environments.values().flat_map(|one| one.targets.values());
         targets.any(|one| matches!(one, Target::Directory(folder) if folder.namespace.is_some()))
     }
@@ -388,7 +388,7 @@ impl Config {
     }
 
     /// Excludes the policy folders from every directory target.
-    fn keep_policies(&mut self) {
+    fn exclude_policy_folders(&mut self) {
         let targets = self.environments.values_mut().flat_map(|one| one.targets.values_mut());
         for target in targets {
             if let Target::Directory(directory) = target {
@@ -404,18 +404,18 @@ impl Config {
     }
 
     /// Whether any target renders its manifests.
-    pub fn builds_any(&self) -> bool {
+    pub fn has_rendered_target(&self) -> bool {
         let mut targets = self.environments.values().flat_map(|one| one.targets.values());
-        targets.any(|target| target.rendering().is_some())
+        targets.any(|target| target.render_settings().is_some())
     }
 
     /// Environment and name of every target whose manifests come from files of the project.
-    pub fn folders(&self) -> impl Iterator<Item = (&Label, &Label)> {
+    pub fn file_backed_targets(&self) -> impl Iterator<Item = (&Label, &Label)> {
         self.environments.iter().flat_map(|(environment, inner)| {
             let folders = inner
                 .targets
                 .iter()
-                .filter(|(_, one)| one.folder().is_some() || one.rendering().is_some());
+                .filter(|(_, one)| one.folder().is_some() || one.render_settings().is_some());
             folders.map(move |(name, _)| (environment, name))
         })
     }
@@ -434,7 +434,7 @@ impl Config {
     /// [`ConfigError`], listing the configured names.
     pub fn environment(&self, name: &Label) -> Result<&Environment, ConfigError> {
         self.environments.get(name).ok_or_else(|| {
-            let (name, known) = (name.clone(), listed(self.environments.keys()));
+            let (name, known) = (name.clone(), join_names(self.environments.keys()));
             ConfigError::Environment { name, known }
         })
     }
@@ -446,22 +446,22 @@ impl Config {
     pub fn target(&self, environment: &Label, name: &Label) -> Result<&Target, ConfigError> {
         let found = self.environment(environment)?;
         found.targets.get(name).ok_or_else(|| {
-            let (name, known) = (name.clone(), listed(found.targets.keys()));
+            let (name, known) = (name.clone(), join_names(found.targets.keys()));
             ConfigError::Target { environment: environment.clone(), name, known }
         })
     }
 }
 
-fn listed<'l>(names: impl Iterator<Item = &'l Label>) -> String {
+fn join_names<'l>(names: impl Iterator<Item = &'l Label>) -> String {
     let names: Vec<_> = names.map(Label::as_str).collect();
     if names.is_empty() { "none".to_owned() } else { names.join(", ") }
 }
 
-impl std::fmt::Display for ConfigPlace<'_> {
+impl std::fmt::Display for QualifiedTargetName<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}/{}", self.0, self.1)
     }
 }
 
 /// `environment/target`, for messages.
-struct ConfigPlace<'c>(&'c Label, &'c Label);
+struct QualifiedTargetName<'c>(&'c Label, &'c Label);

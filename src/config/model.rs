@@ -103,8 +103,8 @@ impl EvidenceKind {
 }
 
 /// Validates the settings of a model.
-pub(super) fn shape(entry: &ModelEntry) -> Result<(), String> {
-    super::validate::address(&entry.url)?;
+pub(super) fn validate_model(entry: &ModelEntry) -> Result<(), String> {
+    super::validate::check_endpoint(&entry.url)?;
     if let Some(KeySource { env, file, command, header: _ }) = &entry.key {
         let sources = [env.is_some(), file.is_some(), command.is_some()];
         if sources.iter().filter(|one| **one).count() != 1 {

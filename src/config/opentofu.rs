@@ -91,16 +91,17 @@ fn half_minute() -> u32 {
 
 /// Prefixes of the `TF_` variables that carry credentials. Other `TF_` variables can change what
 /// the program runs.
-const CREDENTIALS: [&str; 3] = ["TF_TOKEN_", "TF_HTTP_USERNAME", "TF_HTTP_PASSWORD"];
+const CREDENTIAL_PREFIXES: [&str; 3] = ["TF_TOKEN_", "TF_HTTP_USERNAME", "TF_HTTP_PASSWORD"];
 
 /// Prefix of Countersign's own variables, which can contain keys.
-const OURS: &str = "COUNTERSIGN_";
+const COUNTERSIGN_PREFIX: &str = "COUNTERSIGN_";
 
 impl OpentofuTarget {
     /// Whether an environment variable is passed to the program.
-    pub fn takes(&self, name: &str) -> bool {
-        let own = (name.starts_with("TF_") && !CREDENTIALS.iter().any(|one| name.starts_with(one)))
-            || name.starts_with(OURS);
+    pub fn passes_env_var(&self, name: &str) -> bool {
+        let own = (name.starts_with("TF_")
+            && !CREDENTIAL_PREFIXES.iter().any(|one| name.starts_with(one)))
+            || name.starts_with(COUNTERSIGN_PREFIX);
         let listed = |one: &String| match one.strip_suffix('*') {
             Some(start) => name.starts_with(start),
             None => name == one,
@@ -109,12 +110,12 @@ impl OpentofuTarget {
     }
 
     /// The operation that plans the module from its current files.
-    pub(super) fn operation(&self) -> Action {
+    pub(super) fn default_operation(&self) -> Action {
         Action::Module(ModuleBody { variables: self.variables.clone(), ..ModuleBody::default() })
     }
 
     /// Adds the configured variables to an operation.
-    pub(super) fn complete(&self, action: &mut Action) -> Result<(), String> {
+    pub(super) fn add_variables(&self, action: &mut Action) -> Result<(), String> {
         let Action::Module(body) = action else { return Ok(()) };
         for (name, value) in &self.variables {
             let given = body.variables.entry(name.clone()).or_insert_with(|| value.clone());
@@ -129,7 +130,7 @@ impl OpentofuTarget {
 
     /// Describes the program that this target runs and what is passed to it, for the user to
     /// review.
-    pub(super) fn outward(&self, name: &Label) -> String {
+    pub(super) fn describe_external_access(&self, name: &Label) -> String {
         let Self { program, path, environment, providers, .. } = self;
         let given = match environment.as_slice() {
             [] => String::new(),
@@ -141,26 +142,25 @@ impl OpentofuTarget {
     }
 
     /// Whether both targets use the same state.
-    pub(super) fn meets(&self, other: &Self) -> bool {
+    pub(super) fn shares_state_with(&self, other: &Self) -> bool {
         let place = |one: &Self| (one.path.clone(), one.workspace.clone(), one.backend.clone());
         place(self) == place(other)
     }
 }
 
 /// Validates the settings of an OpenTofu target.
-pub(super) fn shape(target: &OpentofuTarget) -> Result<(), String> {
+pub(super) fn validate_target(target: &OpentofuTarget) -> Result<(), String> {
     if target.workspace.is_empty() || target.workspace.contains(['/', '\\', '\0']) {
         return Err(format!("workspace {:?} is not a valid workspace name", target.workspace));
     }
     let program = |name: &&String| {
-        name.starts_with("TF_") && !CREDENTIALS.iter().any(|one| name.starts_with(one))
+        name.starts_with("TF_") && !CREDENTIAL_PREFIXES.iter().any(|one| name.starts_with(one))
     };
     if let Some(name) = target.environment.iter().find(program) {
-        return Err(format!(
-            "environment names {name}, which can change what the program runs"
-        ));
+        return Err(format!("environment names {name}, which can change what the program runs"));
     }
-    if let Some(name) = target.environment.iter().find(|name| name.starts_with(OURS)) {
+    if let Some(name) = target.environment.iter().find(|name| name.starts_with(COUNTERSIGN_PREFIX))
+    {
         return Err(format!("environment names {name}, which is reserved for Countersign"));
     }
     let inner = |name: &&String| name.strip_suffix('*').unwrap_or(name).contains('*');

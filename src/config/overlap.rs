@@ -1,6 +1,6 @@
 //! Rejects environments that cover the same object, which would let a plan choose its quorum.
 
-use super::{Config, ConfigError, ConfigPlace, DirectoryTarget, Target};
+use super::{Config, ConfigError, DirectoryTarget, QualifiedTargetName, Target};
 use crate::document::ids::Label;
 
 pub(super) fn check(config: &Config) -> Result<(), ConfigError> {
@@ -12,9 +12,9 @@ pub(super) fn check(config: &Config) -> Result<(), ConfigError> {
     for (index, (env, name, target)) in all.iter().enumerate() {
         let others = all.iter().skip(index + 1).filter(|(other, ..)| other != env);
         for (other_env, other_name, other) in others {
-            if same_objects(target, other) {
-                let first = ConfigPlace(env, name).to_string();
-                let second = ConfigPlace(other_env, other_name).to_string();
+            if targets_overlap(target, other) {
+                let first = QualifiedTargetName(env, name).to_string();
+                let second = QualifiedTargetName(other_env, other_name).to_string();
                 let hint = match target {
                     Target::Directory(_) => "; `exclude` leaves the folder of one out of the other",
                     Target::Kubernetes(_) | Target::Cloudformation(_) | Target::Opentofu(_) => "",
@@ -26,13 +26,13 @@ pub(super) fn check(config: &Config) -> Result<(), ConfigError> {
     Ok(())
 }
 
-fn same_objects(a: &Target, b: &Target) -> bool {
+fn targets_overlap(a: &Target, b: &Target) -> bool {
     match (a, b) {
         (Target::Directory(a), Target::Directory(b)) => {
-            let scopes = shared(a.namespaces.as_deref(), b.namespaces.as_deref());
-            let cluster = a.takes_cluster_scoped() && b.takes_cluster_scoped();
+            let scopes = namespaces_overlap(a.namespaces.as_deref(), b.namespaces.as_deref());
+            let cluster = a.covers_cluster_scoped() && b.covers_cluster_scoped();
             let folders = match (a.render, b.render) {
-                (None, None) => same_folders(a, b),
+                (None, None) => folders_overlap(a, b),
                 // A folder's rendered output is distinct from its files.
                 (Some(_), Some(_)) => a.path == b.path && a.helm == b.helm,
                 (None, Some(_)) | (Some(_), None) => false,
@@ -40,14 +40,14 @@ fn same_objects(a: &Target, b: &Target) -> bool {
             folders && (scopes || cluster)
         }
         (Target::Kubernetes(a), Target::Kubernetes(b)) => {
-            let scopes = shared(Some(&a.namespaces), Some(&b.namespaces));
+            let scopes = namespaces_overlap(Some(&a.namespaces), Some(&b.namespaces));
             a.cluster == b.cluster && (scopes || (a.cluster_scoped && b.cluster_scoped))
         }
         (Target::Cloudformation(a), Target::Cloudformation(b)) => {
-            let both = |x: &String| b.stacks.iter().any(|y| patterns_meet(x, y));
+            let both = |x: &String| b.stacks.iter().any(|y| patterns_overlap(x, y));
             a.account == b.account && a.region == b.region && a.stacks.iter().any(both)
         }
-        (Target::Opentofu(a), Target::Opentofu(b)) => a.meets(b),
+        (Target::Opentofu(a), Target::Opentofu(b)) => a.shares_state_with(b),
         (
             Target::Directory(_)
             | Target::Kubernetes(_)
@@ -59,15 +59,15 @@ fn same_objects(a: &Target, b: &Target) -> bool {
 }
 
 /// Whether two targets share a folder, taking exclusions into account.
-fn same_folders(a: &DirectoryTarget, b: &DirectoryTarget) -> bool {
+fn folders_overlap(a: &DirectoryTarget, b: &DirectoryTarget) -> bool {
     let holds = |outer: &DirectoryTarget, inner: &DirectoryTarget| {
-        let inner = inner.path.within(&outer.path);
-        inner.is_some_and(|path| path.is_empty() || outer.holds(&path, true))
+        let inner = inner.path.relative_to(&outer.path);
+        inner.is_some_and(|path| path.is_empty() || outer.includes(&path, true))
     };
     holds(a, b) || holds(b, a)
 }
 
-fn shared(a: Option<&[Label]>, b: Option<&[Label]>) -> bool {
+fn namespaces_overlap(a: Option<&[Label]>, b: Option<&[Label]>) -> bool {
     match (a, b) {
         (Some(a), Some(b)) => a.iter().any(|name| b.contains(name)),
         (None, _) | (_, None) => true,
@@ -75,7 +75,7 @@ fn shared(a: Option<&[Label]>, b: Option<&[Label]>) -> bool {
 }
 
 /// Whether some name matches both patterns, each of which may end in `*`.
-fn patterns_meet(a: &str, b: &str) -> bool {
+fn patterns_overlap(a: &str, b: &str) -> bool {
     match (a.strip_suffix('*'), b.strip_suffix('*')) {
         (Some(a), Some(b)) => a.starts_with(b) || b.starts_with(a),
         (Some(a), None) => b.starts_with(a),

@@ -3,17 +3,17 @@
 use super::ConfigError;
 use crate::document::merge_conflict;
 
-pub(super) fn read_error(text: &str, error: &toml::de::Error) -> ConfigError {
-    if let Some(line) = merge_conflict::line(text.as_bytes()) {
+pub(super) fn from_toml_error(text: &str, error: &toml::de::Error) -> ConfigError {
+    if let Some(line) = merge_conflict::find_line(text.as_bytes()) {
         let message = format!("{}; {}", merge_conflict::MESSAGE, merge_conflict::HINT);
         return ConfigError::Read { line, nearest: String::new(), message };
     }
     let at = error.span().map_or(0, |span| span.start);
     let message = error.message().to_owned();
-    let at = culprit(text, at, &message);
+    let at = find_error_offset(text, at, &message);
     let line = text.bytes().take(at).filter(|c| *c == b'\n').count() + 1;
     // A suggestion is more useful than the list of all known keys.
-    let nearest = nearest(&message);
+    let nearest = suggest_key(&message);
     let message = if nearest.is_empty() {
         message
     } else {
@@ -24,7 +24,7 @@ pub(super) fn read_error(text: &str, error: &toml::de::Error) -> ConfigError {
 
 /// The offset of the key or value that the message quotes. serde buffers a target's table until it
 /// knows the kind, so its errors point only at the table.
-fn culprit(text: &str, at: usize, message: &str) -> usize {
+fn find_error_offset(text: &str, at: usize, message: &str) -> usize {
     let table = text.get(at..).unwrap_or_default();
     if !table.starts_with('[') {
         return at;
@@ -49,7 +49,7 @@ fn culprit(text: &str, at: usize, message: &str) -> usize {
 }
 
 /// The known key nearest to an unknown one, read from serde's message about it.
-fn nearest(message: &str) -> String {
+fn suggest_key(message: &str) -> String {
     let mut quoted = message.split('`').skip(1).step_by(2);
     if !message.starts_with("unknown") {
         return String::new();

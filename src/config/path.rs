@@ -58,7 +58,7 @@ impl TargetPath {
 
     /// This path relative to `other`, in lower case. Empty if they are equal ignoring case; `None`
     /// if it is outside `other`.
-    pub fn within(&self, other: &Self) -> Option<String> {
+    pub fn relative_to(&self, other: &Self) -> Option<String> {
         let (inner, outer) = (self.0.to_lowercase(), other.0.to_lowercase());
         if other.is_project() {
             return Some(if self.is_project() { String::new() } else { inner });
@@ -74,7 +74,7 @@ impl TargetPath {
 
 /// Whether some file systems ignore this character in names, so that it could disguise `.git`.
 /// Source: Git, `is_hfs_dotgit` (CVE-2014-9390).
-fn unseen(c: char) -> bool {
+fn is_ignorable_char(c: char) -> bool {
     matches!(c, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}')
 }
 
@@ -87,7 +87,7 @@ impl TryFrom<String> for TargetPath {
                 && part != ".."
                 && !part.contains(['\\', '\0'])
                 && !part.contains(char::is_control)
-                && !part.contains(unseen)
+                && !part.contains(is_ignorable_char)
         };
         let good = text == "." || text.split('/').all(part);
         if good { Ok(Self(text)) } else { Err(PathError(text)) }

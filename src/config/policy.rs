@@ -35,7 +35,7 @@ impl Default for Policy {
 
 impl Policy {
     /// Whether any bundle takes OpenTofu or Terraform plan JSON as its input.
-    pub fn judges_documents(&self) -> bool {
+    pub fn needs_terraform_plan(&self) -> bool {
         self.bundles.iter().any(|bundle| bundle.input == PolicyInput::TerraformPlan)
     }
 
@@ -87,7 +87,7 @@ struct Table {
 
 impl<'de> Deserialize<'de> for PolicyFolder {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(Either)
+        deserializer.deserialize_any(PolicyFolderVisitor)
     }
 }
 
@@ -103,9 +103,9 @@ impl Serialize for PolicyFolder {
     }
 }
 
-struct Either;
+struct PolicyFolderVisitor;
 
-impl<'de> Visitor<'de> for Either {
+impl<'de> Visitor<'de> for PolicyFolderVisitor {
     type Value = PolicyFolder;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

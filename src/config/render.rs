@@ -25,7 +25,7 @@ pub struct HelmOptions {
 
 /// How a target's manifests are rendered.
 #[derive(Clone, Copy, Debug)]
-pub struct Rendering<'c> {
+pub struct RenderSettings<'c> {
     /// The tool to run.
     pub renderer: Renderer,
     /// The source folder.
@@ -38,15 +38,15 @@ pub struct Rendering<'c> {
 
 impl Target {
     /// The render settings; `None` if the target does not use a renderer.
-    pub fn rendering(&self) -> Option<Rendering<'_>> {
+    pub fn render_settings(&self) -> Option<RenderSettings<'_>> {
         match self {
-            Self::Directory(target) => Some(Rendering {
+            Self::Directory(target) => Some(RenderSettings {
                 renderer: target.render?,
                 folder: &target.path,
                 helm: &target.helm,
                 namespace: target.namespace.as_ref(),
             }),
-            Self::Kubernetes(target) => Some(Rendering {
+            Self::Kubernetes(target) => Some(RenderSettings {
                 renderer: target.render?,
                 folder: target.source.as_ref()?,
                 helm: &target.helm,
@@ -58,7 +58,7 @@ impl Target {
 }
 
 /// Checks that the options match the renderer.
-pub(super) fn shape(
+pub(super) fn validate_options(
     render: Option<Renderer>,
     helm: &HelmOptions,
     has_folder: bool,

@@ -23,7 +23,7 @@ pub struct Requests {
 
 impl Requests {
     /// The person that a login is mapped to, if any.
-    pub fn person(&self, login: &str) -> Option<&Label> {
+    pub fn person_for_login(&self, login: &str) -> Option<&Label> {
         let same = |known: &&String| known.eq_ignore_ascii_case(login);
         self.logins.iter().find(|(_, known)| same(known)).map(|(person, _)| person)
     }

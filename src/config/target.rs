@@ -11,7 +11,7 @@ impl Target {
     /// manifests.
     pub fn folder(&self) -> Option<&TargetPath> {
         match self {
-            _ if self.rendering().is_some() => None,
+            _ if self.render_settings().is_some() => None,
             Self::Directory(target) => Some(&target.path),
             Self::Kubernetes(target) => target.source.as_ref(),
             Self::Cloudformation(_) | Self::Opentofu(_) => None,
@@ -37,13 +37,13 @@ impl Target {
     }
 
     /// Whether secret values may be written to it.
-    pub fn takes_secrets(&self) -> bool {
+    pub fn accepts_secrets(&self) -> bool {
         self.as_directory().is_none()
     }
 
     /// Whether a preview creates remote resources or starts a program, and so needs cleanup after
     /// an interrupt.
-    pub fn is_previewed_by_writing(&self) -> bool {
+    pub fn preview_needs_cleanup(&self) -> bool {
         match self {
             Self::Cloudformation(_) | Self::Opentofu(_) => true,
             Self::Directory(_) | Self::Kubernetes(_) => false,
@@ -52,9 +52,9 @@ impl Target {
 
     /// The operation that plans the target from its current files; `None` if it needs explicit
     /// input.
-    pub fn own_operation(&self) -> Option<Action> {
+    pub fn default_operation(&self) -> Option<Action> {
         match self {
-            Self::Opentofu(target) => Some(target.operation()),
+            Self::Opentofu(target) => Some(target.default_operation()),
             Self::Directory(_) | Self::Kubernetes(_) | Self::Cloudformation(_) => None,
         }
     }
@@ -63,9 +63,9 @@ impl Target {
     ///
     /// # Errors
     /// A message if the operation conflicts with the configuration.
-    pub fn complete(&self, action: &mut Action) -> Result<(), String> {
+    pub fn add_configured_values(&self, action: &mut Action) -> Result<(), String> {
         match self {
-            Self::Opentofu(target) => target.complete(action),
+            Self::Opentofu(target) => target.add_variables(action),
             Self::Directory(_) | Self::Kubernetes(_) | Self::Cloudformation(_) => Ok(()),
         }
     }
@@ -81,7 +81,7 @@ impl Target {
     }
 
     /// Whether a plan was made for this target, as far as can be checked offline.
-    pub fn is(&self, project: &Label, planned: &TargetIdentity) -> bool {
+    pub fn matches_identity(&self, project: &Label, planned: &TargetIdentity) -> bool {
         match (self, planned) {
             (
                 Self::Directory(target),
@@ -132,13 +132,13 @@ impl Target {
     pub fn describe(&self, project: &Label) -> String {
         match self {
             Self::Directory(target) => {
-                folder(project, target.path.as_str(), target.namespace.as_ref())
+                describe_folder(project, target.path.as_str(), target.namespace.as_ref())
             }
-            Self::Kubernetes(target) => cluster(&target.cluster, &target.ca),
+            Self::Kubernetes(target) => describe_cluster(&target.cluster, &target.ca),
             Self::Cloudformation(target) => {
                 format!("stacks in {}/{}", target.account, target.region)
             }
-            Self::Opentofu(target) => module(
+            Self::Opentofu(target) => describe_module(
                 target.program.name(),
                 target.path.as_str(),
                 (&target.workspace, target.lineage.as_deref()),
@@ -151,21 +151,25 @@ impl Target {
 pub fn describe_planned(identity: &TargetIdentity) -> String {
     match identity {
         TargetIdentity::Directory { project, path, namespace, render: _ } => {
-            folder(project, path, namespace.as_ref())
+            describe_folder(project, path, namespace.as_ref())
         }
         TargetIdentity::Kubernetes { cluster_uid, ca_spki, namespaces: _ } => {
-            cluster(cluster_uid, ca_spki)
+            describe_cluster(cluster_uid, ca_spki)
         }
         TargetIdentity::Cloudformation { account, region, stack, .. } => {
             format!("stack {stack} in {account}/{region}")
         }
         TargetIdentity::Opentofu { program, path, workspace, lineage } => {
-            module(program, path, (workspace, Some(lineage)))
+            describe_module(program, path, (workspace, Some(lineage)))
         }
     }
 }
 
-fn module(program: &str, path: &str, (workspace, lineage): (&str, Option<&str>)) -> String {
+fn describe_module(
+    program: &str,
+    path: &str,
+    (workspace, lineage): (&str, Option<&str>),
+) -> String {
     let state = match lineage {
         None => String::new(),
         Some("") => " without a state".to_owned(),
@@ -174,11 +178,11 @@ fn module(program: &str, path: &str, (workspace, lineage): (&str, Option<&str>))
     format!("module {path:?} of {program} in workspace {workspace}{state}")
 }
 
-fn folder(project: &Label, path: &str, namespace: Option<&Label>) -> String {
+fn describe_folder(project: &Label, path: &str, namespace: Option<&Label>) -> String {
     let default = namespace.map(|one| format!(" with default namespace {one}")).unwrap_or_default();
     format!("folder {path:?} of project {project}{default}")
 }
 
-fn cluster(uid: &str, authority: &str) -> String {
+fn describe_cluster(uid: &str, authority: &str) -> String {
     format!("cluster {uid} with authority {authority}")
 }

@@ -1,21 +1,21 @@
 //! Semantic checks of countersign.toml: inconsistent settings, and targets inside reserved paths.
 
 use super::{
-    Config, ConfigError, ConfigPlace, DeploymentMode, Limits, OnFailure, PolicyFolder, PolicyInput,
-    Secret, Target, TargetPath, model, render,
+    Config, ConfigError, DeploymentMode, Limits, OnFailure, PolicyFolder, PolicyInput,
+    QualifiedTargetName, Secret, Target, TargetPath, model, render,
 };
 use crate::document::canonical::MAX_DEPTH;
 use crate::document::ids::{Digest, Pointer};
 
-pub(super) fn shape(config: &Config) -> Result<(), ConfigError> {
+pub(super) fn check_settings(config: &Config) -> Result<(), ConfigError> {
     let wrong = |part: String, message: String| Err(ConfigError::Shape { part, message });
     for (name, secret) in &config.secrets {
-        if let Err(message) = secret_shape(config, secret) {
+        if let Err(message) = check_secret(config, secret) {
             return wrong(format!("secrets.{name}"), message);
         }
     }
     for (name, entry) in &config.models {
-        if let Err(message) = model::shape(entry) {
+        if let Err(message) = model::validate_model(entry) {
             return wrong(format!("models.{name}"), message);
         }
     }
@@ -32,7 +32,7 @@ pub(super) fn shape(config: &Config) -> Result<(), ConfigError> {
     for (environment, inner) in &config.environments {
         for (name, target) in &inner.targets {
             let part = format!("environments.{environment}.targets.{name}");
-            if let Err(message) = target_shape(target) {
+            if let Err(message) = check_target(target) {
                 return wrong(part, message);
             }
         }
@@ -51,18 +51,18 @@ pub(super) fn shape(config: &Config) -> Result<(), ConfigError> {
         }))
     });
     for (part, ledger) in std::iter::once(("ledger".to_owned(), &config.ledger)).chain(ledgers) {
-        if let Err(message) = super::ledger::shape(ledger) {
+        if let Err(message) = super::ledger::validate_ledger(ledger) {
             return wrong(part, message);
         }
-        if let Some(target) = super::ledger::reached(ledger, config) {
+        if let Some(target) = super::ledger::find_covering_target(ledger, config) {
             let message = "its namespace is in the scope of target";
             return wrong(part, format!("{message} {target}, whose plans could change it"));
         }
     }
-    limits(&config.limits)
+    check_limits(&config.limits)
 }
 
-fn secret_shape(config: &Config, secret: &Secret) -> Result<(), String> {
+fn check_secret(config: &Config, secret: &Secret) -> Result<(), String> {
     let Secret { env, file, command, targets, pointers } = secret;
     let sources =
         usize::from(env.is_some()) + usize::from(file.is_some()) + usize::from(command.is_some());
@@ -100,17 +100,19 @@ fn secret_shape(config: &Config, secret: &Secret) -> Result<(), String> {
 }
 
 /// Fields that identify an object and cannot be ignored.
-const IDENTITY: [&str; 4] = ["/apiVersion", "/kind", "/metadata/name", "/metadata/namespace"];
+const IDENTITY_FIELDS: [&str; 4] =
+    ["/apiVersion", "/kind", "/metadata/name", "/metadata/namespace"];
 
-fn target_shape(target: &Target) -> Result<(), String> {
+fn check_target(target: &Target) -> Result<(), String> {
     match target {
-        Target::Directory(target) => render::shape(target.render, &target.helm, true),
+        Target::Directory(target) => render::validate_options(target.render, &target.helm, true),
         Target::Kubernetes(target) => {
-            render::shape(target.render, &target.helm, target.source.is_some())?;
-            pinned(&target.context, &target.cluster, &target.ca)?;
+            render::validate_options(target.render, &target.helm, target.source.is_some())?;
+            check_cluster_pin(&target.context, &target.cluster, &target.ca)?;
             let mut all = target.ignore.values().flatten();
             let around = |pointer: &&Pointer| {
-                let mut parts = IDENTITY.iter().filter_map(|part| part.parse::<Pointer>().ok());
+                let mut parts =
+                    IDENTITY_FIELDS.iter().filter_map(|part| part.parse::<Pointer>().ok());
                 parts.any(|part| part.is_within(pointer))
             };
             if let Some(pointer) = all.find(around) {
@@ -123,7 +125,7 @@ fn target_shape(target: &Target) -> Result<(), String> {
                 None => Ok(()),
             }
         }
-        Target::Opentofu(target) => super::opentofu::shape(target),
+        Target::Opentofu(target) => super::opentofu::validate_target(target),
         Target::Cloudformation(target) => {
             if target.account.len() != 12 || !target.account.bytes().all(|c| c.is_ascii_digit()) {
                 return Err(format!("account {:?} is not twelve digits", target.account));
@@ -140,7 +142,7 @@ fn target_shape(target: &Target) -> Result<(), String> {
                 );
             }
             if let Some(endpoint) = &target.endpoint {
-                address(endpoint)?;
+                check_endpoint(endpoint)?;
             }
             let inner = |stack: &&String| stack.strip_suffix('*').unwrap_or(stack).contains('*');
             match target.stacks.iter().find(inner) {
@@ -152,7 +154,7 @@ fn target_shape(target: &Target) -> Result<(), String> {
 }
 
 /// Checks that a URL is safe to send secrets to: HTTPS, or HTTP to localhost.
-pub(super) fn address(endpoint: &str) -> Result<(), String> {
+pub(super) fn check_endpoint(endpoint: &str) -> Result<(), String> {
     let here = |rest: &str| {
         let host = rest.split(['/', '?', '#']).next().unwrap_or_default();
         let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
@@ -161,9 +163,7 @@ pub(super) fn address(endpoint: &str) -> Result<(), String> {
     match (endpoint.strip_prefix("https://"), endpoint.strip_prefix("http://")) {
         (Some(rest), _) if !rest.is_empty() => Ok(()),
         (_, Some(rest)) if here(rest) => Ok(()),
-        _ => {
-            Err(format!("endpoint {endpoint:?} must use `https://` or point to localhost"))
-        }
+        _ => Err(format!("endpoint {endpoint:?} must use `https://` or point to localhost")),
     }
 }
 
@@ -178,7 +178,7 @@ fn is_kind(key: &str) -> bool {
 
 /// Checks that the context, the cluster UID and the CA digest are set. An empty value would pin
 /// nothing.
-pub(super) fn pinned(context: &str, cluster: &str, ca: &str) -> Result<(), String> {
+pub(super) fn check_cluster_pin(context: &str, cluster: &str, ca: &str) -> Result<(), String> {
     let init = "`countersign init --context NAME` prints the lines of a cluster";
     if context.is_empty() {
         return Err("context is empty".to_owned());
@@ -194,7 +194,7 @@ pub(super) fn pinned(context: &str, cluster: &str, ca: &str) -> Result<(), Strin
     }
 }
 
-fn limits(limits: &Limits) -> Result<(), ConfigError> {
+fn check_limits(limits: &Limits) -> Result<(), ConfigError> {
     let Limits { max_bytes, max_depth, max_operations, max_tree_bytes, max_plan_bytes } = *limits;
     let none = [max_bytes, max_depth, max_operations, max_tree_bytes, max_plan_bytes].contains(&0);
     let message = if none {
@@ -209,14 +209,14 @@ fn limits(limits: &Limits) -> Result<(), ConfigError> {
 
 /// Checks that no target is inside a reserved path or a policy folder. A target may contain such
 /// paths; they are then excluded from it.
-pub(super) fn reserved(config: &Config) -> Result<(), ConfigError> {
+pub(super) fn check_reserved_paths(config: &Config) -> Result<(), ConfigError> {
     for (environment, inner) in &config.environments {
         for (name, target) in &inner.targets {
             let Some(path) = target.folder() else { continue };
-            let bundle = config.policy.folders().find(|one| path.within(one).is_some());
+            let bundle = config.policy.folders().find(|one| path.relative_to(one).is_some());
             let met = path.reserved().map(str::to_owned).or(bundle.map(ToString::to_string));
             if let Some(reserved) = met {
-                let target = ConfigPlace(environment, name).to_string();
+                let target = QualifiedTargetName(environment, name).to_string();
                 return Err(ConfigError::Reserved { target, path: path.clone(), reserved });
             }
         }

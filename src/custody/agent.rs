@@ -14,14 +14,14 @@ use crate::files::{self, FileError};
 use crate::trust::fingerprint::Fingerprint;
 use crate::trust::key::{ED25519, PublicKey};
 use crate::trust::sign::{Sign, SignError};
-use crate::trust::ssh_wire::{self, Misframed, Wire, push_string};
+use crate::trust::ssh_wire::{self, FramingError, WireReader, push_string};
 
 /// Maximum size of a request or response, in bytes (OpenSSH's `AGENT_MAX_LEN`).
 const MAX_MESSAGE: u32 = 256 << 10;
 /// Timeout for listing keys.
-const LIST: Duration = Duration::from_secs(5);
+const LIST_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for signing. The user may have to confirm the request (`ssh-add -c`).
-const SIGN: Duration = Duration::from_secs(60);
+const SIGN_TIMEOUT: Duration = Duration::from_secs(60);
 
 const FAILURE: u8 = 5;
 const REQUEST_IDENTITIES: u8 = 11;
@@ -45,7 +45,7 @@ pub enum AgentError {
     },
     /// The request timed out.
     #[error("the agent at {path} did not answer within {seconds} seconds", path = .path.display())]
-    Silent {
+    Timeout {
         /// The socket.
         path: PathBuf,
         /// The timeout.
@@ -69,7 +69,7 @@ pub enum AgentError {
     },
     /// The response is malformed or of the wrong type.
     #[error("the agent at {path} sent an invalid response", path = .path.display())]
-    Answer {
+    InvalidResponse {
         /// The socket.
         path: PathBuf,
     },
@@ -113,7 +113,7 @@ pub struct Agent {
 
 /// The keys loaded in an agent.
 #[derive(Clone, Debug)]
-pub struct Holding {
+pub struct AgentKeys {
     /// Usable Ed25519 keys in the agent's order, each with its untrusted comment.
     pub keys: Vec<(PublicKey, String)>,
     /// How many other keys it has.
@@ -122,13 +122,13 @@ pub struct Holding {
 
 impl Agent {
     /// Creates a client for this socket without connecting.
-    pub fn at(path: &Path) -> Self {
-        Self { path: path.to_owned(), list: LIST, sign: SIGN }
+    pub fn new(path: &Path) -> Self {
+        Self { path: path.to_owned(), list: LIST_TIMEOUT, sign: SIGN_TIMEOUT }
     }
 
     /// Sets the timeout of all requests.
     #[must_use]
-    pub fn with_patience(self, patience: Duration) -> Self {
+    pub fn with_timeout(self, patience: Duration) -> Self {
         Self { path: self.path, list: patience, sign: patience }
     }
 
@@ -141,16 +141,16 @@ impl Agent {
     ///
     /// # Errors
     /// [`AgentError`].
-    pub fn keys(&self) -> Result<Holding, AgentError> {
-        let answer = self.ask(&[REQUEST_IDENTITIES], self.list)?;
-        let broken = |_: Misframed| AgentError::Answer { path: self.path.clone() };
-        let mut wire = Wire::new(&answer);
+    pub fn keys(&self) -> Result<AgentKeys, AgentError> {
+        let answer = self.send_request(&[REQUEST_IDENTITIES], self.list)?;
+        let broken = |_: FramingError| AgentError::InvalidResponse { path: self.path.clone() };
+        let mut wire = WireReader::new(&answer);
         match wire.byte().map_err(broken)? {
             IDENTITIES_ANSWER => {}
             FAILURE => return Err(AgentError::ListRefused { path: self.path.clone() }),
-            _ => return Err(broken(Misframed)),
+            _ => return Err(broken(FramingError)),
         }
-        let mut holding = Holding { keys: Vec::new(), others: 0 };
+        let mut holding = AgentKeys { keys: Vec::new(), others: 0 };
         for _ in 0..wire.uint32().map_err(broken)? {
             let blob = wire.string().map_err(broken)?;
             let comment = String::from_utf8_lossy(wire.string().map_err(broken)?).into_owned();
@@ -177,22 +177,22 @@ impl Agent {
         }
     }
 
-    fn signature(&self, key: &PublicKey, message: &[u8]) -> Result<[u8; 64], AgentError> {
+    fn request_signature(&self, key: &PublicKey, message: &[u8]) -> Result<[u8; 64], AgentError> {
         let mut request = vec![SIGN_REQUEST];
         push_string(&mut request, &key.to_blob());
         push_string(&mut request, message);
         request.extend_from_slice(&0_u32.to_be_bytes());
-        let answer = self.ask(&request, self.sign)?;
-        let broken = |_: Misframed| AgentError::Answer { path: self.path.clone() };
-        let mut wire = Wire::new(&answer);
+        let answer = self.send_request(&request, self.sign)?;
+        let broken = |_: FramingError| AgentError::InvalidResponse { path: self.path.clone() };
+        let mut wire = WireReader::new(&answer);
         match wire.byte().map_err(broken)? {
             SIGN_RESPONSE => {}
             FAILURE => return Err(AgentError::SignRefused { key: key.fingerprint() }),
-            _ => return Err(broken(Misframed)),
+            _ => return Err(broken(FramingError)),
         }
         let blob = wire.string().map_err(broken)?;
         wire.end().map_err(broken)?;
-        let (kind, signature) = ssh_wire::pair(blob).map_err(broken)?;
+        let (kind, signature) = ssh_wire::read_string_pair(blob).map_err(broken)?;
         let wrong = || AgentError::WrongSignature { key: key.fingerprint() };
         let signature: [u8; 64] = signature.try_into().map_err(|_| wrong())?;
         if kind == ED25519.as_bytes() && key.verify(message, &signature) {
@@ -203,13 +203,14 @@ impl Agent {
     }
 
     /// Sends one request on a new connection and reads the response.
-    fn ask(&self, request: &[u8], patience: Duration) -> Result<Vec<u8>, AgentError> {
+    fn send_request(&self, request: &[u8], patience: Duration) -> Result<Vec<u8>, AgentError> {
         if request.len() > usize::try_from(MAX_MESSAGE).unwrap_or_default() {
             return Err(AgentError::MessageTooLarge { bytes: request.len() });
         }
         files::check_socket(&self.path).map_err(AgentError::Socket)?;
         let deadline = Deadline::after(patience);
-        let silent = || AgentError::Silent { path: self.path.clone(), seconds: patience.as_secs() };
+        let silent =
+            || AgentError::Timeout { path: self.path.clone(), seconds: patience.as_secs() };
         let failed = |source: std::io::Error| {
             use std::io::ErrorKind::{TimedOut, WouldBlock};
             match [TimedOut, WouldBlock].contains(&source.kind()) {
@@ -228,7 +229,7 @@ impl Agent {
         let mut fill = |buffer: &mut [u8]| {
             let mut rest = buffer;
             while !rest.is_empty() {
-                let left = deadline.left().ok_or_else(silent)?;
+                let left = deadline.remaining().ok_or_else(silent)?;
                 stream.set_read_timeout(Some(left)).map_err(failed)?;
                 match stream.read(rest) {
                     Ok(0) => return Err(failed(std::io::ErrorKind::UnexpectedEof.into())),
@@ -265,7 +266,7 @@ impl Sign for AgentSigner {
 
     fn sign(&self, message: &[u8]) -> Result<[u8; 64], SignError> {
         self.agent
-            .signature(&self.public, message)
+            .request_signature(&self.public, message)
             .map_err(|error| SignError { key: self.public.fingerprint(), source: Box::new(error) })
     }
 }

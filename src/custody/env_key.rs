@@ -9,22 +9,22 @@ use thiserror::Error;
 use zeroize::Zeroizing;
 
 use super::key_file::{self, SecretKey};
-use super::passphrase::Ask;
+use super::passphrase::PassphrasePrompt;
 use super::signer::SignerError;
 use crate::files::{self, FileError};
 
 /// Maximum length of a value that is treated as a path, in bytes. The shortest key file has about
 /// 390 bytes, and exceeds this limit when base64-encoded.
-const LONGEST_PATH: usize = 512;
+const MAX_PATH_LEN: usize = 512;
 
 /// An error reading a key from a variable. Includes the variable's name, never its value.
 #[derive(Debug, Error)]
-pub enum SettingError {
+pub enum EnvKeyError {
     /// The value looks like a key in an unsupported format.
     #[error(
         "{name} holds something that is neither the text of an OpenSSH private key, first line first, nor a path"
     )]
-    Neither {
+    UnsupportedFormat {
         /// The variable's name.
         name: String,
     },
@@ -34,13 +34,13 @@ pub enum SettingError {
         /// The variable's name.
         name: String,
         /// The underlying error, without the path.
-        source: Withheld,
+        source: RedactedFileError,
     },
 }
 
 /// A [`FileError`] without its path.
 #[derive(Debug, Error)]
-pub enum Withheld {
+pub enum RedactedFileError {
     /// An I/O error.
     #[error("it cannot be {verb}")]
     System {
@@ -57,13 +57,13 @@ pub enum Withheld {
     TooLarge(u64),
 }
 
-impl From<FileError> for Withheld {
+impl From<FileError> for RedactedFileError {
     fn from(error: FileError) -> Self {
         match error {
             FileError::System { path: _, verb, source } => Self::System { verb, source },
             FileError::Unsynced { path: _, source } => Self::System { verb: "read", source },
             FileError::Exposed { path: _, what } => Self::State(what),
-            FileError::Surprise { .. } => Self::State("is not a plain file"),
+            FileError::Unsupported { .. } => Self::State("is not a plain file"),
             FileError::TooLarge { path: _, most } => Self::TooLarge(most),
             FileError::Exists { .. } | FileError::Changed { .. } => Self::State("was changed"),
         }
@@ -71,31 +71,36 @@ impl From<FileError> for Withheld {
 }
 
 /// Reads the key from a variable's value. `name` appears in errors and the passphrase prompt.
-pub(super) fn read(name: &str, value: &str, ask: &mut Ask<'_>) -> Result<SecretKey, SignerError> {
+pub(super) fn read(
+    name: &str,
+    value: &str,
+    ask: &mut PassphrasePrompt<'_>,
+) -> Result<SecretKey, SignerError> {
     // Whitespace or a BOM added by a shell or secret store must not make a key look like a path.
     let value = value.trim_start_matches(|c: char| c.is_whitespace() || c == '\u{feff}');
-    let parse = |text: &[u8], ask: &mut Ask<'_>| SecretKey::parse(text, Path::new(name), ask);
+    let parse =
+        |text: &[u8], ask: &mut PassphrasePrompt<'_>| SecretKey::parse(text, Path::new(name), ask);
     if value.starts_with("-----BEGIN") {
         return parse(value.as_bytes(), ask).map_err(SignerError::File);
     }
-    if is_secret(value) {
-        return Err(SettingError::Neither { name: name.to_owned() }.into());
+    if looks_like_key(value) {
+        return Err(EnvKeyError::UnsupportedFormat { name: name.to_owned() }.into());
     }
     let text = files::read_private_path(Path::new(value), key_file::MAX_BYTES);
-    let text = text.map_err(|error| SettingError::File {
+    let text = text.map_err(|error| EnvKeyError::File {
         name: name.to_owned(),
-        source: Withheld::from(error),
+        source: RedactedFileError::from(error),
     })?;
     parse(&text, ask).map_err(SignerError::File)
 }
 
 /// Whether a supposed path could be a private key, or part of one.
-pub(super) fn is_secret(text: &str) -> bool {
-    text.len() > LONGEST_PATH
+pub(super) fn looks_like_key(text: &str) -> bool {
+    text.len() > MAX_PATH_LEN
         || text.contains(['\n', '\r'])
         || text.to_ascii_uppercase().contains("PRIVATE KEY")
         || text.contains("-----BEGIN")
-        || is_encoded(text)
+        || is_base64_key(text)
         || is_token(text)
 }
 
@@ -107,7 +112,7 @@ fn is_token(text: &str) -> bool {
 }
 
 /// Whether the text starts like a key file or key blob in standard or URL-safe base64.
-fn is_encoded(text: &str) -> bool {
+fn is_base64_key(text: &str) -> bool {
     let spelled = |c: char| match c {
         '-' => Some('+'),
         '_' => Some('/'),
@@ -124,17 +129,17 @@ fn is_encoded(text: &str) -> bool {
     holds(b"-----BEGIN") || holds(b"openssh-key-v1")
 }
 
-impl From<SettingError> for SignerError {
-    fn from(error: SettingError) -> Self {
+impl From<EnvKeyError> for SignerError {
+    fn from(error: EnvKeyError) -> Self {
         Self::Setting(error)
     }
 }
 
-impl SettingError {
+impl EnvKeyError {
     /// What to do next.
     pub fn hint(&self) -> &'static str {
         match self {
-            Self::Neither { .. } => {
+            Self::UnsupportedFormat { .. } => {
                 "set it to the key file as `ssh-keygen -t ed25519` wrote it, line by line, or to its path; the value is not shown"
             }
             Self::File { .. } => "the value is not shown here, in case it is a key and not a path",

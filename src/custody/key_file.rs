@@ -13,11 +13,11 @@ use ssh_key::{Kdf, LineEnding, PrivateKey};
 use thiserror::Error;
 use zeroize::Zeroizing;
 
-use super::passphrase::{Ask, Unanswered};
+use super::passphrase::{NoPassphrase, PassphrasePrompt};
 use crate::files::{self, FileError, Folder, Mode};
 use crate::trust::key::{ED25519, KeyError, PublicKey};
 use crate::trust::sign::{Sign, SignError};
-use crate::trust::ssh_wire::Wire;
+use crate::trust::ssh_wire::WireReader;
 
 /// Maximum size of a key file, in bytes.
 pub(super) const MAX_BYTES: u64 = 64 << 10;
@@ -73,7 +73,7 @@ pub enum KeyFileError {
         /// The file.
         path: PathBuf,
         /// Why there is no passphrase.
-        source: Unanswered,
+        source: NoPassphrase,
     },
     /// The passphrase is wrong.
     #[error("the passphrase does not open {path}", path = .path.display())]
@@ -91,7 +91,7 @@ pub enum KeyFileError {
     },
     /// The file's public key does not match its private key.
     #[error("the public key in {path} does not belong to its private key", path = .path.display())]
-    Halves {
+    KeyMismatch {
         /// The file.
         path: PathBuf,
     },
@@ -126,7 +126,7 @@ impl SecretKey {
     ///
     /// # Errors
     /// [`KeyFileError`]; also if others may read the file, or it is a symlink.
-    pub fn read(path: &Path, ask: &mut Ask<'_>) -> Result<Self, KeyFileError> {
+    pub fn read(path: &Path, ask: &mut PassphrasePrompt<'_>) -> Result<Self, KeyFileError> {
         let bytes = files::read_private_path(path, MAX_BYTES).map_err(KeyFileError::File)?;
         Self::parse(&bytes, path, ask)
     }
@@ -135,13 +135,17 @@ impl SecretKey {
     ///
     /// # Errors
     /// [`KeyFileError`].
-    pub fn parse(text: &[u8], name: &Path, ask: &mut Ask<'_>) -> Result<Self, KeyFileError> {
+    pub fn parse(
+        text: &[u8],
+        name: &Path,
+        ask: &mut PassphrasePrompt<'_>,
+    ) -> Result<Self, KeyFileError> {
         let path = || name.to_owned();
-        if let Some(found) = other_format(text) {
+        if let Some(found) = detect_unsupported_format(text) {
             return Err(KeyFileError::Format { path: path(), found });
         }
         // Reject unsupported key types before prompting for a passphrase.
-        if let Some(kind) = other_kind(text) {
+        if let Some(kind) = detect_unsupported_key_type(text) {
             return Err(KeyFileError::Kind { path: path(), kind });
         }
         let damaged = |source| KeyFileError::Damaged { path: path(), source };
@@ -149,13 +153,14 @@ impl SecretKey {
         if key.is_encrypted() {
             key = decrypt(&key, name, ask)?;
         }
-        let pair = key.key_data().ed25519().ok_or_else(|| KeyFileError::Halves { path: path() })?;
+        let pair =
+            key.key_data().ed25519().ok_or_else(|| KeyFileError::KeyMismatch { path: path() })?;
         let seed = Zeroizing::new(pair.private.to_bytes());
         let secret = Self::from_seed(&seed)
             .map_err(|source| KeyFileError::Refused { path: path(), source })?;
         // Do not trust the stored public key: signing with a wrong one leaks the private key.
         if secret.public.as_bytes() != pair.public.as_ref() {
-            return Err(KeyFileError::Halves { path: path() });
+            return Err(KeyFileError::KeyMismatch { path: path() });
         }
         Ok(secret)
     }
@@ -172,7 +177,7 @@ impl SecretKey {
         seed: &[u8; 32],
     ) -> Result<Self, KeyFileError> {
         let path = folder.path().join(name);
-        outside_work_trees(&path)?;
+        ensure_outside_work_tree(&path)?;
         let secret = Self::from_seed(seed)
             .map_err(|source| KeyFileError::Refused { path: path.clone(), source })?;
         let damaged = |source| KeyFileError::Damaged { path: path.clone(), source };
@@ -198,14 +203,18 @@ impl SecretKey {
 }
 
 /// Rejects a path for a secret that is inside a Git work tree.
-pub(super) fn outside_work_trees(path: &Path) -> Result<(), KeyFileError> {
+pub(super) fn ensure_outside_work_tree(path: &Path) -> Result<(), KeyFileError> {
     match files::git_work_tree_above(path).map_err(KeyFileError::File)? {
         Some(tree) => Err(KeyFileError::WorkTree { path: path.to_owned(), tree }),
         None => Ok(()),
     }
 }
 
-fn decrypt(key: &PrivateKey, name: &Path, ask: &mut Ask<'_>) -> Result<PrivateKey, KeyFileError> {
+fn decrypt(
+    key: &PrivateKey,
+    name: &Path,
+    ask: &mut PassphrasePrompt<'_>,
+) -> Result<PrivateKey, KeyFileError> {
     let path = || name.to_owned();
     if let Kdf::Bcrypt { rounds, .. } = key.kdf()
         && *rounds > MAX_ROUNDS
@@ -224,7 +233,7 @@ fn decrypt(key: &PrivateKey, name: &Path, ask: &mut Ask<'_>) -> Result<PrivateKe
 }
 
 /// Describes the format of text that is not an OpenSSH private key.
-fn other_format(text: &[u8]) -> Option<&'static str> {
+fn detect_unsupported_format(text: &[u8]) -> Option<&'static str> {
     let begins = |with: &str| text.starts_with(with.as_bytes());
     if begins(BEGIN) {
         None
@@ -241,18 +250,18 @@ fn other_format(text: &[u8]) -> Option<&'static str> {
 
 /// The type of a well-formed key that is not Ed25519. Read from the unencrypted public key
 /// (OpenSSH, PROTOCOL.key, section 1), because the key parser knows only some types.
-fn other_kind(text: &[u8]) -> Option<String> {
+fn detect_unsupported_key_type(text: &[u8]) -> Option<String> {
     let text = std::str::from_utf8(text).ok()?;
     let body = text.trim_end().strip_prefix(BEGIN)?.strip_suffix(END)?;
     let joined = Zeroizing::new(body.split_ascii_whitespace().collect::<String>());
     let blob = Zeroizing::new(STANDARD.decode(joined.as_bytes()).ok()?);
-    let mut wire = Wire::new(&blob);
+    let mut wire = WireReader::new(&blob);
     wire.take(MAGIC.len()).ok().filter(|magic| *magic == MAGIC)?;
     for _cipher_kdf_options in 0..3 {
         wire.string().ok()?;
     }
     let _how_many = wire.uint32().ok()?;
-    let kind = Wire::new(wire.string().ok()?).string().ok()?;
+    let kind = WireReader::new(wire.string().ok()?).string().ok()?;
     let kind = std::str::from_utf8(kind).ok()?;
     // The type appears in errors, and a corrupt file could have anything in this field.
     let plain = kind.bytes().all(|c| c.is_ascii_alphanumeric() || b"-@._".contains(&c));

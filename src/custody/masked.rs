@@ -15,11 +15,11 @@ use regex::{Captures, Regex};
 use serde::Serialize;
 use zeroize::Zeroizing;
 
-use super::vault::spellings;
+use super::vault::encodings;
 use crate::document::ids::Digest;
 
 /// Shorter values cannot be distinguished from ordinary text.
-const SHORTEST: usize = 6;
+const MIN_SECRET_LEN: usize = 6;
 
 /// Text from which secrets have been removed.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -32,12 +32,12 @@ impl Masked {
     }
 
     /// Wraps a string literal, which contains no secrets.
-    pub fn words(text: &'static str) -> Self {
+    pub fn from_static(text: &'static str) -> Self {
         Self(text.to_owned())
     }
 
     /// Concatenates masked texts.
-    pub fn joined<'m>(parts: impl IntoIterator<Item = &'m Self>) -> Self {
+    pub fn concat<'m>(parts: impl IntoIterator<Item = &'m Self>) -> Self {
         Self(parts.into_iter().map(Self::as_str).collect())
     }
 }
@@ -59,13 +59,13 @@ impl fmt::Debug for Masked {
 pub struct Masker {
     /// Secret values known only to this masker.
     own: Vec<Zeroizing<Vec<u8>>>,
-    search: Mutex<Search>,
+    search: Mutex<MatcherCache>,
     numbers: Mutex<HashMap<Digest, usize>>,
 }
 
 /// A cached matcher for known secret values.
 #[derive(Default)]
-struct Search {
+struct MatcherCache {
     /// The number of registered secrets when the matcher was built.
     remembered: usize,
     known: Option<Arc<AhoCorasick>>,
@@ -73,11 +73,11 @@ struct Search {
 
 /// Every value that this process has read from a secret source. Any later output could contain
 /// them.
-static REMEMBERED: RwLock<Vec<Zeroizing<Vec<u8>>>> = RwLock::new(Vec::new());
+static REGISTERED_SECRETS: RwLock<Vec<Zeroizing<Vec<u8>>>> = RwLock::new(Vec::new());
 
 /// Registers a secret value with all current and future maskers.
-pub(in crate::custody) fn remember(value: &[u8]) {
-    let mut all = REMEMBERED.write().unwrap_or_else(PoisonError::into_inner);
+pub(in crate::custody) fn register_secret(value: &[u8]) {
+    let mut all = REGISTERED_SECRETS.write().unwrap_or_else(PoisonError::into_inner);
     if !all.iter().any(|known| known.as_slice() == value) {
         all.push(Zeroizing::new(value.to_vec()));
     }
@@ -85,22 +85,22 @@ pub(in crate::custody) fn remember(value: &[u8]) {
 
 impl Masker {
     /// Creates a masker that also hides these values and their common encodings.
-    pub fn knowing<'v>(values: impl IntoIterator<Item = &'v [u8]>) -> Self {
+    pub fn with_secrets<'v>(values: impl IntoIterator<Item = &'v [u8]>) -> Self {
         let own = values.into_iter().map(|value| Zeroizing::new(value.to_vec())).collect();
-        let search = Search { remembered: usize::MAX, known: None };
+        let search = MatcherCache { remembered: usize::MAX, known: None };
         Self { own, search: Mutex::new(search), numbers: Mutex::default() }
     }
 
     /// The matcher for all known values, rebuilt if more have been registered.
-    fn known(&self) -> Option<Arc<AhoCorasick>> {
-        let remembered = REMEMBERED.read().unwrap_or_else(PoisonError::into_inner);
+    fn matcher(&self) -> Option<Arc<AhoCorasick>> {
+        let remembered = REGISTERED_SECRETS.read().unwrap_or_else(PoisonError::into_inner);
         let mut search = self.search.lock().unwrap_or_else(PoisonError::into_inner);
         if search.remembered != remembered.len() {
             let all = self.own.iter().chain(remembered.iter()).map(|one| one.trim_ascii());
             let spelled: Vec<Zeroizing<Vec<u8>>> = all
-                .filter(|one| one.len() >= SHORTEST)
-                .flat_map(spellings)
-                .filter(|one| one.len() >= SHORTEST)
+                .filter(|one| one.len() >= MIN_SECRET_LEN)
+                .flat_map(encodings)
+                .filter(|one| one.len() >= MIN_SECRET_LEN)
                 .collect();
             let mut builder = AhoCorasick::builder();
             builder.match_kind(MatchKind::LeftmostLongest);
@@ -114,19 +114,19 @@ impl Masker {
 
     /// Masks free text, such as a log, message or question. Also hides values that follow names
     /// such as `password`.
-    pub fn text(&self, text: &str) -> Masked {
-        let mut found = self.certain(text);
-        for shape in NAMED.iter() {
-            let values = shape.captures_iter(text).filter_map(|named| value_of(&named));
+    pub fn mask_text(&self, text: &str) -> Masked {
+        let mut found = self.find_secret_ranges(text);
+        for shape in NAMED_VALUE_PATTERNS.iter() {
+            let values = shape.captures_iter(text).filter_map(|named| captured_range(&named));
             found.extend(values.filter(|(start, end)| !is_harmless(text, *start, *end)));
         }
-        self.without(text, found)
+        self.replace_ranges(text, found)
     }
 
     /// Masks text that Countersign generated from non-secret fields. Does not mask by field name,
     /// so `secretName: web-tls` is kept.
-    pub fn facts(&self, text: &str) -> Masked {
-        self.without(text, self.certain(text))
+    pub fn mask_facts(&self, text: &str) -> Masked {
+        self.replace_ranges(text, self.find_secret_ranges(text))
     }
 
     /// The number of distinct values hidden so far.
@@ -135,23 +135,23 @@ impl Masker {
     }
 
     /// Byte ranges of known values and of patterns that are secret in any context.
-    fn certain(&self, text: &str) -> Vec<(usize, usize)> {
-        let search = self.known();
+    fn find_secret_ranges(&self, text: &str) -> Vec<(usize, usize)> {
+        let search = self.matcher();
         let known = search.iter().flat_map(|known| known.find_iter(text));
         let mut found: Vec<(usize, usize)> = known.map(|one| (one.start(), one.end())).collect();
-        for shape in SHAPES.iter() {
-            let values = shape.captures_iter(text).filter_map(|shape| value_of(&shape));
+        for shape in SECRET_PATTERNS.iter() {
+            let values = shape.captures_iter(text).filter_map(|shape| captured_range(&shape));
             // `image@sha256:…` is not `user@host`.
             let digest =
                 |end: usize| text.get(end..).is_some_and(|rest| rest.starts_with("@sha256:"));
             found.extend(values.filter(|(_, end)| !digest(*end)));
         }
-        let random = WORD.find_iter(text).filter(|word| is_random(word.as_str()));
+        let random = BASE64_RUN.find_iter(text).filter(|word| is_random(word.as_str()));
         found.extend(random.map(|word| (word.start(), word.end())));
         found
     }
 
-    fn without(&self, text: &str, mut found: Vec<(usize, usize)>) -> Masked {
+    fn replace_ranges(&self, text: &str, mut found: Vec<(usize, usize)>) -> Masked {
         found.sort_unstable();
         let mut runs: Vec<(usize, usize)> = Vec::new();
         for (start, end) in found.into_iter().filter(|(start, end)| start < end) {
@@ -165,9 +165,9 @@ impl Masker {
             let (start, end) = (text.floor_char_boundary(start), text.ceil_char_boundary(end));
             let value = text.get(start..end).unwrap_or_default();
             out.push_str(text.get(done..start).unwrap_or_default());
-            match is_hidden(value) {
+            match is_placeholder(value) {
                 true => out.push_str(value),
-                false => out.push_str(&format!("<hidden {}>", self.number(value))),
+                false => out.push_str(&format!("<hidden {}>", self.placeholder_number(value))),
             }
             done = end;
         }
@@ -175,7 +175,7 @@ impl Masker {
         Masked(out)
     }
 
-    fn number(&self, value: &str) -> usize {
+    fn placeholder_number(&self, value: &str) -> usize {
         let mut numbers = self.numbers.lock().unwrap_or_else(PoisonError::into_inner);
         let next = numbers.len() + 1;
         *numbers.entry(Digest::of(value.as_bytes())).or_insert(next)
@@ -189,12 +189,12 @@ impl fmt::Debug for Masker {
 }
 
 /// The byte range of the first capture group that matched.
-fn value_of(found: &Captures<'_>) -> Option<(usize, usize)> {
+fn captured_range(found: &Captures<'_>) -> Option<(usize, usize)> {
     found.iter().skip(1).flatten().next().map(|value| (value.start(), value.end()))
 }
 
 /// Whether the value is a placeholder from an earlier pass.
-fn is_hidden(value: &str) -> bool {
+fn is_placeholder(value: &str) -> bool {
     let number = value.strip_prefix("<hidden ").map(|rest| rest.trim_end_matches('>'));
     number.is_some_and(|number| number.bytes().all(|byte| byte.is_ascii_digit()))
 }
@@ -225,7 +225,9 @@ fn is_harmless(text: &str, start: usize, end: usize) -> bool {
         "reset",
         "changed",
     ];
-    value.len() < 3 || is_hidden(value) || words.iter().any(|word| value.eq_ignore_ascii_case(word))
+    value.len() < 3
+        || is_placeholder(value)
+        || words.iter().any(|word| value.eq_ignore_ascii_case(word))
 }
 
 /// Whether a long segment has mixed-case letters that mostly form no words. This excludes names
@@ -233,7 +235,7 @@ fn is_harmless(text: &str, start: usize, end: usize) -> bool {
 fn is_random(word: &str) -> bool {
     let is_random = |part: &str| {
         let count = |kind: fn(&u8) -> bool| part.bytes().filter(kind).count();
-        let in_words: usize = SPOKEN.find_iter(part).map(|word| word.len()).sum();
+        let in_words: usize = NAME_WORD.find_iter(part).map(|word| word.len()).sum();
         part.len() >= 10
             && in_words * 2 < part.len()
             && count(u8::is_ascii_lowercase) >= 2
@@ -244,12 +246,12 @@ fn is_random(word: &str) -> bool {
 }
 
 /// Long runs of base64 characters.
-static WORD: LazyLock<Regex> = LazyLock::new(|| pattern(r"[A-Za-z0-9+/_=-]{20,}"));
+static BASE64_RUN: LazyLock<Regex> = LazyLock::new(|| pattern(r"[A-Za-z0-9+/_=-]{20,}"));
 /// A word inside a mixed-case name.
-static SPOKEN: LazyLock<Regex> = LazyLock::new(|| pattern(r"[A-Z]?[a-z]{3,}"));
+static NAME_WORD: LazyLock<Regex> = LazyLock::new(|| pattern(r"[A-Z]?[a-z]{3,}"));
 
 /// Patterns that are secret in any context. The capture group is the value.
-static SHAPES: LazyLock<[Regex; 6]> = LazyLock::new(|| {
+static SECRET_PATTERNS: LazyLock<[Regex; 6]> = LazyLock::new(|| {
     [
         // Credentials in URLs: everything before the last `@`, if it contains a colon.
         pattern(r#"[A-Za-z][A-Za-z0-9+.-]*://([^\s/"'<>]+|[^\s"'<>]+:[^\s"'<>]+)@"#),
@@ -271,7 +273,7 @@ static SHAPES: LazyLock<[Regex; 6]> = LazyLock::new(|| {
 });
 
 /// Patterns for values that follow a secret-like name. The capture group is the value.
-static NAMED: LazyLock<[Regex; 4]> = LazyLock::new(|| {
+static NAMED_VALUE_PATTERNS: LazyLock<[Regex; 4]> = LazyLock::new(|| {
     // At the end of a name: `DB_PASSWORD`, `apiKey`, `pass`; not `passed` or `max_tokens`.
     let name = concat!(
         r"(?:[\w.-]*(?:password|passwd|passphrase|secret|credentials?|session[_-]?id|signature|",
@@ -295,10 +297,10 @@ static NAMED: LazyLock<[Regex; 4]> = LazyLock::new(|| {
 
 fn pattern(text: &str) -> Regex {
     // Tests compile every pattern. An invalid one would fail closed and hide all text.
-    Regex::new(text).unwrap_or_else(|_| everything())
+    Regex::new(text).unwrap_or_else(|_| match_all())
 }
 
-fn everything() -> Regex {
+fn match_all() -> Regex {
     #[expect(clippy::unwrap_used, reason = "this pattern is right")]
     Regex::new("(?s)(.+)").unwrap()
 }
@@ -308,7 +310,7 @@ mod tests {
     use super::*;
 
     fn text(given: &str) -> String {
-        Masker::knowing([]).text(given).0
+        Masker::with_secrets([]).mask_text(given).0
     }
 
     #[test]
@@ -351,11 +353,11 @@ mod tests {
             ("password is hunter2", "password is <hidden 1>"),
             ("token=a1b2c3 again token=a1b2c3", "token=<hidden 1> again token=<hidden 1>"),
         ] {
-            let masker = Masker::knowing([]);
-            let once = masker.text(given);
+            let masker = Masker::with_secrets([]);
+            let once = masker.mask_text(given);
             assert_eq!(once.as_str(), left);
-            assert_eq!(masker.text(&once.0), once);
-            assert_eq!(masker.facts(&once.0), once);
+            assert_eq!(masker.mask_text(&once.0), once);
+            assert_eq!(masker.mask_facts(&once.0), once);
         }
     }
 
@@ -382,16 +384,16 @@ mod tests {
 
     #[test]
     fn a_known_value_is_found_however_it_is_spelled() {
-        let masker = Masker::knowing([b"s3cr\"et value".as_slice(), b"short"]);
-        assert_eq!(masker.facts("a s3cr\"et value b").0, "a <hidden 1> b");
-        assert_eq!(masker.facts(r#"a s3cr\"et value b"#).0, "a <hidden 2> b");
-        assert!(!masker.facts("czNjciJldCB2YWx1ZQ==").0.contains("czNjciJldCB2YWx1"));
-        assert_eq!(masker.facts("short").0, "short");
+        let masker = Masker::with_secrets([b"s3cr\"et value".as_slice(), b"short"]);
+        assert_eq!(masker.mask_facts("a s3cr\"et value b").0, "a <hidden 1> b");
+        assert_eq!(masker.mask_facts(r#"a s3cr\"et value b"#).0, "a <hidden 2> b");
+        assert!(!masker.mask_facts("czNjciJldCB2YWx1ZQ==").0.contains("czNjciJldCB2YWx1"));
+        assert_eq!(masker.mask_facts("short").0, "short");
     }
 
     #[test]
     fn names_in_facts_stay() {
         let facts = "secretName: web-tls, secretKeyRef: db-auth";
-        assert_eq!(Masker::knowing([]).facts(facts).0, facts);
+        assert_eq!(Masker::with_secrets([]).mask_facts(facts).0, facts);
     }
 }

@@ -24,7 +24,7 @@ pub enum MaskingError {
     File(#[source] FileError),
     /// The key's path is inside a Git work tree.
     #[error("the masking key cannot be created")]
-    Place(#[source] KeyFileError),
+    Location(#[source] KeyFileError),
     /// Not 64 hexadecimal digits.
     #[error("the masking key is not 64 lower-case hexadecimal digits")]
     Form,
@@ -68,7 +68,8 @@ impl MaskingKey {
     /// # Errors
     /// [`MaskingError`], including if a key already exists.
     pub fn create(folder: &Folder, random: &[u8; 32]) -> Result<Self, MaskingError> {
-        key_file::outside_work_trees(&folder.path().join(FILE)).map_err(MaskingError::Place)?;
+        key_file::ensure_outside_work_tree(&folder.path().join(FILE))
+            .map_err(MaskingError::Location)?;
         let mut text = Zeroizing::new(String::with_capacity(65));
         for byte in random {
             text.push(digit(byte >> 4));
@@ -94,7 +95,7 @@ impl MaskingKey {
     ///
     /// # Errors
     /// [`MaskingError::Derive`].
-    pub fn of_plan(
+    pub fn for_plan(
         &self,
         project: &Label,
         environment: &Label,
@@ -107,7 +108,8 @@ impl MaskingKey {
     }
 
     fn expand(&self, parts: &[&str], out: &mut [u8]) -> Result<(), MaskingError> {
-        let info: Vec<u8> = parts.iter().flat_map(|part| framed(part.as_bytes())).collect();
+        let info: Vec<u8> =
+            parts.iter().flat_map(|part| length_prefixed(part.as_bytes())).collect();
         let derived = Hkdf::<Sha256>::new(None, self.0.as_slice()).expand(&info, out);
         derived.map_err(|_| MaskingError::Derive)
     }
@@ -131,7 +133,7 @@ impl PlanMask {
         let mut mac =
             Hmac::<Sha256>::new_from_slice(self.0.as_slice()).map_err(|_| MaskingError::Derive)?;
         for part in [resource.to_string().as_bytes(), pointer.as_str().as_bytes(), canonical] {
-            mac.update(&framed(part));
+            mac.update(&length_prefixed(part));
         }
         let digits = mac.finalize().into_bytes().iter().map(|byte| format!("{byte:02x}")).collect();
         let digits: String = digits;
@@ -140,7 +142,7 @@ impl PlanMask {
 }
 
 /// Prefixes a part with its length, so that concatenation is unambiguous.
-fn framed(part: &[u8]) -> Vec<u8> {
+fn length_prefixed(part: &[u8]) -> Vec<u8> {
     let length = u64::try_from(part.len()).unwrap_or(u64::MAX);
     let mut out = length.to_be_bytes().to_vec();
     out.extend_from_slice(part);

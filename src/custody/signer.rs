@@ -9,9 +9,9 @@ use thiserror::Error;
 use zeroize::Zeroizing;
 
 use super::agent::{Agent, AgentError};
-use super::env_key::{self, SettingError};
+use super::env_key::{self, EnvKeyError};
 use super::key_file::{self, KeyFileError, SecretKey};
-use super::passphrase::{self, Ask};
+use super::passphrase::{self, PassphrasePrompt};
 use crate::error_chain;
 use crate::files::{self, FileError};
 use crate::trust::fingerprint::{Fingerprint, FingerprintError};
@@ -20,7 +20,7 @@ use crate::trust::sign::{Sign, SignError};
 
 /// Locations to search for keys.
 #[derive(Clone, Copy, Debug)]
-pub struct Places<'a> {
+pub struct KeySearchPaths<'a> {
     /// The person's `~/.ssh`.
     pub ssh: Option<&'a Path>,
     /// The socket of their agent.
@@ -29,7 +29,7 @@ pub struct Places<'a> {
 
 /// A key specified by the user.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Named {
+pub enum KeySpec {
     /// A file with a private key.
     File(PathBuf),
     /// A key in ssh-agent.
@@ -38,7 +38,7 @@ pub enum Named {
 
 /// An invalid [`KeySpec`].
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-pub enum NamedError {
+pub enum KeySpecError {
     /// `agent:` is not followed by a fingerprint.
     #[error(transparent)]
     Fingerprint(#[from] FingerprintError),
@@ -47,11 +47,11 @@ pub enum NamedError {
     Secret,
 }
 
-impl FromStr for Named {
-    type Err = NamedError;
-    fn from_str(text: &str) -> Result<Self, NamedError> {
-        if env_key::is_secret(text) {
-            return Err(NamedError::Secret);
+impl FromStr for KeySpec {
+    type Err = KeySpecError;
+    fn from_str(text: &str) -> Result<Self, KeySpecError> {
+        if env_key::looks_like_key(text) {
+            return Err(KeySpecError::Secret);
         }
         match text.strip_prefix("agent:") {
             Some(fingerprint) => Ok(Self::Agent(fingerprint.parse()?)),
@@ -86,14 +86,14 @@ pub enum SignerError {
     },
     /// The environment variable does not yield a key.
     #[error("the key cannot be used")]
-    Setting(#[source] SettingError),
+    Setting(#[source] EnvKeyError),
     /// `~/.ssh` cannot be listed.
     #[error("the folder of your keys cannot be listed")]
     Ssh(#[source] FileError),
 }
 
 fn list(found: &[Candidate]) -> String {
-    let each = found.iter().map(|one| format!("{} ({})", one.place, one.public.fingerprint()));
+    let each = found.iter().map(|one| format!("{} ({})", one.location, one.public.fingerprint()));
     each.collect::<Vec<_>>().join(", ")
 }
 
@@ -103,19 +103,19 @@ pub struct Candidate {
     /// The public key.
     pub public: PublicKey,
     /// The location of the private key.
-    pub place: Place,
+    pub location: KeyLocation,
 }
 
 /// Where a private key is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum KeyLocation {
     /// In a file.
     File(PathBuf),
     /// In the agent.
     Agent(Fingerprint),
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for KeyLocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::File(path) => write!(f, "{}", path.display()),
@@ -126,23 +126,23 @@ impl fmt::Display for Place {
 
 /// The result of searching for the user's keys.
 #[derive(Clone, Debug)]
-pub struct Found {
+pub struct KeySearch {
     /// Ed25519 keys without duplicates, the agent's first.
     pub candidates: Vec<Candidate>,
     /// Each location searched, with its result.
-    pub looked: Vec<String>,
+    pub searched: Vec<String>,
 }
 
 /// A signing key and its location.
 pub struct Signer {
     sign: Box<dyn Sign>,
-    place: String,
+    location: String,
 }
 
 impl Signer {
     /// The key's location, for display.
-    pub fn place(&self) -> &str {
-        &self.place
+    pub fn location(&self) -> &str {
+        &self.location
     }
 }
 
@@ -157,7 +157,7 @@ impl Sign for Signer {
 
 impl fmt::Debug for Signer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Signer({}, {})", self.public().fingerprint(), self.place)
+        write!(f, "Signer({}, {})", self.public().fingerprint(), self.location)
     }
 }
 
@@ -166,30 +166,30 @@ impl fmt::Debug for Signer {
 ///
 /// # Errors
 /// [`SignerError::Ssh`] if `~/.ssh` exists but cannot be listed.
-pub fn find(places: Places<'_>) -> Result<Found, SignerError> {
-    let mut found = Found { candidates: Vec::new(), looked: Vec::new() };
+pub fn find_keys(places: KeySearchPaths<'_>) -> Result<KeySearch, SignerError> {
+    let mut found = KeySearch { candidates: Vec::new(), searched: Vec::new() };
     match places.agent {
-        None => found.looked.push("no agent (SSH_AUTH_SOCK is not set)".to_owned()),
-        Some(path) => in_agent(path, &mut found),
+        None => found.searched.push("no agent (SSH_AUTH_SOCK is not set)".to_owned()),
+        Some(path) => search_agent(path, &mut found),
     }
     match places.ssh {
-        None => found.looked.push("no ~/.ssh".to_owned()),
-        Some(path) => in_folder(path, &mut found)?,
+        None => found.searched.push("no ~/.ssh".to_owned()),
+        Some(path) => search_folder(path, &mut found)?,
     }
     Ok(found)
 }
 
 /// Finds the Ed25519 private keys in a folder that this process can read without a passphrase.
 /// Skips unreadable files.
-pub fn exposed(folder: &Path) -> Vec<(PublicKey, PathBuf)> {
+pub fn find_unencrypted_keys(folder: &Path) -> Vec<(PublicKey, PathBuf)> {
     let read = |name: String| {
         // Include symlinked keys and keys that other users can read.
         let path = folder.join(name).canonicalize().ok()?;
         let text = Zeroizing::new(files::read_path(&path, key_file::MAX_BYTES).ok()?);
-        let key = SecretKey::parse(&text, &path, &mut passphrase::nobody).ok()?;
+        let key = SecretKey::parse(&text, &path, &mut passphrase::never_prompt).ok()?;
         Some((key.public().clone(), path))
     };
-    files::names(folder).unwrap_or_default().into_iter().filter_map(read).collect()
+    files::list_entry_names(folder).unwrap_or_default().into_iter().filter_map(read).collect()
 }
 
 /// Opens the specified key or, by default, the only key for which `accepts` is true.
@@ -197,21 +197,21 @@ pub fn exposed(folder: &Path) -> Vec<(PublicKey, PathBuf)> {
 /// # Errors
 /// [`SignerError`].
 pub fn resolve(
-    named: Option<&Named>,
-    places: Places<'_>,
+    named: Option<&KeySpec>,
+    places: KeySearchPaths<'_>,
     accepts: &dyn Fn(&PublicKey) -> bool,
-    ask: &mut Ask<'_>,
+    ask: &mut PassphrasePrompt<'_>,
 ) -> Result<Signer, SignerError> {
     let place = match named {
-        Some(Named::File(path)) => Place::File(path.clone()),
-        Some(Named::Agent(fingerprint)) => Place::Agent(fingerprint.clone()),
+        Some(KeySpec::File(path)) => KeyLocation::File(path.clone()),
+        Some(KeySpec::Agent(fingerprint)) => KeyLocation::Agent(fingerprint.clone()),
         None => {
-            let Found { candidates, looked } = find(places)?;
+            let KeySearch { candidates, searched: looked } = find_keys(places)?;
             let mut found: Vec<_> =
                 candidates.into_iter().filter(|one| accepts(&one.public)).collect();
             match (found.pop(), found.is_empty()) {
                 (None, _) => return Err(SignerError::None { looked }),
-                (Some(one), true) => one.place,
+                (Some(one), true) => one.location,
                 (Some(last), false) => {
                     found.push(last);
                     return Err(SignerError::Several { found });
@@ -227,49 +227,57 @@ pub fn resolve(
 ///
 /// # Errors
 /// [`SignerError::Setting`] if it contains neither; [`SignerError::File`] if the key is unusable.
-pub fn from_setting(name: &str, value: &str, ask: &mut Ask<'_>) -> Result<Signer, SignerError> {
+pub fn from_env_var(
+    name: &str,
+    value: &str,
+    ask: &mut PassphrasePrompt<'_>,
+) -> Result<Signer, SignerError> {
     let key = env_key::read(name, value, ask)?;
-    Ok(Signer { sign: Box::new(key), place: name.to_owned() })
+    Ok(Signer { sign: Box::new(key), location: name.to_owned() })
 }
 
-fn open(place: &Place, places: Places<'_>, ask: &mut Ask<'_>) -> Result<Signer, SignerError> {
+fn open(
+    place: &KeyLocation,
+    places: KeySearchPaths<'_>,
+    ask: &mut PassphrasePrompt<'_>,
+) -> Result<Signer, SignerError> {
     let sign: Box<dyn Sign> = match place {
-        Place::File(path) => Box::new(SecretKey::read(path, ask).map_err(SignerError::File)?),
-        Place::Agent(fingerprint) => {
+        KeyLocation::File(path) => Box::new(SecretKey::read(path, ask).map_err(SignerError::File)?),
+        KeyLocation::Agent(fingerprint) => {
             let Some(socket) = places.agent else {
                 return Err(SignerError::NoAgent(fingerprint.clone()));
             };
-            Box::new(Agent::at(socket).signer(fingerprint).map_err(SignerError::Agent)?)
+            Box::new(Agent::new(socket).signer(fingerprint).map_err(SignerError::Agent)?)
         }
     };
-    Ok(Signer { sign, place: place.to_string() })
+    Ok(Signer { sign, location: place.to_string() })
 }
 
-fn in_agent(path: &Path, found: &mut Found) {
+fn search_agent(path: &Path, found: &mut KeySearch) {
     let socket = path.display();
-    match Agent::at(path).keys() {
+    match Agent::new(path).keys() {
         Ok(holding) => {
-            found.looked.push(format!(
+            found.searched.push(format!(
                 "the agent at {socket}: {} Ed25519, {} other",
                 holding.keys.len(),
                 holding.others
             ));
             for (public, _) in holding.keys {
-                let place = Place::Agent(public.fingerprint());
-                add(found, Candidate { public, place });
+                let place = KeyLocation::Agent(public.fingerprint());
+                add_candidate(found, Candidate { public, location: place });
             }
         }
         Err(error) => {
-            found.looked.push(error_chain::line(&error));
+            found.searched.push(error_chain::to_line(&error));
         }
     }
 }
 
-fn in_folder(path: &Path, found: &mut Found) -> Result<(), SignerError> {
-    let names = match files::names(path) {
+fn search_folder(path: &Path, found: &mut KeySearch) -> Result<(), SignerError> {
+    let names = match files::list_entry_names(path) {
         Ok(names) => names,
         Err(error) if error.is_absent() => {
-            found.looked.push(format!("{} is not there", path.display()));
+            found.searched.push(format!("{} is not there", path.display()));
             return Ok(());
         }
         Err(error) => return Err(SignerError::Ssh(error)),
@@ -283,13 +291,13 @@ fn in_folder(path: &Path, found: &mut Found) -> Result<(), SignerError> {
         let Ok(line) = files::read_path(&path.join(&name), 16 << 10) else { continue };
         let Ok(public) = PublicKey::from_openssh(&String::from_utf8_lossy(&line)) else { continue };
         count += 1;
-        add(found, Candidate { public, place: Place::File(path.join(private)) });
+        add_candidate(found, Candidate { public, location: KeyLocation::File(path.join(private)) });
     }
-    found.looked.push(format!("{}: {count} Ed25519 (id_*.pub)", path.display()));
+    found.searched.push(format!("{}: {count} Ed25519 (id_*.pub)", path.display()));
     Ok(())
 }
 
-fn add(found: &mut Found, candidate: Candidate) {
+fn add_candidate(found: &mut KeySearch, candidate: Candidate) {
     if found.candidates.iter().all(|known| known.public != candidate.public) {
         found.candidates.push(candidate);
     }

@@ -20,21 +20,21 @@ pub enum StateError {
     File(#[source] FileError),
     /// The folder is inside a Git work tree.
     #[error("the state folder cannot be used")]
-    Place(#[source] KeyFileError),
+    Location(#[source] KeyFileError),
 }
 
 /// An open state folder.
 #[derive(Debug)]
-pub struct State(Folder);
+pub struct StateDir(Folder);
 
-impl State {
+impl StateDir {
     /// Opens the state folder at `root`, creating it with owner-only permissions if needed.
     ///
     /// # Errors
     /// [`StateError`], also inside a Git work tree.
-    pub fn made(root: &Path) -> Result<Self, StateError> {
-        key_file::outside_work_trees(root).map_err(StateError::Place)?;
-        files::open_private_folder_made(root).map(Self).map_err(StateError::File)
+    pub fn open_or_create(root: &Path) -> Result<Self, StateError> {
+        key_file::ensure_outside_work_tree(root).map_err(StateError::Location)?;
+        files::open_or_create_private_folder(root).map(Self).map_err(StateError::File)
     }
 
     /// Opens the existing state folder at `root`.
@@ -42,7 +42,7 @@ impl State {
     /// # Errors
     /// [`StateError`]; use `FileError::is_absent` to detect a missing folder.
     pub fn open(root: &Path) -> Result<Self, StateError> {
-        key_file::outside_work_trees(root).map_err(StateError::Place)?;
+        key_file::ensure_outside_work_tree(root).map_err(StateError::Location)?;
         let folder = files::open_folder(root).map_err(StateError::File)?;
         folder.check_private().map_err(StateError::File)?;
         Ok(Self(folder))
@@ -57,12 +57,12 @@ impl State {
     ///
     /// # Errors
     /// [`StateError::File`].
-    pub fn keys_made(&self, project: &Label) -> Result<Folder, StateError> {
-        self.made_below("keys", project.as_str())
+    pub fn ensure_keys_folder(&self, project: &Label) -> Result<Folder, StateError> {
+        self.ensure_subfolder("keys", project.as_str())
     }
 
     /// The path of a project's machine key (`planner`, `applier`). The file need not exist.
-    pub fn key(&self, project: &Label, machine: &Label) -> PathBuf {
+    pub fn key_path(&self, project: &Label, machine: &Label) -> PathBuf {
         self.0.path().join("keys").join(project.as_str()).join(machine.as_str())
     }
 
@@ -71,14 +71,14 @@ impl State {
     ///
     /// # Errors
     /// [`StateError::File`].
-    pub fn ledger_made(&self, name: &str) -> Result<Folder, StateError> {
-        self.made_below("ledgers", name)
+    pub fn ensure_ledger_folder(&self, name: &str) -> Result<Folder, StateError> {
+        self.ensure_subfolder("ledgers", name)
     }
 
-    fn made_below(&self, kind: &str, name: &str) -> Result<Folder, StateError> {
+    fn ensure_subfolder(&self, kind: &str, name: &str) -> Result<Folder, StateError> {
         self.0
-            .private_folder_made(kind)
-            .and_then(|folder| folder.private_folder_made(name))
+            .ensure_private_folder(kind)
+            .and_then(|folder| folder.ensure_private_folder(name))
             .map_err(StateError::File)
     }
 }

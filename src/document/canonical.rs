@@ -91,7 +91,7 @@ pub fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CanonicalError> {
 /// # Errors
 /// As [`read`], except for [`CanonicalError::Shape`].
 pub fn read_value(bytes: &[u8]) -> Result<Value, CanonicalError> {
-    read_ending(bytes, b"\n")
+    read_with_suffix(bytes, b"\n")
 }
 
 /// As [`read_value`], for bytes without the final line feed: those of [`to_jcs`].
@@ -99,10 +99,10 @@ pub fn read_value(bytes: &[u8]) -> Result<Value, CanonicalError> {
 /// # Errors
 /// As [`read_value`].
 pub fn read_jcs(bytes: &[u8]) -> Result<Value, CanonicalError> {
-    read_ending(bytes, b"")
+    read_with_suffix(bytes, b"")
 }
 
-fn read_ending(bytes: &[u8], ending: &[u8]) -> Result<Value, CanonicalError> {
+fn read_with_suffix(bytes: &[u8], ending: &[u8]) -> Result<Value, CanonicalError> {
     let value = parse_strict(bytes)?;
     let mut again = Vec::with_capacity(bytes.len());
     write(&value, &Path::Root, 0, &mut again)?;
@@ -128,11 +128,11 @@ pub fn check(bytes: &[u8]) -> Result<(), CanonicalError> {
 /// [`CanonicalError::Json`] with line and column.
 pub fn parse_strict(bytes: &[u8]) -> Result<Value, CanonicalError> {
     let mut reader = serde_json::Deserializer::from_slice(bytes);
-    let wrong = |error| match merge_conflict::line(bytes) {
+    let wrong = |error| match merge_conflict::find_line(bytes) {
         Some(line) => CanonicalError::Conflict { line },
         None => CanonicalError::Json(error),
     };
-    let value = Strict.deserialize(&mut reader).map_err(wrong)?;
+    let value = StrictVisitor.deserialize(&mut reader).map_err(wrong)?;
     reader.end().map_err(wrong)?;
     Ok(value)
 }
@@ -181,7 +181,7 @@ fn write(
         }
         Value::Object(members) => {
             let mut sorted: Vec<_> = members.iter().collect();
-            sorted.sort_by(|(a, _), (b, _)| name_order(a, b));
+            sorted.sort_by(|(a, _), (b, _)| compare_keys(a, b));
             out.push(b'{');
             for (index, (name, item)) in sorted.into_iter().enumerate() {
                 if index > 0 {
@@ -199,7 +199,7 @@ fn write(
 
 /// The order of members, RFC 8785, 3.2.3: by UTF-16 code units. UTF-8 order is the same below
 /// U+D800.
-fn name_order(a: &str, b: &str) -> Ordering {
+fn compare_keys(a: &str, b: &str) -> Ordering {
     if a.is_ascii() && b.is_ascii() { a.cmp(b) } else { a.encode_utf16().cmp(b.encode_utf16()) }
 }
 
@@ -219,13 +219,13 @@ fn write_number(
     if float.fract() == 0.0 && float.abs() > MAX_INTEGER as f64 {
         return Err(refuse());
     }
-    out.extend_from_slice(float_text(float).as_bytes());
+    out.extend_from_slice(format_float(float).as_bytes());
     Ok(())
 }
 
 /// Formats a finite number like ECMAScript's Number::toString, as RFC 8785, 3.2.2.3 requires. Does
 /// not enforce the integer range.
-pub fn float_text(float: f64) -> String {
+pub fn format_float(float: f64) -> String {
     ryu_js::Buffer::new().format_finite(float).to_owned()
 }
 
@@ -235,16 +235,16 @@ fn write_string(text: &str, out: &mut Vec<u8>) -> Result<(), CanonicalError> {
 }
 
 /// Deserializes a `Value` but rejects duplicate keys instead of overwriting them.
-struct Strict;
+struct StrictVisitor;
 
-impl<'de> DeserializeSeed<'de> for Strict {
+impl<'de> DeserializeSeed<'de> for StrictVisitor {
     type Value = Value;
     fn deserialize<D: serde::Deserializer<'de>>(self, reader: D) -> Result<Value, D::Error> {
         reader.deserialize_any(self)
     }
 }
 
-impl<'de> Visitor<'de> for Strict {
+impl<'de> Visitor<'de> for StrictVisitor {
     type Value = Value;
 
     fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -273,7 +273,7 @@ impl<'de> Visitor<'de> for Strict {
     }
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Value, A::Error> {
         let mut list = Vec::new();
-        while let Some(item) = items.next_element_seed(Strict)? {
+        while let Some(item) = items.next_element_seed(StrictVisitor)? {
             list.push(item);
         }
         Ok(list.into())
@@ -284,7 +284,7 @@ impl<'de> Visitor<'de> for Strict {
             if map.contains_key(&name) {
                 return Err(serde::de::Error::custom(format_args!("member {name:?} stands twice")));
             }
-            let value = members.next_value_seed(Strict)?;
+            let value = members.next_value_seed(StrictVisitor)?;
             map.insert(name, value);
         }
         Ok(map.into())

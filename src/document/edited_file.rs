@@ -30,7 +30,7 @@ impl FileKind {
 }
 
 /// Encodes a path as a resource name. Names cannot contain `/`, so it becomes `:`.
-pub fn name(path: &str) -> String {
+pub fn encode_path(path: &str) -> String {
     path.replace('%', "%25").replace(':', "%3A").replace('/', ":")
 }
 
@@ -40,7 +40,7 @@ pub fn resource(path: &str, kind: FileKind) -> ResourceRef {
         api_version: VERSION.to_owned(),
         kind: kind.as_str().to_owned(),
         namespace: String::new(),
-        name: name(path),
+        name: encode_path(path),
     }
 }
 

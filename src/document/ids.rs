@@ -303,7 +303,7 @@ mod tests {
         );
     }
     #[test]
-    fn a_pointer_without_a_copy_leads_where_any_other_does() {
+    fn pointer_lookup_matches_serde_json() {
         let value = serde_json::json!({"a": {"": 1, "b": [{"c": 2}, null]}, "": 3, "a/b~c": 4});
         for pointer in [
             "",

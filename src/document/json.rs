@@ -16,13 +16,13 @@ pub(crate) fn number(value: &Value, pointer: &str) -> Option<i64> {
 }
 
 /// Whether the value at a pointer is `true`.
-pub(crate) fn yes(value: &Value, pointer: &str) -> bool {
+pub(crate) fn is_true_at(value: &Value, pointer: &str) -> bool {
     at(value, pointer) == Some(&Value::Bool(true))
 }
 
 /// Like [`is_true_at`], but also accepts the string `"true"`, as templates do.
 pub(crate) fn is_on(value: &Value, pointer: &str) -> bool {
-    yes(value, pointer) || text(value, pointer) == "true"
+    is_true_at(value, pointer) || text(value, pointer) == "true"
 }
 
 /// The items of the list at a pointer.

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::ids::{Digest, IdParts, Label, ResourceId, at};
 
 /// The only key of a secret reference, `{"$secret": "name"}`.
-pub const MEMBER: &str = "$secret";
+pub const SECRET_REF_KEY: &str = "$secret";
 
 /// A reference to an object.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
@@ -46,7 +46,7 @@ impl ResourceRef {
     }
 
     /// Reads an object's identity; `None` if apiVersion, kind or name is missing.
-    pub fn of(object: &Value) -> Option<Self> {
+    pub fn from_object(object: &Value) -> Option<Self> {
         let text = |pointer: &str| at(object, pointer).and_then(Value::as_str);
         Some(Self {
             api_version: text("/apiVersion")?.to_owned(),
@@ -164,7 +164,7 @@ impl Action {
     /// identity.
     pub fn resource(&self) -> Option<ResourceRef> {
         match self {
-            Self::Apply(object) => ResourceRef::of(object),
+            Self::Apply(object) => ResourceRef::from_object(object),
             Self::Patch(body) => Some(body.resource.clone()),
             Self::Delete(body) => Some(body.resource.clone()),
             Self::Stack(_) | Self::Module(_) | Self::Edit(_) => None,
@@ -288,16 +288,16 @@ impl From<Operation> for WrittenOperation {
         // The bodies are plain data with string keys: turning them into a value cannot fail.
         let (verb, body) = match action {
             Action::Apply(body) => (Verb::Apply, body),
-            Action::Patch(body) => (Verb::Patch, plain(&body)),
-            Action::Delete(body) => (Verb::Delete, plain(&body)),
-            Action::Stack(body) => (Verb::Stack, plain(&body)),
-            Action::Module(body) => (Verb::Module, plain(&body)),
-            Action::Edit(body) => (Verb::Edit, plain(&body)),
+            Action::Patch(body) => (Verb::Patch, body_to_value(&body)),
+            Action::Delete(body) => (Verb::Delete, body_to_value(&body)),
+            Action::Stack(body) => (Verb::Stack, body_to_value(&body)),
+            Action::Module(body) => (Verb::Module, body_to_value(&body)),
+            Action::Edit(body) => (Verb::Edit, body_to_value(&body)),
         };
         Self { id, verb, body, reason, depends_on, replace, force, wait }
     }
 }
 
-fn plain<T: Serialize>(body: &T) -> Value {
+fn body_to_value<T: Serialize>(body: &T) -> Value {
     serde_json::to_value(body).unwrap_or_default()
 }

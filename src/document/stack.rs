@@ -58,12 +58,12 @@ pub struct Stack {
 
 impl Stack {
     /// Whether an operation waits until the resources are ready.
-    pub fn waits(&self) -> bool {
+    pub fn waits_until_ready(&self) -> bool {
         self.deployment_mode != "EXPRESS"
     }
 
     /// Whether a failed operation keeps its changes instead of rolling back.
-    pub fn keeps(&self) -> bool {
+    pub fn is_rollback_disabled(&self) -> bool {
         self.on_failure == "DO_NOTHING"
     }
 }

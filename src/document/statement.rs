@@ -136,7 +136,7 @@ impl<P: Predicate> Statement<P> {
 /// plan omits.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct Planned {
+pub struct PlannerPredicate {
     /// Principal that planned: the plan's `planner`.
     pub principal: Label,
     /// When the plan was made.
@@ -167,7 +167,7 @@ fn filled<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
     }
 }
 
-impl Predicate for Planned {
+impl Predicate for PlannerPredicate {
     const TYPE: &'static str = "urn:countersign:planner:v1";
 }
 

@@ -4,11 +4,11 @@
 use std::collections::HashMap;
 
 /// Longer lines are truncated.
-const LINE: usize = 2_000;
+const MAX_LINE_BYTES: usize = 2_000;
 /// Lines that would need a further group are only counted.
-const GROUPS: usize = 5_000;
+const MAX_GROUPS: usize = 5_000;
 /// Lowercase keywords that mark a line as an error.
-const FAULTS: [&str; 12] = [
+const ERROR_KEYWORDS: [&str; 12] = [
     "error",
     "exception",
     "fail",
@@ -25,7 +25,7 @@ const FAULTS: [&str; 12] = [
 
 /// Log lines that share a template.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Group {
+pub struct LineGroup {
     /// How many there are.
     pub count: u64,
     /// Timestamp of the first line, if the log has timestamps.
@@ -35,14 +35,14 @@ pub struct Group {
     /// A sample line, complete unless very long: masking may need the end of a secret to detect it.
     pub text: String,
     /// Whether the line contains an error keyword.
-    pub is_fault: bool,
+    pub is_error: bool,
 }
 
 /// Groups the lines of a log that arrives in chunks.
 #[derive(Debug, Default)]
 pub struct LogGroups {
     /// Keyed by template: the line without its numbers.
-    groups: HashMap<Vec<u8>, Group>,
+    groups: HashMap<Vec<u8>, LineGroup>,
     /// The incomplete last line of the previous chunk.
     rest: Vec<u8>,
     template: Vec<u8>,
@@ -60,32 +60,32 @@ impl LogGroups {
             let (line, more) = piece.split_at(end);
             piece = more.get(1..).unwrap_or_default();
             if self.rest.is_empty() {
-                self.line(line, is_timed);
+                self.add_line(line, is_timed);
             } else {
                 let mut whole = std::mem::take(&mut self.rest);
                 whole.extend_from_slice(line);
-                self.line(&whole, is_timed);
+                self.add_line(&whole, is_timed);
             }
         }
-        let room = LINE.saturating_sub(self.rest.len());
+        let room = MAX_LINE_BYTES.saturating_sub(self.rest.len());
         self.rest.extend_from_slice(piece.get(..room.min(piece.len())).unwrap_or_default());
     }
 
     /// Returns the groups (errors first, then rarest first) and the total line count.
-    pub fn finish(mut self, is_timed: bool) -> (Vec<Group>, u64) {
+    pub fn finish(mut self, is_timed: bool) -> (Vec<LineGroup>, u64) {
         if !self.rest.is_empty() {
             let rest = std::mem::take(&mut self.rest);
-            self.line(&rest, is_timed);
+            self.add_line(&rest, is_timed);
         }
-        let mut groups: Vec<Group> = self.groups.into_values().collect();
+        let mut groups: Vec<LineGroup> = self.groups.into_values().collect();
         groups.sort_by(|a, b| {
-            (!a.is_fault, a.count, &b.last, &a.text).cmp(&(!b.is_fault, b.count, &a.last, &b.text))
+            (!a.is_error, a.count, &b.last, &a.text).cmp(&(!b.is_error, b.count, &a.last, &b.text))
         });
         (groups, self.lines)
     }
 
     /// The number of lines dropped because the group limit was reached.
-    pub fn others(&self) -> u64 {
+    pub fn ungrouped_lines(&self) -> u64 {
         self.others
     }
 
@@ -99,8 +99,8 @@ impl LogGroups {
         was && self.in_key
     }
 
-    fn line(&mut self, line: &[u8], is_timed: bool) {
-        let line = line.get(..LINE.min(line.len())).unwrap_or_default();
+    fn add_line(&mut self, line: &[u8], is_timed: bool) {
+        let line = line.get(..MAX_LINE_BYTES.min(line.len())).unwrap_or_default();
         let (time, text) = match line.iter().position(|byte| *byte == b' ').filter(|_| is_timed) {
             Some(blank) => line.split_at(blank),
             None => (&[][..], line),
@@ -110,29 +110,30 @@ impl LogGroups {
             return;
         }
         self.lines += 1;
-        without_numbers(text, &mut self.template);
+        write_template(text, &mut self.template);
         let time = || String::from_utf8_lossy(time.get(..19).unwrap_or(time)).into_owned();
         if let Some(group) = self.groups.get_mut(self.template.as_slice()) {
             group.count += 1;
             group.last = time();
             return;
         }
-        if self.groups.len() >= GROUPS {
+        if self.groups.len() >= MAX_GROUPS {
             self.others += 1;
             return;
         }
-        let text = String::from_utf8_lossy(whole_words(text));
+        let text = String::from_utf8_lossy(trim_partial_word(text));
         let lower = text.to_ascii_lowercase();
-        let is_fault = FAULTS.iter().any(|word| lower.contains(word));
+        let is_fault = ERROR_KEYWORDS.iter().any(|word| lower.contains(word));
         let (first, last) = (time(), time());
-        let group = Group { count: 1, first, last, text: text.into_owned(), is_fault };
+        let group =
+            LineGroup { count: 1, first, last, text: text.into_owned(), is_error: is_fault };
         self.groups.insert(self.template.clone(), group);
     }
 }
 
 /// Drops the partial last word of a truncated line: masking cannot recognize half a secret.
-fn whole_words(line: &[u8]) -> &[u8] {
-    if line.len() < LINE {
+fn trim_partial_word(line: &[u8]) -> &[u8] {
+    if line.len() < MAX_LINE_BYTES {
         return line;
     }
     let end = line.iter().rposition(|byte| matches!(byte, b' ' | b'\t' | b',' | b';'));
@@ -140,7 +141,7 @@ fn whole_words(line: &[u8]) -> &[u8] {
 }
 
 /// Replaces every word that contains a digit with `#`, except HTTP error statuses.
-fn without_numbers(line: &[u8], template: &mut Vec<u8>) {
+fn write_template(line: &[u8], template: &mut Vec<u8>) {
     template.clear();
     let is_word = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
     let mut rest = line;
@@ -150,7 +151,7 @@ fn without_numbers(line: &[u8], template: &mut Vec<u8>) {
             false => rest.iter().position(|byte| is_word(*byte)).unwrap_or(rest.len()),
         };
         let (word, after) = rest.split_at(length);
-        match word.iter().any(u8::is_ascii_digit) && !is_failure(word, after) {
+        match word.iter().any(u8::is_ascii_digit) && !is_error_status(word, after) {
             true => template.push(b'#'),
             false => template.extend_from_slice(word),
         }
@@ -159,7 +160,7 @@ fn without_numbers(line: &[u8], template: &mut Vec<u8>) {
 }
 
 /// Whether `word` is a 4xx or 5xx status rather than a measurement.
-fn is_failure(word: &[u8], after: &[u8]) -> bool {
+fn is_error_status(word: &[u8], after: &[u8]) -> bool {
     let is_status = matches!(word, [b'4' | b'5', a, b] if a.is_ascii_digit() && b.is_ascii_digit());
     let unit = after.trim_ascii_start();
     is_status
@@ -218,7 +219,8 @@ mod tests {
 
     #[test]
     fn neither_a_long_line_nor_a_key_leaves_pieces_of_a_secret() {
-        let long = format!("{} postgres://app:canary-of-a-password@db", "x".repeat(LINE - 30));
+        let long =
+            format!("{} postgres://app:canary-of-a-password@db", "x".repeat(MAX_LINE_BYTES - 30));
         let key = "-----BEGIN PRIVATE KEY-----\nMIIEowIBAAKCAQEA\nnIQWKRfsj/\n-----END PRIVATE KEY-----\nready";
         let texts: String =
             groups(&format!("{long}\n{key}\n")).into_iter().map(|one| one.1).collect();
@@ -232,7 +234,7 @@ mod tests {
     fn a_line_without_end_takes_no_room() {
         let mut all = LogGroups::default();
         (0..1_000).for_each(|_| all.add(&[b'x'; 10_000], false));
-        assert!(all.rest.len() <= LINE);
+        assert!(all.rest.len() <= MAX_LINE_BYTES);
         assert_eq!(all.finish(false).0.len(), 1);
     }
 }

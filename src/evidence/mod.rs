@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 
 pub use crate::config::EvidenceKind as Source;
 #[cfg(feature = "model")]
-pub(crate) use report::tokens;
-pub use report::{Evidence, Heading, Wanted};
+pub(crate) use report::estimate_tokens;
+pub use report::{Evidence, EvidenceHeader, FactIds};
 
 /// What the user wants to know.
 #[derive(Clone, Debug, Default)]
@@ -26,7 +26,7 @@ pub struct Question {
 
 impl Question {
     /// Whether it is about an object of this kind, namespace and name.
-    pub fn names(&self, kind: &str, namespace: &str, name: &str) -> bool {
+    pub fn is_about(&self, kind: &str, namespace: &str, name: &str) -> bool {
         self.about.iter().any(|about| {
             let parts: Vec<&str> = about.split('/').filter(|part| !part.is_empty()).collect();
             match parts.as_slice() {
@@ -117,7 +117,7 @@ impl Fact {
 
 /// Something that could not be read.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Missing {
+pub struct ReadFailure {
     /// What could not be read.
     pub what: String,
     /// The reason.
@@ -126,17 +126,17 @@ pub struct Missing {
 
 /// The facts gathered from a target.
 #[derive(Clone, Debug, Default)]
-pub struct Gathered {
+pub struct FactSet {
     /// Facts, in any order.
     pub facts: Vec<Fact>,
     /// What could not be read, and so is unknown rather than absent.
-    pub missing: BTreeSet<Missing>,
+    pub missing: BTreeSet<ReadFailure>,
 }
 
-impl Gathered {
+impl FactSet {
     /// Records that something could not be read.
-    pub fn lacks(&mut self, what: impl Into<String>, because: impl Into<String>) {
-        self.missing.insert(Missing { what: what.into(), because: because.into() });
+    pub fn record_failure(&mut self, what: impl Into<String>, because: impl Into<String>) {
+        self.missing.insert(ReadFailure { what: what.into(), because: because.into() });
     }
 
     /// Merges `other` into this set.

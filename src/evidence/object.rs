@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 
-use crate::manifest::subset::amount;
+use crate::manifest::subset::quantity_in_nanos;
 
 /// Removes annotations and managed fields. Annotations can hold anything, and kubectl stores a
 /// copy of the whole object in one.
-pub fn whole(mut object: Value) -> Option<Value> {
+pub fn strip_annotations(mut object: Value) -> Option<Value> {
     if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
         metadata.remove("annotations");
         metadata.remove("managedFields");
@@ -15,7 +15,7 @@ pub fn whole(mut object: Value) -> Option<Value> {
 }
 
 /// Keeps only the namespace and name.
-pub fn named(object: Value) -> Option<Value> {
+pub fn name_only(object: Value) -> Option<Value> {
     let (namespace, name) = (text(&object, "/metadata/namespace"), text(&object, "/metadata/name"));
     Some(json!({"metadata": {"namespace": namespace, "name": name}}))
 }
@@ -36,23 +36,23 @@ pub fn list<'v>(value: &'v Value, at: &str) -> &'v [Value] {
 }
 
 /// Namespace and name.
-pub fn place(object: &Value) -> (&str, &str) {
+pub fn namespace_and_name(object: &Value) -> (&str, &str) {
     (text(object, "/metadata/namespace"), text(object, "/metadata/name"))
 }
 
 /// `shop/web`
 pub fn path(object: &Value) -> String {
-    let (namespace, name) = place(object);
+    let (namespace, name) = namespace_and_name(object);
     if namespace.is_empty() { name.to_owned() } else { format!("{namespace}/{name}") }
 }
 
 /// A quantity in billionths; `None` if there is none.
 pub fn quantity(value: &Value, at: &str) -> Option<i128> {
-    amount(value.pointer(at)?)
+    quantity_in_nanos(value.pointer(at)?)
 }
 
 /// Formats a map as `cpu=250m memory=512Mi`, or `none` if it is empty.
-pub fn pairs(value: &Value, at: &str) -> String {
+pub fn format_pairs(value: &Value, at: &str) -> String {
     let members = value.pointer(at).and_then(Value::as_object);
     let texts: Vec<String> = members
         .into_iter()
@@ -80,11 +80,11 @@ pub fn bad_conditions(object: &Value, good: &[&str], bad: &[&str]) -> Vec<String
 }
 
 /// Describes each container. Environment variables are listed without their values.
-pub fn containers(object: &Value) -> Vec<String> {
+pub fn describe_containers(object: &Value) -> Vec<String> {
     let containers = list(object, "/spec/template/spec/containers").iter();
     containers
         .map(|one| {
-            let variables: Vec<String> = list(one, "/env").iter().map(variable).collect();
+            let variables: Vec<String> = list(one, "/env").iter().map(describe_variable).collect();
             let ports: Vec<String> = list(one, "/ports")
                 .iter()
                 .map(|port| number(port, "/containerPort").to_string())
@@ -97,8 +97,8 @@ pub fn containers(object: &Value) -> Vec<String> {
                 "container {}: image {}; requests {}; limits {}; ports {}; probes {}; variables {}",
                 text(one, "/name"),
                 text(one, "/image"),
-                pairs(one, "/resources/requests"),
-                pairs(one, "/resources/limits"),
+                format_pairs(one, "/resources/requests"),
+                format_pairs(one, "/resources/limits"),
                 or_none(ports.join(" ")),
                 or_none(probes.join(" ")),
                 or_none(variables.join(" ")),
@@ -108,7 +108,7 @@ pub fn containers(object: &Value) -> Vec<String> {
 }
 
 /// `DB_PASSWORD(from Secret db)`
-fn variable(variable: &Value) -> String {
+fn describe_variable(variable: &Value) -> String {
     let name = text(variable, "/name");
     for (kind, at) in [("Secret", "secretKeyRef"), ("ConfigMap", "configMapKeyRef")] {
         let from = text(variable, &format!("/valueFrom/{at}/name"));
@@ -120,7 +120,7 @@ fn variable(variable: &Value) -> String {
 }
 
 /// Fields that describe how something runs and hold no secret at any depth.
-const PLAIN: [&str; 20] = [
+const SAFE_FIELDS: [&str; 20] = [
     "cpu",
     "host",
     "hostname",
@@ -143,12 +143,12 @@ const PLAIN: [&str; 20] = [
     "version",
 ];
 /// Maximum number of fields reported per object.
-const MEMBERS: usize = 40;
+const MAX_FIELDS: usize = 40;
 /// Maximum nesting depth to search.
-const DEPTH: usize = 12;
+const MAX_DEPTH: usize = 12;
 
 /// Lists the non-secret settings of an object of any kind: `spec.values.image.tag = 1.2`.
-pub fn plain_members(object: &Value) -> Vec<String> {
+pub fn safe_fields(object: &Value) -> Vec<String> {
     let mut found = Vec::new();
     if let Some(spec) = object.get("spec") {
         walk(spec, "spec", 0, &mut found);
@@ -165,7 +165,7 @@ fn walk(value: &Value, path: &str, depth: usize, found: &mut Vec<String>) {
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => return,
     };
     for (name, one) in inner {
-        if found.len() >= MEMBERS || depth > DEPTH {
+        if found.len() >= MAX_FIELDS || depth > MAX_DEPTH {
             return;
         }
         let path = format!("{path}.{name}");
@@ -175,7 +175,9 @@ fn walk(value: &Value, path: &str, depth: usize, found: &mut Vec<String>) {
             Value::Null | Value::Array(_) | Value::Object(_) => None,
         };
         match text {
-            Some(text) if PLAIN.contains(&name.as_str()) => found.push(format!("{path} = {text}")),
+            Some(text) if SAFE_FIELDS.contains(&name.as_str()) => {
+                found.push(format!("{path} = {text}"))
+            }
             Some(_) => {}
             None => walk(one, &path, depth + 1, found),
         }

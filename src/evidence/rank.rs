@@ -3,7 +3,7 @@
 use super::{Fact, Question, Topic};
 
 /// Word stems that suggest each topic.
-const WORDS: [(Topic, &[&str]); 6] = [
+const TOPIC_KEYWORDS: [(Topic, &[&str]); 6] = [
     (
         Topic::Broken,
         &[
@@ -51,7 +51,7 @@ pub(super) fn topics(question: &Question) -> Vec<Topic> {
     let text = question.text.to_lowercase();
     let asks = |words: &[&str]| words.iter().any(|word| text.contains(word));
     let found: Vec<Topic> =
-        WORDS.iter().filter(|(_, words)| asks(words)).map(|(topic, _)| *topic).collect();
+        TOPIC_KEYWORDS.iter().filter(|(_, words)| asks(words)).map(|(topic, _)| *topic).collect();
     if found.is_empty() { vec![Topic::Broken, Topic::Changed] } else { found }
 }
 

@@ -3,22 +3,22 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use super::{Fact, Gathered, Missing, Question, Source, Topic, rank};
+use super::{Fact, FactSet, Question, ReadFailure, Source, Topic, rank};
 use crate::custody::masked::{Masked, Masker};
 use crate::document::ids::Digest;
 
 /// A lower bound: objects, events and logs measure 2.5 to 4.2 bytes per token.
 const BYTES_PER_TOKEN: f64 = 2.5;
 /// Maximum number of omitted fact ids to list.
-const INDEX: usize = 40;
+const MAX_OMITTED_IDS: usize = 40;
 /// Maximum length of a detail line.
-const LINE: usize = 400;
+const MAX_LINE_CHARS: usize = 400;
 /// Maximum number of read failures to list.
-const MISSING: usize = 20;
+const MAX_READ_FAILURES: usize = 20;
 
 /// Where and when the facts were gathered.
 #[derive(Clone, Debug)]
-pub struct Heading {
+pub struct EvidenceHeader {
     /// Environment and name of the target.
     pub target: String,
     /// When they were gathered.
@@ -26,7 +26,7 @@ pub struct Heading {
 }
 
 /// Ids of facts to show in full.
-pub type Wanted = BTreeSet<String>;
+pub type FactIds = BTreeSet<String>;
 
 /// Masked facts about a target. The same text is displayed, sent and hashed.
 #[derive(Clone, Debug)]
@@ -41,23 +41,23 @@ pub struct Evidence {
 
 impl Evidence {
     /// Ranks the facts and includes as many as fit in `tokens`.
-    pub fn of(
+    pub fn new(
         question: &Question,
-        heading: &Heading,
-        gathered: Gathered,
+        heading: &EvidenceHeader,
+        gathered: FactSet,
         tokens: usize,
         masker: &Masker,
     ) -> Self {
-        let Gathered { mut facts, missing } = gathered;
+        let FactSet { mut facts, missing } = gathered;
         rank::sort(&mut facts, question);
-        let budget = bytes(tokens);
+        let budget = tokens_to_bytes(tokens);
         let mut text = String::new();
         if !question.text.is_empty() {
-            let asked = masker.text(&question.text);
+            let asked = masker.mask_text(&question.text);
             let _written = writeln!(text, "Question: {}", one_line(asked.as_str()));
         }
         let _written = writeln!(text, "Target {}, read at {}.", heading.target, heading.at);
-        let taken = Taken::of(&facts, budget.saturating_sub(text.len()), masker);
+        let taken = FactSelection::within_budget(&facts, budget.saturating_sub(text.len()), masker);
         // Order topics by their highest-ranked fact.
         let mut topics: Vec<Topic> = Vec::new();
         for (topic, _) in &taken.texts {
@@ -75,27 +75,28 @@ impl Evidence {
         if taken.texts.is_empty() && taken.shortened.is_empty() {
             text.push_str("\nNothing was found.\n");
         }
-        left_out(&mut text, &taken.shortened);
-        not_read(&mut text, &missing, masker);
-        Self::with(&text, taken, masker)
+        append_omitted_ids(&mut text, &taken.shortened);
+        append_read_failures(&mut text, &missing, masker);
+        Self::from_selection(&text, taken, masker)
     }
 
     /// Renders the requested facts, and reports unknown ids.
-    pub fn wanted(wanted: &Wanted, facts: &[Fact], tokens: usize, masker: &Masker) -> Self {
+    pub fn for_ids(wanted: &FactIds, facts: &[Fact], tokens: usize, masker: &Masker) -> Self {
         let found: Vec<Fact> =
             facts.iter().filter(|fact| wanted.contains(&fact.id)).cloned().collect();
-        let taken = Taken::of(&found, bytes(tokens), masker);
+        let taken = FactSelection::within_budget(&found, tokens_to_bytes(tokens), masker);
         let mut text: String = taken.texts.iter().map(|(_, text)| text.as_str()).collect();
         for id in wanted.iter().filter(|id| !found.iter().any(|fact| fact.id == **id)) {
-            let _written = writeln!(text, "{}: there is no such id", masker.text(&one_line(id)));
+            let _written =
+                writeln!(text, "{}: there is no such id", masker.mask_text(&one_line(id)));
         }
-        left_out(&mut text, &taken.shortened);
-        Self::with(&text, taken, masker)
+        append_omitted_ids(&mut text, &taken.shortened);
+        Self::from_selection(&text, taken, masker)
     }
 
-    fn with(text: &str, taken: Taken, masker: &Masker) -> Self {
-        let Taken { shown, shortened, sources, is_quoted, .. } = taken;
-        Self { text: masker.facts(text), shown, shortened, sources, is_quoted }
+    fn from_selection(text: &str, taken: FactSelection, masker: &Masker) -> Self {
+        let FactSelection { shown, shortened, sources, is_quoted, .. } = taken;
+        Self { text: masker.mask_facts(text), shown, shortened, sources, is_quoted }
     }
 
     /// The text, exactly as it is displayed and sent.
@@ -110,16 +111,16 @@ impl Evidence {
 
     /// An upper estimate of the token count.
     pub fn tokens(&self) -> usize {
-        tokens(self.text.as_str())
+        estimate_tokens(self.text.as_str())
     }
 
     /// Ids of the included facts.
-    pub fn shown(&self) -> &BTreeSet<String> {
+    pub fn included_ids(&self) -> &BTreeSet<String> {
         &self.shown
     }
 
     /// Ids of facts that were omitted or reduced to their summary.
-    pub fn shortened(&self) -> &[String] {
+    pub fn shortened_ids(&self) -> &[String] {
         &self.shortened
     }
 
@@ -141,7 +142,7 @@ impl Evidence {
     clippy::cast_sign_loss,
     reason = "an estimate"
 )]
-pub(crate) fn tokens(text: &str) -> usize {
+pub(crate) fn estimate_tokens(text: &str) -> usize {
     (text.len() as f64 / BYTES_PER_TOKEN).ceil() as usize
 }
 
@@ -151,13 +152,13 @@ pub(crate) fn tokens(text: &str) -> usize {
     clippy::cast_sign_loss,
     reason = "an estimate"
 )]
-fn bytes(tokens: usize) -> usize {
+fn tokens_to_bytes(tokens: usize) -> usize {
     (tokens as f64 * BYTES_PER_TOKEN) as usize
 }
 
 /// The facts that fit in a budget.
 #[derive(Default)]
-struct Taken {
+struct FactSelection {
     texts: Vec<(Topic, String)>,
     shown: BTreeSet<String>,
     shortened: Vec<String>,
@@ -165,21 +166,21 @@ struct Taken {
     is_quoted: bool,
 }
 
-impl Taken {
+impl FactSelection {
     /// Adds each fact in full, or its summary, or just its id. Logs get at most half the budget.
-    fn of(facts: &[Fact], budget: usize, masker: &Masker) -> Self {
+    fn within_budget(facts: &[Fact], budget: usize, masker: &Masker) -> Self {
         // Reserve a tenth for the ids of omitted facts.
         let mut room = budget - budget / 10;
         let mut of_logs = room / 2;
         let mut taken = Self::default();
         for fact in facts {
             let most = if fact.source == Source::Logs { room.min(of_logs) } else { room };
-            let whole = written(fact, true, masker);
+            let whole = render_fact(fact, true, masker);
             let text = match whole.len() <= most {
                 true => whole,
                 false => {
                     taken.shortened.push(fact.id.clone());
-                    let line = written(fact, false, masker);
+                    let line = render_fact(fact, false, masker);
                     if line.len() > most {
                         continue;
                     }
@@ -200,17 +201,17 @@ impl Taken {
 }
 
 /// Renders a fact. Untrusted lines are prefixed with `|`, so they cannot imitate our own.
-fn written(fact: &Fact, whole: bool, masker: &Masker) -> String {
+fn render_fact(fact: &Fact, whole: bool, masker: &Masker) -> String {
     let mask = |text: &str| match fact.is_quoted {
-        true => masker.text(text),
-        false => masker.facts(text),
+        true => masker.mask_text(text),
+        false => masker.mask_facts(text),
     };
     let mut text =
-        format!("- {}: {}\n", one_line(&fact.id), one_line(masker.facts(&fact.line).as_str()));
+        format!("- {}: {}\n", one_line(&fact.id), one_line(masker.mask_facts(&fact.line).as_str()));
     for detail in fact.details.iter().filter(|_| whole) {
         let bar = if fact.is_quoted { "  | " } else { "  " };
         let line = one_line(mask(detail).as_str());
-        let end = line.char_indices().nth(LINE).map_or(line.len(), |(at, _)| at);
+        let end = line.char_indices().nth(MAX_LINE_CHARS).map_or(line.len(), |(at, _)| at);
         let _written = writeln!(text, "{bar}{}", line.get(..end).unwrap_or_default());
     }
     text
@@ -233,14 +234,14 @@ fn one_line(text: &str) -> String {
     line
 }
 
-fn left_out(text: &mut String, ids: &[String]) {
+fn append_omitted_ids(text: &mut String, ids: &[String]) {
     if ids.is_empty() {
         return;
     }
     text.push_str("\n## Shortened or left out\n");
-    let listed: Vec<String> = ids.iter().take(INDEX).map(|id| one_line(id)).collect();
+    let listed: Vec<String> = ids.iter().take(MAX_OMITTED_IDS).map(|id| one_line(id)).collect();
     let _written = write!(text, "{}", listed.join(", "));
-    match ids.len().saturating_sub(INDEX) {
+    match ids.len().saturating_sub(MAX_OMITTED_IDS) {
         0 => text.push('\n'),
         more => {
             let _written = writeln!(text, ", and {more} more");
@@ -248,16 +249,16 @@ fn left_out(text: &mut String, ids: &[String]) {
     }
 }
 
-fn not_read(text: &mut String, missing: &BTreeSet<Missing>, masker: &Masker) {
+fn append_read_failures(text: &mut String, missing: &BTreeSet<ReadFailure>, masker: &Masker) {
     if missing.is_empty() {
         return;
     }
     text.push_str("\n## Could not be read, so nothing is known of it\n");
-    for Missing { what, because } in missing.iter().take(MISSING) {
-        let because = masker.text(because);
+    for ReadFailure { what, because } in missing.iter().take(MAX_READ_FAILURES) {
+        let because = masker.mask_text(because);
         let _written = writeln!(text, "- {}: {}", one_line(what), one_line(because.as_str()));
     }
-    if let more @ 1.. = missing.len().saturating_sub(MISSING) {
+    if let more @ 1.. = missing.len().saturating_sub(MAX_READ_FAILURES) {
         let _written = writeln!(text, "- and {more} more");
     }
 }
@@ -275,9 +276,9 @@ mod tests {
     fn evidence(facts: Vec<Fact>, tokens: usize) -> Evidence {
         let question =
             Question { text: "what is wrong with web?".to_owned(), ..Question::default() };
-        let heading = Heading { target: "prod/main".to_owned(), at: "now".to_owned() };
-        let gathered = Gathered { facts, missing: BTreeSet::new() };
-        Evidence::of(&question, &heading, gathered, tokens, &Masker::knowing([]))
+        let heading = EvidenceHeader { target: "prod/main".to_owned(), at: "now".to_owned() };
+        let gathered = FactSet { facts, missing: BTreeSet::new() };
+        Evidence::new(&question, &heading, gathered, tokens, &Masker::with_secrets([]))
     }
 
     #[test]
@@ -299,7 +300,8 @@ mod tests {
         for tokens in [400, 1_000, 3_000] {
             let found = evidence(facts.clone(), tokens);
             assert!(found.tokens() <= tokens + 450, "{} of {tokens}", found.tokens());
-            let named: BTreeSet<_> = found.shown().iter().chain(found.shortened()).collect();
+            let named: BTreeSet<_> =
+                found.included_ids().iter().chain(found.shortened_ids()).collect();
             assert_eq!(named.len(), 60, "each is shown or named");
             assert!(found.text().as_str().contains("## Shortened or left out"));
         }

@@ -9,7 +9,7 @@ pub type Observer = Box<dyn Fn(&str) + Send + Sync>;
 static OBSERVER: OnceLock<Observer> = OnceLock::new();
 
 /// Installs the process-wide observer. Later calls have no effect.
-pub fn observe(observer: Observer) {
+pub fn set_observer(observer: Observer) {
     // Installing a second observer is a bug in the test; keep the first.
     let _first_stays = OBSERVER.set(observer);
 }

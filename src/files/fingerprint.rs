@@ -7,7 +7,7 @@ use std::path::Path;
 use ignore::WalkBuilder;
 
 /// Maximum number of entries to scan. Changes to further entries go unnoticed.
-const MOST: usize = 200_000;
+const MAX_ENTRIES: usize = 200_000;
 
 /// A hash that changes when the folder's contents do. Skips `besides` and anything that
 /// `.gitignore` excludes.
@@ -19,7 +19,7 @@ pub fn fingerprint(folder: &Path, besides: Option<&Path>) -> u64 {
         entry.file_name() != ".git" && besides.as_deref() != Some(entry.path())
     });
     let mut hasher = DefaultHasher::new();
-    for entry in walk.build().take(MOST).filter_map(Result::ok) {
+    for entry in walk.build().take(MAX_ENTRIES).filter_map(Result::ok) {
         entry.path().hash(&mut hasher);
         // Skip folder timestamps, which also change when an ignored file is added.
         if let Some(found) = entry.metadata().ok().filter(|found| !found.is_dir()) {
@@ -34,7 +34,7 @@ mod tests {
     use super::fingerprint;
 
     #[test]
-    fn it_changes_with_the_files_but_for_those_that_are_left_out() {
+    fn changes_only_when_included_files_change() {
         let folder = tempfile::tempdir().unwrap();
         let path = |name: &str| folder.path().join(name);
         std::fs::create_dir(path("plans")).unwrap();

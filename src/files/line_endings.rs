@@ -2,7 +2,7 @@
 //! the repository has LF. Both count as the same file.
 
 /// Converts CRLF to LF. A lone CR is kept.
-pub fn with_lf(bytes: Vec<u8>) -> Vec<u8> {
+pub fn crlf_to_lf(bytes: Vec<u8>) -> Vec<u8> {
     if !bytes.contains(&b'\r') {
         return bytes;
     }
@@ -17,9 +17,9 @@ pub fn with_lf(bytes: Vec<u8>) -> Vec<u8> {
 }
 
 /// Whether `found` equals `text`, allowing for CRLF conversion on checkout.
-pub fn holds_text(found: &[u8], text: &[u8]) -> bool {
+pub fn matches_checkout(found: &[u8], text: &[u8]) -> bool {
     // Git does not convert a text that has a CR already.
-    found == text || (!text.contains(&b'\r') && with_lf(found.to_vec()) == text)
+    found == text || (!text.contains(&b'\r') && crlf_to_lf(found.to_vec()) == text)
 }
 
 /// The maximum size of `text` after CRLF conversion.
@@ -40,17 +40,17 @@ mod tests {
             ("\r\r\n", "\r\n"),
             ("", ""),
         ] {
-            assert_eq!(with_lf(found.into()), wanted.as_bytes(), "{found:?}");
+            assert_eq!(crlf_to_lf(found.into()), wanted.as_bytes(), "{found:?}");
         }
     }
 
     #[test]
-    fn a_text_is_held_with_either_line_end_and_nothing_else() {
-        assert!(holds_text(b"a\r\nb\r\n", b"a\nb\n"));
-        assert!(holds_text(b"a\nb\n", b"a\nb\n"));
-        assert!(!holds_text(b"a\nb\n", b"a\r\nb\r\n"));
-        assert!(!holds_text(b"a\r\nb\r\n", b"a\nb"));
-        assert!(!holds_text(b"a\r\nb\r\n", b"a\r\nb\n"));
+    fn only_crlf_conversion_is_ignored() {
+        assert!(matches_checkout(b"a\r\nb\r\n", b"a\nb\n"));
+        assert!(matches_checkout(b"a\nb\n", b"a\nb\n"));
+        assert!(!matches_checkout(b"a\nb\n", b"a\r\nb\r\n"));
+        assert!(!matches_checkout(b"a\r\nb\r\n", b"a\nb"));
+        assert!(!matches_checkout(b"a\r\nb\r\n", b"a\r\nb\n"));
         assert_eq!(length_with_crlf("a\nb\n"), "a\r\nb\r\n".len());
     }
 }

@@ -6,12 +6,12 @@ use std::fs::TryLockError;
 use cap_fs_ext::{FollowSymlinks, OpenOptionsFollowExt as _};
 use cap_std::fs::{OpenOptions, OpenOptionsExt as _};
 
-use super::read::{Folder, not_blocking};
-use super::{FileError, plain_name};
+use super::read::{Folder, nonblock_flag};
+use super::{FileError, check_entry_name};
 
 /// An exclusive file lock, released on drop.
 #[derive(Debug)]
-pub struct Hold {
+pub struct FileLock {
     _file: std::fs::File,
 }
 
@@ -21,34 +21,34 @@ impl Folder {
     ///
     /// # Errors
     /// [`FileError`].
-    pub fn hold(&self, name: &str) -> Result<Hold, FileError> {
-        let file = self.held_file(name)?;
-        file.lock().map_err(|source| self.failed(name, "locked", source))?;
-        Ok(Hold { _file: file })
+    pub fn lock(&self, name: &str) -> Result<FileLock, FileError> {
+        let file = self.open_lock_file(name)?;
+        file.lock().map_err(|source| self.io_error(name, "locked", source))?;
+        Ok(FileLock { _file: file })
     }
 
     /// Like [`Folder::lock`], but returns `None` instead of blocking.
     ///
     /// # Errors
     /// [`FileError`].
-    pub fn try_hold(&self, name: &str) -> Result<Option<Hold>, FileError> {
-        let file = self.held_file(name)?;
+    pub fn try_lock(&self, name: &str) -> Result<Option<FileLock>, FileError> {
+        let file = self.open_lock_file(name)?;
         match file.try_lock() {
-            Ok(()) => Ok(Some(Hold { _file: file })),
+            Ok(()) => Ok(Some(FileLock { _file: file })),
             Err(TryLockError::WouldBlock) => Ok(None),
-            Err(TryLockError::Error(source)) => Err(self.failed(name, "locked", source)),
+            Err(TryLockError::Error(source)) => Err(self.io_error(name, "locked", source)),
         }
     }
 
-    fn held_file(&self, name: &str) -> Result<std::fs::File, FileError> {
-        let path = self.path.join(plain_name(&self.path, name)?);
+    fn open_lock_file(&self, name: &str) -> Result<std::fs::File, FileError> {
+        let path = self.path.join(check_entry_name(&self.path, name)?);
         let mut options = OpenOptions::new();
         options.write(true).create(true).truncate(false).mode(0o600);
-        options.follow(FollowSymlinks::No).custom_flags(not_blocking());
-        let failed = |source| self.failed(name, "opened", source);
+        options.follow(FollowSymlinks::No).custom_flags(nonblock_flag());
+        let failed = |source| self.io_error(name, "opened", source);
         let file = self.dir.open_with(name, &options).map_err(failed)?;
         if !file.metadata().map_err(failed)?.is_file() {
-            return Err(FileError::Surprise { path, what: "not a plain file" });
+            return Err(FileError::Unsupported { path, what: "not a plain file" });
         }
         Ok(file.into_std())
     }

@@ -18,15 +18,17 @@ use cap_std::fs::FileType;
 use thiserror::Error;
 
 pub use fingerprint::fingerprint;
-pub use lock::Hold;
+pub use lock::FileLock;
 pub use permissions::{
-    check_socket, git_work_tree_above, names, open_private_folder_made, read_private_path,
+    check_socket, git_work_tree_above, list_entry_names, open_or_create_private_folder,
+    read_private_path,
 };
 pub use read::{
-    Entry, Folder, Followed, Found, FoundKind, make_folder, open_folder, read_beneath, read_path,
+    Entry, Folder, RawEntry, RawEntryKind, ResolvedFile, open_folder, open_or_create_folder,
+    read_beneath, read_path,
 };
 pub use scratch::Scratch;
-pub use write::{Append, Mode};
+pub use write::{AppendFile, Mode};
 
 /// Why a file or folder could not be used.
 #[derive(Debug, Error)]
@@ -44,7 +46,7 @@ pub enum FileError {
     /// An unexpected file type, such as a symlink or a file instead of a folder, or an invalid
     /// name.
     #[error("{path} is {what}; only plain files and folders are used", path = .path.display())]
-    Surprise {
+    Unsupported {
         /// The file or folder.
         path: PathBuf,
         /// What was found.
@@ -93,7 +95,7 @@ impl FileError {
     pub fn is_absent(&self) -> bool {
         match self {
             Self::System { source, .. } => source.kind() == std::io::ErrorKind::NotFound,
-            Self::Surprise { .. }
+            Self::Unsupported { .. }
             | Self::TooLarge { .. }
             | Self::Exposed { .. }
             | Self::Exists { .. }
@@ -104,17 +106,17 @@ impl FileError {
 }
 
 /// Checks that a name is a single path component, so that it cannot lead into another folder.
-fn plain_name<'a>(folder: &Path, name: &'a str) -> Result<&'a str, FileError> {
+fn check_entry_name<'a>(folder: &Path, name: &'a str) -> Result<&'a str, FileError> {
     let plain = !matches!(name, "" | "." | "..") && !name.contains(['/', '\0']);
     if plain {
         return Ok(name);
     }
     // Escape the name, so that it cannot inject a NUL or line break into the message.
     let path = folder.join(name.escape_debug().to_string().trim_start_matches('/'));
-    Err(FileError::Surprise { path, what: "not a plain name" })
+    Err(FileError::Unsupported { path, what: "not a plain name" })
 }
 
-fn surprise(kind: &FileType) -> Option<&'static str> {
+fn unsupported_file_type(kind: &FileType) -> Option<&'static str> {
     if kind.is_symlink() {
         Some("a symlink")
     } else if kind.is_dir() || kind.is_file() {

@@ -18,11 +18,14 @@ impl Folder {
     /// # Errors
     /// [`FileError::Exposed`] for another owner or wider permissions; else as [`Folder::read`].
     pub fn read_private(&self, name: &str, most: u64) -> Result<Zeroizing<Vec<u8>>, FileError> {
-        let (file, found) = self.open_plain(name, most)?;
+        let (file, found) = self.open_regular_file(name, most)?;
         let path = self.path.join(name);
-        owned(&path, found.uid())?;
+        check_owner(&path, found.uid())?;
         if found.mode() & 0o077 != 0 {
-            return Err(exposed(&path, "may be read or changed by others; run chmod 600 on it"));
+            return Err(exposed_error(
+                &path,
+                "may be read or changed by others; run chmod 600 on it",
+            ));
         }
         // Allocate once: growing the vector would leave copies of the secret in memory.
         let room = usize::try_from(most.saturating_add(1)).unwrap_or_default();
@@ -39,7 +42,7 @@ impl Folder {
     ///
     /// # Errors
     /// [`FileError::Exposed`] if it belongs to another user, or others may change it.
-    pub fn private_folder_made(&self, name: &str) -> Result<Self, FileError> {
+    pub fn ensure_private_folder(&self, name: &str) -> Result<Self, FileError> {
         if self.kind(name)?.is_none() {
             let mut builder = DirBuilder::new();
             builder.mode(0o700);
@@ -65,9 +68,12 @@ impl Folder {
         let failed =
             |source| FileError::System { path: self.path.clone(), verb: "looked at", source };
         let found = self.dir.dir_metadata().map_err(failed)?;
-        owned(&self.path, found.uid())?;
+        check_owner(&self.path, found.uid())?;
         if found.mode() & 0o022 != 0 {
-            return Err(exposed(&self.path, "may be changed by others; run chmod go-w on it"));
+            return Err(exposed_error(
+                &self.path,
+                "may be changed by others; run chmod go-w on it",
+            ));
         }
         Ok(())
     }
@@ -79,7 +85,7 @@ impl Folder {
 /// # Errors
 /// [`FileError`].
 pub fn read_private_path(path: &Path, most: u64) -> Result<Zeroizing<Vec<u8>>, FileError> {
-    let (folder, name) = parent(path)?;
+    let (folder, name) = split_parent(path)?;
     open_ambient(folder)?.read_private(name, most)
 }
 
@@ -87,15 +93,15 @@ pub fn read_private_path(path: &Path, most: u64) -> Result<Zeroizing<Vec<u8>>, F
 ///
 /// # Errors
 /// [`FileError`].
-pub fn open_private_folder_made(path: &Path) -> Result<Folder, FileError> {
-    let (above, name) = parent(path)?;
+pub fn open_or_create_private_folder(path: &Path) -> Result<Folder, FileError> {
+    let (above, name) = split_parent(path)?;
     let above = match std::fs::symlink_metadata(above) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-            open_private_folder_made(above)?
+            open_or_create_private_folder(above)?
         }
         Ok(_) | Err(_) => open_ambient(above)?,
     };
-    above.private_folder_made(name)
+    above.ensure_private_folder(name)
 }
 
 /// The sorted entry names of a folder with arbitrary contents, skipping those that are not UTF-8.
@@ -103,7 +109,7 @@ pub fn open_private_folder_made(path: &Path) -> Result<Folder, FileError> {
 ///
 /// # Errors
 /// [`FileError`].
-pub fn names(path: &Path) -> Result<Vec<String>, FileError> {
+pub fn list_entry_names(path: &Path) -> Result<Vec<String>, FileError> {
     let failed = |source| FileError::System { path: path.to_owned(), verb: "listed", source };
     let mut names = Vec::new();
     for entry in std::fs::read_dir(path).map_err(failed)? {
@@ -155,36 +161,36 @@ pub fn check_socket(path: &Path) -> Result<(), FileError> {
     let resolved = std::fs::canonicalize(path).map_err(failed)?;
     let found = std::fs::symlink_metadata(&resolved).map_err(failed)?;
     if !found.file_type().is_socket() {
-        return Err(exposed(&resolved, "is not a socket"));
+        return Err(exposed_error(&resolved, "is not a socket"));
     }
     if found.uid() != 0 {
-        owned(&resolved, found.uid())?;
+        check_owner(&resolved, found.uid())?;
     }
     let above = resolved.parent().unwrap_or(Path::new("/"));
     let around = std::fs::symlink_metadata(above).map_err(failed)?;
     // The sticky bit keeps others from renaming and removing what is not theirs.
     if around.mode() & 0o022 != 0 && around.mode() & 0o1000 == 0 {
-        return Err(exposed(above, "may be changed by others, and a socket is in it"));
+        return Err(exposed_error(above, "may be changed by others, and a socket is in it"));
     }
     Ok(())
 }
 
-fn owned(path: &Path, owner: u32) -> Result<(), FileError> {
+fn check_owner(path: &Path, owner: u32) -> Result<(), FileError> {
     if owner == rustix::process::geteuid().as_raw() {
         Ok(())
     } else {
-        Err(exposed(path, "belongs to another user"))
+        Err(exposed_error(path, "belongs to another user"))
     }
 }
 
-fn exposed(path: &Path, what: &'static str) -> FileError {
+fn exposed_error(path: &Path, what: &'static str) -> FileError {
     FileError::Exposed { path: path.to_owned(), what }
 }
 
-fn parent(path: &Path) -> Result<(&Path, &str), FileError> {
+fn split_parent(path: &Path) -> Result<(&Path, &str), FileError> {
     let name = path.file_name().and_then(|name| name.to_str());
     let Some(name) = name else {
-        return Err(FileError::Surprise { path: path.to_owned(), what: "not a plain name" });
+        return Err(FileError::Unsupported { path: path.to_owned(), what: "not a plain name" });
     };
     let above = path.parent().filter(|above| !above.as_os_str().is_empty());
     Ok((above.unwrap_or(Path::new(".")), name))

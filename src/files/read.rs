@@ -8,7 +8,7 @@ use cap_fs_ext::{DirExt as _, FollowSymlinks, OpenOptionsFollowExt as _};
 use cap_std::ambient_authority;
 use cap_std::fs::{Dir, MetadataExt as _, OpenOptions, OpenOptionsExt as _};
 
-use super::{FileError, plain_name, surprise};
+use super::{FileError, check_entry_name, unsupported_file_type};
 
 /// An open folder. Names are resolved beneath its handle, whatever happens to its path.
 #[derive(Debug)]
@@ -31,16 +31,16 @@ pub struct Entry {
 
 /// A folder entry of any file type.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Found {
+pub struct RawEntry {
     /// The name, lossily converted to UTF-8.
     pub name: String,
     /// The file type.
-    pub kind: FoundKind,
+    pub kind: RawEntryKind,
 }
 
 /// The file type of a [`RawEntry`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum FoundKind {
+pub enum RawEntryKind {
     /// A plain file.
     File,
     /// A folder.
@@ -62,13 +62,13 @@ pub fn open_folder(path: &Path) -> Result<Folder, FileError> {
     let kind = found.file_type();
     if kind.is_symlink() || !kind.is_dir() {
         let what = if kind.is_symlink() { "a symlink" } else { "not a folder" };
-        return Err(FileError::Surprise { path: path.to_owned(), what });
+        return Err(FileError::Unsupported { path: path.to_owned(), what });
     }
     let dir = Dir::open_ambient_dir(path, ambient_authority()).map_err(failed)?;
     // Detect a symlink swapped in between the check and the open.
     let opened = dir.dir_metadata().map_err(failed)?;
     if (opened.dev(), opened.ino()) != (found.dev(), found.ino()) {
-        return Err(FileError::Surprise { path: path.to_owned(), what: "not what it just was" });
+        return Err(FileError::Unsupported { path: path.to_owned(), what: "not what it just was" });
     }
     Ok(Folder { dir, path: path.to_owned(), tag: String::new() })
 }
@@ -78,7 +78,7 @@ pub fn open_folder(path: &Path) -> Result<Folder, FileError> {
 ///
 /// # Errors
 /// [`FileError`].
-pub fn make_folder(path: &Path) -> Result<Folder, FileError> {
+pub fn open_or_create_folder(path: &Path) -> Result<Folder, FileError> {
     let failed = |source| FileError::System { path: path.to_owned(), verb: "made", source };
     let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
     made.map_err(failed)?;
@@ -96,7 +96,10 @@ pub fn read_path(path: &Path, most: u64) -> Result<Vec<u8>, FileError> {
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
     let name = path.file_name().and_then(|name| name.to_str());
     let Some(name) = name else {
-        return Err(FileError::Surprise { path: path.to_owned(), what: "not the name of a file" });
+        return Err(FileError::Unsupported {
+            path: path.to_owned(),
+            what: "not the name of a file",
+        });
     };
     let parent = parent.unwrap_or(Path::new("."));
     let failed = |source| FileError::System { path: path.to_owned(), verb: "opened", source };
@@ -106,13 +109,13 @@ pub fn read_path(path: &Path, most: u64) -> Result<Vec<u8>, FileError> {
 
 /// A file read after resolving symlinks.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Followed {
+pub struct ResolvedFile {
     /// Its bytes.
     pub bytes: Vec<u8>,
     /// Whether it is executable.
     pub executable: bool,
     /// Its resolved path, relative to the folder.
-    pub place: PathBuf,
+    pub resolved_path: PathBuf,
 }
 
 /// Reads a regular file of up to `most` bytes under `top`, following symlinks as long as the result
@@ -120,27 +123,34 @@ pub struct Followed {
 ///
 /// # Errors
 /// [`FileError`].
-pub fn read_beneath(top: &Path, path: &str, most: u64) -> Result<Option<Followed>, FileError> {
+pub fn read_beneath(top: &Path, path: &str, most: u64) -> Result<Option<ResolvedFile>, FileError> {
     let whole = top.join(path);
     let failed = |source| FileError::System { path: whole.clone(), verb: "read", source };
     let real = match std::fs::canonicalize(&whole) {
         Ok(real) => real,
-        Err(error) if names_nothing(error.kind()) => return Ok(None),
+        Err(error) if is_missing_path(error.kind()) => return Ok(None),
         Err(error) => return Err(failed(error)),
     };
     let Ok(place) = real.strip_prefix(std::fs::canonicalize(top).map_err(failed)?) else {
-        return Err(FileError::Surprise { path: whole, what: "a link that leaves the repository" });
+        return Err(FileError::Unsupported {
+            path: whole,
+            what: "a link that leaves the repository",
+        });
     };
     let found = std::fs::metadata(&real).map_err(failed)?;
     if !found.is_file() {
         return Ok(None);
     }
     let executable = found.mode() & 0o111 != 0;
-    Ok(Some(Followed { bytes: read_path(&real, most)?, executable, place: place.to_owned() }))
+    Ok(Some(ResolvedFile {
+        bytes: read_path(&real, most)?,
+        executable,
+        resolved_path: place.to_owned(),
+    }))
 }
 
 /// Whether the error means that no file exists, or can exist, at the path.
-fn names_nothing(kind: std::io::ErrorKind) -> bool {
+fn is_missing_path(kind: std::io::ErrorKind) -> bool {
     use std::io::ErrorKind::{InvalidFilename, InvalidInput, NotADirectory, NotFound};
     [InvalidFilename, InvalidInput, NotADirectory, NotFound].contains(&kind)
 }
@@ -156,16 +166,16 @@ impl Folder {
     /// # Errors
     /// [`FileError`].
     pub fn folder(&self, path: &str) -> Result<Self, FileError> {
-        let mut at = self.duplicate()?;
+        let mut at = self.try_clone()?;
         for part in path.split('/').filter(|part| !part.is_empty() && *part != ".") {
-            let inner = at.path.join(plain_name(&at.path, part)?);
+            let inner = at.path.join(check_entry_name(&at.path, part)?);
             let failed = |source| FileError::System { path: inner.clone(), verb: "opened", source };
             let kind = at.dir.symlink_metadata(part).map_err(failed)?.file_type();
-            if let Some(what) = surprise(&kind) {
-                return Err(FileError::Surprise { path: inner, what });
+            if let Some(what) = unsupported_file_type(&kind) {
+                return Err(FileError::Unsupported { path: inner, what });
             }
             if !kind.is_dir() {
-                return Err(FileError::Surprise { path: inner, what: "not a folder" });
+                return Err(FileError::Unsupported { path: inner, what: "not a folder" });
             }
             // Do not follow a symlink swapped in since the check.
             let dir = at.dir.open_dir_nofollow(part).map_err(failed)?;
@@ -178,11 +188,11 @@ impl Folder {
     ///
     /// # Errors
     /// [`FileError`].
-    pub fn folder_made(&self, path: &str) -> Result<Self, FileError> {
-        let mut at = self.duplicate()?;
+    pub fn ensure_folder(&self, path: &str) -> Result<Self, FileError> {
+        let mut at = self.try_clone()?;
         for part in path.split('/').filter(|part| !part.is_empty() && *part != ".") {
             if at.kind(part)?.is_none() {
-                at.make(part)?;
+                at.create_subfolder(part)?;
             }
             at = at.folder(part)?;
         }
@@ -194,7 +204,7 @@ impl Folder {
     /// # Errors
     /// [`FileError`].
     pub fn read(&self, name: &str, most: u64) -> Result<Vec<u8>, FileError> {
-        let (file, found) = self.open_plain(name, most)?;
+        let (file, found) = self.open_regular_file(name, most)?;
         let path = self.path.join(name);
         let failed = |source| FileError::System { path: path.clone(), verb: "read", source };
         let mut bytes = Vec::with_capacity(usize::try_from(found.len()).unwrap_or_default());
@@ -206,24 +216,24 @@ impl Folder {
     }
 
     /// Opens a regular file in this folder whose reported size is at most `most` bytes.
-    pub(super) fn open_plain(
+    pub(super) fn open_regular_file(
         &self,
         name: &str,
         most: u64,
     ) -> Result<(cap_std::fs::File, cap_std::fs::Metadata), FileError> {
-        let path = self.path.join(plain_name(&self.path, name)?);
+        let path = self.path.join(check_entry_name(&self.path, name)?);
         let failed = |source| FileError::System { path: path.clone(), verb: "read", source };
         // Check the type first: the error from `O_NOFOLLOW` does not identify a symlink.
         let kind = self.dir.symlink_metadata(name).map_err(failed)?.file_type();
-        if let Some(what) = surprise(&kind) {
-            return Err(FileError::Surprise { path, what });
+        if let Some(what) = unsupported_file_type(&kind) {
+            return Err(FileError::Unsupported { path, what });
         }
         let mut options = OpenOptions::new();
-        options.read(true).follow(FollowSymlinks::No).custom_flags(not_blocking());
+        options.read(true).follow(FollowSymlinks::No).custom_flags(nonblock_flag());
         let file = self.dir.open_with(name, &options).map_err(failed)?;
         let found = file.metadata().map_err(failed)?;
         if !found.is_file() {
-            return Err(FileError::Surprise { path, what: "not a plain file" });
+            return Err(FileError::Unsupported { path, what: "not a plain file" });
         }
         if found.len() > most {
             return Err(FileError::TooLarge { path, most });
@@ -235,7 +245,7 @@ impl Folder {
     ///
     /// # Errors
     /// [`FileError`] for anything else.
-    pub fn read_if_there(&self, name: &str, most: u64) -> Result<Option<Vec<u8>>, FileError> {
+    pub fn read_if_exists(&self, name: &str, most: u64) -> Result<Option<Vec<u8>>, FileError> {
         match self.read(name, most) {
             Ok(bytes) => Ok(Some(bytes)),
             Err(error) if error.is_absent() => Ok(None),
@@ -256,11 +266,11 @@ impl Folder {
             let name = entry.file_name();
             let path = self.path.join(&name);
             let kind = entry.file_type().map_err(failed)?;
-            if let Some(what) = surprise(&kind) {
-                return Err(FileError::Surprise { path, what });
+            if let Some(what) = unsupported_file_type(&kind) {
+                return Err(FileError::Unsupported { path, what });
             }
             let Some(name) = name.to_str() else {
-                return Err(FileError::Surprise { path, what: "a name that is not UTF-8" });
+                return Err(FileError::Unsupported { path, what: "a name that is not UTF-8" });
             };
             found.push(Entry { name: name.to_owned(), folder: kind.is_dir() });
         }
@@ -273,7 +283,7 @@ impl Folder {
     ///
     /// # Errors
     /// [`FileError`], if the folder cannot be read.
-    pub fn everything(&self) -> Result<Vec<Found>, FileError> {
+    pub fn raw_entries(&self) -> Result<Vec<RawEntry>, FileError> {
         let failed = |source| FileError::System { path: self.path.clone(), verb: "listed", source };
         let mut found = Vec::new();
         for entry in self.dir.entries().map_err(failed)? {
@@ -281,13 +291,13 @@ impl Folder {
             let kind = entry.file_type().map_err(failed)?;
             let name = entry.file_name();
             let kind = match name.to_str() {
-                None => FoundKind::Other,
-                Some(_) if kind.is_dir() => FoundKind::Folder,
-                Some(_) if kind.is_file() => FoundKind::File,
-                Some(_) if kind.is_symlink() => FoundKind::Symlink,
-                Some(_) => FoundKind::Other,
+                None => RawEntryKind::Other,
+                Some(_) if kind.is_dir() => RawEntryKind::Folder,
+                Some(_) if kind.is_file() => RawEntryKind::File,
+                Some(_) if kind.is_symlink() => RawEntryKind::Symlink,
+                Some(_) => RawEntryKind::Other,
             };
-            found.push(Found { name: name.to_string_lossy().into_owned(), kind });
+            found.push(RawEntry { name: name.to_string_lossy().into_owned(), kind });
         }
         found.sort();
         Ok(found)
@@ -297,8 +307,8 @@ impl Folder {
     ///
     /// # Errors
     /// [`FileError`].
-    pub fn link_text(&self, name: &str) -> Result<String, FileError> {
-        let path = self.path.join(plain_name(&self.path, name)?);
+    pub fn read_link(&self, name: &str) -> Result<String, FileError> {
+        let path = self.path.join(check_entry_name(&self.path, name)?);
         let failed = |source| FileError::System { path, verb: "read", source };
         let named = self.dir.read_link_contents(name).map_err(failed)?;
         Ok(named.to_string_lossy().into_owned())
@@ -309,19 +319,19 @@ impl Folder {
     /// # Errors
     /// [`FileError`], also for a symlink or device.
     pub fn kind(&self, name: &str) -> Result<Option<bool>, FileError> {
-        let path = self.path.join(plain_name(&self.path, name)?);
+        let path = self.path.join(check_entry_name(&self.path, name)?);
         let kind = match self.dir.symlink_metadata(name) {
             Ok(found) => found.file_type(),
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
             Err(source) => return Err(FileError::System { path, verb: "looked at", source }),
         };
-        match surprise(&kind) {
-            Some(what) => Err(FileError::Surprise { path, what }),
+        match unsupported_file_type(&kind) {
+            Some(what) => Err(FileError::Unsupported { path, what }),
             None => Ok(Some(kind.is_dir())),
         }
     }
 
-    pub(super) fn duplicate(&self) -> Result<Self, FileError> {
+    pub(super) fn try_clone(&self) -> Result<Self, FileError> {
         let failed = |source| FileError::System { path: self.path.clone(), verb: "opened", source };
         let dir = self.dir.try_clone().map_err(failed)?;
         Ok(Self { dir, path: self.path.clone(), tag: self.tag.clone() })
@@ -329,6 +339,6 @@ impl Folder {
 }
 
 /// `O_NONBLOCK`, so that opening a FIFO does not wait for its other end.
-pub(super) fn not_blocking() -> i32 {
+pub(super) fn nonblock_flag() -> i32 {
     i32::try_from(rustix::fs::OFlags::NONBLOCK.bits()).unwrap_or_default()
 }

@@ -2,7 +2,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use super::{FileError, open_folder, open_private_folder_made};
+use super::{FileError, open_folder, open_or_create_private_folder};
 
 /// A private temporary folder, removed on drop.
 #[derive(Debug)]
@@ -15,8 +15,8 @@ impl Scratch {
     ///
     /// # Errors
     /// [`FileError`].
-    pub fn made(folder: &Path, name: &str) -> Result<Self, FileError> {
-        open_private_folder_made(folder)?.private_folder_made(name)?;
+    pub fn create(folder: &Path, name: &str) -> Result<Self, FileError> {
+        open_or_create_private_folder(folder)?.ensure_private_folder(name)?;
         Ok(Self { path: folder.join(name) })
     }
 
@@ -44,8 +44,8 @@ impl Scratch {
     ///
     /// # Errors
     /// [`FileError`], including for a path outside the folder.
-    pub fn link(&self, path: &str, to: &str) -> Result<(), FileError> {
-        let whole = self.place(path)?;
+    pub fn symlink(&self, path: &str, to: &str) -> Result<(), FileError> {
+        let whole = self.prepare_path(path)?;
         let failed = |source| FileError::System { path: whole.clone(), verb: "linked", source };
         std::os::unix::fs::symlink(to, &whole).map_err(failed)
     }
@@ -54,8 +54,8 @@ impl Scratch {
     ///
     /// # Errors
     /// [`FileError`], including for a path outside the folder.
-    pub fn put(&self, path: &str, bytes: &[u8]) -> Result<(), FileError> {
-        let whole = self.place(path)?;
+    pub fn write(&self, path: &str, bytes: &[u8]) -> Result<(), FileError> {
+        let whole = self.prepare_path(path)?;
         let failed = |source| FileError::System { path: whole.clone(), verb: "written", source };
         std::fs::write(&whole, bytes).map_err(failed)
     }
@@ -64,7 +64,7 @@ impl Scratch {
     ///
     /// # Errors
     /// [`FileError`].
-    pub fn let_run(&self, path: &str) -> Result<(), FileError> {
+    pub fn make_executable(&self, path: &str) -> Result<(), FileError> {
         let whole = self.path.join(path);
         let failed =
             |source| FileError::System { path: whole.clone(), verb: "made executable", source };
@@ -77,7 +77,7 @@ impl Scratch {
     ///
     /// # Errors
     /// [`FileError`].
-    pub fn save(&self, path: &str, to: &Path) -> Result<bool, FileError> {
+    pub fn persist(&self, path: &str, to: &Path) -> Result<bool, FileError> {
         let whole = self.path.join(path);
         let failed = |source| FileError::System { path: whole.clone(), verb: "moved", source };
         let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
@@ -92,11 +92,11 @@ impl Scratch {
     }
 
     /// Resolves a relative path and creates its parent folders.
-    fn place(&self, path: &str) -> Result<PathBuf, FileError> {
+    fn prepare_path(&self, path: &str) -> Result<PathBuf, FileError> {
         let whole = self.path.join(path);
         if !Path::new(path).components().all(|part| matches!(part, Component::Normal(_))) {
             let what = "not a path beneath the folder that it is copied to";
-            return Err(FileError::Surprise { path: whole, what });
+            return Err(FileError::Unsupported { path: whole, what });
         }
         let above = whole.parent().unwrap_or(&self.path).to_owned();
         let failed = |source| FileError::System { path: above.clone(), verb: "made", source };

@@ -7,8 +7,8 @@ use cap_fs_ext::{FollowSymlinks, OpenOptionsFollowExt as _};
 use cap_std::fs::{OpenOptions, OpenOptionsExt as _, Permissions};
 
 use super::failpoints::step;
-use super::read::{Folder, not_blocking};
-use super::{FileError, plain_name, surprise};
+use super::read::{Folder, nonblock_flag};
+use super::{FileError, check_entry_name, unsupported_file_type};
 
 /// Who may read a new file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +29,7 @@ impl Mode {
 }
 
 /// Returns whether a file has the expected contents.
-type Expect<'a> = &'a dyn Fn(&[u8]) -> bool;
+type ContentCheck<'a> = &'a dyn Fn(&[u8]) -> bool;
 
 impl Folder {
     /// Writes a file that must not exist yet; durable when it returns.
@@ -49,7 +49,7 @@ impl Folder {
             Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => {
                 Err(FileError::Exists { path: self.path.join(name) })
             }
-            Err(source) => Err(self.failed(name, "created", source)),
+            Err(source) => Err(self.io_error(name, "created", source)),
         }
     }
 
@@ -87,12 +87,12 @@ impl Folder {
         name: &str,
         bytes: &[u8],
         most: u64,
-        expect: Expect<'_>,
+        expect: ContentCheck<'_>,
     ) -> Result<(), FileError> {
-        self.check(name, most, expect)?;
+        self.check_contents(name, most, expect)?;
         let kept = self.permissions(name)?;
         let temporary = self.write_temporary(name, bytes, Mode::Open, kept)?;
-        self.check(name, most, expect)?;
+        self.check_contents(name, most, expect)?;
         self.rename(temporary, name)
     }
 
@@ -103,10 +103,10 @@ impl Folder {
     pub fn remove(&self, name: &str) -> Result<(), FileError> {
         if self.kind(name)? == Some(true) {
             let path = self.path.join(name);
-            return Err(FileError::Surprise { path, what: "a folder" });
+            return Err(FileError::Unsupported { path, what: "a folder" });
         }
         step(&format!("remove {name}"));
-        self.dir.remove_file(name).map_err(|source| self.failed(name, "removed", source))?;
+        self.dir.remove_file(name).map_err(|source| self.io_error(name, "removed", source))?;
         self.sync(name, &format!("remove {name}"))
     }
 
@@ -114,8 +114,13 @@ impl Folder {
     ///
     /// # Errors
     /// [`FileError::Changed`] if it does not; else as [`Folder::remove`].
-    pub fn remove_if(&self, name: &str, most: u64, expect: Expect<'_>) -> Result<(), FileError> {
-        self.check(name, most, expect)?;
+    pub fn remove_if(
+        &self,
+        name: &str,
+        most: u64,
+        expect: ContentCheck<'_>,
+    ) -> Result<(), FileError> {
+        self.check_contents(name, most, expect)?;
         self.remove(name)
     }
 
@@ -125,7 +130,7 @@ impl Folder {
     /// # Errors
     /// [`FileError`] if the handle cannot be duplicated.
     pub fn tagged(&self, tag: &str) -> Result<Self, FileError> {
-        let Self { dir, path, tag: _ } = self.duplicate()?;
+        let Self { dir, path, tag: _ } = self.try_clone()?;
         Ok(Self { dir, path, tag: tag.to_owned() })
     }
 
@@ -160,7 +165,7 @@ impl Folder {
     ///
     /// # Errors
     /// [`FileError::Unsynced`].
-    pub fn settle(&self) -> Result<(), FileError> {
+    pub fn sync_entries(&self) -> Result<(), FileError> {
         self.sync("", "settle")
     }
 
@@ -168,45 +173,50 @@ impl Folder {
     ///
     /// # Errors
     /// [`FileError`].
-    pub fn append(&self, name: &str) -> Result<Append, FileError> {
-        let path = self.path.join(plain_name(&self.path, name)?);
+    pub fn append(&self, name: &str) -> Result<AppendFile, FileError> {
+        let path = self.path.join(check_entry_name(&self.path, name)?);
         let mut options = OpenOptions::new();
         options.append(true).create(true).mode(Mode::Private.bits());
-        options.follow(FollowSymlinks::No).custom_flags(not_blocking());
-        let failed = |source| self.failed(name, "opened", source);
+        options.follow(FollowSymlinks::No).custom_flags(nonblock_flag());
+        let failed = |source| self.io_error(name, "opened", source);
         step(&format!("append {name}: open"));
         let file = self.dir.open_with(name, &options).map_err(failed)?;
         if !file.metadata().map_err(failed)?.is_file() {
-            return Err(FileError::Surprise { path, what: "not a plain file" });
+            return Err(FileError::Unsupported { path, what: "not a plain file" });
         }
         self.sync(name, &format!("append {name}"))?;
-        Ok(Append { file, name: name.to_owned(), path })
+        Ok(AppendFile { file, name: name.to_owned(), path })
     }
 
-    pub(super) fn make(&self, name: &str) -> Result<(), FileError> {
+    pub(super) fn create_subfolder(&self, name: &str) -> Result<(), FileError> {
         step(&format!("folder {name}"));
         match self.dir.create_dir(name) {
             Ok(()) => self.sync(name, &format!("folder {name}")),
             Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => Ok(()),
-            Err(source) => Err(self.failed(name, "made", source)),
+            Err(source) => Err(self.io_error(name, "made", source)),
         }
     }
 
     /// The permissions of the plain file of this name; `None` if nothing is there.
     fn permissions(&self, name: &str) -> Result<Option<Permissions>, FileError> {
-        let path = self.path.join(plain_name(&self.path, name)?);
+        let path = self.path.join(check_entry_name(&self.path, name)?);
         match self.dir.symlink_metadata(name) {
-            Ok(found) => match surprise(&found.file_type()) {
-                Some(what) => Err(FileError::Surprise { path, what }),
-                None if found.is_dir() => Err(FileError::Surprise { path, what: "a folder" }),
+            Ok(found) => match unsupported_file_type(&found.file_type()) {
+                Some(what) => Err(FileError::Unsupported { path, what }),
+                None if found.is_dir() => Err(FileError::Unsupported { path, what: "a folder" }),
                 None => Ok(Some(found.permissions())),
             },
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
-            Err(source) => Err(self.failed(name, "looked at", source)),
+            Err(source) => Err(self.io_error(name, "looked at", source)),
         }
     }
 
-    fn check(&self, name: &str, most: u64, expect: Expect<'_>) -> Result<(), FileError> {
+    fn check_contents(
+        &self,
+        name: &str,
+        most: u64,
+        expect: ContentCheck<'_>,
+    ) -> Result<(), FileError> {
         let changed = || FileError::Changed { path: self.path.join(name) };
         match self.read(name, most) {
             Ok(bytes) if expect(&bytes) => Ok(()),
@@ -216,12 +226,12 @@ impl Folder {
         }
     }
 
-    fn rename(&self, temporary: Temporary<'_>, name: &str) -> Result<(), FileError> {
+    fn rename(&self, temporary: TempFileGuard<'_>, name: &str) -> Result<(), FileError> {
         step(&format!("replace {name}: rename"));
         self.dir
             .rename(&temporary.name, &self.dir, name)
-            .map_err(|source| self.failed(name, "replaced", source))?;
-        temporary.renamed();
+            .map_err(|source| self.io_error(name, "replaced", source))?;
+        temporary.disarm();
         self.sync(name, &format!("replace {name}"))
     }
 
@@ -232,9 +242,9 @@ impl Folder {
         bytes: &[u8],
         mode: Mode,
         kept: Option<Permissions>,
-    ) -> Result<Temporary<'_>, FileError> {
-        plain_name(&self.path, name)?;
-        let failed = |source| self.failed(name, "written", source);
+    ) -> Result<TempFileGuard<'_>, FileError> {
+        check_entry_name(&self.path, name)?;
+        let failed = |source| self.io_error(name, "written", source);
         let tag = if self.tag.is_empty() {
             let mut random = [0_u8; 8];
             getrandom::fill(&mut random).map_err(|error| failed(std::io::Error::other(error)))?;
@@ -248,7 +258,7 @@ impl Folder {
         options.write(true).create_new(true).mode(mode.bits());
         let mut file = self.dir.open_with(&temporary, &options).map_err(failed)?;
         // From here on, the guard removes the file on any error, such as a full disk.
-        let temporary = Temporary { folder: self, name: temporary };
+        let temporary = TempFileGuard { folder: self, name: temporary };
         step(&format!("write {name}: write"));
         file.write_all(bytes).map_err(failed)?;
         if let Some(kept) = kept {
@@ -268,7 +278,7 @@ impl Folder {
         Ok(())
     }
 
-    pub(super) fn failed(
+    pub(super) fn io_error(
         &self,
         name: &str,
         verb: &'static str,
@@ -286,19 +296,19 @@ fn temporary_name(tag: &str) -> String {
 }
 
 /// A temporary file, removed on drop.
-struct Temporary<'a> {
+struct TempFileGuard<'a> {
     folder: &'a Folder,
     name: String,
 }
 
-impl Temporary<'_> {
+impl TempFileGuard<'_> {
     /// Disarms the guard after the file has been renamed.
-    fn renamed(mut self) {
+    fn disarm(mut self) {
         self.name.clear();
     }
 }
 
-impl Drop for Temporary<'_> {
+impl Drop for TempFileGuard<'_> {
     fn drop(&mut self) {
         if !self.name.is_empty() {
             // Best effort: leftovers are never read, and the original error is more useful.
@@ -309,21 +319,21 @@ impl Drop for Temporary<'_> {
 
 /// An append-only file.
 #[derive(Debug)]
-pub struct Append {
+pub struct AppendFile {
     file: cap_std::fs::File,
     name: String,
     path: std::path::PathBuf,
 }
 
-impl Append {
+impl AppendFile {
     /// Appends bytes and syncs them, along with any earlier unsynced writes.
     ///
     /// # Errors
     /// [`FileError::System`]; a part of the bytes may have been written then.
     pub fn push(&mut self, bytes: &[u8]) -> Result<(), FileError> {
-        self.note(bytes)?;
+        self.push_unsynced(bytes)?;
         step(&format!("append {}: sync", self.name));
-        self.file.sync_data().map_err(|source| self.failed(source))?;
+        self.file.sync_data().map_err(|source| self.io_error(source))?;
         step(&format!("append {}: done", self.name));
         Ok(())
     }
@@ -332,12 +342,12 @@ impl Append {
     ///
     /// # Errors
     /// As [`AppendFile::push`].
-    pub fn note(&mut self, bytes: &[u8]) -> Result<(), FileError> {
+    pub fn push_unsynced(&mut self, bytes: &[u8]) -> Result<(), FileError> {
         step(&format!("append {}: write", self.name));
-        self.file.write_all(bytes).map_err(|source| self.failed(source))
+        self.file.write_all(bytes).map_err(|source| self.io_error(source))
     }
 
-    fn failed(&self, source: std::io::Error) -> FileError {
+    fn io_error(&self, source: std::io::Error) -> FileError {
         FileError::System { path: self.path.clone(), verb: "written", source }
     }
 }

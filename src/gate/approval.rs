@@ -14,14 +14,14 @@ use crate::trust::key::PublicKey;
 use crate::trust::root::TrustRoot;
 use crate::trust::sshsig::{self, SshsigError};
 
-use super::attestations::Paper;
+use super::attestations::ApprovalFile;
 
 /// Allowed clock skew between two machines, in seconds.
 pub const CLOCK_SKEW_SECONDS: i64 = 300;
 
 /// Why an approval does not count.
 #[derive(Debug, Error)]
-pub enum ApprovalFault {
+pub enum ApprovalError {
     /// A prepared statement without its signature.
     #[error("it is not signed: sign it with `ssh-keygen -Y sign -n approval.v1@countersign`")]
     Unsigned,
@@ -112,7 +112,7 @@ pub enum ApprovalFault {
 
 /// What an approval is checked against.
 #[derive(Clone, Copy)]
-pub struct Against<'a> {
+pub struct ApprovalContext<'a> {
     /// Digest of the plan.
     pub plan: Digest,
     /// Digest of the policies in force.
@@ -130,31 +130,34 @@ pub struct Against<'a> {
 ///
 /// # Errors
 /// [`ApprovalError`] if no person in the trust root signed it for this plan, or it is revoked.
-pub fn said(paper: &Paper, against: &Against<'_>) -> Result<Approval, ApprovalFault> {
-    let Against { plan, root, .. } = against;
-    let (bytes, key) = verified(paper, root)?;
-    let statement = Statement::<Approval>::from_bytes(&bytes).map_err(ApprovalFault::Statement)?;
+pub fn authenticate(
+    paper: &ApprovalFile,
+    against: &ApprovalContext<'_>,
+) -> Result<Approval, ApprovalError> {
+    let ApprovalContext { plan, root, .. } = against;
+    let (bytes, key) = verify_signature(paper, root)?;
+    let statement = Statement::<Approval>::from_bytes(&bytes).map_err(ApprovalError::Statement)?;
     let Statement { plan: subject, predicate: approval } = statement;
     if subject != *plan {
-        return Err(ApprovalFault::OtherPlan { plan: subject });
+        return Err(ApprovalError::OtherPlan { plan: subject });
     }
-    let unknown = || ApprovalFault::UnknownKey {
+    let unknown = || ApprovalError::UnknownKey {
         key: key.fingerprint().to_string(),
         version: root.version(),
     };
     let owner = root.holder_of(&key).ok_or_else(unknown)?;
     if *owner.id() != approval.principal {
         let (said, owner) = (approval.principal, owner.id().clone());
-        return Err(ApprovalFault::Principal { said, owner });
+        return Err(ApprovalError::Principal { said, owner });
     }
     if owner.is_machine() {
-        return Err(ApprovalFault::Machine(owner.id().clone()));
+        return Err(ApprovalError::Machine(owner.id().clone()));
     }
     if root.is_revoked_key(&key) {
-        return Err(ApprovalFault::RevokedKey(key.fingerprint()));
+        return Err(ApprovalError::RevokedKey(key.fingerprint()));
     }
     if root.is_revoked_approval(&approval.approval_id) {
-        return Err(ApprovalFault::Revoked(approval.approval_id));
+        return Err(ApprovalError::Revoked(approval.approval_id));
     }
     Ok(approval)
 }
@@ -164,15 +167,18 @@ pub fn said(paper: &Paper, against: &Against<'_>) -> Result<Approval, ApprovalFa
 ///
 /// # Errors
 /// The first [`ApprovalError`] that applies.
-pub fn counts(approval: &Approval, against: &Against<'_>) -> Result<(), ApprovalFault> {
-    let Against { policy, root, now, spent, .. } = against;
+pub fn check_validity(
+    approval: &Approval,
+    against: &ApprovalContext<'_>,
+) -> Result<(), ApprovalError> {
+    let ApprovalContext { policy, root, now, spent, .. } = against;
     // A rejection lasts until its signer withdraws it, regardless of time or policy changes.
     match approval.decision {
         Decision::Reject => return Ok(()),
         Decision::Approve => {}
     }
     if approval.policy_digest != *policy {
-        return Err(ApprovalFault::OtherPolicy { policy: approval.policy_digest });
+        return Err(ApprovalError::OtherPolicy { policy: approval.policy_digest });
     }
     let version = approval.trust_version.parse::<u64>().ok();
     // Accept only the canonical form: not `+7` or `07`.
@@ -180,17 +186,17 @@ pub fn counts(approval: &Approval, against: &Against<'_>) -> Result<(), Approval
     let newer = version.is_none_or(|version| version > root.version());
     if newer {
         let theirs = approval.trust_version.clone();
-        return Err(ApprovalFault::TrustNewer { theirs, ours: root.version() });
+        return Err(ApprovalError::TrustNewer { theirs, ours: root.version() });
     }
-    in_window(approval, root, *now)?;
+    check_validity_period(approval, root, *now)?;
     if spent(&approval.approval_id) {
-        return Err(ApprovalFault::Spent(approval.approval_id.clone()));
+        return Err(ApprovalError::Spent(approval.approval_id.clone()));
     }
     Ok(())
 }
 
 /// Whether a statement is dated further in the future than the allowed clock skew.
-pub fn is_early(approval: &Approval, now: Instant) -> bool {
+pub fn is_future_dated(approval: &Approval, now: Instant) -> bool {
     approval.approved_at.seconds_since(now) > CLOCK_SKEW_SECONDS
 }
 
@@ -199,39 +205,45 @@ pub fn is_early(approval: &Approval, now: Instant) -> bool {
 ///
 /// # Errors
 /// [`ApprovalError`] if it is not signed by the principal it names.
-pub fn signed(paper: &Paper, root: &TrustRoot) -> Result<Statement<Approval>, ApprovalFault> {
-    let (bytes, key) = verified(paper, root)?;
-    let statement = Statement::<Approval>::from_bytes(&bytes).map_err(ApprovalFault::Statement)?;
+pub fn read_for_audit(
+    paper: &ApprovalFile,
+    root: &TrustRoot,
+) -> Result<Statement<Approval>, ApprovalError> {
+    let (bytes, key) = verify_signature(paper, root)?;
+    let statement = Statement::<Approval>::from_bytes(&bytes).map_err(ApprovalError::Statement)?;
     let said = &statement.predicate.principal;
     match root.holder_of(&key) {
         Some(owner) if owner.id() == said => Ok(statement),
         Some(owner) => {
-            Err(ApprovalFault::Principal { said: said.clone(), owner: owner.id().clone() })
+            Err(ApprovalError::Principal { said: said.clone(), owner: owner.id().clone() })
         }
-        None => Err(ApprovalFault::UnknownKey {
+        None => Err(ApprovalError::UnknownKey {
             key: key.fingerprint().to_string(),
             version: root.version(),
         }),
     }
 }
 
-fn verified(paper: &Paper, root: &TrustRoot) -> Result<(Vec<u8>, PublicKey), ApprovalFault> {
+fn verify_signature(
+    paper: &ApprovalFile,
+    root: &TrustRoot,
+) -> Result<(Vec<u8>, PublicKey), ApprovalError> {
     let keys = root.all_keys();
     let verified = match &paper.signature {
         Some(signature) => {
             let armored = String::from_utf8_lossy(signature);
-            sshsig::verify(&armored, &paper.bytes, &keys).map_err(ApprovalFault::Sshsig)?
+            sshsig::verify(&armored, &paper.bytes, &keys).map_err(ApprovalError::Sshsig)?
         }
-        None if !paper.name.ends_with(".intoto.json") => return Err(ApprovalFault::Unsigned),
+        None if !paper.name.ends_with(".intoto.json") => return Err(ApprovalError::Unsigned),
         None => {
-            let envelope = Envelope::parse(&paper.bytes).map_err(ApprovalFault::Envelope)?;
-            let claimed = envelope.named_key().to_owned();
+            let envelope = Envelope::parse(&paper.bytes).map_err(ApprovalError::Envelope)?;
+            let claimed = envelope.claimed_key_id().to_owned();
             let known = keys.iter().any(|key| key.fingerprint().to_string() == claimed);
             envelope.verify(&keys).map_err(|error| {
                 let stranger = matches!(error, EnvelopeError::NotSigned { .. }) && !known;
                 match stranger && !claimed.is_empty() {
-                    true => ApprovalFault::UnknownKey { key: claimed, version: root.version() },
-                    false => ApprovalFault::Envelope(error),
+                    true => ApprovalError::UnknownKey { key: claimed, version: root.version() },
+                    false => ApprovalError::Envelope(error),
                 }
             })?
         }
@@ -240,22 +252,22 @@ fn verified(paper: &Paper, root: &TrustRoot) -> Result<(Vec<u8>, PublicKey), App
 }
 
 /// Checks that `now` is within the approval's validity period, and that the period is not too long.
-pub(super) fn in_window(
+pub(super) fn check_validity_period(
     approval: &Approval,
     root: &TrustRoot,
     now: Instant,
-) -> Result<(), ApprovalFault> {
-    if is_early(approval, now) {
-        return Err(ApprovalFault::Future { at: approval.approved_at });
+) -> Result<(), ApprovalError> {
+    if is_future_dated(approval, now) {
+        return Err(ApprovalError::Future { at: approval.approved_at });
     }
     if approval.expires_at <= now {
-        return Err(ApprovalFault::Expired { at: approval.expires_at });
+        return Err(ApprovalError::Expired { at: approval.expires_at });
     }
     let most = root.approval_max_hours();
     let given = approval.expires_at.seconds_since(approval.approved_at);
     let longest = i64::from(most).saturating_mul(3_600);
     if given > longest {
-        return Err(ApprovalFault::TooLong { most });
+        return Err(ApprovalError::TooLong { most });
     }
     Ok(())
 }

@@ -3,28 +3,28 @@
 
 use thiserror::Error;
 
-use crate::files::line_endings::with_lf;
+use crate::files::line_endings::crlf_to_lf;
 use crate::files::{FileError, Folder};
 
 /// Maximum size of a statement, in bytes.
-const MOST: u64 = 1 << 20;
+const MAX_STATEMENT_SIZE: u64 = 1 << 20;
 /// Maximum number of files in a folder of approvals.
-const MOST_APPROVALS: usize = 1_000;
+const MAX_APPROVALS: usize = 1_000;
 
 /// Why the attestations cannot be read.
 #[derive(Debug, Error)]
-pub enum PapersError {
+pub enum AttestationsError {
     /// A file cannot be read.
     #[error("the statements beside the plan cannot be read")]
     File(#[from] FileError),
     /// More files than any plan needs.
-    #[error("{0} holds more than {MOST_APPROVALS} files; a plan needs only a few approvals")]
+    #[error("{0} holds more than {MAX_APPROVALS} files; a plan needs only a few approvals")]
     TooMany(String),
 }
 
 /// An unverified approval or rejection file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Paper {
+pub struct ApprovalFile {
     /// Its name, for messages: `approvals/alice-….intoto.json`.
     pub name: String,
     /// Its bytes.
@@ -39,7 +39,7 @@ pub struct Attestations {
     /// `planner.intoto.json`.
     pub planner: Option<Vec<u8>>,
     /// Approvals and rejections, sorted by name.
-    pub approvals: Vec<Paper>,
+    pub approvals: Vec<ApprovalFile>,
 }
 
 impl Attestations {
@@ -47,8 +47,9 @@ impl Attestations {
     ///
     /// # Errors
     /// [`AttestationsError`].
-    pub fn read(plan: &Folder) -> Result<Self, PapersError> {
-        let planner = plan.read_if_there("planner.intoto.json", MOST)?.map(with_lf);
+    pub fn read(plan: &Folder) -> Result<Self, AttestationsError> {
+        let planner =
+            plan.read_if_exists("planner.intoto.json", MAX_STATEMENT_SIZE)?.map(crlf_to_lf);
         let mut papers = Self { planner, approvals: Vec::new() };
         if plan.kind("approvals")?.is_some() {
             papers.add(&plan.folder("approvals")?, "approvals")?;
@@ -60,12 +61,12 @@ impl Attestations {
     ///
     /// # Errors
     /// [`AttestationsError`].
-    pub fn add(&mut self, folder: &Folder, shown: &str) -> Result<(), PapersError> {
+    pub fn add(&mut self, folder: &Folder, shown: &str) -> Result<(), AttestationsError> {
         let entries = folder.entries()?;
         let files: Vec<_> =
             entries.iter().filter(|e| !e.folder && !e.name.starts_with('.')).collect();
-        if files.len() > MOST_APPROVALS {
-            return Err(PapersError::TooMany(shown.to_owned()));
+        if files.len() > MAX_APPROVALS {
+            return Err(AttestationsError::TooMany(shown.to_owned()));
         }
         for file in &files {
             let body = file.name.strip_suffix(".sig");
@@ -74,11 +75,13 @@ impl Attestations {
             }
             let signature = match file.name.ends_with(".intoto.json") {
                 true => None,
-                false => folder.read_if_there(&format!("{}.sig", file.name), MOST)?.map(with_lf),
+                false => folder
+                    .read_if_exists(&format!("{}.sig", file.name), MAX_STATEMENT_SIZE)?
+                    .map(crlf_to_lf),
             };
-            self.approvals.push(Paper {
+            self.approvals.push(ApprovalFile {
                 name: format!("{shown}/{}", file.name),
-                bytes: with_lf(folder.read(&file.name, MOST)?),
+                bytes: crlf_to_lf(folder.read(&file.name, MAX_STATEMENT_SIZE)?),
                 signature,
             });
         }

@@ -5,25 +5,25 @@
 use std::collections::BTreeSet;
 
 use super::approval;
-use super::drift::same_bytes;
+use super::drift::ensure_no_drift;
 use super::refusal::Refusal;
 use super::trusted::Trusted;
-use super::verify::Cleared;
+use super::verify::ClearedPlan;
 use crate::clock::Instant;
 use crate::document::ids::{Digest, Label};
 use crate::document::statement::{Approval, ApprovalId};
 use crate::ledger::{
-    ApprovalUse, Holder, Ledger, LedgerError, Lock, Round, Spending, Spent, TargetKey,
+    ApplyAttempt, ApprovalUse, Holder, Ledger, LedgerError, Lock, SpendRequest, Spent, TargetKey,
 };
 use crate::plan::Plan;
 use crate::target::Preview;
 use crate::trust::key::PublicKey;
 use crate::trust::principal::{APPLIER, Principal};
-use crate::trust::quorum::Standing;
+use crate::trust::quorum::QuorumStatus;
 
 /// The inputs for the gate's online checks.
 #[derive(Clone, Copy)]
-pub struct Live<'a> {
+pub struct AuthorizeInputs<'a> {
     /// The trusted side that cleared the plan.
     pub trusted: &'a Trusted,
     /// The ledger.
@@ -50,12 +50,12 @@ pub struct Live<'a> {
 /// cannot be cloned or serialized.
 #[derive(Debug)]
 pub struct Authorized {
-    parts: Parts,
+    parts: AuthorizedParts,
 }
 
 /// What an [`Authorized`] turns into when it is consumed.
 #[derive(Debug)]
-pub struct Parts {
+pub struct AuthorizedParts {
     /// The plan whose bytes were verified.
     pub plan: Plan,
     /// The approvals that were spent for it.
@@ -71,7 +71,7 @@ pub struct Parts {
     /// Version of the trust root.
     pub trust_version: u64,
     /// Who approved.
-    pub standing: Standing,
+    pub quorum: QuorumStatus,
 }
 
 impl Authorized {
@@ -81,12 +81,12 @@ impl Authorized {
     }
 
     /// Who approved it.
-    pub fn standing(&self) -> &Standing {
-        &self.parts.standing
+    pub fn quorum(&self) -> &QuorumStatus {
+        &self.parts.quorum
     }
 
     /// Consumes the permission. Only for `apply`.
-    pub(crate) fn consume(self) -> Parts {
+    pub(crate) fn consume(self) -> AuthorizedParts {
         self.parts
     }
 }
@@ -95,7 +95,7 @@ impl Authorized {
 ///
 /// # Errors
 /// [`Refusal::NotApplier`].
-pub fn applier(trusted: &Trusted, key: &PublicKey) -> Result<Label, Refusal> {
+pub fn find_applier(trusted: &Trusted, key: &PublicKey) -> Result<Label, Refusal> {
     let root = &trusted.root;
     let applies = |found: &&Principal| found.roles().any(|role| role.as_str() == APPLIER);
     let found = root.principal_of(key).filter(applies);
@@ -115,15 +115,15 @@ pub fn target_key(plan: &Plan) -> TargetKey {
 ///
 /// # Errors
 /// [`Refusal`]. Nothing was changed, and the lock is released unless the plan is partially applied.
-pub fn authorize(cleared: Cleared, live: Live<'_>) -> Result<Authorized, Refusal> {
+pub fn authorize(cleared: ClearedPlan, live: AuthorizeInputs<'_>) -> Result<Authorized, Refusal> {
     let refuse = |error| Refusal::Ledger(Box::new(error));
-    let applier = applier(live.trusted, live.applier)?;
+    let applier = find_applier(live.trusted, live.applier)?;
     let digest = cleared.plan.digest();
-    let rounds = live.ledger.rounds(digest).map_err(refuse)?;
+    let rounds = live.ledger.attempts(digest).map_err(refuse)?;
     match (rounds.last().filter(|round| round.state.is_open()), live.resume) {
-        (Some(open), false) if open.state.may_be_half_done() => return Err(Refusal::Begun),
+        (Some(open), false) if open.state.may_be_partial() => return Err(Refusal::Begun),
         (None, true) => return Err(Refusal::NothingBegun),
-        (Some(open), true) => committed_as_begun(open, live.branch)?,
+        (Some(open), true) => ensure_same_branch(open, live.branch)?,
         // An attempt that stopped before its first write left nothing to resume.
         (Some(_) | None, false) => {}
     }
@@ -138,8 +138,9 @@ pub fn authorize(cleared: Cleared, live: Live<'_>) -> Result<Authorized, Refusal
     let (apply_id, lock_id) = live.ids;
     let lock = live.ledger.lock(&key, digest, lock_id.clone(), holder, live.resume);
     let lock = lock.map_err(refuse)?;
-    let Cleared { plan, verdict, standing, counted, surplus, trust } = cleared;
-    let (plan, now, expires_at) = match last_look(plan, (&counted, trust.1), &live, &lock) {
+    let ClearedPlan { plan, verdict, quorum: standing, counted, surplus, trust } = cleared;
+    let (plan, now, expires_at) = match recheck_under_lock(plan, (&counted, trust.1), &live, &lock)
+    {
         Ok(found) => found,
         Err(refusal) => {
             // The refusal matters more than a leftover lock, which is visible anyway.
@@ -154,17 +155,25 @@ pub fn authorize(cleared: Cleared, live: Live<'_>) -> Result<Authorized, Refusal
         counted.into_iter().chain(surplus).map(|approval| approval.approval_id).collect();
     let (apply_id, resume) = (apply_id.clone(), live.resume);
     let branch = live.branch.map(str::to_owned);
-    let spending = Spending { approvals, apply_id, resume, branch, trust, now };
+    let spending = SpendRequest { approvals, apply_id, resume, branch, trust, now };
     let spent = live.ledger.spend(lock, spending);
     let spent = spent.map_err(refuse)?;
     let (policy, trust_version) = (verdict.policy, trust.0);
-    let parts =
-        Parts { plan, spent, expires_at, started_at, applier, policy, trust_version, standing };
+    let parts = AuthorizedParts {
+        plan,
+        spent,
+        expires_at,
+        started_at,
+        applier,
+        policy,
+        trust_version,
+        quorum: standing,
+    };
     Ok(Authorized { parts })
 }
 
 /// An apply that was started with a branch to commit to must be resumed with the same branch.
-fn committed_as_begun(open: &Round, branch: Option<&str>) -> Result<(), Refusal> {
+fn ensure_same_branch(open: &ApplyAttempt, branch: Option<&str>) -> Result<(), Refusal> {
     match &open.branch {
         Some(begun) if branch != Some(begun) => Err(Refusal::BegunForBranch(begun.clone())),
         Some(_) | None => Ok(()),
@@ -173,15 +182,15 @@ fn committed_as_begun(open: &Round, branch: Option<&str>) -> Result<(), Refusal>
 
 /// Runs the checks between locking and spending. Returns the rederived plan, the time of the spend,
 /// and the earliest expiry of an approval or the trust root.
-fn last_look(
+fn recheck_under_lock(
     plan: Plan,
     (counted, trust): (&[Approval], Digest),
-    live: &Live<'_>,
+    live: &AuthorizeInputs<'_>,
     lock: &Lock,
 ) -> Result<(Plan, Instant, Instant), Refusal> {
-    unspent(counted, lock)?;
-    let plan = same_bytes(plan, live.trusted, live.target, live.resume)?;
-    let again = live.trusted.root_again().map_err(|e| Refusal::TrustUnreadable(Box::new(e)))?;
+    ensure_unspent(counted, lock)?;
+    let plan = ensure_no_drift(plan, live.trusted, live.target, live.resume)?;
+    let again = live.trusted.reread_root().map_err(|e| Refusal::TrustUnreadable(Box::new(e)))?;
     if again.digest() != trust {
         return Err(Refusal::TrustChanged);
     }
@@ -195,7 +204,8 @@ fn last_look(
         let (version, at) = (again.version(), again.expires_at());
         return Err(Refusal::TrustExpired { version, at });
     }
-    let late = |approval: &&Approval| approval::in_window(approval, &again, now).is_err();
+    let late =
+        |approval: &&Approval| approval::check_validity_period(approval, &again, now).is_err();
     if let Some(approval) = counted.iter().find(late) {
         return Err(Refusal::ExpiredMeanwhile { at: approval.expires_at });
     }
@@ -207,7 +217,7 @@ fn last_look(
 
 /// Rechecks the approvals under the lock. If another apply spent them in the meantime, that is a
 /// clearer error than the drift it caused.
-fn unspent(counted: &[Approval], lock: &Lock) -> Result<(), Refusal> {
+fn ensure_unspent(counted: &[Approval], lock: &Lock) -> Result<(), Refusal> {
     for approval in counted {
         let id = &approval.approval_id;
         match lock.approval_use(id) {

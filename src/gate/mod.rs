@@ -29,12 +29,16 @@ mod scope;
 mod refusal;
 mod trusted;
 
-pub use attestations::{Attestations, Paper, PapersError};
-pub use authorize::{Authorized, Live, Parts, applier, authorize, target_key};
-pub use drift::{same_bytes, same_files};
-pub use planner::planned_by;
-pub use quorum::required;
-pub use refusal::{Refusal, Refused, short};
-pub use scope::against_trust;
+pub use attestations::{ApprovalFile, Attestations, AttestationsError};
+pub use authorize::{
+    AuthorizeInputs, Authorized, AuthorizedParts, authorize, find_applier, target_key,
+};
+pub use drift::{ensure_files_unchanged, ensure_no_drift};
+pub use planner::verify_planner;
+pub use quorum::required_quorum;
+pub use refusal::{Refusal, Refusals, short_digest};
+pub use scope::check_trust_root;
 pub use trusted::{Author, Trusted, TrustedError, read_settings};
-pub use verify::{CheckedApproval, Cleared, Examined, Inputs, Uncounted, examine};
+pub use verify::{
+    CheckedApproval, ClearedPlan, OfflineChecks, UncountedApproval, VerifyInputs, verify_offline,
+};

@@ -2,7 +2,7 @@
 
 use super::attestations::Attestations;
 use super::refusal::Refusal;
-use crate::document::statement::{Planned, Statement};
+use crate::document::statement::{PlannerPredicate, Statement};
 use crate::plan::Plan;
 use crate::trust::envelope::Envelope;
 use crate::trust::principal::PLANNER;
@@ -12,11 +12,11 @@ use crate::trust::root::TrustRoot;
 ///
 /// # Errors
 /// A [`Refusal`] that says what is wrong with the statement.
-pub fn planned_by(
+pub fn verify_planner(
     plan: &Plan,
     papers: &Attestations,
     root: &TrustRoot,
-) -> Result<Planned, Refusal> {
+) -> Result<PlannerPredicate, Refusal> {
     let planner = &plan.document().proposal.planner;
     let version = root.version();
     let principal =
@@ -30,7 +30,7 @@ pub fn planned_by(
     let keys = root.keys_of(planner);
     let envelope = Envelope::parse(bytes).map_err(unsigned)?;
     let verified = envelope.verify(&keys).map_err(unsigned)?;
-    let statement = Statement::<Planned>::from_bytes(verified.payload())
+    let statement = Statement::<PlannerPredicate>::from_bytes(verified.payload())
         .map_err(|error| Refusal::PlannerStatement(Box::new(error)))?;
     let Statement { plan: subject, predicate } = statement;
     if subject != plan.digest() {

@@ -1,19 +1,19 @@
 //! Steps 5 and 6: checks each approval and counts the approvers.
 
-use super::approval::{self, Against, ApprovalFault};
+use super::approval::{self, ApprovalContext, ApprovalError};
 use super::attestations::Attestations;
 use super::refusal::Refusal;
 use super::trusted::{Author, Trusted};
-use super::verify::{CheckedApproval, Uncounted};
+use super::verify::{CheckedApproval, UncountedApproval};
 use crate::clock::Instant;
 use crate::document::effect::Class;
 use crate::document::statement::{Approval, ApprovalId, Decision};
 use crate::ledger::{ApprovalUse, Ledger};
 use crate::plan::Plan;
 use crate::policy::verdict::Verdict;
-use crate::trust::quorum::{self, Demand, Question, QuorumError, Standing};
+use crate::trust::quorum::{self, QuorumError, QuorumInputs, QuorumStatus, RoleRequirement};
 
-pub(super) fn weigh(
+pub(super) fn check_approvals(
     plan: &Plan,
     papers: &Attestations,
     trusted: &Trusted,
@@ -33,18 +33,19 @@ pub(super) fn weigh(
         }
     };
     let policy = trusted.bundle.digest();
-    let against = Against { plan: digest, policy, root: &trusted.root, now, spent: &spent };
+    let against = ApprovalContext { plan: digest, policy, root: &trusted.root, now, spent: &spent };
     let mut seen: Vec<Approval> = Vec::new();
-    let weigh = |paper: &super::attestations::Paper| {
-        let said = approval::said(paper, &against).and_then(|said| unexposed(said, trusted));
+    let weigh = |paper: &super::attestations::ApprovalFile| {
+        let said = approval::authenticate(paper, &against)
+            .and_then(|said| ensure_key_not_exposed(said, trusted));
         let (result, uncounted) = match said {
             Err(fault) => (Err(fault), None),
-            Ok(said) => match approval::counts(&said, &against) {
+            Ok(said) => match approval::check_validity(&said, &against) {
                 Ok(()) => (Ok(said), None),
-                Err(fault) if approval::is_early(&said, now) => {
-                    (Err(fault), Some(Uncounted::Early(said)))
+                Err(fault) if approval::is_future_dated(&said, now) => {
+                    (Err(fault), Some(UncountedApproval::FutureDated(said)))
                 }
-                Err(fault) => (Err(fault), Some(Uncounted::Lapsed(said))),
+                Err(fault) => (Err(fault), Some(UncountedApproval::Lapsed(said))),
             },
         };
         CheckedApproval { name: paper.name.clone(), result, uncounted }
@@ -67,10 +68,10 @@ pub(super) fn weigh(
 }
 
 /// Refuses an approval that this process could have signed itself. Rejections are always kept.
-fn unexposed(said: Approval, trusted: &Trusted) -> Result<Approval, ApprovalFault> {
+fn ensure_key_not_exposed(said: Approval, trusted: &Trusted) -> Result<Approval, ApprovalError> {
     match (said.decision, trusted.exposed.get(&said.principal)) {
         (Decision::Approve, Some(path)) => {
-            Err(ApprovalFault::Exposed { who: said.principal, path: path.clone() })
+            Err(ApprovalError::Exposed { who: said.principal, path: path.clone() })
         }
         (Decision::Approve | Decision::Reject, _) => Ok(said),
     }
@@ -80,31 +81,31 @@ fn unexposed(said: Approval, trusted: &Trusted) -> Result<Approval, ApprovalFaul
 ///
 /// # Errors
 /// [`QuorumError`].
-pub fn required(
+pub fn required_quorum(
     plan: &Plan,
     trusted: &Trusted,
     verdict: &Verdict,
-) -> Result<Standing, QuorumError> {
-    count(plan, trusted, Some(verdict), (&[], &[]))
+) -> Result<QuorumStatus, QuorumError> {
+    count_quorum(plan, trusted, Some(verdict), (&[], &[]))
 }
 
 /// Counts the people who signed `statements`. `lapsed` approvals only withdraw rejections.
-pub(super) fn count(
+pub(super) fn count_quorum(
     plan: &Plan,
     trusted: &Trusted,
     verdict: Option<&Verdict>,
     (statements, lapsed): (&[Approval], &[Approval]),
-) -> Result<Standing, QuorumError> {
+) -> Result<QuorumStatus, QuorumError> {
     let document = plan.document();
     let worst = document.effect.changes.iter().map(|change| change.class).max();
-    let raised: Vec<Demand> = verdict
+    let raised: Vec<RoleRequirement> = verdict
         .map(|verdict| verdict.require_approval.iter())
         .into_iter()
         .flatten()
-        .map(|raise| Demand { role: raise.role.clone(), count: raise.count })
+        .map(|raise| RoleRequirement { role: raise.role.clone(), count: raise.count })
         .collect();
     let proposal = &document.proposal;
-    let question = Question {
+    let question = QuorumInputs {
         environment: &proposal.environment,
         worst: worst.unwrap_or(Class::None),
         raised: &raised,
@@ -121,7 +122,10 @@ pub(super) fn count(
 }
 
 /// The refusals that follow from a quorum status.
-pub(super) fn against(standing: &Standing, approvals: &[CheckedApproval]) -> Vec<Refusal> {
+pub(super) fn quorum_refusals(
+    standing: &QuorumStatus,
+    approvals: &[CheckedApproval],
+) -> Vec<Refusal> {
     let mut refusals = Vec::new();
     if !standing.rejected.is_empty() {
         refusals.push(Refusal::Rejected(standing.rejected.clone()));
@@ -129,7 +133,7 @@ pub(super) fn against(standing: &Standing, approvals: &[CheckedApproval]) -> Vec
     if standing.missing.is_empty() {
         return refusals;
     }
-    let faults: Vec<(&str, &ApprovalFault)> = approvals
+    let faults: Vec<(&str, &ApprovalError)> = approvals
         .iter()
         .filter_map(|weighed| Some((weighed.name.as_str(), weighed.result.as_ref().err()?)))
         .collect();
@@ -137,9 +141,9 @@ pub(super) fn against(standing: &Standing, approvals: &[CheckedApproval]) -> Vec
         refusals.push(Refusal::BelowQuorum(standing.clone()));
         return refusals;
     }
-    let unknown = faults.iter().any(|(_, f)| matches!(f, ApprovalFault::UnknownKey { .. }));
-    let spent = faults.iter().any(|(_, fault)| matches!(fault, ApprovalFault::Spent(_)));
-    let told = |(name, fault): &(&str, &ApprovalFault)| ((*name).to_owned(), fault.to_string());
+    let unknown = faults.iter().any(|(_, f)| matches!(f, ApprovalError::UnknownKey { .. }));
+    let spent = faults.iter().any(|(_, fault)| matches!(fault, ApprovalError::Spent(_)));
+    let told = |(name, fault): &(&str, &ApprovalError)| ((*name).to_owned(), fault.to_string());
     let faults = faults.iter().map(told).collect();
     refusals.push(Refusal::BadApproval { standing: standing.clone(), faults, unknown, spent });
     refusals

@@ -15,7 +15,7 @@ use crate::plan::OpenError;
 use crate::policy::evaluate::PolicyError;
 use crate::policy::verdict::Finding;
 use crate::trust::envelope::EnvelopeError;
-use crate::trust::quorum::{QuorumError, Standing};
+use crate::trust::quorum::{QuorumError, QuorumStatus};
 
 /// A reason to refuse a plan.
 #[derive(Debug, Error)]
@@ -73,7 +73,7 @@ pub enum Refusal {
         planned: String,
     },
     /// The plan changes objects outside the target's scope.
-    #[error("{} outside the scope of target {target}: {}", if .objects.len() == 1 { "an object is" } else { "objects are" }, listed(.objects))]
+    #[error("{} outside the scope of target {target}: {}", if .objects.len() == 1 { "an object is" } else { "objects are" }, summarize_objects(.objects))]
     OutOfScope {
         /// Name of the target.
         target: Label,
@@ -119,7 +119,7 @@ pub enum Refusal {
     #[error("planner.intoto.json is about plan {0}, not about this one")]
     PlannerSubject(Digest),
     /// Policies deny the plan.
-    #[error("policies deny the plan: {}", told(.0))]
+    #[error("policies deny the plan: {}", summarize_findings(.0))]
     Denied(Vec<Finding>),
     /// The policies could not be evaluated.
     #[error("the policies gave no verdict")]
@@ -128,13 +128,13 @@ pub enum Refusal {
     #[error("the quorum cannot be counted")]
     Quorum(#[source] Box<QuorumError>),
     /// Too few people have approved.
-    #[error("{}", short_of(.0))]
-    BelowQuorum(Standing),
+    #[error("{}", describe_shortfall(.0))]
+    BelowQuorum(QuorumStatus),
     /// Too few people have approved, and at least one approval is invalid.
-    #[error("{}; {} present but {} not count", short_of(.standing), if .faults.len() == 1 { "an approval is" } else { "approvals are" }, if .faults.len() == 1 { "does" } else { "do" })]
+    #[error("{}; {} present but {} not count", describe_shortfall(.standing), if .faults.len() == 1 { "an approval is" } else { "approvals are" }, if .faults.len() == 1 { "does" } else { "do" })]
     BadApproval {
         /// The quorum status.
-        standing: Standing,
+        standing: QuorumStatus,
         /// The file name of each invalid approval, and why it does not count.
         faults: Vec<(String, String)>,
         /// Whether one of them is signed by an unknown key.
@@ -160,7 +160,7 @@ pub enum Refusal {
         last: Instant,
     },
     /// The live target no longer produces the same plan.
-    #[error("plan {} is stale; nothing was changed", short(.plan))]
+    #[error("plan {} is stale; nothing was changed", short_digest(.plan))]
     Stale {
         /// Digest of the plan.
         plan: Digest,
@@ -343,7 +343,7 @@ impl Refusal {
             Self::BelowQuorum(_) => {
                 "ask for the approvals that are missing: `countersign status {plan}` says who could"
             }
-            Self::BadApproval { unknown, spent, .. } => fault_hint(*unknown, *spent),
+            Self::BadApproval { unknown, spent, .. } => bad_approval_hint(*unknown, *spent),
             Self::Rejected(_) => {
                 "the same person can withdraw the rejection by approving; otherwise plan a different change"
             }
@@ -380,7 +380,7 @@ impl Refusal {
     }
 }
 
-fn fault_hint(unknown: bool, spent: bool) -> &'static str {
+fn bad_approval_hint(unknown: bool, spent: bool) -> &'static str {
     if unknown {
         "if it is a colleague: `countersign trust add NAME --key FILE.pub --role ROLE`, merge that first, then sign again"
     } else if spent {
@@ -392,22 +392,22 @@ fn fault_hint(unknown: bool, spent: bool) -> &'static str {
 
 /// One or more refusals, in the order of the gate's checks.
 #[derive(Debug)]
-pub struct Refused {
+pub struct Refusals {
     /// The first one, which determines the exit code.
     pub first: Box<Refusal>,
     /// The others.
     pub others: Vec<Refusal>,
 }
 
-impl From<Refusal> for Refused {
+impl From<Refusal> for Refusals {
     fn from(first: Refusal) -> Self {
         Self { first: Box::new(first), others: Vec::new() }
     }
 }
 
-impl Refused {
+impl Refusals {
     /// Returns `None` if there are no refusals.
-    pub fn of(refusals: Vec<Refusal>) -> Option<Self> {
+    pub fn from_vec(refusals: Vec<Refusal>) -> Option<Self> {
         let mut refusals = refusals.into_iter();
         let first = Box::new(refusals.next()?);
         Some(Self { first, others: refusals.collect() })
@@ -415,32 +415,33 @@ impl Refused {
 }
 
 /// Abbreviates a digest for messages. Too short to identify a plan securely.
-pub fn short(digest: &Digest) -> String {
+pub fn short_digest(digest: &Digest) -> String {
     let mut text = digest.to_string();
     text.truncate(8);
     text.push('…');
     text
 }
 
-fn listed(objects: &[ResourceId]) -> String {
-    let shown: Vec<String> = objects.iter().take(5).map(object::words).collect();
+fn summarize_objects(objects: &[ResourceId]) -> String {
+    let shown: Vec<String> = objects.iter().take(5).map(object::display_id).collect();
     match objects.len().checked_sub(shown.len()) {
         Some(more @ 1..) => format!("{} and {more} more", shown.join(", ")),
         Some(0) | None => shown.join(", "),
     }
 }
 
-fn told(findings: &[Finding]) -> String {
+fn summarize_findings(findings: &[Finding]) -> String {
     match findings {
         [one] => one.rule.clone(),
         many => format!("{} findings", many.len()),
     }
 }
 
-fn short_of(standing: &Standing) -> String {
+fn describe_shortfall(standing: &QuorumStatus) -> String {
     let given = standing.counted.len();
     let wanted: u32 = standing.required.iter().map(|demand| demand.count).sum();
-    let who = |counted: &crate::trust::quorum::Counted| counted.principal.as_str().to_owned();
+    let who =
+        |counted: &crate::trust::quorum::CountedApproval| counted.principal.as_str().to_owned();
     let names: Vec<_> = standing.counted.iter().map(who).collect();
     let by = if names.is_empty() { String::new() } else { format!(" ({})", names.join(", ")) };
     let open = standing.missing.iter().map(|m| format!("{} × {}", m.count, m.role));

@@ -15,13 +15,13 @@ use crate::trust::root::TrustRoot;
 
 /// Checks a loaded trust root for expiry, rollback and forks. This is one part of step 2 and grants
 /// no permission.
-pub fn against_trust(root: &TrustRoot, ledger: Option<&Ledger>, now: Instant) -> Vec<Refusal> {
+pub fn check_trust_root(root: &TrustRoot, ledger: Option<&Ledger>, now: Instant) -> Vec<Refusal> {
     let (version, at) = (root.version(), root.expires_at());
     let mut refusals = Vec::new();
     if root.is_expired(now) {
         refusals.push(Refusal::TrustExpired { version, at });
     }
-    match ledger.map(Ledger::trust_seen) {
+    match ledger.map(Ledger::latest_trust) {
         None | Some(Ok(None)) => {}
         Some(Ok(Some((seen, _)))) if seen > version => {
             refusals.push(Refusal::TrustRolledBack { version, seen });
@@ -36,7 +36,7 @@ pub fn against_trust(root: &TrustRoot, ledger: Option<&Ledger>, now: Instant) ->
 }
 
 /// Checks that the plan is complete, for a declared target of this project, and within its scope.
-pub(super) fn target(plan: &Plan, trusted: &Trusted, refusals: &mut Vec<Refusal>) {
+pub(super) fn check_target(plan: &Plan, trusted: &Trusted, refusals: &mut Vec<Refusal>) {
     let proposal = &plan.document().proposal;
     let effect = &plan.document().effect;
     if proposal.project != trusted.config.name {
@@ -46,7 +46,7 @@ pub(super) fn target(plan: &Plan, trusted: &Trusted, refusals: &mut Vec<Refusal>
     match trusted.config.target(&proposal.environment, &proposal.target) {
         Err(error) => refusals.push(Refusal::Target(Box::new(error))),
         Ok(target) => {
-            if !target.is(&trusted.config.name, &effect.target) {
+            if !target.matches_identity(&trusted.config.name, &effect.target) {
                 refusals.push(Refusal::TargetDiffers {
                     target: proposal.target.clone(),
                     live: target.describe(&trusted.config.name),
@@ -69,7 +69,7 @@ pub(super) fn target(plan: &Plan, trusted: &Trusted, refusals: &mut Vec<Refusal>
             let outside = |path: &String| match folder {
                 // The tool that deploys the folder may read more files than plans do.
                 Some(folder) if edited => !folder.owns(path),
-                Some(folder) => !folder.holds(path, false),
+                Some(folder) => !folder.includes(path, false),
                 None => true,
             };
             let files: Vec<String> = files.filter(outside).collect();
@@ -84,7 +84,7 @@ pub(super) fn target(plan: &Plan, trusted: &Trusted, refusals: &mut Vec<Refusal>
         for change in &effect.changes {
             let state = change.preview.state;
             if matches!(state, PreviewState::Blocked | PreviewState::Unpreviewable) {
-                why.push(format!("{}: {}", object::words(&change.id), change.preview.because));
+                why.push(format!("{}: {}", object::display_id(&change.id), change.preview.because));
             }
         }
         why.extend(effect.impact.unresolved.iter().map(|read| format!("unresolved: {read}")));

@@ -15,7 +15,7 @@ use crate::policy::bundle::{Bundle, BundleError, BundleFolder};
 use crate::trust::root::{RootError, TrustRoot};
 
 /// Maximum size of countersign.toml and of trust.json, in bytes.
-const MOST: u64 = 4 << 20;
+const MAX_FILE_SIZE: u64 = 4 << 20;
 
 /// Why the trusted side cannot be used.
 #[derive(Debug, Error)]
@@ -70,8 +70,8 @@ impl Trusted {
     /// [`TrustedError`].
     pub fn load(path: &Path) -> Result<Self, TrustedError> {
         let folder = files::open_folder(path)?;
-        let config = config(&folder)?;
-        let root = root(&folder)?;
+        let config = read_config(&folder)?;
+        let root = read_root(&folder)?;
         let mut bundles = Vec::new();
         for PolicyFolder { path, input, namespaces } in &config.policy.bundles {
             bundles.push(BundleFolder {
@@ -89,8 +89,8 @@ impl Trusted {
     ///
     /// # Errors
     /// [`TrustedError`].
-    pub fn root_again(&self) -> Result<TrustRoot, TrustedError> {
-        root(&self.folder)
+    pub fn reread_root(&self) -> Result<TrustRoot, TrustedError> {
+        read_root(&self.folder)
     }
 }
 
@@ -100,16 +100,16 @@ impl Trusted {
 /// [`TrustedError`].
 pub fn read_settings(path: &Path) -> Result<(Config, TrustRoot), TrustedError> {
     let folder = files::open_folder(path)?;
-    Ok((config(&folder)?, root(&folder)?))
+    Ok((read_config(&folder)?, read_root(&folder)?))
 }
 
-fn config(folder: &Folder) -> Result<Config, TrustedError> {
-    let bytes = folder.read("countersign.toml", MOST)?;
+fn read_config(folder: &Folder) -> Result<Config, TrustedError> {
+    let bytes = folder.read("countersign.toml", MAX_FILE_SIZE)?;
     let text = text::decode(&bytes).map_err(TrustedError::Text)?;
     Ok(Config::parse(text.content()).map_err(Box::new)?)
 }
 
-fn root(folder: &Folder) -> Result<TrustRoot, TrustedError> {
-    let bytes = folder.read("trust.json", MOST)?;
+fn read_root(folder: &Folder) -> Result<TrustRoot, TrustedError> {
+    let bytes = folder.read("trust.json", MAX_FILE_SIZE)?;
     Ok(TrustRoot::parse(&bytes).map_err(Box::new)?)
 }

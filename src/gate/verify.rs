@@ -3,28 +3,28 @@
 
 use std::path::Path;
 
-use super::approval::ApprovalFault;
+use super::approval::ApprovalError;
 use super::attestations::Attestations;
-use super::planner::planned_by;
-use super::quorum::{against, count, weigh};
-use super::refusal::{Refusal, Refused};
-use super::scope::{against_trust, target};
+use super::planner::verify_planner;
+use super::quorum::{check_approvals, count_quorum, quorum_refusals};
+use super::refusal::{Refusal, Refusals};
+use super::scope::{check_target, check_trust_root};
 use super::trusted::Trusted;
 use crate::clock::Instant;
-use crate::document::statement::{Approval, Decision, Planned};
+use crate::document::statement::{Approval, Decision, PlannerPredicate};
 use crate::ledger::Ledger;
 use crate::plan::Plan;
-use crate::policy::evaluate::{WorkerLimits, judge_plan};
+use crate::policy::evaluate::{WorkerLimits, evaluate_plan};
 use crate::policy::verdict::Verdict;
-use crate::trust::quorum::{QuorumError, Standing};
+use crate::trust::quorum::{QuorumError, QuorumStatus};
 
 /// The inputs for the offline checks.
 #[derive(Clone, Copy)]
-pub struct Inputs<'a> {
+pub struct VerifyInputs<'a> {
     /// The bytes of plan.json, read once.
     pub plan: &'a [u8],
     /// The plan's attestations.
-    pub papers: &'a Attestations,
+    pub attestations: &'a Attestations,
     /// The trusted side.
     pub trusted: &'a Trusted,
     /// The ledger. Without it, spent approvals and trust root rollbacks are not detected.
@@ -41,26 +41,27 @@ pub struct CheckedApproval {
     /// Name of the file.
     pub name: String,
     /// The approval, or why it does not count.
-    pub result: Result<Approval, ApprovalFault>,
+    pub result: Result<Approval, ApprovalError>,
     /// The approval, if it is authentic but does not count.
-    pub uncounted: Option<Uncounted>,
+    pub uncounted: Option<UncountedApproval>,
 }
 
 /// An authentic approval of this plan that does not count.
 #[derive(Debug)]
-pub enum Uncounted {
+pub enum UncountedApproval {
     /// Expired, spent or given under other policies. It still withdraws the same person's earlier
     /// rejection.
     Lapsed(Approval),
     /// Dated in the future.
-    Early(Approval),
+    FutureDated(Approval),
 }
 
 impl CheckedApproval {
     /// The authenticated statement, whether or not it counts.
-    pub fn said(&self) -> Option<&Approval> {
+    pub fn statement(&self) -> Option<&Approval> {
         match (&self.result, &self.uncounted) {
-            (Ok(said), _) | (_, Some(Uncounted::Lapsed(said) | Uncounted::Early(said))) => {
+            (Ok(said), _)
+            | (_, Some(UncountedApproval::Lapsed(said) | UncountedApproval::FutureDated(said))) => {
                 Some(said)
             }
             (Err(_), None) => None,
@@ -69,30 +70,30 @@ impl CheckedApproval {
 
     fn lapsed(&self) -> Option<&Approval> {
         match &self.uncounted {
-            Some(Uncounted::Lapsed(said)) => Some(said),
-            Some(Uncounted::Early(_)) | None => None,
+            Some(UncountedApproval::Lapsed(said)) => Some(said),
+            Some(UncountedApproval::FutureDated(_)) | None => None,
         }
     }
 }
 
 /// The results of the offline checks.
 #[derive(Debug)]
-pub struct Examined {
+pub struct OfflineChecks {
     plan: Plan,
     verdict: Option<Verdict>,
     approvals: Vec<CheckedApproval>,
-    standing: Option<Standing>,
+    quorum: Option<QuorumStatus>,
     refusals: Vec<Refusal>,
-    planned: Option<Planned>,
+    planned: Option<PlannerPredicate>,
     trust: (u64, crate::document::ids::Digest),
 }
 
 /// A plan that passed all offline checks.
 #[derive(Debug)]
-pub struct Cleared {
+pub struct ClearedPlan {
     pub(super) plan: Plan,
     pub(super) verdict: Verdict,
-    pub(super) standing: Standing,
+    pub(super) quorum: QuorumStatus,
     /// The approvals that count toward the quorum.
     pub(super) counted: Vec<Approval>,
     /// Valid approvals beyond the quorum. They are spent too, as each was given for this apply.
@@ -100,19 +101,19 @@ pub struct Cleared {
     pub(super) trust: (u64, crate::document::ids::Digest),
 }
 
-impl Cleared {
+impl ClearedPlan {
     /// The plan.
     pub fn plan(&self) -> &Plan {
         &self.plan
     }
 
     /// Who approved.
-    pub fn standing(&self) -> &Standing {
-        &self.standing
+    pub fn quorum(&self) -> &QuorumStatus {
+        &self.quorum
     }
 }
 
-impl Examined {
+impl OfflineChecks {
     /// The plan.
     pub fn plan(&self) -> &Plan {
         &self.plan
@@ -129,8 +130,8 @@ impl Examined {
     }
 
     /// The quorum status, if it could be computed.
-    pub fn standing(&self) -> Option<&Standing> {
-        self.standing.as_ref()
+    pub fn quorum(&self) -> Option<&QuorumStatus> {
+        self.quorum.as_ref()
     }
 
     /// All refusals, in the order of the checks.
@@ -142,53 +143,58 @@ impl Examined {
     ///
     /// # Errors
     /// [`QuorumError`].
-    pub fn count_with(&self, trusted: &Trusted, more: &Approval) -> Result<Standing, QuorumError> {
+    pub fn count_with(
+        &self,
+        trusted: &Trusted,
+        more: &Approval,
+    ) -> Result<QuorumStatus, QuorumError> {
         let valid = self.approvals.iter().filter_map(|weighed| weighed.result.as_ref().ok());
         let statements: Vec<Approval> = valid.chain([more]).cloned().collect();
-        let lapsed = lapsed(&self.approvals);
-        count(&self.plan, trusted, self.verdict.as_ref(), (&statements, &lapsed))
+        let lapsed = lapsed_approvals(&self.approvals);
+        count_quorum(&self.plan, trusted, self.verdict.as_ref(), (&statements, &lapsed))
     }
 
     /// The planner's statement, if the planner signed it.
-    pub fn planned(&self) -> Option<&Planned> {
+    pub fn planner_statement(&self) -> Option<&PlannerPredicate> {
         self.planned.as_ref()
     }
 
     /// The earliest expiry among the counted approvals, if there are any.
     pub fn expires_at(&self) -> Option<Instant> {
-        let standing = self.standing.as_ref()?;
+        let standing = self.quorum.as_ref()?;
         let valid = self.approvals.iter().filter_map(|weighed| weighed.result.as_ref().ok());
-        valid.filter(|approval| fills(standing, approval)).map(|approval| approval.expires_at).min()
+        valid
+            .filter(|approval| is_counted(standing, approval))
+            .map(|approval| approval.expires_at)
+            .min()
     }
 
     /// Returns the cleared plan if there are no refusals.
     ///
     /// # Errors
     /// All [`Refusals`].
-    pub fn clear(self) -> Result<Cleared, Refused> {
-        let Self { plan, verdict, approvals, standing, refusals, planned: _, trust } = self;
-        if let Some(refused) = Refused::of(refusals) {
+    pub fn into_cleared(self) -> Result<ClearedPlan, Refusals> {
+        let Self { plan, verdict, approvals, quorum: standing, refusals, planned: _, trust } = self;
+        if let Some(refused) = Refusals::from_vec(refusals) {
             return Err(refused);
         }
         // A missing verdict or quorum status always comes with a refusal.
         let (Some(verdict), Some(standing)) = (verdict, standing) else {
-            return Err(
-                Refusal::Incomplete(vec!["verification did not finish".to_owned()]).into()
-            );
+            return Err(Refusal::Incomplete(vec!["verification did not finish".to_owned()]).into());
         };
         let valid = approvals.into_iter().filter_map(|weighed| weighed.result.ok());
         let approvals = valid.filter(|said| said.decision == Decision::Approve);
-        let (counted, surplus) = approvals.partition(|approval| fills(&standing, approval));
-        Ok(Cleared { plan, verdict, standing, counted, surplus, trust })
+        let (counted, surplus) = approvals.partition(|approval| is_counted(&standing, approval));
+        Ok(ClearedPlan { plan, verdict, quorum: standing, counted, surplus, trust })
     }
 }
 
-fn lapsed(approvals: &[CheckedApproval]) -> Vec<Approval> {
+fn lapsed_approvals(approvals: &[CheckedApproval]) -> Vec<Approval> {
     approvals.iter().filter_map(CheckedApproval::lapsed).cloned().collect()
 }
 
 /// Whether an approval counts toward the quorum. The id alone is not enough: signers choose it.
-fn fills(standing: &Standing, approval: &Approval) -> bool {
+fn is_counted(standing: &QuorumStatus, approval: &Approval) -> bool {
     let same = (&approval.approval_id, &approval.principal);
     standing.counted.iter().any(|counted| (&counted.approval, &counted.principal) == same)
 }
@@ -197,20 +203,20 @@ fn fills(standing: &Standing, approval: &Approval) -> bool {
 ///
 /// # Errors
 /// [`Refusal::Plan`] if the bytes are not a valid plan, since no other check can run then.
-pub fn examine(inputs: Inputs<'_>) -> Result<Examined, Refusal> {
-    let Inputs { plan, papers, trusted, ledger, worker, now } = inputs;
+pub fn verify_offline(inputs: VerifyInputs<'_>) -> Result<OfflineChecks, Refusal> {
+    let VerifyInputs { plan, attestations: papers, trusted, ledger, worker, now } = inputs;
     let plan = Plan::open(plan.to_vec()).map_err(|error| Refusal::Plan(Box::new(error)))?;
     let mut refusals = Vec::new();
-    refusals.extend(against_trust(&trusted.root, ledger, now));
-    target(&plan, trusted, &mut refusals);
-    let planned = match planned_by(&plan, papers, &trusted.root) {
+    refusals.extend(check_trust_root(&trusted.root, ledger, now));
+    check_target(&plan, trusted, &mut refusals);
+    let planned = match verify_planner(&plan, papers, &trusted.root) {
         Ok(planned) => Some(planned),
         Err(refusal) => {
             refusals.push(refusal);
             None
         }
     };
-    let asked = judge_plan(worker, &trusted.bundle, &plan, WorkerLimits::default());
+    let asked = evaluate_plan(worker, &trusted.bundle, &plan, WorkerLimits::default());
     let verdict = match asked {
         Ok(verdict) => {
             if !verdict.passes() {
@@ -223,11 +229,11 @@ pub fn examine(inputs: Inputs<'_>) -> Result<Examined, Refusal> {
             None
         }
     };
-    let approvals = weigh(&plan, papers, trusted, ledger, now, &mut refusals);
+    let approvals = check_approvals(&plan, papers, trusted, ledger, now, &mut refusals);
     let statements: Vec<Approval> =
         approvals.iter().filter_map(|weighed| weighed.result.as_ref().ok()).cloned().collect();
-    let lapsed = lapsed(&approvals);
-    let standing = match count(&plan, trusted, verdict.as_ref(), (&statements, &lapsed)) {
+    let lapsed = lapsed_approvals(&approvals);
+    let standing = match count_quorum(&plan, trusted, verdict.as_ref(), (&statements, &lapsed)) {
         Ok(standing) => Some(standing),
         Err(error) => {
             refusals.push(Refusal::Quorum(Box::new(error)));
@@ -236,7 +242,7 @@ pub fn examine(inputs: Inputs<'_>) -> Result<Examined, Refusal> {
     };
     let trust = (trusted.root.version(), trusted.root.digest());
     if let Some(standing) = &standing {
-        refusals.extend(against(standing, &approvals));
+        refusals.extend(quorum_refusals(standing, &approvals));
     }
-    Ok(Examined { plan, verdict, approvals, standing, refusals, planned, trust })
+    Ok(OfflineChecks { plan, verdict, approvals, quorum: standing, refusals, planned, trust })
 }

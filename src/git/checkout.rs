@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::Repository;
-use super::environment::Surroundings;
+use super::environment::GitEnvironment;
 use super::error::GitError;
 use super::name::{ObjectId, RefName, Remote, check_path};
 use super::object::EntryKind;
-use super::run::Call;
+use super::run::GitCommand;
 
 /// The location of a folder in a work tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Within {
+pub struct WorkTreeLocation {
     /// The root of the work tree.
     pub top: PathBuf,
     /// The path from the root, with a trailing `/`; empty for the root itself.
@@ -22,34 +22,37 @@ pub struct Within {
 
 /// The new index entry for one file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Staged {
+pub struct IndexUpdate {
     /// The path from the repository root.
     pub path: String,
     /// The blob and its executable bit; `None` to remove the entry.
     pub blob: Option<(ObjectId, bool)>,
 }
 
-impl Within {
+impl WorkTreeLocation {
     /// Locates a folder; `None` if it is not in a work tree.
     ///
     /// # Errors
     /// [`GitError`].
-    pub fn of(folder: &Path, surroundings: &Surroundings) -> Result<Option<Self>, GitError> {
+    pub fn discover(
+        folder: &Path,
+        surroundings: &GitEnvironment,
+    ) -> Result<Option<Self>, GitError> {
         let arguments = ["rev-parse", "--is-inside-work-tree", "--show-toplevel", "--show-prefix"];
-        let call = Call::new(format!("git rev-parse in {}", folder.display()), &arguments);
+        let call = GitCommand::new(format!("git rev-parse in {}", folder.display()), &arguments);
         let answer = call.run(folder, surroundings)?;
         if answer.code != Some(0) && (answer.stdout.is_empty() || answer.stdout == b"false\n") {
             let nowhere = |line: &String| {
                 line.contains("not a git repository") || line.contains("must be run in a work tree")
             };
-            return match answer.words.iter().any(nowhere) {
+            return match answer.stderr_lines.iter().any(nowhere) {
                 true => Ok(None),
-                false => Err(answer.failure()),
+                false => Err(answer.into_error()),
             };
         }
-        let what = answer.what.clone();
-        let text = String::from_utf8(answer.succeeded()?);
-        let strange = || GitError::Answer(what.clone());
+        let what = answer.description.clone();
+        let text = String::from_utf8(answer.into_stdout()?);
+        let strange = || GitError::UnexpectedOutput(what.clone());
         let text = text.map_err(|_| strange())?;
         match text.split('\n').collect::<Vec<_>>().as_slice() {
             ["true", top, prefix, ""] => {
@@ -71,9 +74,10 @@ impl Repository {
         remote: &Remote,
         name: &RefName,
     ) -> Result<Option<ObjectId>, GitError> {
-        let call = Call::new(format!("git ls-remote {remote}"), &["ls-remote", "--quiet", "--"]);
+        let call =
+            GitCommand::new(format!("git ls-remote {remote}"), &["ls-remote", "--quiet", "--"]);
         let answer = self.run(call.argument(remote.as_str()).argument(name.as_str()))?;
-        let text = answer.succeeded()?;
+        let text = answer.into_stdout()?;
         // The pattern also matches longer names with the same suffix.
         let text = String::from_utf8_lossy(&text);
         let exact = text.lines().filter_map(|line| line.split_once('\t'));
@@ -85,9 +89,9 @@ impl Repository {
     ///
     /// # Errors
     /// [`GitError`].
-    pub fn settings(&self, names: &[&str]) -> Result<BTreeMap<String, String>, GitError> {
-        let answer = self.run(Call::new("git config", &["config", "--list", "-z"]))?;
-        let text = answer.succeeded()?;
+    pub fn config_values(&self, names: &[&str]) -> Result<BTreeMap<String, String>, GitError> {
+        let answer = self.run(GitCommand::new("git config", &["config", "--list", "-z"]))?;
+        let text = answer.into_stdout()?;
         let text = String::from_utf8_lossy(&text);
         let entries = text.split('\0').filter_map(|entry| {
             // A key without a value means true.
@@ -116,16 +120,16 @@ impl Repository {
         if asked.is_empty() {
             return Ok(BTreeMap::new());
         }
-        let call = Call::new("git check-attr", &["check-attr", "-z", "--stdin", "-a"]);
+        let call = GitCommand::new("git check-attr", &["check-attr", "-z", "--stdin", "-a"]);
         let answer = self.run(call.stdin(asked))?;
-        let what = answer.what.clone();
-        let text = answer.succeeded()?;
+        let what = answer.description.clone();
+        let text = answer.into_stdout()?;
         let text = String::from_utf8_lossy(&text);
         let mut found: BTreeMap<String, BTreeMap<String, String>> = BTreeMap::new();
         let mut parts = text.split_terminator('\0');
         while let Some(path) = parts.next() {
             let (Some(name), Some(value)) = (parts.next(), parts.next()) else {
-                return Err(GitError::Answer(what));
+                return Err(GitError::UnexpectedOutput(what));
             };
             let of_path = found.entry(path.to_owned()).or_default();
             of_path.insert(name.to_owned(), value.to_owned());
@@ -138,7 +142,7 @@ impl Repository {
     ///
     /// # Errors
     /// [`GitError`].
-    pub fn staged(
+    pub fn staged_paths(
         &self,
         commit: &ObjectId,
         beneath: Option<&str>,
@@ -152,14 +156,14 @@ impl Repository {
             "--no-ext-diff",
             "-z",
         ];
-        let call = Call::new("git diff-index", &arguments);
+        let call = GitCommand::new("git diff-index", &arguments);
         let mut call = call.argument(commit.as_str()).argument("--");
         if let Some(path) = beneath {
             check_path(path)?;
             call = call.argument(path);
         }
         let answer = self.run(call)?;
-        let bytes = answer.succeeded()?;
+        let bytes = answer.into_stdout()?;
         let paths = bytes.split(|byte| *byte == 0).filter(|path| !path.is_empty());
         Ok(paths.map(|path| String::from_utf8_lossy(path).into_owned()).collect())
     }
@@ -168,19 +172,19 @@ impl Repository {
     ///
     /// # Errors
     /// [`GitError`]; the index is then unchanged.
-    pub fn stage(&self, files: &[Staged]) -> Result<(), GitError> {
+    pub fn stage(&self, files: &[IndexUpdate]) -> Result<(), GitError> {
         let mut lines = Vec::new();
-        for Staged { path, blob } in files {
+        for IndexUpdate { path, blob } in files {
             check_path(path)?;
             let line = match blob {
                 Some((id, true)) => format!("100755 {id}\t{path}\0"),
                 Some((id, false)) => format!("100644 {id}\t{path}\0"),
-                None => format!("0 {}\t{path}\0", self.zero()),
+                None => format!("0 {}\t{path}\0", self.null_id()),
             };
             lines.extend_from_slice(line.as_bytes());
         }
-        let call = Call::new("git update-index", &["update-index", "-z", "--index-info"]);
-        self.run(call.stdin(lines))?.succeeded().map(|_| ())
+        let call = GitCommand::new("git update-index", &["update-index", "-z", "--index-info"]);
+        self.run(call.stdin(lines))?.into_stdout().map(|_| ())
     }
 
     /// Fast-forwards the branch, index and files to a descendant commit. If that would overwrite
@@ -189,8 +193,9 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn fast_forward(&self, to: &ObjectId) -> Result<(), GitError> {
-        let call = Call::new("git merge", &["merge", "--ff-only", "--no-stat", "--quiet", "--"]);
-        self.run(call.argument(to.as_str()))?.succeeded().map(|_| ())
+        let call =
+            GitCommand::new("git merge", &["merge", "--ff-only", "--no-stat", "--quiet", "--"]);
+        self.run(call.argument(to.as_str()))?.into_stdout().map(|_| ())
     }
 
     /// Moves the current branch, or a detached `HEAD`, from one commit to another. Does not touch
@@ -206,10 +211,11 @@ impl Repository {
         why: &str,
     ) -> Result<(), GitError> {
         let name = branch.map_or("HEAD", RefName::as_str);
-        let call = Call::new(format!("git update-ref {name}"), &["update-ref", "--no-deref", "-m"]);
+        let call =
+            GitCommand::new(format!("git update-ref {name}"), &["update-ref", "--no-deref", "-m"]);
         let call = call.argument(why).argument("--");
         self.run(call.argument(name).argument(to.as_str()).argument(from.as_str()))?
-            .succeeded()
+            .into_stdout()
             .map(|_| ())
     }
 }

@@ -4,7 +4,7 @@
 use super::Repository;
 use super::error::GitError;
 use super::name::{ObjectId, check_path};
-use super::run::Call;
+use super::run::GitCommand;
 
 /// A commit to create.
 #[derive(Clone, Debug)]
@@ -14,7 +14,7 @@ pub struct NewCommit<'c> {
     /// Changes to the parent's tree, at most one per path.
     pub edits: Vec<Edit>,
     /// The author and committer.
-    pub author: Person,
+    pub author: CommitAuthor,
     /// The subject, optionally followed by a blank line and a body.
     pub message: String,
 }
@@ -40,7 +40,7 @@ pub enum Edit {
 
 /// The author of a commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Person {
+pub struct CommitAuthor {
     /// Name.
     pub name: String,
     /// The email field, which need not be a real address.
@@ -49,7 +49,7 @@ pub struct Person {
 
 /// A newly created commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Made {
+pub struct CreatedCommit {
     /// Its id.
     pub commit: ObjectId,
     /// The ids of the blobs of every [`Edit::Put`], in their order.
@@ -61,16 +61,19 @@ impl Repository {
     ///
     /// # Errors
     /// [`GitError`]; unreferenced objects may be left behind.
-    pub fn commit(&self, new: &NewCommit<'_>) -> Result<Made, GitError> {
-        let asked =
-            instructions(new, self.surroundings.clock.as_ref()().unix_seconds(), &self.zero())?;
+    pub fn commit(&self, new: &NewCommit<'_>) -> Result<CreatedCommit, GitError> {
+        let asked = fast_import_stream(
+            new,
+            self.environment.clock.as_ref()().unix_seconds(),
+            &self.null_id(),
+        )?;
         // `fast-import` needs one process in total; `hash-object`, `mktree` and `commit-tree` need
         // one per object.
         let arguments = ["fast-import", "--quiet", "--done", "--date-format=raw-permissive"];
-        let answer = self.run(Call::new("git fast-import", &arguments).stdin(asked))?;
-        let what = answer.what.clone();
-        let bytes = answer.succeeded()?;
-        let strange = || GitError::Answer(what.clone());
+        let answer = self.run(GitCommand::new("git fast-import", &arguments).stdin(asked))?;
+        let what = answer.description.clone();
+        let bytes = answer.into_stdout()?;
+        let strange = || GitError::UnexpectedOutput(what.clone());
         let text = std::str::from_utf8(&bytes).map_err(|_| strange())?;
         let mut ids = Vec::new();
         for line in text.lines() {
@@ -78,7 +81,7 @@ impl Repository {
         }
         let puts = new.edits.iter().filter(|edit| matches!(edit, Edit::Put { .. })).count();
         match ids.pop() {
-            Some(commit) if ids.len() == puts => Ok(Made { commit, blobs: ids }),
+            Some(commit) if ids.len() == puts => Ok(CreatedCommit { commit, blobs: ids }),
             Some(_) | None => Err(strange()),
         }
     }
@@ -89,7 +92,7 @@ impl Repository {
     /// [`GitError`].
     pub fn signs_commits(&self) -> Result<bool, GitError> {
         const NAME: &str = "commit.gpgsign";
-        let value = self.settings(&[NAME])?.remove(NAME).unwrap_or_default();
+        let value = self.config_values(&[NAME])?.remove(NAME).unwrap_or_default();
         Ok(["true", "yes", "on", "1"].contains(&value.to_lowercase().as_str()))
     }
 
@@ -97,7 +100,11 @@ impl Repository {
     ///
     /// # Errors
     /// [`GitError`], including if the signing program fails. There is no passphrase prompt.
-    pub fn signed(&self, commit: &ObjectId, new: &NewCommit<'_>) -> Result<ObjectId, GitError> {
+    pub fn sign_commit(
+        &self,
+        commit: &ObjectId,
+        new: &NewCommit<'_>,
+    ) -> Result<ObjectId, GitError> {
         let NewCommit { parent, edits: _, author, message } = new;
         let (name, address) =
             (format!("user.name={}", author.name), format!("user.email={}", author.address));
@@ -107,11 +114,11 @@ impl Repository {
             arguments.extend(["-p", parent.as_str()]);
         }
         arguments.push(&tree);
-        let call = Call::new("git commit-tree --gpg-sign", &arguments);
+        let call = GitCommand::new("git commit-tree --gpg-sign", &arguments);
         let answer = self.run(call.stdin(format!("{}\n", message.trim_end()).into_bytes()))?;
-        let what = answer.what.clone();
-        let text = String::from_utf8_lossy(&answer.succeeded()?).trim().to_owned();
-        text.parse().map_err(|_| GitError::Answer(what))
+        let what = answer.description.clone();
+        let text = String::from_utf8_lossy(&answer.into_stdout()?).trim().to_owned();
+        text.parse().map_err(|_| GitError::UnexpectedOutput(what))
     }
 
     /// Deletes a local ref regardless of its current value.
@@ -119,16 +126,16 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn remove_ref(&self, name: &super::RefName) -> Result<(), GitError> {
-        let call = Call::new(
+        let call = GitCommand::new(
             format!("git update-ref -d {name}"),
             &["update-ref", "--no-deref", "-d", "--"],
         );
-        self.run(call.argument(name.as_str()))?.succeeded().map(|_| ())
+        self.run(call.argument(name.as_str()))?.into_stdout().map(|_| ())
     }
 }
 
 /// Builds the input for `git fast-import`.
-fn instructions(new: &NewCommit<'_>, seconds: i64, zero: &str) -> Result<Vec<u8>, GitError> {
+fn fast_import_stream(new: &NewCommit<'_>, seconds: i64, zero: &str) -> Result<Vec<u8>, GitError> {
     let NewCommit { parent, edits, author, message } = new;
     let mut to = Vec::new();
     let mut line = |text: String| to.extend_from_slice(text.as_bytes());
@@ -146,11 +153,11 @@ fn instructions(new: &NewCommit<'_>, seconds: i64, zero: &str) -> Result<Vec<u8>
                 );
                 to.extend_from_slice(bytes);
                 to.extend_from_slice(format!("\nget-mark :{mark}\n").as_bytes());
-                changes.push(format!("M {mode} :{mark} {}\n", quoted(path)));
+                changes.push(format!("M {mode} :{mark} {}\n", quote_path(path)));
             }
             Edit::Remove { path } => {
                 check_path(path)?;
-                changes.push(format!("D {}\n", quoted(path)));
+                changes.push(format!("D {}\n", quote_path(path)));
             }
         }
     }
@@ -177,7 +184,7 @@ fn instructions(new: &NewCommit<'_>, seconds: i64, zero: &str) -> Result<Vec<u8>
 }
 
 /// Quotes a path in Git's C style, so that it cannot end the line.
-fn quoted(path: &str) -> String {
+fn quote_path(path: &str) -> String {
     let mut text = "\"".to_owned();
     for c in path.chars() {
         match c {

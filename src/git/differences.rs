@@ -7,7 +7,7 @@ use super::Repository;
 use super::error::GitError;
 use super::name::{ObjectId, check_path};
 use super::object::EntryKind;
-use super::run::Call;
+use super::run::GitCommand;
 use crate::files::Scratch;
 
 /// A path that differs between two trees. A rename appears as a deletion and an addition.
@@ -33,7 +33,7 @@ pub struct Entry {
 
 /// The result of a merge.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Merged {
+pub enum MergeOutcome {
     /// The merged tree, which no commit references.
     Tree(ObjectId),
     /// The paths that conflict.
@@ -45,8 +45,8 @@ impl Repository {
     ///
     /// # Errors
     /// [`GitError`].
-    pub fn named_commit(&self, revision: &str) -> Result<Option<ObjectId>, GitError> {
-        self.commit_of(revision)
+    pub fn resolve_revision(&self, revision: &str) -> Result<Option<ObjectId>, GitError> {
+        self.rev_parse_commit(revision)
     }
 
     /// The best common ancestor; `None` if the local history has none.
@@ -54,12 +54,12 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn merge_base(&self, a: &ObjectId, b: &ObjectId) -> Result<Option<ObjectId>, GitError> {
-        let call = Call::new("git merge-base", &["merge-base"]);
+        let call = GitCommand::new("git merge-base", &["merge-base"]);
         let answer = self.run(call.argument(a.as_str()).argument(b.as_str()))?;
         if answer.code == Some(1) {
             return Ok(None);
         }
-        let text = answer.succeeded()?;
+        let text = answer.into_stdout()?;
         String::from_utf8_lossy(&text).trim_end().parse().map(Some)
     }
 
@@ -67,20 +67,20 @@ impl Repository {
     ///
     /// # Errors
     /// [`GitError`].
-    pub fn merge(&self, a: &ObjectId, b: &ObjectId) -> Result<Merged, GitError> {
+    pub fn merge(&self, a: &ObjectId, b: &ObjectId) -> Result<MergeOutcome, GitError> {
         let arguments = ["merge-tree", "--write-tree", "--no-messages", "--name-only", "-z"];
-        let call = Call::new("git merge-tree", &arguments);
+        let call = GitCommand::new("git merge-tree", &arguments);
         let answer = self.run(call.argument(a.as_str()).argument(b.as_str()))?;
-        let (code, what) = (answer.code, answer.what.clone());
+        let (code, what) = (answer.code, answer.description.clone());
         if !matches!(code, Some(0 | 1)) {
-            return Err(answer.failure());
+            return Err(answer.into_error());
         }
         let text = String::from_utf8_lossy(&answer.stdout).into_owned();
         let mut parts = text.split('\0').filter(|part| !part.is_empty());
-        let tree = parts.next().ok_or(GitError::Answer(what))?.trim_end().parse()?;
+        let tree = parts.next().ok_or(GitError::UnexpectedOutput(what))?.trim_end().parse()?;
         Ok(match code {
-            Some(0) => Merged::Tree(tree),
-            Some(_) | None => Merged::Conflicts(parts.map(str::to_owned).collect()),
+            Some(0) => MergeOutcome::Tree(tree),
+            Some(_) | None => MergeOutcome::Conflicts(parts.map(str::to_owned).collect()),
         })
     }
 
@@ -89,19 +89,20 @@ impl Repository {
     ///
     /// # Errors
     /// [`GitError`].
-    pub fn work_tree(&self, scratch: &Scratch) -> Result<ObjectId, GitError> {
-        let answer = self.run(Call::new(
+    pub fn snapshot_work_tree(&self, scratch: &Scratch) -> Result<ObjectId, GitError> {
+        let answer = self.run(GitCommand::new(
             "git rev-parse",
             &["rev-parse", "--path-format=absolute", "--git-path", "index"],
         ))?;
-        let own = String::from_utf8_lossy(&answer.succeeded()?).trim_end().to_owned();
+        let own = String::from_utf8_lossy(&answer.into_stdout()?).trim_end().to_owned();
         // Without a copy, git reads every file.
         let _new_repository = scratch.copy(Path::new(&own), "index");
         let index = scratch.path().join("index");
         let add = ["-c", "advice.addEmbeddedRepo=false", "add", "--all"];
-        self.run(Call::new("git add", &add).with_index(&index))?.succeeded()?;
-        let written = self.run(Call::new("git write-tree", &["write-tree"]).with_index(&index))?;
-        String::from_utf8_lossy(&written.succeeded()?).trim_end().parse()
+        self.run(GitCommand::new("git add", &add).with_index(&index))?.into_stdout()?;
+        let written =
+            self.run(GitCommand::new("git write-tree", &["write-tree"]).with_index(&index))?;
+        String::from_utf8_lossy(&written.into_stdout()?).trim_end().parse()
     }
 
     /// Where two commits or trees differ, sorted by path.
@@ -110,10 +111,10 @@ impl Repository {
     /// [`GitError`].
     pub fn differences(&self, a: &ObjectId, b: &ObjectId) -> Result<Vec<Difference>, GitError> {
         let arguments = ["diff-tree", "-r", "--raw", "-z", "--no-renames", "--no-ext-diff"];
-        let call = Call::new("git diff-tree", &arguments);
+        let call = GitCommand::new("git diff-tree", &arguments);
         let answer = self.run(call.argument(a.as_str()).argument(b.as_str()))?;
-        let what = answer.what.clone();
-        read(&answer.succeeded()?).ok_or(GitError::Answer(what))
+        let what = answer.description.clone();
+        parse_raw_diff(&answer.into_stdout()?).ok_or(GitError::UnexpectedOutput(what))
     }
 
     /// Paths in the work tree that may differ from a commit, optionally only those under `beneath`.
@@ -122,7 +123,7 @@ impl Repository {
     ///
     /// # Errors
     /// [`GitError`].
-    pub fn edits(
+    pub fn work_tree_changes(
         &self,
         commit: &ObjectId,
         beneath: Option<&str>,
@@ -143,18 +144,20 @@ impl Repository {
             "--no-ext-diff",
             "--ignore-submodules=dirty",
         ];
-        let call = Call::new("git diff-index", &arguments).argument(commit.as_str()).argument("--");
+        let call =
+            GitCommand::new("git diff-index", &arguments).argument(commit.as_str()).argument("--");
         let answer = self.run(beneath.iter().fold(call, |call, path| call.argument(path)))?;
-        let what = answer.what.clone();
-        let found = read(&answer.succeeded()?).ok_or(GitError::Answer(what))?;
+        let what = answer.description.clone();
+        let found =
+            parse_raw_diff(&answer.into_stdout()?).ok_or(GitError::UnexpectedOutput(what))?;
         let mut found: BTreeMap<String, Difference> =
             found.into_iter().map(|one| (one.path.clone(), one)).collect();
         let arguments =
             ["--literal-pathspecs", "ls-files", "--others", "--exclude-standard", "-z", "--"];
-        let call = Call::new("git ls-files", &arguments);
+        let call = GitCommand::new("git ls-files", &arguments);
         let answer = self.run(beneath.iter().fold(call, |call, path| call.argument(path)))?;
-        for path in answer.succeeded()?.split(|byte| *byte == 0).filter(|path| !path.is_empty()) {
-            let path = text(path);
+        for path in answer.into_stdout()?.split(|byte| *byte == 0).filter(|path| !path.is_empty()) {
+            let path = decode_path(path);
             // The file may be in the commit but not in the index.
             let new = Difference { path: path.clone(), before: None, after: None };
             let known = found.entry(path).or_insert(new);
@@ -165,29 +168,29 @@ impl Repository {
 }
 
 /// Parses a sequence of `:<mode> <mode> <id> <id> <letter>\0<path>\0` records.
-fn read(bytes: &[u8]) -> Option<Vec<Difference>> {
+fn parse_raw_diff(bytes: &[u8]) -> Option<Vec<Difference>> {
     let mut parts = bytes.split(|byte| *byte == 0);
     let mut found = Vec::new();
     while let Some(head) = parts.next().filter(|head| !head.is_empty()) {
         let head = std::str::from_utf8(head).ok()?.strip_prefix(':')?;
         let mut words = head.split(' ');
         let (old, new) = (words.next()?, words.next()?);
-        let (before, after) = (entry(old, words.next()?)?, entry(new, words.next()?)?);
-        found.push(Difference { path: text(parts.next()?), before, after });
+        let (before, after) = (parse_entry(old, words.next()?)?, parse_entry(new, words.next()?)?);
+        found.push(Difference { path: decode_path(parts.next()?), before, after });
     }
     Some(found)
 }
 
-fn entry(mode: &str, id: &str) -> Option<Option<Entry>> {
+fn parse_entry(mode: &str, id: &str) -> Option<Option<Entry>> {
     if mode == "000000" {
         return Some(None);
     }
-    let kind = EntryKind::of_mode(mode)?;
+    let kind = EntryKind::from_mode(mode)?;
     let id = if id.bytes().all(|digit| digit == b'0') { None } else { Some(id.parse().ok()?) };
     Some(Some(Entry { kind, id }))
 }
 
-fn text(path: &[u8]) -> String {
+fn decode_path(path: &[u8]) -> String {
     match std::str::from_utf8(path) {
         Ok(path) => path.to_owned(),
         Err(_) => format!("{}\0", String::from_utf8_lossy(path)),

@@ -13,14 +13,14 @@ use crate::clock::Instant;
 
 /// How git is run.
 #[derive(Clone)]
-pub struct Surroundings {
+pub struct GitEnvironment {
     /// The program: `git`, looked for in the `PATH` of the environment, or a path.
     pub program: PathBuf,
     /// The user's full environment, which git needs for credentials. Variables that redirect git,
     /// such as `GIT_DIR`, are filtered out.
     pub environment: Vec<(OsString, OsString)>,
     /// How long one run may take.
-    pub patience: Duration,
+    pub timeout: Duration,
     /// Returns true after an interrupt, which terminates git.
     pub interrupted: Arc<dyn Fn() -> bool + Send + Sync>,
     /// The clock for commit timestamps.
@@ -29,7 +29,7 @@ pub struct Surroundings {
 
 /// The `GIT_` variables that are passed through: transport, authentication and configuration. Those
 /// that select a repository, index or object store are dropped.
-const KEPT: [&str; 15] = [
+const INHERITED_VARS: [&str; 15] = [
     "GIT_ALLOW_PROTOCOL",
     "GIT_ASKPASS",
     "GIT_CONFIG_COUNT",
@@ -47,11 +47,11 @@ const KEPT: [&str; 15] = [
     "GIT_SSH_VARIANT",
 ];
 /// Prefixes of further variables that are passed through.
-const KEPT_PREFIXES: [&str; 5] =
+const INHERITED_PREFIXES: [&str; 5] =
     ["GIT_CONFIG_KEY_", "GIT_CONFIG_VALUE_", "GIT_HTTP_", "GIT_PROXY_SSL_", "GIT_SSL_"];
 
 /// Variables set for every run.
-const SET: [(&str, &str); 4] = [
+const FORCED_VARS: [(&str, &str); 4] = [
     ("LC_ALL", "C"),
     ("GIT_TERMINAL_PROMPT", "0"),
     ("GIT_NO_REPLACE_OBJECTS", "1"),
@@ -60,12 +60,12 @@ const SET: [(&str, &str); 4] = [
 
 /// Defaults that make ssh fail immediately instead of prompting on a terminal that its process
 /// group cannot read.
-const SET_IF_UNSET: [(&str, &str); 2] =
+const DEFAULT_VARS: [(&str, &str); 2] =
     [("SSH_ASKPASS", "false"), ("SSH_ASKPASS_REQUIRE", "force")];
 
 /// Settings that override all configuration files. Hooks, fsmonitor and maintenance are meant for
 /// interactive use; the `ext` protocol runs a command taken from a URL.
-const SETTINGS: [&str; 9] = [
+const CONFIG_OVERRIDES: [&str; 9] = [
     "core.hooksPath=/dev/null",
     "core.fsmonitor=false",
     "gc.auto=0",
@@ -77,17 +77,17 @@ const SETTINGS: [&str; 9] = [
     "core.ignoreCase=false",
 ];
 
-impl Surroundings {
+impl GitEnvironment {
     /// Global options passed before every subcommand.
     pub(super) fn options() -> impl Iterator<Item = &'static str> {
-        let settings = SETTINGS.iter().flat_map(|setting| ["-c", setting]);
+        let settings = CONFIG_OVERRIDES.iter().flat_map(|setting| ["-c", setting]);
         ["--no-pager"].into_iter().chain(settings)
     }
 
     /// Resolves the program in the environment's `PATH`, falling back to its bare name.
     ///
     /// A full path allows `posix_spawn` instead of `fork`, whose cost grows with memory use.
-    pub(super) fn found(&self) -> PathBuf {
+    pub(super) fn resolve_program(&self) -> PathBuf {
         let named = self.program.components().count() == 1;
         let path = self.environment.iter().find(|(name, _)| name == "PATH").filter(|_| named);
         let folders = path.into_iter().flat_map(|(_, value)| std::env::split_paths(value));
@@ -98,13 +98,14 @@ impl Surroundings {
     }
 
     /// The environment variables to pass to git.
-    pub(super) fn of_git(&self) -> Vec<(OsString, OsString)> {
+    pub(super) fn child_env(&self) -> Vec<(OsString, OsString)> {
         let mut found = Vec::new();
         for (name, value) in &self.environment {
             let text = name.to_string_lossy();
             let of_git = text.starts_with("GIT_");
-            let kept = KEPT.contains(&&*text) || KEPT_PREFIXES.iter().any(|k| text.starts_with(k));
-            if (of_git && !kept) || SET.iter().any(|(set, _)| *set == text) {
+            let kept = INHERITED_VARS.contains(&&*text)
+                || INHERITED_PREFIXES.iter().any(|k| text.starts_with(k));
+            if (of_git && !kept) || FORCED_VARS.iter().any(|(set, _)| *set == text) {
                 continue;
             }
             let mut value = value.clone();
@@ -117,22 +118,22 @@ impl Surroundings {
             }
             found.push((name.clone(), value));
         }
-        for (name, value) in SET_IF_UNSET {
+        for (name, value) in DEFAULT_VARS {
             if !found.iter().any(|(known, _)| known == name) {
                 found.push((name.into(), value.into()));
             }
         }
-        found.extend(SET.map(|(name, value)| (name.into(), value.into())));
+        found.extend(FORCED_VARS.map(|(name, value)| (name.into(), value.into())));
         found
     }
 }
 
-impl fmt::Debug for Surroundings {
+impl fmt::Debug for GitEnvironment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // The environment holds secrets.
         f.debug_struct("GitEnvironment")
             .field("program", &self.program)
-            .field("timeout", &self.patience)
+            .field("timeout", &self.timeout)
             .finish_non_exhaustive()
     }
 }
@@ -141,26 +142,29 @@ impl fmt::Debug for Surroundings {
 mod tests {
     use super::*;
 
-    fn surroundings(given: &[(&str, &str)]) -> Surroundings {
-        Surroundings {
+    fn git_environment(given: &[(&str, &str)]) -> GitEnvironment {
+        GitEnvironment {
             program: "git".into(),
             environment: given.iter().map(|(name, value)| (name.into(), value.into())).collect(),
-            patience: Duration::from_secs(1),
+            timeout: Duration::from_secs(1),
             interrupted: Arc::new(|| false),
             clock: Arc::new(Instant::now),
         }
     }
 
     #[test]
-    fn a_program_of_the_clone_is_not_git() {
+    fn relative_path_entries_are_ignored() {
         let machine = std::env::var("PATH").unwrap_or_default();
-        let found = surroundings(&[("PATH", &format!(".:{machine}"))]).found();
+        let found = git_environment(&[("PATH", &format!(".:{machine}"))]).resolve_program();
         assert!(found.is_absolute() && found.ends_with("git"), "{found:?}");
-        assert_eq!(surroundings(&[("PATH", "/nowhere")]).found(), PathBuf::from("git"));
+        assert_eq!(
+            git_environment(&[("PATH", "/nowhere")]).resolve_program(),
+            PathBuf::from("git")
+        );
     }
 
     #[test]
-    fn what_leads_git_elsewhere_is_not_handed_on() {
+    fn variables_that_redirect_git_are_dropped() {
         let given = [
             ("HOME", "/h"),
             ("LC_ALL", "de"),
@@ -177,7 +181,7 @@ mod tests {
             ("GIT_ALLOW_PROTOCOL", "https:ext:ssh"),
             ("SSH_ASKPASS", "ask"),
         ];
-        let mut found = surroundings(&given).of_git();
+        let mut found = git_environment(&given).child_env();
         found.sort();
         let mut expected = [
             ("HOME", "/h"),

@@ -29,7 +29,7 @@ pub enum GitError {
     },
     /// Git timed out and was terminated along with its children.
     #[error("{what} did not end within {seconds} seconds{said}", seconds = .patience.as_secs())]
-    Late {
+    Timeout {
         /// A short description of the command.
         what: String,
         /// The timeout.
@@ -50,7 +50,7 @@ pub enum GitError {
     },
     /// The output cannot be parsed.
     #[error("unexpected output from {0}")]
-    Answer(String),
+    UnexpectedOutput(String),
     /// A file changed between being written and being committed.
     #[error("{0} changed after it was written")]
     Changed(String),
@@ -67,12 +67,12 @@ pub enum GitError {
 impl GitError {
     /// Whether the remote was reached but has no such branch or tag.
     pub fn is_missing_ref(&self) -> bool {
-        self.words().is_some_and(|words| words.contains("couldn't find remote ref"))
+        self.stderr().is_some_and(|words| words.contains("couldn't find remote ref"))
     }
 
     /// Whether another git process holds, or left behind, a conflicting lock.
     pub fn is_locked(&self) -> bool {
-        self.words().is_some_and(|words| {
+        self.stderr().is_some_and(|words| {
             words.contains("cannot lock ref")
                 || words.contains("Unable to create '") && words.contains(".lock'")
                 || words.contains("shallow file has changed since we read it")
@@ -80,19 +80,19 @@ impl GitError {
     }
 
     /// Whether the remote does not support atomic pushes.
-    pub fn is_not_atomic(&self) -> bool {
-        self.words().is_some_and(|words| words.contains("does not support --atomic"))
+    pub fn is_atomic_unsupported(&self) -> bool {
+        self.stderr().is_some_and(|words| words.contains("does not support --atomic"))
     }
 
     /// Git's stderr, if it exited unsuccessfully.
-    pub(super) fn words(&self) -> Option<&str> {
+    pub(super) fn stderr(&self) -> Option<&str> {
         match self {
             Self::Failed { words, .. } => Some(words),
             Self::Program { .. }
-            | Self::Late { .. }
+            | Self::Timeout { .. }
             | Self::Interrupted(_)
             | Self::TooLarge { .. }
-            | Self::Answer(_)
+            | Self::UnexpectedOutput(_)
             | Self::Changed(_)
             | Self::Name { .. } => None,
         }

@@ -18,27 +18,27 @@ mod environment;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-pub use checkout::{Staged, Within};
-pub use commit::{Edit, Made, NewCommit, Person};
-pub use differences::{Difference, Entry, Merged};
-pub use environment::Surroundings;
+pub use checkout::{IndexUpdate, WorkTreeLocation};
+pub use commit::{CommitAuthor, CreatedCommit, Edit, NewCommit};
+pub use differences::{Difference, Entry, MergeOutcome};
+pub use environment::GitEnvironment;
 pub use error::GitError;
-pub use history::Touched;
+pub use history::CommitSummary;
 pub use name::{ObjectId, RefName, Remote};
 pub use object::{EntryKind, TreeEntry};
-pub use redact::redacted;
-pub use remote::{Depth, PushError, Pushed, RefUpdate, Refspec};
+pub use redact::redact_urls;
+pub use remote::{Depth, PushError, RefPushStatus, RefUpdate, Refspec};
 
-use run::{Answer, Call};
+use run::{GitCommand, GitOutput};
 
 /// A local repository.
 #[derive(Clone, Debug)]
 pub struct Repository {
     folder: PathBuf,
     common: PathBuf,
-    digits: usize,
+    id_len: usize,
     shallow: bool,
-    surroundings: Surroundings,
+    environment: GitEnvironment,
 }
 
 impl Repository {
@@ -46,7 +46,7 @@ impl Repository {
     ///
     /// # Errors
     /// [`GitError`], also if there is none, or it is one that git does not trust.
-    pub fn open(folder: &Path, surroundings: Surroundings) -> Result<Self, GitError> {
+    pub fn open(folder: &Path, surroundings: GitEnvironment) -> Result<Self, GitError> {
         let arguments = [
             "rev-parse",
             "--path-format=absolute",
@@ -54,11 +54,11 @@ impl Repository {
             "--show-object-format",
             "--is-shallow-repository",
         ];
-        let call = Call::new(format!("git rev-parse in {}", folder.display()), &arguments);
+        let call = GitCommand::new(format!("git rev-parse in {}", folder.display()), &arguments);
         let answer = call.run(folder, &surroundings)?;
-        let what = answer.what.clone();
-        let bytes = answer.succeeded()?;
-        let strange = || GitError::Answer(what.clone());
+        let what = answer.description.clone();
+        let bytes = answer.into_stdout()?;
+        let strange = || GitError::UnexpectedOutput(what.clone());
         let text = String::from_utf8(bytes).map_err(|_| strange())?;
         let mut lines = text.lines();
         let (common, format, shallow) = (lines.next(), lines.next(), lines.next());
@@ -69,15 +69,21 @@ impl Repository {
             Some(_) | None => return Err(strange()),
         };
         let shallow = shallow == Some("true");
-        Ok(Self { folder: folder.to_owned(), common, digits, shallow, surroundings })
+        Ok(Self {
+            folder: folder.to_owned(),
+            common,
+            id_len: digits,
+            shallow,
+            environment: surroundings,
+        })
     }
 
     /// A handle that ignores interrupts, for recording work that has already started.
     #[must_use]
-    pub fn undisturbed(&self) -> Self {
+    pub fn uninterruptible(&self) -> Self {
         let surroundings =
-            Surroundings { interrupted: Arc::new(|| false), ..self.surroundings.clone() };
-        Self { surroundings, ..self.clone() }
+            GitEnvironment { interrupted: Arc::new(|| false), ..self.environment.clone() };
+        Self { environment: surroundings, ..self.clone() }
     }
 
     /// The Git common directory, which all work trees share.
@@ -91,8 +97,8 @@ impl Repository {
     }
 
     /// The settings for running git.
-    pub fn surroundings(&self) -> &Surroundings {
-        &self.surroundings
+    pub fn environment(&self) -> &GitEnvironment {
+        &self.environment
     }
 
     /// The commit that a ref of this repository is at; `None` if there is no such ref.
@@ -100,7 +106,7 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn resolve(&self, name: &RefName) -> Result<Option<ObjectId>, GitError> {
-        self.commit_of(name.as_str())
+        self.rev_parse_commit(name.as_str())
     }
 
     /// The commit that is checked out; `None` before the first one.
@@ -108,7 +114,7 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn head(&self) -> Result<Option<ObjectId>, GitError> {
-        self.commit_of("HEAD")
+        self.rev_parse_commit("HEAD")
     }
 
     /// The commits that the work tree is based on: both sides of an ongoing or just-committed
@@ -116,9 +122,9 @@ impl Repository {
     ///
     /// # Errors
     /// [`GitError`].
-    pub fn origins(&self) -> Result<Vec<ObjectId>, GitError> {
+    pub fn base_commits(&self) -> Result<Vec<ObjectId>, GitError> {
         let found = |names: &[&str]| -> Result<Vec<ObjectId>, GitError> {
-            names.iter().filter_map(|name| self.commit_of(name).transpose()).collect()
+            names.iter().filter_map(|name| self.rev_parse_commit(name).transpose()).collect()
         };
         let sides = found(&["HEAD", "MERGE_HEAD"])?;
         let parents = found(&["HEAD^1", "HEAD^2"])?;
@@ -130,41 +136,43 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn head_branch(&self) -> Result<Option<RefName>, GitError> {
-        self.symbolic("HEAD")
+        self.symbolic_ref("HEAD")
     }
 
     /// The target of a symbolic ref; `None` if the ref is not symbolic.
     ///
     /// # Errors
     /// [`GitError`].
-    pub fn symbolic(&self, name: &'static str) -> Result<Option<RefName>, GitError> {
-        let call = Call::new("git symbolic-ref", &["symbolic-ref", "--quiet", name]);
+    pub fn symbolic_ref(&self, name: &'static str) -> Result<Option<RefName>, GitError> {
+        let call = GitCommand::new("git symbolic-ref", &["symbolic-ref", "--quiet", name]);
         let answer = self.run(call)?;
         if answer.code == Some(1) {
             return Ok(None);
         }
-        let text = answer.succeeded()?;
+        let text = answer.into_stdout()?;
         String::from_utf8_lossy(&text).trim_end().parse().map(Some)
     }
 
-    fn commit_of(&self, name: &str) -> Result<Option<ObjectId>, GitError> {
-        let call =
-            Call::new("git rev-parse", &["rev-parse", "--verify", "--quiet", "--end-of-options"]);
+    fn rev_parse_commit(&self, name: &str) -> Result<Option<ObjectId>, GitError> {
+        let call = GitCommand::new(
+            "git rev-parse",
+            &["rev-parse", "--verify", "--quiet", "--end-of-options"],
+        );
         let answer = self.run(call.argument(format!("{name}^{{commit}}")))?;
         if answer.code == Some(1) && answer.stdout.is_empty() {
             return Ok(None);
         }
         // Some versions repeat `--end-of-options`.
-        let text = answer.succeeded()?;
+        let text = answer.into_stdout()?;
         String::from_utf8_lossy(&text).lines().last().unwrap_or_default().parse().map(Some)
     }
 
-    fn run(&self, call: Call) -> Result<Answer, GitError> {
-        call.run(&self.folder, &self.surroundings)
+    fn run(&self, call: GitCommand) -> Result<GitOutput, GitError> {
+        call.run(&self.folder, &self.environment)
     }
 
     /// The all-zero object id.
-    fn zero(&self) -> String {
-        "0".repeat(self.digits)
+    fn null_id(&self) -> String {
+        "0".repeat(self.id_len)
     }
 }

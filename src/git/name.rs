@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use super::error::GitError;
-use super::redact::redacted;
+use super::redact::redact_urls;
 
 /// The full id of an object: 40 lower-case hex digits in a SHA-1 repository, 64 in a SHA-256 one.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -127,7 +127,7 @@ impl FromStr for Remote {
         let bad = |c: char| c.is_control() || c.is_whitespace();
         // `transport::address` would run a remote helper.
         if text.is_empty() || text.starts_with('-') || text.contains(bad) || text.contains("::") {
-            let text = redacted(text);
+            let text = redact_urls(text);
             return Err(GitError::Name { kind: "the name or address of a remote", text });
         }
         Ok(Self(text.to_owned()))
@@ -137,7 +137,7 @@ impl FromStr for Remote {
 impl fmt::Display for Remote {
     /// Redacts credentials.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&redacted(&self.0))
+        f.write_str(&redact_urls(&self.0))
     }
 }
 

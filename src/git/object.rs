@@ -3,7 +3,7 @@
 use super::Repository;
 use super::error::GitError;
 use super::name::ObjectId;
-use super::run::Call;
+use super::run::GitCommand;
 
 /// An entry in a commit's tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,7 +40,7 @@ impl Repository {
         commit: &ObjectId,
         beneath: Option<&str>,
     ) -> Result<Vec<TreeEntry>, GitError> {
-        let mut call = Call::new(
+        let mut call = GitCommand::new(
             "git ls-tree",
             &["--literal-pathspecs", "ls-tree", "-r", "-z", "--full-tree"],
         )
@@ -50,11 +50,11 @@ impl Repository {
             call = call.argument("--").argument(path);
         }
         let answer = self.run(call)?;
-        let what = answer.what.clone();
-        let bytes = answer.succeeded()?;
+        let what = answer.description.clone();
+        let bytes = answer.into_stdout()?;
         let lines = bytes.split(|byte| *byte == 0).filter(|line| !line.is_empty());
-        let entries: Option<Vec<_>> = lines.map(entry).collect();
-        entries.ok_or(GitError::Answer(what))
+        let entries: Option<Vec<_>> = lines.map(parse_tree_entry).collect();
+        entries.ok_or(GitError::UnexpectedOutput(what))
     }
 
     /// Reads blobs in the given order, up to `most` bytes in total. An entry is `None` if the
@@ -69,13 +69,13 @@ impl Repository {
         let lines: String = ids.iter().map(|id| format!("{id}\n")).collect();
         // Allow for each blob's header (id, type and size) and trailing newline.
         let frame = u64::try_from(ids.len()).unwrap_or(u64::MAX).saturating_mul(128);
-        let call = Call::new("git cat-file", &["cat-file", "--batch"]);
-        let answer = self.run(call.stdin(lines.into()).most(most.saturating_add(frame)))?;
-        let what = answer.what.clone();
-        let bytes = answer.succeeded()?;
+        let call = GitCommand::new("git cat-file", &["cat-file", "--batch"]);
+        let answer = self.run(call.stdin(lines.into()).max_output(most.saturating_add(frame)))?;
+        let what = answer.description.clone();
+        let bytes = answer.into_stdout()?;
         let mut rest = bytes.as_slice();
-        let read: Option<Vec<_>> = ids.iter().map(|id| one(&mut rest, id)).collect();
-        read.filter(|_| rest.is_empty()).ok_or(GitError::Answer(what))
+        let read: Option<Vec<_>> = ids.iter().map(|id| parse_batch_entry(&mut rest, id)).collect();
+        read.filter(|_| rest.is_empty()).ok_or(GitError::UnexpectedOutput(what))
     }
 
     /// Reads a regular file of up to `most` bytes from a commit; `None` if there is no such file.
@@ -100,9 +100,9 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn contains(&self, commit: &ObjectId) -> Result<bool, GitError> {
-        let call = Call::new("git cat-file", &["cat-file", "--batch-check=%(objecttype)"]);
+        let call = GitCommand::new("git cat-file", &["cat-file", "--batch-check=%(objecttype)"]);
         let answer = self.run(call.stdin(format!("{commit}\n").into()))?;
-        Ok(answer.succeeded()? == b"commit\n")
+        Ok(answer.into_stdout()? == b"commit\n")
     }
 
     /// Whether `earlier` is `later` or an ancestor of it. Both must be in the repository.
@@ -113,19 +113,19 @@ impl Repository {
         if earlier == later {
             return Ok(true);
         }
-        let call = Call::new("git merge-base", &["merge-base", "--is-ancestor"]);
+        let call = GitCommand::new("git merge-base", &["merge-base", "--is-ancestor"]);
         let answer = self.run(call.argument(earlier.as_str()).argument(later.as_str()))?;
         match answer.code {
             Some(0) => Ok(true),
             Some(1) => Ok(false),
-            Some(_) | None => Err(answer.failure()),
+            Some(_) | None => Err(answer.into_error()),
         }
     }
 }
 
 impl EntryKind {
     /// Parses a tree entry's mode.
-    pub(super) fn of_mode(mode: &str) -> Option<Self> {
+    pub(super) fn from_mode(mode: &str) -> Option<Self> {
         Some(match mode {
             "100755" => Self::Executable,
             "120000" => Self::Symlink,
@@ -137,7 +137,7 @@ impl EntryKind {
     }
 
     /// A description for messages.
-    pub fn words(self) -> &'static str {
+    pub fn description(self) -> &'static str {
         match self {
             Self::File => "a file",
             Self::Executable => "an executable file",
@@ -148,18 +148,18 @@ impl EntryKind {
 }
 
 /// `<mode> <kind> <id>\t<path>`
-fn entry(line: &[u8]) -> Option<TreeEntry> {
+fn parse_tree_entry(line: &[u8]) -> Option<TreeEntry> {
     let at = line.iter().position(|byte| *byte == b'\t')?;
     let head = std::str::from_utf8(line.get(..at)?).ok()?;
     let path = String::from_utf8_lossy(line.get(at.checked_add(1)?..)?).into_owned();
     let mut parts = head.split(' ');
     let (mode, _, id) = (parts.next()?, parts.next()?, parts.next()?);
-    let kind = EntryKind::of_mode(mode)?;
+    let kind = EntryKind::from_mode(mode)?;
     Some(TreeEntry { path, kind, id: id.parse().ok()? })
 }
 
 /// Consumes `<id> blob <size>\n<bytes>\n` or `<id> missing\n` from `rest`.
-fn one(rest: &mut &[u8], id: &ObjectId) -> Option<Option<Vec<u8>>> {
+fn parse_batch_entry(rest: &mut &[u8], id: &ObjectId) -> Option<Option<Vec<u8>>> {
     let at = rest.iter().position(|byte| *byte == b'\n')?;
     let head = std::str::from_utf8(rest.get(..at)?).ok()?;
     let body = rest.get(at.checked_add(1)?..)?;

@@ -2,32 +2,32 @@
 //! limits the length.
 
 /// How many lines are shown, and how many characters of each.
-const LINES: usize = 12;
-const CHARACTERS: usize = 400;
+const MAX_LINES: usize = 12;
+const MAX_LINE_CHARS: usize = 400;
 /// A fetch option. Git warns if it matches nothing, which is expected, so the warning is dropped.
-pub(super) const IGNORABLE: &str = "--negotiation-tip=";
+pub(super) const NEGOTIATION_TIP: &str = "--negotiation-tip=";
 
 /// The last lines of untrusted output, sanitized.
 pub(super) fn last_lines(bytes: &[u8]) -> Vec<String> {
     let text = String::from_utf8_lossy(bytes);
     // Progress output overwrites itself with carriage returns; keep only its final state.
     let lines = text.lines().map(|line| line.rsplit('\r').find(|part| !part.trim().is_empty()));
-    let says = |line: &String| !line.is_empty() && !line.contains(IGNORABLE);
-    let mut lines: Vec<_> = lines.flatten().map(one_line).filter(says).collect();
-    lines.drain(..lines.len().saturating_sub(LINES));
+    let says = |line: &String| !line.is_empty() && !line.contains(NEGOTIATION_TIP);
+    let mut lines: Vec<_> = lines.flatten().map(sanitize_line).filter(says).collect();
+    lines.drain(..lines.len().saturating_sub(MAX_LINES));
     lines
 }
 
 /// Redacts credentials, escapes control characters and truncates the line.
-pub(super) fn one_line(line: &str) -> String {
-    let safe: String = redacted(line.trim_end()).chars().map(neutral).collect();
-    match safe.char_indices().nth(CHARACTERS) {
+pub(super) fn sanitize_line(line: &str) -> String {
+    let safe: String = redact_urls(line.trim_end()).chars().map(escape_char).collect();
+    match safe.char_indices().nth(MAX_LINE_CHARS) {
         Some((at, _)) => format!("{}...", safe.get(..at).unwrap_or_default()),
         None => safe,
     }
 }
 
-fn neutral(c: char) -> String {
+fn escape_char(c: char) -> String {
     let turns = matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     if c == '\t' {
         " ".to_owned()
@@ -39,7 +39,7 @@ fn neutral(c: char) -> String {
 }
 
 /// Redacts the credentials and query string of every URL in a text.
-pub fn redacted(text: &str) -> String {
+pub fn redact_urls(text: &str) -> String {
     let mut shown = String::new();
     let mut rest = text;
     while let Some((before, after)) = rest.split_once("://") {
@@ -98,14 +98,14 @@ mod tests {
             ),
             ("file:///a/b", "file:///a/b"),
         ] {
-            assert_eq!(redacted(text), shown);
+            assert_eq!(redact_urls(text), shown);
         }
     }
 
     #[test]
-    fn what_would_move_the_cursor_is_written_out() {
-        assert_eq!(one_line("a\u{1b}[2Jb\u{202e}\t"), "a\\u{1b}[2Jb\\u{202e}");
+    fn control_characters_are_escaped() {
+        assert_eq!(sanitize_line("a\u{1b}[2Jb\u{202e}\t"), "a\\u{1b}[2Jb\\u{202e}");
         assert_eq!(last_lines(b"10%\r100%\rdone\n\n\xff\n"), ["done", "\u{fffd}"]);
-        assert_eq!(last_lines("x\n".repeat(99).as_bytes()).len(), LINES);
+        assert_eq!(last_lines("x\n".repeat(99).as_bytes()).len(), MAX_LINES);
     }
 }

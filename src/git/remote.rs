@@ -6,8 +6,8 @@ use thiserror::Error;
 use super::Repository;
 use super::error::GitError;
 use super::name::{ObjectId, RefName, Remote};
-use super::redact::{self, IGNORABLE};
-use super::run::{Answer, Call};
+use super::redact::{self, NEGOTIATION_TIP};
+use super::run::{GitCommand, GitOutput};
 
 /// A conditional update of a remote ref.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,9 +22,9 @@ pub struct RefUpdate {
 
 /// The result of pushing one ref.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Pushed {
+pub enum RefPushStatus {
     /// The ref has the new value.
-    Taken,
+    Accepted,
     /// The ref did not have the expected value. Nothing changed.
     Moved,
     /// The remote failed to update the ref, possibly because of a concurrent push. Contains its
@@ -33,7 +33,7 @@ pub enum Pushed {
     /// The remote rejected the update with this message. Nothing changed.
     Refused(String),
     /// Another ref in the same atomic push failed.
-    Withheld,
+    Aborted,
 }
 
 /// A push that produced no per-ref results.
@@ -62,7 +62,7 @@ pub enum Depth {
     /// Missing commits only; a shallow clone stays shallow.
     Missing,
     /// The full history of these refs, even in a shallow clone.
-    Whole,
+    Full,
 }
 
 impl Repository {
@@ -72,11 +72,11 @@ impl Repository {
     /// [`GitError`], also if no such remote is configured.
     pub fn address(&self, remote: &Remote) -> Result<String, GitError> {
         if remote.is_address() {
-            return Ok(redact::one_line(remote.as_str()));
+            return Ok(redact::sanitize_line(remote.as_str()));
         }
-        let call = Call::new("git remote get-url", &["remote", "get-url", "--"]);
-        let answer = self.run(call.argument(remote.as_str()))?.succeeded()?;
-        Ok(redact::one_line(String::from_utf8_lossy(&answer).trim_end()))
+        let call = GitCommand::new("git remote get-url", &["remote", "get-url", "--"]);
+        let answer = self.run(call.argument(remote.as_str()))?.into_stdout()?;
+        Ok(redact::sanitize_line(String::from_utf8_lossy(&answer).trim_end()))
     }
 
     /// Fetches refs without writing tags, other refs or `FETCH_HEAD`. Never makes a full clone
@@ -98,25 +98,25 @@ impl Repository {
             // Leave the user's remote-tracking branches alone.
             "--refmap=",
         ];
-        let mut call = Call::new(format!("git fetch from {remote}"), &arguments);
-        if depth == Depth::Whole {
+        let mut call = GitCommand::new(format!("git fetch from {remote}"), &arguments);
+        if depth == Depth::Full {
             // Not `--unshallow`, which would also fetch the history of every other branch.
             call = call.argument("--depth=1000000000");
         }
         // Negotiate only with local refs of the same history; advertising all of them is slow in a
         // large clone. Use globs, because an exact name would have to exist.
         for Refspec { from, to } in refs {
-            call = call.argument(format!("{IGNORABLE}{to}*"));
+            call = call.argument(format!("{NEGOTIATION_TIP}{to}*"));
             if !remote.is_address() {
                 let short = from.short();
-                call = call.argument(format!("{IGNORABLE}refs/remotes/{remote}/{short}*"));
+                call = call.argument(format!("{NEGOTIATION_TIP}refs/remotes/{remote}/{short}*"));
             }
         }
         call = call.argument("--").argument(remote.as_str());
         for Refspec { from, to } in refs {
             call = call.argument(format!("+{from}:{to}"));
         }
-        self.run(call)?.succeeded().map(|_| ())
+        self.run(call)?.into_stdout().map(|_| ())
     }
 
     /// Updates each remote ref only if it has its expected value; with `atomic`, all or none.
@@ -129,7 +129,7 @@ impl Repository {
         remote: &Remote,
         updates: &[RefUpdate],
         atomic: bool,
-    ) -> Result<Vec<Pushed>, PushError> {
+    ) -> Result<Vec<RefPushStatus>, PushError> {
         let arguments = [
             "push",
             "--porcelain",
@@ -139,7 +139,7 @@ impl Repository {
             "--recurse-submodules=no",
             if atomic { "--atomic" } else { "--no-atomic" },
         ];
-        let mut call = Call::new(format!("git push to {remote}"), &arguments);
+        let mut call = GitCommand::new(format!("git push to {remote}"), &arguments);
         for RefUpdate { name, expected, .. } in updates {
             let expected = expected.as_ref().map_or("", ObjectId::as_str);
             call = call.argument(format!("--force-with-lease={name}:{expected}"));
@@ -151,32 +151,36 @@ impl Repository {
         let answer = self.run(call).map_err(|error| match error {
             GitError::Program { .. } | GitError::Name { .. } => PushError::NotSent(error),
             GitError::Failed { .. }
-            | GitError::Late { .. }
+            | GitError::Timeout { .. }
             | GitError::Interrupted(_)
             | GitError::TooLarge { .. }
-            | GitError::Answer(_)
+            | GitError::UnexpectedOutput(_)
             | GitError::Changed(_) => PushError::Unanswered(error),
         })?;
         let text = String::from_utf8_lossy(&answer.stdout).into_owned();
-        let found: Option<Vec<_>> = updates.iter().map(|to| outcome(&text, to, &answer)).collect();
+        let found: Option<Vec<_>> =
+            updates.iter().map(|to| parse_outcome(&text, to, &answer)).collect();
         match found {
             Some(found)
-                if answer.code == Some(0) || found.iter().any(|end| *end != Pushed::Taken) =>
+                if answer.code == Some(0)
+                    || found.iter().any(|end| *end != RefPushStatus::Accepted) =>
             {
                 Ok(found)
             }
-            Some(_) | None if is_before(&answer) => Err(PushError::NotSent(answer.failure())),
-            Some(_) | None if answer.code == Some(0) => {
-                Err(PushError::Unanswered(answer.strange()))
+            Some(_) | None if failed_before_sending(&answer) => {
+                Err(PushError::NotSent(answer.into_error()))
             }
-            Some(_) | None => Err(PushError::Unanswered(answer.failure())),
+            Some(_) | None if answer.code == Some(0) => {
+                Err(PushError::Unanswered(answer.into_parse_error()))
+            }
+            Some(_) | None => Err(PushError::Unanswered(answer.into_error())),
         }
     }
 }
 
 /// Whether git failed before sending anything. These messages occur only while connecting.
-fn is_before(answer: &Answer) -> bool {
-    const BEFORE: [&str; 10] = [
+fn failed_before_sending(answer: &GitOutput) -> bool {
+    const CONNECTION_ERRORS: [&str; 10] = [
         "Could not read from remote repository",
         "Could not resolve host",
         "Authentication failed for",
@@ -190,14 +194,14 @@ fn is_before(answer: &Answer) -> bool {
         "unable to access '",
     ];
     // Ignore lines relayed from the remote, which prove nothing.
-    let own = || answer.words.iter().filter(|line| !line.starts_with("remote:"));
+    let own = || answer.stderr_lines.iter().filter(|line| !line.starts_with("remote:"));
     let said = |text: &str| own().any(|line| line.contains(text));
-    BEFORE.into_iter().any(said) && !said("RPC failed") && !said("unexpected disconnect")
+    CONNECTION_ERRORS.into_iter().any(said) && !said("RPC failed") && !said("unexpected disconnect")
 }
 
 /// Parses `<flag>\t<from>:<to>\t<summary> (<reason>)`; `None` if the ref is not listed or its
 /// result is unknown.
-fn outcome(text: &str, update: &RefUpdate, answer: &Answer) -> Option<Pushed> {
+fn parse_outcome(text: &str, update: &RefUpdate, answer: &GitOutput) -> Option<RefPushStatus> {
     let line = text.lines().find_map(|line| {
         let mut parts = line.splitn(3, '\t');
         let (flag, refs, rest) = (parts.next()?, parts.next()?, parts.next()?);
@@ -205,28 +209,28 @@ fn outcome(text: &str, update: &RefUpdate, answer: &Answer) -> Option<Pushed> {
     });
     let (flag, rest) = line?;
     if matches!(flag, " " | "+" | "*" | "=") {
-        return Some(Pushed::Taken);
+        return Some(RefPushStatus::Accepted);
     }
     let reason = rest.split_once('(').map_or(rest, |(_, reason)| reason.trim_end_matches(')'));
     let by_remote = rest.starts_with("[remote rejected]");
     if rest.starts_with("[rejected]") {
         return match reason {
-            "atomic push failed" => Some(Pushed::Withheld),
+            "atomic push failed" => Some(RefPushStatus::Aborted),
             // The lease or the local fast-forward check failed.
-            _ => Some(Pushed::Moved),
+            _ => Some(RefPushStatus::Moved),
         };
     }
     if !by_remote {
         return None;
     }
-    let said = words(reason, answer);
+    let said = remote_message(reason, answer);
     let about = |text: &str| said.contains(text);
     if reason == "atomic transaction failed" || reason == "atomic push failure" {
         // Every ref gets this reason, including the one that caused the failure.
         return Some(if about("but expected") || about("cannot lock ref") {
-            Pushed::Contended(said)
+            RefPushStatus::Contended(said)
         } else {
-            Pushed::Withheld
+            RefPushStatus::Aborted
         });
     }
     let races = [
@@ -239,15 +243,15 @@ fn outcome(text: &str, update: &RefUpdate, answer: &Answer) -> Option<Pushed> {
         "fetch first",
     ];
     if races.into_iter().any(|race| reason.contains(race)) {
-        return Some(Pushed::Contended(said));
+        return Some(RefPushStatus::Contended(said));
     }
-    Some(Pushed::Refused(said))
+    Some(RefPushStatus::Refused(said))
 }
 
 /// Joins the remote's reason for a ref with its other messages.
-fn words(reason: &str, answer: &Answer) -> String {
-    let lines = answer.words.iter().filter_map(|line| line.strip_prefix("remote:"));
-    let mut said = vec![redact::one_line(reason)];
+fn remote_message(reason: &str, answer: &GitOutput) -> String {
+    let lines = answer.stderr_lines.iter().filter_map(|line| line.strip_prefix("remote:"));
+    let mut said = vec![redact::sanitize_line(reason)];
     said.extend(lines.map(|line| line.trim().to_owned()).filter(|line| !line.is_empty()));
     said.join("; ")
 }

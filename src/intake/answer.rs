@@ -3,7 +3,7 @@
 //! values contain fences.
 
 use super::fenced_block::{Block, Blocks};
-use super::source_text::{Page, Report};
+use super::source_text::{Report, SourceText};
 use super::typography::{self, is_blank, is_quote};
 use super::{object_body, operation, patch, proposal, stack};
 use crate::config::Limits;
@@ -13,19 +13,19 @@ use crate::manifest::diagnostic::Problem;
 use crate::manifest::read;
 
 /// Maximum number of blocks listed in one message.
-const MOST_NAMED: usize = 5;
+const MAX_LISTED_BLOCKS: usize = 5;
 
 /// Selects the text to parse: the fenced Proposal, or the whole input.
-pub(super) fn page<'s>(
+pub(super) fn extract_source_text<'s>(
     file: &'s str,
     text: &'s str,
     limits: &Limits,
     report: &mut Report,
-) -> Option<Page<'s>> {
-    let whole = Page::whole(file, text);
-    let taken_apart = Blocks::of(text);
-    let document = document_at(&taken_apart);
-    let beside = document.and_then(|_| beside_a_document(&taken_apart));
+) -> Option<SourceText<'s>> {
+    let whole = SourceText::from_file(file, text);
+    let taken_apart = Blocks::parse(text);
+    let document = find_unfenced_document(&taken_apart);
+    let beside = document.and_then(|_| find_stray_text(&taken_apart));
     if (document.is_some() && beside.is_none())
         || reads_as_documents(&whole, limits)
         || is_template(text)
@@ -33,8 +33,8 @@ pub(super) fn page<'s>(
         return Some(whole);
     }
     let found = match (document, beside) {
-        (Some(document), Some(beside)) => Err(beside_it(text, document, beside)),
-        _ => the_proposal(&taken_apart, file, limits),
+        (Some(document), Some(beside)) => Err(stray_text_problem(text, document, beside)),
+        _ => find_proposal_block(&taken_apart, file, limits),
     };
     match found {
         Ok(Some(block)) => {
@@ -42,7 +42,7 @@ pub(super) fn page<'s>(
             report.note(format!(
                 "{file}: read the Proposal fenced at line {line}; the text around it is not read"
             ));
-            Some(block.page(file))
+            Some(block.to_source_text(file))
         }
         Ok(None) => {
             let start: String = text.trim().chars().take(40).collect();
@@ -61,8 +61,8 @@ pub(super) fn page<'s>(
 }
 
 /// The diagnostic for input that mixes a document with other text.
-fn beside_it(text: &str, document: u32, beside: u32) -> Problem {
-    if let Some(line) = merge_conflict::line(text.as_bytes()) {
+fn stray_text_problem(text: &str, document: u32, beside: u32) -> Problem {
+    if let Some(line) = merge_conflict::find_line(text.as_bytes()) {
         let line = u32::try_from(line).unwrap_or(u32::MAX);
         return Problem::new(merge_conflict::MESSAGE).at(line, 1).hint(merge_conflict::HINT);
     }
@@ -78,19 +78,23 @@ fn is_template(text: &str) -> bool {
 }
 
 /// Finds the single complete Proposal among the blocks; `None` if there are no blocks.
-fn the_proposal<'a, 't>(
+fn find_proposal_block<'a, 't>(
     text: &'a Blocks<'t>,
     file: &str,
     limits: &Limits,
 ) -> Result<Option<&'a Block<'t>>, Problem> {
     let blocks = &text.blocks;
-    let proposals: Vec<_> = blocks.iter().filter(|block| proposes(block, file, limits)).collect();
+    let proposals: Vec<_> =
+        blocks.iter().filter(|block| looks_like_proposal(block, file, limits)).collect();
     let refused =
         |line, message: String, hint: &str| Err(Problem::new(message).at(line, 1).hint(hint));
     match (proposals.as_slice(), blocks.first()) {
         ([], None) => Ok(None),
         ([], Some(first)) => {
-            let named = blocks.iter().take(MOST_NAMED).map(|block| described(block, file, limits));
+            let named = blocks
+                .iter()
+                .take(MAX_LISTED_BLOCKS)
+                .map(|block| describe_block(block, file, limits));
             let named: Vec<_> = named.collect();
             refused(
                 first.line,
@@ -98,7 +102,7 @@ fn the_proposal<'a, 't>(
                 "fence one document that begins with `apiVersion: countersign/v1`, or give the manifests that are meant as a file of their own",
             )
         }
-        ([one], _) if is_within_a_text(text, one) => refused(
+        ([one], _) if is_in_block_scalar(text, one) => refused(
             one.line,
             "a Proposal inside a string of another document".to_owned(),
             "to use it, save it as a file of its own",
@@ -108,11 +112,12 @@ fn the_proposal<'a, 't>(
             "the fence of the Proposal is opened and never closed".to_owned(),
             "the answer may have been cut off; if it is whole, end the Proposal with a fence that is not indented deeper than it is",
         ),
-        ([one], _) => match (empty_text(one), left_out(text, one)) {
+        ([one], _) => match (find_empty_block_scalar(one), find_unfenced_remainder(text, one)) {
             (None, None) => Ok(Some(one)),
             (Some(line), _) => refused(
                 line,
-                "a multi-line string starts here, but the fence closes before its content".to_owned(),
+                "a multi-line string starts here, but the fence closes before its content"
+                    .to_owned(),
                 "indent the whole text, its own fences too",
             ),
             (None, Some(line)) => refused(
@@ -125,8 +130,11 @@ fn the_proposal<'a, 't>(
             ),
         },
         ([_, second, ..], _) => {
-            let lines: Vec<_> =
-                proposals.iter().take(MOST_NAMED).map(|block| block.line.to_string()).collect();
+            let lines: Vec<_> = proposals
+                .iter()
+                .take(MAX_LISTED_BLOCKS)
+                .map(|block| block.line.to_string())
+                .collect();
             let lines = lines.join(" and at line ");
             let message = format!("{} fenced Proposals, at line {lines}", proposals.len());
             refused(second.line, message, "keep only one")
@@ -135,8 +143,8 @@ fn the_proposal<'a, 't>(
 }
 
 /// Whether the whole text parses as documents, with no prose mistaken for a key.
-fn reads_as_documents(page: &Page<'_>, limits: &Limits) -> bool {
-    let reading = read::reading_as(&page.text, &page.limits(limits), Dialect::Proposal);
+fn reads_as_documents(page: &SourceText<'_>, limits: &Limits) -> bool {
+    let reading = read::parse_as(&page.text, &page.limits(limits), Dialect::Proposal);
     let document = |one: &read::Document| {
         one.value.as_object().is_some_and(|members| !members.keys().any(|name| name.contains(' ')))
     };
@@ -144,7 +152,7 @@ fn reads_as_documents(page: &Page<'_>, limits: &Limits) -> bool {
 }
 
 /// The first line of an unfenced document.
-fn document_at(text: &Blocks<'_>) -> Option<u32> {
+fn find_unfenced_document(text: &Blocks<'_>) -> Option<u32> {
     let mut lines = text.around.iter().filter(|(_, line)| !line.trim_matches(is_blank).is_empty());
     let (first, line) = lines.next()?;
     let json = line.strip_prefix('{').map(|rest| rest.trim_matches(is_blank));
@@ -155,7 +163,7 @@ fn document_at(text: &Blocks<'_>) -> Option<u32> {
     }
     let begins = |name| {
         let mut all = text.around.iter();
-        all.find(|(_, line)| typography::member(line, name).is_some()).map(|(at, _)| *at)
+        all.find(|(_, line)| typography::top_level_value(line, name).is_some()).map(|(at, _)| *at)
     };
     match (begins("apiVersion"), begins("kind")) {
         (Some(version), Some(kind)) => Some(version.min(kind)),
@@ -166,7 +174,7 @@ fn document_at(text: &Blocks<'_>) -> Option<u32> {
 }
 
 /// The first line that cannot be part of a document: an unindented fence or a sentence.
-fn beside_a_document(text: &Blocks<'_>) -> Option<u32> {
+fn find_stray_text(text: &Blocks<'_>) -> Option<u32> {
     let fence = text.blocks.iter().find(|block| block.margin == 0).map(|block| block.line);
     let sentence = text.around.iter().find(|(_, line)| is_sentence(line)).map(|(at, _)| *at);
     fence.into_iter().chain(sentence).min()
@@ -181,15 +189,15 @@ fn is_sentence(line: &str) -> bool {
 }
 
 /// Whether a block is meant as a Proposal, even if it cannot be read.
-fn proposes(block: &Block<'_>, file: &str, limits: &Limits) -> bool {
+fn looks_like_proposal(block: &Block<'_>, file: &str, limits: &Limits) -> bool {
     let named = |line: &str| line.contains("countersign") || line.contains("Proposal");
     if !block.lines.iter().any(|line| named(line.text)) {
         return false;
     }
-    let page = block.page(file);
-    let text = typography::restored(&page.text).map_or(page.text, |restored| restored.text.into());
-    let limits = Page::whole(file, &text).limits(limits);
-    let reading = read::reading_as(&text, &limits, Dialect::Proposal);
+    let page = block.to_source_text(file);
+    let text = typography::normalize(&page.text).map_or(page.text, |restored| restored.text.into());
+    let limits = SourceText::from_file(file, &text).limits(limits);
+    let reading = read::parse_as(&text, &limits, Dialect::Proposal);
     let is_header = |line: &str| {
         let plain: String = line.chars().filter(|c| !is_blank(*c) && !is_quote(*c)).collect();
         let plain = plain.trim_matches(['{', ',']);
@@ -202,10 +210,11 @@ fn proposes(block: &Block<'_>, file: &str, limits: &Limits) -> bool {
 }
 
 /// Describes a block for a message.
-fn described(block: &Block<'_>, file: &str, limits: &Limits) -> String {
-    let page = block.page(file);
-    let reading = read::reading_as(&page.text, &page.limits(limits), Dialect::Proposal);
-    let what = reading.documents.first().and_then(|document| operation::said(&document.value));
+fn describe_block(block: &Block<'_>, file: &str, limits: &Limits) -> String {
+    let page = block.to_source_text(file);
+    let reading = read::parse_as(&page.text, &page.limits(limits), Dialect::Proposal);
+    let what =
+        reading.documents.first().and_then(|document| operation::describe_object(&document.value));
     let what = what.unwrap_or_else(|| {
         let word: String = block.fence.info.chars().take(20).collect();
         if word.is_empty() { "a block".to_owned() } else { format!("{word:?}") }
@@ -215,10 +224,10 @@ fn described(block: &Block<'_>, file: &str, limits: &Limits) -> String {
 
 /// The first line outside the Proposal that appears to belong to it. This happens when an
 /// unindented fence inside a value closes the block early.
-fn left_out(text: &Blocks<'_>, proposal: &Block<'_>) -> Option<u32> {
+fn find_unfenced_remainder(text: &Blocks<'_>, proposal: &Block<'_>) -> Option<u32> {
     let others = text.blocks.iter().filter(|block| block.line != proposal.line);
     let mut lines = text.around.clone();
-    lines.extend(others.flat_map(Block::numbered));
+    lines.extend(others.flat_map(Block::numbered_lines));
     lines.retain(|(_, line)| !line.trim_matches(is_blank).is_empty());
     lines.sort_by_key(|(number, _)| *number);
     let operation = lines.iter().enumerate().find_map(|(index, (number, line))| {
@@ -229,23 +238,23 @@ fn left_out(text: &Blocks<'_>, proposal: &Block<'_>) -> Option<u32> {
     let next = text.blocks.iter().find(|block| block.line > proposal.line);
     let rest = next.filter(|block| block.fence.info.is_empty()).and_then(|block| {
         let (number, line) =
-            block.numbered().find(|(_, line)| !line.trim_matches(is_blank).is_empty())?;
-        let goes_on = block.column > proposal.column && ends_in_text(proposal);
-        (goes_on || is_member(line)).then_some(number)
+            block.numbered_lines().find(|(_, line)| !line.trim_matches(is_blank).is_empty())?;
+        let goes_on = block.column > proposal.column && ends_in_block_scalar(proposal);
+        (goes_on || starts_with_proposal_key(line)).then_some(number)
     });
     operation.into_iter().chain(rest).min()
 }
 
 /// Keys that are typical of an operation or Proposal and rare elsewhere.
-const MEMBERS: [&[&str]; 2] =
-    [&operation::BESIDE, &["environment", "target", "intent", "operations"]];
+const PROPOSAL_KEYS: [&[&str]; 2] =
+    [&operation::COMMON_FIELDS, &["environment", "target", "intent", "operations"]];
 
 /// Keys that appear directly under a verb.
-const BODIES: [&[&str]; 3] =
-    [&object_body::RESOURCE, &patch::PATCH, &["metadata", "propagation", "template"]];
+const BODY_KEYS: [&[&str]; 3] =
+    [&object_body::RESOURCE_FIELDS, &patch::PATCH_FIELDS, &["metadata", "propagation", "template"]];
 
 /// If the text starts with one of these keys, returns what follows the colon.
-fn behind_member<'l>(text: &'l str, names: &[&[&str]]) -> Option<&'l str> {
+fn strip_key<'l>(text: &'l str, names: &[&[&str]]) -> Option<&'l str> {
     let around = |c: char| is_blank(c) || is_quote(c) || "-?{[,>+".contains(c);
     let text = text.trim_start_matches(around);
     let name = text.split(|c: char| !c.is_ascii_alphanumeric()).next().unwrap_or_default();
@@ -253,39 +262,40 @@ fn behind_member<'l>(text: &'l str, names: &[&[&str]]) -> Option<&'l str> {
     names.iter().any(|names| names.contains(&name)).then(|| rest.strip_prefix(':')).flatten()
 }
 
-fn is_member(line: &str) -> bool {
-    behind_member(line, &MEMBERS).is_some()
+fn starts_with_proposal_key(line: &str) -> bool {
+    strip_key(line, &PROPOSAL_KEYS).is_some()
 }
 
 /// Whether a line has a verb whose body starts on the same or the next line.
 fn is_operation(line: &str, next: &str) -> bool {
     let verbs: [&[&str]; 1] = [&operation::VERBS];
-    let is_body = |text: &str| behind_member(text, &BODIES).is_some();
+    let is_body = |text: &str| strip_key(text, &BODY_KEYS).is_some();
     let opens = |rest: &str| rest.trim_matches(|c| is_blank(c) || c == '{').is_empty();
-    if let Some(rest) = behind_member(line, &verbs) {
+    if let Some(rest) = strip_key(line, &verbs) {
         return is_body(rest) || (opens(rest) && is_body(next));
     }
     // `- {id: web, delete: {...}}`
     let mut members = line.split(['{', ',']).skip(1);
-    members.any(|part| behind_member(part, &verbs).is_some_and(&opens))
+    members.any(|part| strip_key(part, &verbs).is_some_and(&opens))
         && line.split(['{', ',']).any(is_body)
 }
 
 /// The number of leading blank characters.
-fn column(line: &str) -> usize {
+fn indent_width(line: &str) -> usize {
     line.chars().take_while(|c| is_blank(*c)).count()
 }
 
 /// Whether a fenced block is nested in a YAML block scalar.
-fn is_within_a_text(text: &Blocks<'_>, block: &Block<'_>) -> bool {
+fn is_in_block_scalar(text: &Blocks<'_>, block: &Block<'_>) -> bool {
     let mut above = text.around.iter().rev().skip_while(|(number, _)| *number > block.line);
-    let outer = above
-        .find(|(_, line)| !line.trim_matches(is_blank).is_empty() && column(line) < block.margin);
-    outer.is_some_and(|(_, line)| is_text_header(line.trim_end_matches(is_blank)))
+    let outer = above.find(|(_, line)| {
+        !line.trim_matches(is_blank).is_empty() && indent_width(line) < block.margin
+    });
+    outer.is_some_and(|(_, line)| is_block_scalar_header(line.trim_end_matches(is_blank)))
 }
 
 /// Whether a line starts a block scalar: `README.md: |`.
-fn is_text_header(line: &str) -> bool {
+fn is_block_scalar_header(line: &str) -> bool {
     let mut words = line.rsplit(is_blank).filter(|word| !word.is_empty());
     let header = words.next().is_some_and(|word| {
         word.starts_with(['|', '>']) && word.bytes().skip(1).all(|c| b"+-123456789".contains(&c))
@@ -294,12 +304,12 @@ fn is_text_header(line: &str) -> bool {
 }
 
 /// Whether a block's last value is a block scalar.
-fn ends_in_text(block: &Block<'_>) -> bool {
+fn ends_in_block_scalar(block: &Block<'_>) -> bool {
     let lines = block.lines.iter().rev().map(|line| line.text.trim_end_matches(is_blank));
     let mut least = usize::MAX;
     for line in lines.filter(|line| !line.is_empty()) {
-        let column = column(line);
-        if column < least && is_text_header(line) {
+        let column = indent_width(line);
+        if column < least && is_block_scalar_header(line) {
             return true;
         }
         least = least.min(column);
@@ -308,8 +318,8 @@ fn ends_in_text(block: &Block<'_>) -> bool {
 }
 
 /// The line of a block's last value, if that is an empty block scalar.
-fn empty_text(block: &Block<'_>) -> Option<u32> {
+fn find_empty_block_scalar(block: &Block<'_>) -> Option<u32> {
     let content = |line: &str| !line.trim_matches(is_blank).is_empty() && !line.starts_with('#');
-    let last = block.numbered().filter(|(_, line)| content(line)).last();
-    last.filter(|(_, line)| is_text_header(line)).map(|(number, _)| number)
+    let last = block.numbered_lines().filter(|(_, line)| content(line)).last();
+    last.filter(|(_, line)| is_block_scalar_header(line)).map(|(number, _)| number)
 }

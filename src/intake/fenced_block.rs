@@ -5,7 +5,7 @@
 //! values can contain fences. A fence with an info string always opens a block, so that an unclosed
 //! block cannot hide the next one.
 
-use super::source_text::Page;
+use super::source_text::SourceText;
 use super::typography::is_blank;
 
 /// A text split into fenced blocks and other lines.
@@ -48,15 +48,17 @@ pub(super) struct Fence<'t> {
 }
 
 impl<'t> Blocks<'t> {
-    pub(super) fn of(text: &'t str) -> Self {
+    pub(super) fn parse(text: &'t str) -> Self {
         let (mut blocks, mut around) = (Vec::<Block<'t>>::new(), Vec::new());
         let mut open = false;
         for (number, line) in (1_u32..).zip(text.split_inclusive('\n')) {
-            if open && let Some(goes_on) = blocks.last_mut().and_then(|last| last.take(line)) {
+            if open
+                && let Some(goes_on) = blocks.last_mut().and_then(|last| last.consume_line(line))
+            {
                 open = goes_on;
                 continue;
             }
-            let opened = Block::opened(number, line);
+            let opened = Block::from_opening_line(number, line);
             open = opened.is_some();
             match opened {
                 Some(block) => blocks.push(block),
@@ -69,11 +71,11 @@ impl<'t> Blocks<'t> {
 
 impl<'t> Block<'t> {
     /// The block that a line opens, if it does.
-    fn opened(line: u32, text: &'t str) -> Option<Self> {
+    fn from_opening_line(line: u32, text: &'t str) -> Option<Self> {
         let (mut rest, mut quotes) = (text, 0);
         let fence = loop {
             rest = rest.trim_start_matches(is_blank);
-            if let Some(fence) = Fence::of(rest) {
+            if let Some(fence) = Fence::parse(rest) {
                 break fence;
             }
             rest = match rest.strip_prefix('>') {
@@ -81,7 +83,7 @@ impl<'t> Block<'t> {
                     quotes += 1;
                     inner
                 }
-                None => behind_list_marker(rest)?,
+                None => strip_list_marker(rest)?,
             };
         };
         let margin = text.chars().take_while(|c| is_blank(*c)).count();
@@ -91,14 +93,14 @@ impl<'t> Block<'t> {
 
     /// Consumes a line and returns whether the block is still open; `None` if the line is not part
     /// of it.
-    fn take(&mut self, line: &'t str) -> Option<bool> {
-        let text = behind_quotes(line, self.quotes)?;
+    fn consume_line(&mut self, line: &'t str) -> Option<bool> {
+        let text = strip_quote_markers(line, self.quotes)?;
         let content = text.trim_start_matches(is_blank);
         let before = |rest: &str, all: &str| {
             all.get(..all.len() - rest.len()).unwrap_or_default().chars().count()
         };
         let column = before(content, text);
-        if let Some(fence) = Fence::of(content)
+        if let Some(fence) = Fence::parse(content)
             && column <= self.column
         {
             if !fence.info.is_empty() {
@@ -118,7 +120,7 @@ impl<'t> Block<'t> {
     }
 
     /// The block's dedented contents, with their position in the file.
-    pub(super) fn page<'s>(&self, file: &'s str) -> Page<'s> {
+    pub(super) fn to_source_text<'s>(&self, file: &'s str) -> SourceText<'s> {
         let mut indents = Vec::with_capacity(self.lines.len());
         let mut text = String::new();
         for line in &self.lines {
@@ -127,18 +129,18 @@ impl<'t> Block<'t> {
             text.push_str(line.text.get(spaces..).unwrap_or_default());
         }
         let first_line = self.line.saturating_add(1);
-        Page { index: 0, file: file.into(), text: text.into(), first_line, indents }
+        SourceText { index: 0, file: file.into(), text: text.into(), first_line, indents }
     }
 
     /// Its lines with their numbers.
-    pub(super) fn numbered(&self) -> impl Iterator<Item = (u32, &'t str)> + '_ {
+    pub(super) fn numbered_lines(&self) -> impl Iterator<Item = (u32, &'t str)> + '_ {
         (self.line.saturating_add(1)..).zip(self.lines.iter().map(|line| line.text))
     }
 }
 
 impl<'t> Fence<'t> {
     /// The fence that a text begins with.
-    fn of(text: &'t str) -> Option<Self> {
+    fn parse(text: &'t str) -> Option<Self> {
         let mark = text.chars().next().filter(|c| matches!(c, '`' | '~'))?;
         let length = text.chars().take_while(|c| *c == mark).count();
         let info = text.get(length..).unwrap_or_default().trim_matches(is_blank);
@@ -147,7 +149,7 @@ impl<'t> Fence<'t> {
 }
 
 /// What follows the marker of a list item: `- `, `* `, `+ `, `1. `, `1) `.
-fn behind_list_marker(text: &str) -> Option<&str> {
+fn strip_list_marker(text: &str) -> Option<&str> {
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
     let rest = match digits {
         0 => text.strip_prefix(['-', '*', '+']),
@@ -157,7 +159,7 @@ fn behind_list_marker(text: &str) -> Option<&str> {
 }
 
 /// Strips this many block quote markers; `None` if the line has fewer.
-fn behind_quotes(line: &str, quotes: usize) -> Option<&str> {
+fn strip_quote_markers(line: &str, quotes: usize) -> Option<&str> {
     (0..quotes).try_fold(line, |rest, _| {
         let rest = rest.trim_start_matches(is_blank).strip_prefix('>')?;
         Some(rest.strip_prefix(' ').unwrap_or(rest))

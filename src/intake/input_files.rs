@@ -15,14 +15,14 @@ use crate::manifest::object;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
     /// `-`.
-    Standard,
+    Stdin,
     /// A file, or a folder of manifests.
     Path(PathBuf),
 }
 
 impl From<&str> for Input {
     fn from(text: &str) -> Self {
-        if text == "-" { Self::Standard } else { Self::Path(text.into()) }
+        if text == "-" { Self::Stdin } else { Self::Path(text.into()) }
     }
 }
 
@@ -34,7 +34,7 @@ pub enum GatherError {
     Files(#[from] FileError),
     /// Standard input failed.
     #[error("standard input cannot be read")]
-    Standard(#[source] std::io::Error),
+    Stdin(#[source] std::io::Error),
     /// The combined input exceeds the size limit.
     #[error("the input is larger than {most} bytes, the most that is read (`max-bytes`)")]
     TooLarge {
@@ -55,7 +55,7 @@ pub enum GatherError {
     },
     /// `-` was given twice.
     #[error("standard input is named twice")]
-    Twice,
+    DuplicateStdin,
     /// Several inputs failed.
     #[error("{} inputs cannot be read", .0.len())]
     Several(Vec<GatherError>),
@@ -70,15 +70,15 @@ pub fn gather(
     standard: &mut dyn Read,
     limits: &Limits,
 ) -> Result<Vec<Source>, GatherError> {
-    if inputs.iter().filter(|input| **input == Input::Standard).count() > 1 {
-        return Err(GatherError::Twice);
+    if inputs.iter().filter(|input| **input == Input::Stdin).count() > 1 {
+        return Err(GatherError::DuplicateStdin);
     }
-    let mut gathered = Gathered { sources: Vec::new(), left: limits.max_bytes, limits };
+    let mut gathered = InputReader { sources: Vec::new(), remaining: limits.max_bytes, limits };
     let mut wrong = Vec::new();
     for input in inputs {
         let taken = match input {
-            Input::Standard => gathered.standard(standard),
-            Input::Path(path) => gathered.path(path),
+            Input::Stdin => gathered.read_stdin(standard),
+            Input::Path(path) => gathered.read_path(path),
         };
         match taken {
             Ok(()) => {}
@@ -96,19 +96,19 @@ pub fn gather(
     }
 }
 
-struct Gathered<'l> {
+struct InputReader<'l> {
     sources: Vec<Source>,
-    left: usize,
+    remaining: usize,
     limits: &'l Limits,
 }
 
-impl Gathered<'_> {
-    fn left(&self) -> u64 {
-        u64::try_from(self.left).unwrap_or(u64::MAX)
+impl InputReader<'_> {
+    fn remaining(&self) -> u64 {
+        u64::try_from(self.remaining).unwrap_or(u64::MAX)
     }
 
     /// Reports a file that exceeds the remaining budget as exceeding the total limit.
-    fn within(&self, read: Result<Vec<u8>, FileError>) -> Result<Vec<u8>, GatherError> {
+    fn map_size_error(&self, read: Result<Vec<u8>, FileError>) -> Result<Vec<u8>, GatherError> {
         match read {
             Ok(bytes) => Ok(bytes),
             Err(FileError::TooLarge { .. }) => {
@@ -119,16 +119,16 @@ impl Gathered<'_> {
     }
 
     fn push(&mut self, name: String, bytes: Vec<u8>) {
-        self.left = self.left.saturating_sub(bytes.len());
+        self.remaining = self.remaining.saturating_sub(bytes.len());
         self.sources.push(Source { name, bytes });
     }
 
-    fn path(&mut self, path: &Path) -> Result<(), GatherError> {
+    fn read_path(&mut self, path: &Path) -> Result<(), GatherError> {
         match files::open_folder(path) {
-            Ok(root) => self.folder(path, &root),
+            Ok(root) => self.read_folder(path, &root),
             // Not a folder: `read_path` reads it or reports what it is.
-            Err(FileError::Surprise { .. }) => {
-                let bytes = self.within(files::read_path(path, self.left()))?;
+            Err(FileError::Unsupported { .. }) => {
+                let bytes = self.map_size_error(files::read_path(path, self.remaining()))?;
                 self.push(path.display().to_string(), bytes);
                 Ok(())
             }
@@ -136,20 +136,20 @@ impl Gathered<'_> {
         }
     }
 
-    fn standard(&mut self, standard: &mut dyn Read) -> Result<(), GatherError> {
+    fn read_stdin(&mut self, standard: &mut dyn Read) -> Result<(), GatherError> {
         let mut bytes = Vec::new();
-        let most = self.left().saturating_add(1);
-        standard.take(most).read_to_end(&mut bytes).map_err(GatherError::Standard)?;
-        if bytes.len() > self.left {
+        let most = self.remaining().saturating_add(1);
+        standard.take(most).read_to_end(&mut bytes).map_err(GatherError::Stdin)?;
+        if bytes.len() > self.remaining {
             return Err(GatherError::TooLarge { most: self.limits.max_bytes });
         }
         self.push("-".to_owned(), bytes);
         Ok(())
     }
 
-    fn folder(&mut self, path: &Path, root: &Folder) -> Result<(), GatherError> {
+    fn read_folder(&mut self, path: &Path, root: &Folder) -> Result<(), GatherError> {
         let mut found = Vec::new();
-        names(root, "", 0, self.limits.max_depth, &mut found)?;
+        collect_manifest_paths(root, "", 0, self.limits.max_depth, &mut found)?;
         if found.is_empty() {
             return Err(GatherError::Empty { path: path.to_owned() });
         }
@@ -157,14 +157,14 @@ impl Gathered<'_> {
         found.sort();
         for name in found {
             let (inner, file) = name.rsplit_once('/').unwrap_or(("", &name));
-            let bytes = self.within(root.folder(inner)?.read(file, self.left()))?;
+            let bytes = self.map_size_error(root.folder(inner)?.read(file, self.remaining()))?;
             self.push(path.join(&name).display().to_string(), bytes);
         }
         Ok(())
     }
 }
 
-fn names(
+fn collect_manifest_paths(
     folder: &Folder,
     prefix: &str,
     depth: usize,
@@ -181,7 +181,7 @@ fn names(
         let name = format!("{prefix}{}", entry.name);
         if entry.folder {
             let inner = folder.folder(&entry.name)?;
-            names(&inner, &format!("{name}/"), depth + 1, most, found)?;
+            collect_manifest_paths(&inner, &format!("{name}/"), depth + 1, most, found)?;
         } else if object::is_manifest_name(&entry.name)
             || object::is_kustomization_name(&entry.name)
         {

@@ -1,8 +1,8 @@
 //! Maps problems found during planning back to positions in the input.
 
-use super::operation::{About, Draft};
+use super::operation::{DraftOperation, OperationSubject};
 use super::source_text::Report;
-use super::{Defaults, Source, Taken, pages};
+use super::{Defaults, ParsedInput, Source, source_texts};
 use crate::config::Limits;
 use crate::document::ids::{IdParts, Pointer, ResourceId};
 use crate::document::operation::{Action, Patch};
@@ -18,35 +18,36 @@ pub fn locate(
     limits: &Limits,
     problems: Vec<(ResourceId, Problem)>,
 ) -> Vec<Problem> {
-    let mut report = Report::new(defaults.places, defaults.not_secret.clone());
-    let pages = pages(sources, defaults, limits, &mut report);
-    let mut taken = Taken::default();
+    let mut report = Report::new(defaults.has_default_namespace, defaults.not_secret.clone());
+    let pages = source_texts(sources, defaults, limits, &mut report);
+    let mut taken = ParsedInput::default();
     for page in &pages {
-        taken.page(page, defaults, limits, &mut report);
+        taken.add_documents(page, defaults, limits, &mut report);
     }
-    let documents = pages.iter().map(|page| {
-        read::reading_as(&page.text, &page.limits(limits), Dialect::Proposal).documents
-    });
+    let documents = pages
+        .iter()
+        .map(|page| read::parse_as(&page.text, &page.limits(limits), Dialect::Proposal).documents);
     let documents: Vec<Vec<read::Document>> = documents.collect();
     let placed = |(object, problem): (ResourceId, Problem)| {
         // The object's namespace may be the target's default, which is not in the input.
         let parts = IdParts { namespace: String::new(), ..IdParts::clone(&object) };
-        let bare = defaults.places.then(|| About::Object(parts.into()));
-        let about = Some(About::Object(object));
-        let is_it =
-            |draft: &&Draft| draft.about == about || (draft.about.is_some() && draft.about == bare);
+        let bare = defaults.has_default_namespace.then(|| OperationSubject::Object(parts.into()));
+        let about = Some(OperationSubject::Object(object));
+        let is_it = |draft: &&DraftOperation| {
+            draft.subject == about || (draft.subject.is_some() && draft.subject == bare)
+        };
         let found = taken.drafts.iter().find(is_it).and_then(|draft| {
-            let at = written(draft, &problem.pointer, taken.proposal.is_some());
-            let page = pages.get(draft.place.page)?;
-            let mut documents = documents.get(draft.place.page)?.iter();
-            let document = documents.find(|one| one.span.contains(&draft.place.byte))?;
+            let at = source_pointer(draft, &problem.pointer, taken.proposal.is_some());
+            let page = pages.get(draft.position.text_index)?;
+            let mut documents = documents.get(draft.position.text_index)?.iter();
+            let document = documents.find(|one| one.span.contains(&draft.position.byte))?;
             let (line, column) = text::position(&page.text, document.node.name_at(&at));
             Some((page, line, column))
         });
         match found {
             Some((page, line, column)) => {
                 let file = page.file.to_string();
-                Problem { file, ..page.placed(problem.at(line, column)) }
+                Problem { file, ..page.map_to_file(problem.at(line, column)) }
             }
             None => problem,
         }
@@ -55,9 +56,9 @@ pub fn locate(
 }
 
 /// Maps a pointer into an object to the pointer of the input that sets it.
-fn written(draft: &Draft, pointer: &Pointer, within_proposal: bool) -> Pointer {
+fn source_pointer(draft: &DraftOperation, pointer: &Pointer, within_proposal: bool) -> Pointer {
     let below = |at: Pointer, rest: &Pointer| rest.segments().fold(at, |at, part| at.join(&part));
-    let at = draft.place.pointer.clone();
+    let at = draft.position.pointer.clone();
     match &draft.action {
         Some(Action::Apply(_)) if within_proposal => below(at.join("apply"), pointer),
         Some(Action::Apply(_)) => below(at, pointer),

@@ -38,15 +38,15 @@ use crate::manifest::{object, read, text};
 
 pub use input_files::{GatherError, Input, gather};
 pub use locate::locate;
-pub use model_answer::{wanted, words_around};
-pub use stack::AsStack;
+pub use model_answer::{extract_prose, requested_evidence_ids};
+pub use stack::StackOptions;
 
-use operation::Draft;
+use operation::DraftOperation;
 use proposal::Header;
-use source_text::{Page, Report};
+use source_text::{Report, SourceText};
 
 /// Maximum number of problems reported for one input.
-pub const MOST_PROBLEMS: usize = 100;
+pub const MAX_PROBLEMS: usize = 100;
 
 /// One input file or stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,15 +73,15 @@ pub struct Defaults {
     pub target: Option<Label>,
     /// The environment and name of the only configured target, if there is just one. Used when
     /// neither the input nor the command line selects one.
-    pub only: Option<(Label, Label)>,
+    pub only_target: Option<(Label, Label)>,
     /// `--requested-by`. The input cannot set this, because the requester may be barred from
     /// approving.
     pub requested_by: Option<Label>,
     /// `--stack` and related options. If set, the input is a template.
-    pub stack: Option<AsStack>,
+    pub stack: Option<StackOptions>,
     /// Whether any target has a default namespace. The input may select the target, so the selected
     /// one is checked later, during the preview.
-    pub places: bool,
+    pub has_default_namespace: bool,
     /// `--wait`: the default for operations without `wait`.
     pub wait: Option<Wait>,
     /// `--namespace`: the default for objects without a namespace.
@@ -116,7 +116,7 @@ pub struct IntakeError {
 }
 
 fn listed(problems: &[Problem]) -> String {
-    let first = problems.first().map(Problem::with_hint).unwrap_or_default();
+    let first = problems.first().map(Problem::to_string_with_hint).unwrap_or_default();
     match problems.len() {
         0 | 1 => first,
         more => format!("{more} problems, the first: {first}"),
@@ -132,25 +132,31 @@ pub fn read(
     defaults: &Defaults,
     limits: &Limits,
 ) -> Result<Intake, IntakeError> {
-    let mut report = Report::new(defaults.places, defaults.not_secret.clone());
-    let pages = pages(sources, defaults, limits, &mut report);
-    let mut taken = Taken::default();
+    let mut report = Report::new(defaults.has_default_namespace, defaults.not_secret.clone());
+    let pages = source_texts(sources, defaults, limits, &mut report);
+    let mut taken = ParsedInput::default();
     for page in &pages {
         match &defaults.stack {
-            Some(stack) => taken.template(page, stack, limits, &mut report),
-            None => taken.page(page, defaults, limits, &mut report),
+            Some(stack) => taken.add_template(page, stack, limits, &mut report),
+            None => taken.add_documents(page, defaults, limits, &mut report),
         }
     }
-    taken.settle(&mut report);
+    taken.check_combined(&mut report);
     let header = match (taken.header, &taken.manifest) {
-        (Some(header), _) => header.settled(defaults, &pages, &mut report),
-        (None, Some(_)) => Header::default().settled(defaults, &pages, &mut report),
+        (Some(header), _) => header.resolve(defaults, &pages, &mut report),
+        (None, Some(_)) => Header::default().resolve(defaults, &pages, &mut report),
         (None, None) => None,
     };
-    let operations =
-        validate::checked(taken.drafts, defaults.wait.as_ref(), &pages, limits, &mut report);
+    let operations = validate::validate_operations(
+        taken.drafts,
+        defaults.wait.as_ref(),
+        &pages,
+        limits,
+        &mut report,
+    );
     let beside = defaults.stack.as_ref().and_then(|stack| stack.parameters.as_ref());
-    let input_digest = digest(sources, beside).map_err(|error| unplaced(error.to_string()))?;
+    let input_digest =
+        digest(sources, beside).map_err(|error| error_without_position(error.to_string()))?;
     match (report.finish(), header) {
         (Ok(notes), Some(header)) => Ok(Intake {
             proposal: Proposal {
@@ -169,11 +175,11 @@ pub fn read(
         }),
         (Err(error), _) => Err(error),
         // A header that fails to resolve has already reported why.
-        (Ok(_), None) => Err(unplaced("no plan is named")),
+        (Ok(_), None) => Err(error_without_position("no plan is named")),
     }
 }
 
-fn unplaced(message: impl Into<String>) -> IntakeError {
+fn error_without_position(message: impl Into<String>) -> IntakeError {
     IntakeError { problems: vec![Problem::new(message)], floats: false }
 }
 
@@ -187,17 +193,17 @@ fn digest(sources: &[Source], beside: Option<&Source>) -> Result<Digest, Canonic
 }
 
 /// Decodes a source as UTF-8 and strips the byte order mark that Windows editors add.
-fn text_of(source: &Source) -> Result<&str, Problem> {
+fn decode_source(source: &Source) -> Result<&str, Problem> {
     text::utf8(source.bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&source.bytes))
 }
 
 /// The texts to parse. For a model's answer, this is its fenced Proposal.
-fn pages<'s>(
+fn source_texts<'s>(
     sources: &'s [Source],
     defaults: &Defaults,
     limits: &Limits,
     report: &mut Report,
-) -> Vec<Page<'s>> {
+) -> Vec<SourceText<'s>> {
     let total = sources.iter().map(|source| source.bytes.len()).fold(0, usize::saturating_add);
     if total > limits.max_bytes {
         let most = limits.max_bytes;
@@ -207,18 +213,18 @@ fn pages<'s>(
     }
     let mut pages = Vec::new();
     for source in sources {
-        let page = match text_of(source) {
+        let page = match decode_source(source) {
             // Never treat a template as a model's answer, whatever it contains.
-            Ok(text) if defaults.stack.is_some() => Some(Page::whole(&source.name, text)),
-            Ok(text) => answer::page(&source.name, text, limits, report)
-                .and_then(|page| restored(page, limits, report)),
+            Ok(text) if defaults.stack.is_some() => Some(SourceText::from_file(&source.name, text)),
+            Ok(text) => answer::extract_source_text(&source.name, text, limits, report)
+                .and_then(|page| normalize_typography(page, limits, report)),
             Err(problem) => {
                 report.add(&source.name, problem);
                 None
             }
         };
         if let Some(page) = page {
-            pages.push(Page { index: pages.len(), ..page });
+            pages.push(SourceText { index: pages.len(), ..page });
         }
     }
     pages
@@ -226,9 +232,13 @@ fn pages<'s>(
 
 /// Undoes typographic substitutions by chat programs. A manifest is left as `kubectl` would read
 /// it, unless it fails to parse.
-fn restored<'s>(page: Page<'s>, limits: &Limits, report: &mut Report) -> Option<Page<'s>> {
-    let Some(restored) = typography::restored(&page.text) else { return Some(page) };
-    let read = |text: &str| read::reading_as(text, &page.limits(limits), Dialect::Proposal);
+fn normalize_typography<'s>(
+    page: SourceText<'s>,
+    limits: &Limits,
+    report: &mut Report,
+) -> Option<SourceText<'s>> {
+    let Some(restored) = typography::normalize(&page.text) else { return Some(page) };
+    let read = |text: &str| read::parse_as(text, &page.limits(limits), Dialect::Proposal);
     let reading = read(&restored.text);
     if !reading.documents.iter().any(|document| proposal::is_proposal(&document.value))
         && (!reading.problems.is_empty() || read(&page.text).problems.is_empty())
@@ -238,51 +248,57 @@ fn restored<'s>(page: Page<'s>, limits: &Limits, report: &mut Report) -> Option<
     if let Some(line) = restored.mixed {
         let problem = Problem::new("a value in typographic quotes, and others in plain ones");
         let hint = "write \" around the value, or '\u{201c}...\u{201d}' if they belong to it";
-        report.add(&page.file, page.placed(problem.at(line, 1).hint(hint)));
+        report.add(&page.file, page.map_to_file(problem.at(line, 1).hint(hint)));
         return None;
     }
     for (what, line) in restored.undone {
-        let (file, line) = (&page.file, page.line(line));
+        let (file, line) = (&page.file, page.file_line(line));
         report.note(format!("{file}: {what}, the first at line {line}"));
     }
-    Some(Page { text: restored.text.into(), ..page })
+    Some(SourceText { text: restored.text.into(), ..page })
 }
 
 /// Accumulates the documents parsed so far.
 #[derive(Default)]
-struct Taken {
+struct ParsedInput {
     header: Option<Header>,
-    drafts: Vec<Draft>,
+    drafts: Vec<DraftOperation>,
     /// The positions of the first Proposal and the first manifest.
     proposal: Option<(String, u32)>,
     manifest: Option<(String, u32)>,
-    wrong: bool,
+    has_errors: bool,
 }
 
-impl Taken {
-    fn page(&mut self, page: &Page<'_>, defaults: &Defaults, limits: &Limits, report: &mut Report) {
+impl ParsedInput {
+    fn add_documents(
+        &mut self,
+        page: &SourceText<'_>,
+        defaults: &Defaults,
+        limits: &Limits,
+        report: &mut Report,
+    ) {
         if object::is_kustomization_name(page.file.rsplit('/').next().unwrap_or_default()) {
-            self.wrong = true;
-            let problem = object_body::kustomization();
+            self.has_errors = true;
+            let problem = object_body::kustomization_problem();
             return report.add(&page.file, problem.at(1, 1));
         }
         if stack::is_template(&page.text) {
-            self.wrong = true;
+            self.has_errors = true;
             let problem = Problem::new("a CloudFormation template needs a stack name");
             let hint = "give `--stack NAME`, or put it into a Proposal as `stack:`";
             return report.add(&page.file, problem.at(page.first_line, 1).hint(hint));
         }
-        let reading = read::reading_as(&page.text, &page.limits(limits), Dialect::Proposal);
-        self.wrong |= !reading.problems.is_empty();
+        let reading = read::parse_as(&page.text, &page.limits(limits), Dialect::Proposal);
+        self.has_errors |= !reading.problems.is_empty();
         for problem in reading.problems {
-            report.add(&page.file, page.placed(problem));
+            report.add(&page.file, page.map_to_file(problem));
         }
         for read::Document { mut value, node, line, .. } in reading.documents {
             if let Some(namespace) = &defaults.namespace {
-                namespace::fill(&mut value, namespace);
+                namespace::apply_default(&mut value, namespace);
             }
-            let mut leaf = page.leaf(node, report);
-            let place = (page.file.to_string(), page.line(line));
+            let mut leaf = page.reporter(node, report);
+            let place = (page.file.to_string(), page.file_line(line));
             if proposal::is_proposal(&value) {
                 if let Some((file, first)) = &self.proposal {
                     let message =
@@ -291,25 +307,31 @@ impl Taken {
                     continue;
                 }
                 self.proposal = Some(place);
-                let (header, drafts) = proposal::proposal(value, &mut leaf);
+                let (header, drafts) = proposal::parse_proposal(value, &mut leaf);
                 self.header = Some(header);
                 self.drafts.extend(drafts);
             } else {
                 self.manifest.get_or_insert(place);
-                operation::manifests(value, &mut leaf, &mut self.drafts);
+                operation::add_manifests(value, &mut leaf, &mut self.drafts);
             }
         }
     }
 
     /// Parses a text as a CloudFormation template.
-    fn template(&mut self, page: &Page<'_>, stack: &AsStack, limits: &Limits, report: &mut Report) {
-        let reading = read::reading_as(&page.text, &page.limits(limits), Dialect::Template);
-        self.wrong |= !reading.problems.is_empty();
+    fn add_template(
+        &mut self,
+        page: &SourceText<'_>,
+        stack: &StackOptions,
+        limits: &Limits,
+        report: &mut Report,
+    ) {
+        let reading = read::parse_as(&page.text, &page.limits(limits), Dialect::Template);
+        self.has_errors |= !reading.problems.is_empty();
         for problem in reading.problems {
-            report.add(&page.file, page.placed(problem));
+            report.add(&page.file, page.map_to_file(problem));
         }
         for read::Document { value, node, line, .. } in reading.documents {
-            let place = (page.file.to_string(), page.line(line));
+            let place = (page.file.to_string(), page.file_line(line));
             if let Some((file, first)) = &self.manifest {
                 let message = format!("a second template; the first is at {file}, line {first}");
                 let problem = Problem::new(message).at(place.1, 1);
@@ -323,21 +345,21 @@ impl Taken {
                 report.add(&page.file, problem.at(1, 1).hint("leave `--stack` out"));
                 continue;
             }
-            let beside = parameters_file::gathered(stack, &value, limits, report);
-            let mut leaf = page.leaf(node, report);
-            self.drafts.push(operation::template(value, stack, beside, &mut leaf));
+            let beside = parameters_file::load(stack, &value, limits, report);
+            let mut leaf = page.reporter(node, report);
+            self.drafts.push(operation::from_template(value, stack, beside, &mut leaf));
         }
     }
 
     /// Runs the checks that span all sources.
-    fn settle(&self, report: &mut Report) {
+    fn check_combined(&self, report: &mut Report) {
         if let (Some((file, line)), Some((other, at))) = (&self.proposal, &self.manifest) {
             let message = format!("a manifest beside the Proposal at {file}, line {line}");
             let hint = "put it into the Proposal as `apply:`, or leave the Proposal out";
             report.add(other, Problem::new(message).at(*at, 1).hint(hint));
         }
         let nothing = self.proposal.is_none() && self.manifest.is_none();
-        if nothing && !self.wrong && report.is_empty() {
+        if nothing && !self.has_errors && report.is_empty() {
             let hint = "give a Proposal, manifests, a template, or a text with one fenced Proposal";
             report.add("", Problem::new("the input holds nothing to plan").hint(hint));
         }
@@ -345,7 +367,7 @@ impl Taken {
 }
 
 /// A header with all defaults filled in.
-struct Settled {
+struct ResolvedHeader {
     name: Label,
     environment: Label,
     target: Label,

@@ -9,27 +9,27 @@ use super::fenced_block::Blocks;
 use crate::manifest::{Limits, read};
 
 /// Maximum number of ids read from one answer.
-const MOST: usize = 20;
+const MAX_IDS: usize = 20;
 
 /// The ids that an answer asks for; `None` if it asks for none.
-pub fn wanted(answer: &str) -> Option<BTreeSet<String>> {
-    let blocks = Blocks::of(answer).blocks;
-    let texts = blocks.iter().map(|block| block.page("answer").text.to_string());
+pub fn requested_evidence_ids(answer: &str) -> Option<BTreeSet<String>> {
+    let blocks = Blocks::parse(answer).blocks;
+    let texts = blocks.iter().map(|block| block.to_source_text("answer").text.to_string());
     texts.chain([answer.to_owned()]).find_map(|text| {
         let limits = Limits { max_bytes: 64 << 10, ..Limits::default() };
-        let documents = read::reading(&text, &limits).complete().ok()?;
+        let documents = read::parse_strict(&text, &limits).into_result().ok()?;
         let document = documents.into_iter().next()?.value;
         let is_wanted = document.get("kind").and_then(Value::as_str) == Some("Wanted");
         let ids = document.get("ids").and_then(Value::as_array).filter(|_| is_wanted)?;
         let ids: BTreeSet<String> =
-            ids.iter().take(MOST).filter_map(|id| id.as_str().map(str::to_owned)).collect();
+            ids.iter().take(MAX_IDS).filter_map(|id| id.as_str().map(str::to_owned)).collect();
         (!ids.is_empty()).then_some(ids)
     })
 }
 
 /// The prose around an answer's fenced documents; `None` if it has no document.
-pub fn words_around(answer: &str) -> Option<String> {
-    let found = Blocks::of(answer);
+pub fn extract_prose(answer: &str) -> Option<String> {
+    let found = Blocks::parse(answer);
     match found.blocks.is_empty() {
         // The whole answer may be a document.
         true => answer.contains("apiVersion").then(String::new),
@@ -45,16 +45,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_stand_around_a_document() {
-        let around = words_around("Because.\n\n```yaml\napiVersion: a\n```\nThat is all.\n");
+    fn prose_around_a_document_is_extracted() {
+        let around = extract_prose("Because.\n\n```yaml\napiVersion: a\n```\nThat is all.\n");
         assert_eq!(around.as_deref(), Some("Because.\n\nThat is all."));
-        assert_eq!(words_around("No change is needed."), None);
-        assert_eq!(words_around("{\"apiVersion\": \"a\"}").as_deref(), Some(""));
+        assert_eq!(extract_prose("No change is needed."), None);
+        assert_eq!(extract_prose("{\"apiVersion\": \"a\"}").as_deref(), Some(""));
     }
 
     #[test]
     fn ids_are_read_from_a_fenced_document_alone() {
-        let ids = |text| wanted(text).map(|ids| ids.into_iter().collect::<Vec<_>>());
+        let ids =
+            |text| requested_evidence_ids(text).map(|ids| ids.into_iter().collect::<Vec<_>>());
         let answer =
             "I need more.\n\n```yaml\nkind: Wanted\nids:\n- log/shop/web/web\n- event/a\n```\n";
         let both = Some(vec!["event/a".to_owned(), "log/shop/web/web".to_owned()]);

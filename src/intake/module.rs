@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::operation::About;
+use super::operation::OperationSubject;
 use super::proposal::Members;
-use super::source_text::Leaf;
+use super::source_text::DocumentReporter;
 use super::{secret, stack};
 use crate::custody::vault::reference;
 use crate::document::ids::Pointer;
@@ -14,22 +14,22 @@ use crate::document::operation::{Action, ModuleBody};
 use crate::targets::cloudformation::template::{secret_names, secret_text};
 
 /// Members of a module.
-pub(super) const MODULE: [&str; 4] = ["variables", "replace", "destroy", "import"];
+pub(super) const MODULE_FIELDS: [&str; 4] = ["variables", "replace", "destroy", "import"];
 
 /// Reads the body of a `module`.
-pub(super) fn module(
+pub(super) fn parse_module(
     value: Value,
     at: &Pointer,
-    leaf: &mut Leaf<'_, '_>,
-) -> Option<(Action, About)> {
-    let mut members = Members::open(value, at, &MODULE, leaf)?;
+    leaf: &mut DocumentReporter<'_, '_>,
+) -> Option<(Action, OperationSubject)> {
+    let mut members = Members::open(value, at, &MODULE_FIELDS, leaf)?;
     let plain = leaf.not_secret();
     let mut variables = BTreeMap::new();
-    for (name, value, at) in stack::entries(&mut members, "variables", leaf) {
+    for (name, value, at) in stack::take_entries(&mut members, "variables", leaf) {
         if reference(&value).is_none() {
-            secret::none(&value, &at, leaf);
+            secret::reject_references(&value, &at, leaf);
             let named = !plain.contains(&name) && secret_names::is_secret(&name, &value);
-            if named || value.as_str().is_some_and(secret_text::is_in) {
+            if named || value.as_str().is_some_and(secret_text::contains_secret) {
                 let hint = "write `{\"$secret\": \"name\"}`, an entry of countersign.toml";
                 leaf.refuse(&at, "a literal secret value", hint);
             }
@@ -38,7 +38,7 @@ pub(super) fn module(
     }
     let replace = match members.take("replace") {
         None => Vec::new(),
-        Some((value, at)) => addresses(&value, &at, leaf),
+        Some((value, at)) => parse_addresses(&value, &at, leaf),
     };
     let destroy = match members.take("destroy") {
         None => false,
@@ -49,23 +49,30 @@ pub(super) fn module(
         }
     };
     let mut import = BTreeMap::new();
-    for (address, id, at) in stack::entries(&mut members, "import", leaf) {
+    for (address, id, at) in stack::take_entries(&mut members, "import", leaf) {
         match id.as_str() {
             Some(id) if is_address(&address) => {
                 import.insert(address, id.to_owned());
             }
-            Some(_) => leaf.refuse_member(&at, "not a resource address", ADDRESS),
+            Some(_) => leaf.refuse_member(&at, "not a resource address", ADDRESS_HINT),
             None => {
                 leaf.expected(&at, &id, "the id of an object");
             }
         }
     }
-    Some((Action::Module(ModuleBody { variables, replace, destroy, import }), About::Module))
+    Some((
+        Action::Module(ModuleBody { variables, replace, destroy, import }),
+        OperationSubject::Module,
+    ))
 }
 
-const ADDRESS: &str = "for example `aws_s3_bucket.logs`, or `module.web.aws_instance.app[0]`";
+const ADDRESS_HINT: &str = "for example `aws_s3_bucket.logs`, or `module.web.aws_instance.app[0]`";
 
-fn addresses(value: &Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) -> Vec<String> {
+fn parse_addresses(
+    value: &Value,
+    at: &Pointer,
+    leaf: &mut DocumentReporter<'_, '_>,
+) -> Vec<String> {
     let Some(items) = value.as_array() else {
         leaf.expected(at, value, "a list of addresses");
         return Vec::new();
@@ -76,7 +83,7 @@ fn addresses(value: &Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) -> Vec<String
             Some(address) => found.push(address.to_owned()),
             None => {
                 let at = at.join(&index.to_string());
-                leaf.refuse(&at, "not a resource address", ADDRESS);
+                leaf.refuse(&at, "not a resource address", ADDRESS_HINT);
             }
         }
     }
@@ -97,7 +104,7 @@ fn is_address(text: &str) -> bool {
         parts += 1;
         rest = more;
         if let Some(inner) = rest.strip_prefix('[') {
-            let Some(after) = after_key(inner) else { return false };
+            let Some(after) = strip_instance_key(inner) else { return false };
             rest = after;
         }
         match rest.strip_prefix('.') {
@@ -109,7 +116,7 @@ fn is_address(text: &str) -> bool {
 
 /// Strips an instance key, which must be a number or a quoted string without escapes or
 /// interpolation.
-fn after_key(inner: &str) -> Option<&str> {
+fn strip_instance_key(inner: &str) -> Option<&str> {
     let Some(quoted) = inner.strip_prefix('"') else {
         let end = inner.find(']')?;
         let (number, rest) = inner.split_at(end);

@@ -8,43 +8,45 @@ use crate::document::ids::Label;
 use crate::manifest::object::is_cluster_scoped;
 
 /// Sets the default namespace on a document's objects, or on the objects that a Proposal refers to.
-pub(super) fn fill(document: &mut Value, namespace: &Label) {
+pub(super) fn apply_default(document: &mut Value, namespace: &Label) {
     if !proposal::is_proposal(document) {
         let items = document.get_mut("items").and_then(Value::as_array_mut);
         return match items {
-            Some(items) => items.iter_mut().for_each(|item| object(item, namespace)),
-            None => object(document, namespace),
+            Some(items) => items.iter_mut().for_each(|item| apply_to_object(item, namespace)),
+            None => apply_to_object(document, namespace),
         };
     }
     let operations = document.get_mut("operations").and_then(Value::as_array_mut);
     for operation in operations.into_iter().flatten() {
         if let Some(body) = operation.get_mut("apply") {
-            object(body, namespace);
+            apply_to_object(body, namespace);
         }
         let patched = operation.get_mut("patch").and_then(|patch| patch.get_mut("resource"));
         let named = patched.into_iter().filter_map(Value::as_object_mut);
-        named.for_each(|named| put(has_one(named), named, namespace));
+        named.for_each(|named| insert_if_missing(is_namespaced(named), named, namespace));
         let deleted = operation.get_mut("delete").and_then(Value::as_object_mut);
-        deleted.into_iter().for_each(|named| put(has_one(named), named, namespace));
+        deleted
+            .into_iter()
+            .for_each(|named| insert_if_missing(is_namespaced(named), named, namespace));
     }
 }
 
-fn object(object: &mut Value, namespace: &Label) {
+fn apply_to_object(object: &mut Value, namespace: &Label) {
     let Value::Object(members) = object else { return };
-    let known = has_one(members);
+    let known = is_namespaced(members);
     if let Some(Value::Object(metadata)) = members.get_mut("metadata") {
-        put(known, metadata, namespace);
+        insert_if_missing(known, metadata, namespace);
     }
 }
 
 /// Whether objects of a kind are known to have a namespace.
-fn has_one(object: &Map<String, Value>) -> bool {
+fn is_namespaced(object: &Map<String, Value>) -> bool {
     let text = |member: &str| object.get(member).and_then(Value::as_str).unwrap_or_default();
     let group = text("apiVersion").split_once('/').map_or("", |(group, _)| group);
     is_cluster_scoped(group, text("kind")) == Some(false)
 }
 
-fn put(known: bool, named: &mut Map<String, Value>, namespace: &Label) {
+fn insert_if_missing(known: bool, named: &mut Map<String, Value>, namespace: &Label) {
     if known && !named.contains_key("namespace") {
         named.insert("namespace".to_owned(), namespace.as_str().into());
     }

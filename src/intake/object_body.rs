@@ -3,67 +3,72 @@
 
 use serde_json::Value;
 
-use super::operation::About;
+use super::operation::OperationSubject;
 use super::proposal::{Member, Members};
 use super::secret;
-use super::source_text::Leaf;
+use super::source_text::DocumentReporter;
 use crate::document::ids::Pointer;
 use crate::document::operation::{Action, DeleteBody, Propagation, ResourceRef};
 use crate::manifest::diagnostic::Problem;
-use crate::manifest::limits::{self, BODY_DEPTH};
+use crate::manifest::limits::{self, MAX_BODY_DEPTH};
 use crate::manifest::object::{self, ObjectError};
 
 /// Members of a resource.
-pub(super) const RESOURCE: [&str; 4] = ["apiVersion", "kind", "namespace", "name"];
+pub(super) const RESOURCE_FIELDS: [&str; 4] = ["apiVersion", "kind", "namespace", "name"];
 /// Members of a delete.
-pub(super) const DELETE: [&str; 5] = ["apiVersion", "kind", "namespace", "name", "propagation"];
+pub(super) const DELETE_FIELDS: [&str; 5] =
+    ["apiVersion", "kind", "namespace", "name", "propagation"];
 
 /// Why Kustomize's own files are refused.
-pub(super) fn kustomization() -> Problem {
+pub(super) fn kustomization_problem() -> Problem {
     Problem::new("a Kustomization says how manifests are built and is not an object")
         .hint("give what it builds: `kustomize build DIR | countersign plan -f -`")
 }
 
 /// Reads the body of an `apply`: a whole object.
-pub(super) fn apply(
+pub(super) fn parse_apply(
     value: Value,
     at: &Pointer,
-    leaf: &mut Leaf<'_, '_>,
-) -> Option<(Action, About)> {
+    leaf: &mut DocumentReporter<'_, '_>,
+) -> Option<(Action, OperationSubject)> {
     if !value.is_object() {
         leaf.expected(at, &value, "an object");
         return None;
     }
     if object::is_kustomization(&value) {
-        let Problem { message, hint, .. } = kustomization();
+        let Problem { message, hint, .. } = kustomization_problem();
         leaf.refuse(at, message, &hint);
         return None;
     }
     for pointer in object::server_owned(&value) {
         let whole = pointer.segments().fold(at.clone(), |at, segment| at.join(&segment));
-        server_owned(&whole, &pointer, leaf);
+        report_server_owned(&whole, &pointer, leaf);
     }
-    depth(&value, at, leaf);
+    check_depth(&value, at, leaf);
     let named = match object::identity(&value) {
-        Err(ObjectError::NoNamespace { .. }) if leaf.places() => {
-            ResourceRef::of(&value).ok_or(ObjectError::Missing("metadata.name"))
+        Err(ObjectError::NoNamespace { .. }) if leaf.has_default_namespace() => {
+            ResourceRef::from_object(&value).ok_or(ObjectError::Missing("metadata.name"))
         }
         named => named,
     };
     let resource = match named {
         Ok(resource) => resource,
         Err(error) => {
-            identity_error(&error, at, true, leaf);
+            report_identity_error(&error, at, true, leaf);
             return None;
         }
     };
-    secret::body(&value, &resource, at, leaf);
-    let about = About::Object(resource.id());
+    secret::check_body(&value, &resource, at, leaf);
+    let about = OperationSubject::Object(resource.id());
     Some((Action::Apply(value), about))
 }
 
 /// Reports a field that only the server writes.
-pub(super) fn server_owned(at: &Pointer, field: &Pointer, leaf: &mut Leaf<'_, '_>) {
+pub(super) fn report_server_owned(
+    at: &Pointer,
+    field: &Pointer,
+    leaf: &mut DocumentReporter<'_, '_>,
+) {
     let (message, hint) = if field.as_str() == "/metadata/generateName" {
         ("`generateName` leaves the name to the server".to_owned(), "give `metadata.name`")
     } else {
@@ -73,20 +78,20 @@ pub(super) fn server_owned(at: &Pointer, field: &Pointer, leaf: &mut Leaf<'_, '_
 }
 
 /// Reports a value that is nested too deeply to fit in a plan.
-pub(super) fn depth(value: &Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) {
-    if limits::depth(value) > BODY_DEPTH {
+pub(super) fn check_depth(value: &Value, at: &Pointer, leaf: &mut DocumentReporter<'_, '_>) {
+    if limits::depth(value) > MAX_BODY_DEPTH {
         let hint = "give the innermost values as one text, or leave them out";
-        leaf.refuse(at, format!("nested deeper than {BODY_DEPTH} levels"), hint);
+        leaf.refuse(at, format!("nested deeper than {MAX_BODY_DEPTH} levels"), hint);
     }
 }
 
 /// Reports an invalid identity. Name and namespace are under `metadata` in an object, but at the
 /// top level in a reference.
-fn identity_error(
+fn report_identity_error(
     error: &ObjectError,
     at: &Pointer,
     within_metadata: bool,
-    leaf: &mut Leaf<'_, '_>,
+    leaf: &mut DocumentReporter<'_, '_>,
 ) {
     let member = |name: &str| {
         let parts = name.split('.').filter(|part| within_metadata || *part != "metadata");
@@ -112,7 +117,10 @@ fn identity_error(
 }
 
 /// Parses a reference to an object.
-pub(super) fn resource(members: &mut Members, leaf: &mut Leaf<'_, '_>) -> Option<ResourceRef> {
+pub(super) fn parse_resource(
+    members: &mut Members,
+    leaf: &mut DocumentReporter<'_, '_>,
+) -> Option<ResourceRef> {
     let at = members.root();
     let mut need = |name: &str| match members.text(name, leaf) {
         Member::Given(text) => Some(text),
@@ -120,13 +128,13 @@ pub(super) fn resource(members: &mut Members, leaf: &mut Leaf<'_, '_>) -> Option
             leaf.refuse(&at, format!("`{name}` is missing"), &format!("write `{name}:`"));
             None
         }
-        Member::Wrong => None,
+        Member::Invalid => None,
     };
     let (api_version, kind, name) = (need("apiVersion"), need("kind"), need("name"));
     let namespace = match members.text("namespace", leaf) {
         Member::Given(text) => Some(text),
         Member::Missing => Some(String::new()),
-        Member::Wrong => None,
+        Member::Invalid => None,
     };
     let (api_version, kind, name, namespace) = (api_version?, kind?, name?, namespace?);
     if kind.ends_with("List") {
@@ -136,31 +144,31 @@ pub(super) fn resource(members: &mut Members, leaf: &mut Leaf<'_, '_>) -> Option
     }
     let named = ResourceRef { api_version, kind, namespace, name };
     if object::is_kustomization(&serde_json::json!({"apiVersion": named.api_version})) {
-        let Problem { message, hint, .. } = kustomization();
+        let Problem { message, hint, .. } = kustomization_problem();
         leaf.refuse(&at, message, &hint);
         return None;
     }
     match object::check(named.clone()) {
         Ok(resource) => Some(resource),
-        Err(ObjectError::NoNamespace { .. }) if leaf.places() => Some(named),
+        Err(ObjectError::NoNamespace { .. }) if leaf.has_default_namespace() => Some(named),
         Err(error) => {
-            identity_error(&error, &at, false, leaf);
+            report_identity_error(&error, &at, false, leaf);
             None
         }
     }
 }
 
 /// Reads the body of a `delete`: the name of an object.
-pub(super) fn delete(
+pub(super) fn parse_delete(
     value: Value,
     at: &Pointer,
-    leaf: &mut Leaf<'_, '_>,
-) -> Option<(Action, About)> {
-    let mut members = Members::open(value, at, &DELETE, leaf)?;
+    leaf: &mut DocumentReporter<'_, '_>,
+) -> Option<(Action, OperationSubject)> {
+    let mut members = Members::open(value, at, &DELETE_FIELDS, leaf)?;
     let place = members.at("propagation");
     let propagation = match members.text("propagation", leaf) {
         Member::Missing => Some(Propagation::Background),
-        Member::Wrong => None,
+        Member::Invalid => None,
         Member::Given(text) => match text.as_str() {
             "Background" => Some(Propagation::Background),
             "Foreground" => Some(Propagation::Foreground),
@@ -172,7 +180,7 @@ pub(super) fn delete(
             }
         },
     };
-    let resource = resource(&mut members, leaf)?;
-    let about = About::Object(resource.id());
+    let resource = parse_resource(&mut members, leaf)?;
+    let about = OperationSubject::Object(resource.id());
     Some((Action::Delete(DeleteBody { resource, propagation: propagation? }), about))
 }

@@ -2,10 +2,10 @@
 
 use serde_json::Value;
 
-use super::parameters_file::Beside;
+use super::parameters_file::ParametersFile;
 use super::proposal::{Member, Members};
-use super::source_text::{Leaf, Place, kind_of};
-use super::stack::{self, AsStack};
+use super::source_text::{DocumentReporter, InputPosition, describe_type};
+use super::stack::{self, StackOptions};
 use super::{module, object_body, patch};
 use crate::document::ids::{Label, Pointer, ResourceId};
 use crate::document::operation::{Action, Consent, Wait};
@@ -14,25 +14,26 @@ use crate::manifest::{bookkeeping, object};
 /// The verbs. Each is a key whose value is the operation's body.
 pub(super) const VERBS: [&str; 5] = ["apply", "patch", "delete", "stack", "module"];
 /// The fields of an operation other than its verb.
-pub(super) const BESIDE: [&str; 6] = ["id", "reason", "dependsOn", "replace", "force", "wait"];
+pub(super) const COMMON_FIELDS: [&str; 6] =
+    ["id", "reason", "dependsOn", "replace", "force", "wait"];
 /// Members of a wait.
-pub(super) const WAIT: [&str; 2] = ["ready", "timeoutSeconds"];
+pub(super) const WAIT_FIELDS: [&str; 2] = ["ready", "timeoutSeconds"];
 
 /// Maximum wait, in seconds: one day.
-const LONGEST_WAIT: u64 = 86_400;
+const MAX_WAIT_SECONDS: u64 = 86_400;
 
 /// An operation that has not yet been validated against the others.
-pub(super) struct Draft {
+pub(super) struct DraftOperation {
     /// Its explicit id, if any.
-    pub(super) id: Member<(Label, Place)>,
+    pub(super) id: Member<(Label, InputPosition)>,
     /// The action; `None` if it was invalid.
     pub(super) action: Option<Action>,
     /// What it changes.
-    pub(super) about: Option<About>,
+    pub(super) subject: Option<OperationSubject>,
     /// The requester's reason.
     pub(super) reason: String,
     /// Operations that must run first.
-    pub(super) depends_on: Vec<(Label, Place)>,
+    pub(super) depends_on: Vec<(Label, InputPosition)>,
     /// See [`crate::document::operation::Operation::replace`].
     pub(super) replace: Consent,
     /// See [`crate::document::operation::Operation::force`].
@@ -40,12 +41,12 @@ pub(super) struct Draft {
     /// What to wait for, if specified.
     pub(super) wait: Option<Wait>,
     /// Its position in the input.
-    pub(super) place: Place,
+    pub(super) position: InputPosition,
 }
 
 /// What an operation changes. Must be unique within a proposal.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum About {
+pub(super) enum OperationSubject {
     /// An object.
     Object(ResourceId),
     /// A stack, by name.
@@ -54,70 +55,74 @@ pub(super) enum About {
     Module,
 }
 
-impl std::fmt::Display for About {
+impl std::fmt::Display for OperationSubject {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Object(id) => f.write_str(&object::words(id)),
+            Self::Object(id) => f.write_str(&object::display_id(id)),
             Self::Stack(name) => write!(f, "stack {name}"),
             Self::Module => f.write_str("the module"),
         }
     }
 }
 
-impl Draft {
-    fn bare(place: Place) -> Self {
+impl DraftOperation {
+    fn new(place: InputPosition) -> Self {
         Self {
             id: Member::Missing,
             action: None,
-            about: None,
+            subject: None,
             reason: String::new(),
             depends_on: Vec::new(),
             replace: Consent::default(),
             force: Consent::default(),
             wait: None,
-            place,
+            position: place,
         }
     }
 
-    fn doing(&mut self, done: Option<(Action, About)>) {
+    fn set_action(&mut self, done: Option<(Action, OperationSubject)>) {
         if let Some((action, about)) = done {
-            (self.action, self.about) = (Some(action), Some(about));
+            (self.action, self.subject) = (Some(action), Some(about));
         }
     }
 }
 
 /// Reads one operation of a Proposal.
-pub(super) fn draft(value: Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) -> Draft {
-    let mut draft = Draft::bare(leaf.place(at));
-    let known: Vec<_> = VERBS.iter().chain(&BESIDE).copied().collect();
+pub(super) fn parse_operation(
+    value: Value,
+    at: &Pointer,
+    leaf: &mut DocumentReporter<'_, '_>,
+) -> DraftOperation {
+    let mut draft = DraftOperation::new(leaf.position(at));
+    let known: Vec<_> = VERBS.iter().chain(&COMMON_FIELDS).copied().collect();
     let Some(mut members) = Members::open(value, at, &known, leaf) else {
         // Its id is not known either.
-        draft.id = Member::Wrong;
+        draft.id = Member::Invalid;
         return draft;
     };
     draft.id = members.label("id", leaf);
-    draft.reason = members.text("reason", leaf).given().unwrap_or_default();
+    draft.reason = members.text("reason", leaf).into_option().unwrap_or_default();
     draft.replace = members.consent("replace", leaf);
     draft.force = members.consent("force", leaf);
     if let Some((value, at)) = members.take("wait") {
-        draft.wait = wait(value, &at, leaf);
+        draft.wait = parse_wait(value, &at, leaf);
     }
     if let Some((value, at)) = members.take("dependsOn") {
-        draft.depends_on = labels(value, &at, leaf);
+        draft.depends_on = parse_depends_on(value, &at, leaf);
     }
     let verbs: Vec<_> = VERBS.into_iter().filter(|verb| members.has(verb)).collect();
     match verbs.as_slice() {
         [verb] => {
             if let Some((mut value, at)) = members.take(verb) {
-                draft.doing(match *verb {
+                draft.set_action(match *verb {
                     "apply" => {
-                        leaf.left_out(bookkeeping::take_empty(&mut value));
-                        object_body::apply(value, &at, leaf)
+                        leaf.record_dropped_fields(bookkeeping::remove_empty(&mut value));
+                        object_body::parse_apply(value, &at, leaf)
                     }
-                    "patch" => patch::patch(value, &at, leaf),
-                    "delete" => object_body::delete(value, &at, leaf),
-                    "module" => module::module(value, &at, leaf),
-                    _ => stack::stack(value, &at, leaf),
+                    "patch" => patch::parse_patch(value, &at, leaf),
+                    "delete" => object_body::parse_delete(value, &at, leaf),
+                    "module" => module::parse_module(value, &at, leaf),
+                    _ => stack::parse_stack(value, &at, leaf),
                 });
             }
         }
@@ -134,8 +139,8 @@ pub(super) fn draft(value: Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) -> Draf
     draft
 }
 
-fn wait(value: Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) -> Option<Wait> {
-    let mut members = Members::open(value, at, &WAIT, leaf)?;
+fn parse_wait(value: Value, at: &Pointer, leaf: &mut DocumentReporter<'_, '_>) -> Option<Wait> {
+    let mut members = Members::open(value, at, &WAIT_FIELDS, leaf)?;
     let mut wait = Wait::default();
     match members.take("ready") {
         None => {}
@@ -145,10 +150,10 @@ fn wait(value: Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) -> Option<Wait> {
         }
     }
     if let Some((value, at)) = members.take("timeoutSeconds") {
-        match value.as_u64().filter(|seconds| (1..=LONGEST_WAIT).contains(seconds)) {
+        match value.as_u64().filter(|seconds| (1..=MAX_WAIT_SECONDS).contains(seconds)) {
             Some(seconds) => wait.timeout_seconds = u32::try_from(seconds).unwrap_or(u32::MAX),
             None => {
-                let message = format!("not a whole number of seconds from 1 to {LONGEST_WAIT}");
+                let message = format!("not a whole number of seconds from 1 to {MAX_WAIT_SECONDS}");
                 leaf.refuse(&at, message, "for example 600");
             }
         }
@@ -156,9 +161,17 @@ fn wait(value: Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) -> Option<Wait> {
     Some(wait)
 }
 
-fn labels(value: Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) -> Vec<(Label, Place)> {
+fn parse_depends_on(
+    value: Value,
+    at: &Pointer,
+    leaf: &mut DocumentReporter<'_, '_>,
+) -> Vec<(Label, InputPosition)> {
     let Value::Array(items) = value else {
-        leaf.refuse(at, format!("{}, where a list is expected", kind_of(&value)), "write `[id]`");
+        leaf.refuse(
+            at,
+            format!("{}, where a list is expected", describe_type(&value)),
+            "write `[id]`",
+        );
         return Vec::new();
     };
     let mut found = Vec::with_capacity(items.len());
@@ -169,7 +182,7 @@ fn labels(value: Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) -> Vec<(Label, Pl
             continue;
         };
         match text.parse::<Label>() {
-            Ok(label) => found.push((label, leaf.place(&at))),
+            Ok(label) => found.push((label, leaf.position(&at))),
             Err(error) => leaf.refuse(&at, error.to_string(), "name an `id` of another operation"),
         }
     }
@@ -177,41 +190,50 @@ fn labels(value: Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) -> Vec<(Label, Pl
 }
 
 /// Converts each object of a manifest to an `apply` operation.
-pub(super) fn manifests(value: Value, leaf: &mut Leaf<'_, '_>, drafts: &mut Vec<Draft>) {
+pub(super) fn add_manifests(
+    value: Value,
+    leaf: &mut DocumentReporter<'_, '_>,
+    drafts: &mut Vec<DraftOperation>,
+) {
     let at = Pointer::default();
     match object::into_list_items(value) {
         Ok(items) => {
             leaf.note(format!("a List of {} objects was read as its objects", items.len()));
             for (index, item) in items.into_iter().enumerate() {
-                manifest(item, &at.join("items").join(&index.to_string()), leaf, drafts);
+                add_manifest(item, &at.join("items").join(&index.to_string()), leaf, drafts);
             }
         }
-        Err(value) => manifest(value, &at, leaf, drafts),
+        Err(value) => add_manifest(value, &at, leaf, drafts),
     }
 }
 
-fn manifest(mut value: Value, at: &Pointer, leaf: &mut Leaf<'_, '_>, drafts: &mut Vec<Draft>) {
-    let mut draft = Draft::bare(leaf.place(at));
-    leaf.left_out(bookkeeping::take_all(&mut value));
-    draft.doing(object_body::apply(value, at, leaf));
+fn add_manifest(
+    mut value: Value,
+    at: &Pointer,
+    leaf: &mut DocumentReporter<'_, '_>,
+    drafts: &mut Vec<DraftOperation>,
+) {
+    let mut draft = DraftOperation::new(leaf.position(at));
+    leaf.record_dropped_fields(bookkeeping::remove_all(&mut value));
+    draft.set_action(object_body::parse_apply(value, at, leaf));
     drafts.push(draft);
 }
 
 /// Converts a standalone template to a `stack` operation.
-pub(super) fn template(
+pub(super) fn from_template(
     value: Value,
-    stack: &AsStack,
-    beside: Beside,
-    leaf: &mut Leaf<'_, '_>,
-) -> Draft {
-    let mut draft = Draft::bare(leaf.place(&Pointer::default()));
-    draft.doing(stack::given(value, stack, beside, leaf));
+    stack: &StackOptions,
+    beside: ParametersFile,
+    leaf: &mut DocumentReporter<'_, '_>,
+) -> DraftOperation {
+    let mut draft = DraftOperation::new(leaf.position(&Pointer::default()));
+    draft.set_action(stack::from_template(value, stack, beside, leaf));
     draft.replace = stack.replace;
     draft
 }
 
 /// An object's kind and name; `None` if the value is not a valid object.
-pub(super) fn said(value: &Value) -> Option<String> {
+pub(super) fn describe_object(value: &Value) -> Option<String> {
     let resource = object::identity(value).ok()?;
     Some(format!("{} {}", resource.kind, resource.name))
 }

@@ -9,51 +9,53 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::proposal::Members;
-use super::source_text::{Leaf, Page, Report, kind_of};
-use super::stack::{AsStack, entries, parameters, tags};
+use super::source_text::{DocumentReporter, Report, SourceText, describe_type};
+use super::stack::{StackOptions, parse_parameters, parse_tags, take_entries};
 use crate::config::Limits;
 use crate::document::ids::Pointer;
 use crate::manifest::diagnostic::Problem;
 use crate::manifest::read;
 
 /// The fields of a parameter in the AWS CLI format.
-const ONE: [&str; 4] = ["ParameterKey", "ParameterValue", "UsePreviousValue", "ResolvedValue"];
+const PARAMETER_FIELDS: [&str; 4] =
+    ["ParameterKey", "ParameterValue", "UsePreviousValue", "ResolvedValue"];
 /// Members of a template configuration file.
-const CONFIGURATION: [&str; 3] = ["Parameters", "Tags", "StackPolicy"];
+const CONFIGURATION_FIELDS: [&str; 3] = ["Parameters", "Tags", "StackPolicy"];
 
 /// The contents of a parameters file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Beside {
+pub(super) struct ParametersFile {
     pub(super) parameters: BTreeMap<String, Value>,
     pub(super) tags: BTreeMap<String, String>,
 }
 
 /// Reads a stack's parameters file, if it has one.
-pub(super) fn gathered(
-    stack: &AsStack,
+pub(super) fn load(
+    stack: &StackOptions,
     template: &Value,
     limits: &Limits,
     report: &mut Report,
-) -> Beside {
-    let Some(source) = &stack.parameters else { return Beside::default() };
-    let text = match super::text_of(source) {
+) -> ParametersFile {
+    let Some(source) = &stack.parameters else { return ParametersFile::default() };
+    let text = match super::decode_source(source) {
         Ok(text) => text,
         Err(problem) => {
             report.add(&source.name, problem);
-            return Beside::default();
+            return ParametersFile::default();
         }
     };
-    let page = Page::whole(&source.name, text);
-    let reading = read::reading(&page.text, &page.limits(limits));
+    let page = SourceText::from_file(&source.name, text);
+    let reading = read::parse_strict(&page.text, &page.limits(limits));
     let unreadable = !reading.problems.is_empty();
     for problem in reading.problems {
-        report.add(&page.file, page.placed(problem));
+        report.add(&page.file, page.map_to_file(problem));
     }
     let mut documents = reading.documents.into_iter();
     match (documents.next(), documents.next()) {
         (Some(document), None) => {
-            let beside = held(document.value, template, &mut page.leaf(document.node, report));
-            if beside == Beside::default() && report.is_empty() {
+            let beside =
+                parse_contents(document.value, template, &mut page.reporter(document.node, report));
+            if beside == ParametersFile::default() && report.is_empty() {
                 report.note(format!("{} sets no parameter and no tag", page.file));
             }
             beside
@@ -65,37 +67,41 @@ pub(super) fn gathered(
                 let hint = "leave `--parameters` out, or name the correct file";
                 report.add(&page.file, problem.at(1, 1).hint(hint));
             }
-            Beside::default()
+            ParametersFile::default()
         }
         (Some(_), Some(second)) => {
             let problem = Problem::new("a second document in a parameters file");
             let hint = "put all parameters into the first";
             report.add(&page.file, problem.at(second.line, 1).hint(hint));
-            Beside::default()
+            ParametersFile::default()
         }
     }
 }
 
 /// Parses the file's contents and checks them against the template's parameters.
-fn held(value: Value, template: &Value, leaf: &mut Leaf<'_, '_>) -> Beside {
+fn parse_contents(
+    value: Value,
+    template: &Value,
+    leaf: &mut DocumentReporter<'_, '_>,
+) -> ParametersFile {
     let root = Pointer::default();
     match value {
         Value::Array(items) => {
             let mut given: Vec<(String, Value, Pointer)> = Vec::new();
             for (index, item) in items.into_iter().enumerate() {
                 let at = root.join(&index.to_string());
-                let Some((name, value)) = one(item, &at, leaf) else { continue };
+                let Some((name, value)) = parse_parameter(item, &at, leaf) else { continue };
                 if given.iter().any(|(known, ..)| *known == name) {
                     leaf.refuse(&at, format!("parameter {name} appears twice"), "keep one of them");
                 }
                 given.push((name, value, at));
             }
-            let parameters = parameters(given, Some(template), leaf);
-            Beside { parameters, tags: BTreeMap::new() }
+            let parameters = parse_parameters(given, Some(template), leaf);
+            ParametersFile { parameters, tags: BTreeMap::new() }
         }
         Value::Object(_) => {
-            let Some(mut members) = Members::open(value, &root, &CONFIGURATION, leaf) else {
-                return Beside::default();
+            let Some(mut members) = Members::open(value, &root, &CONFIGURATION_FIELDS, leaf) else {
+                return ParametersFile::default();
             };
             if members.has("StackPolicy") {
                 let at = root.join("StackPolicy");
@@ -103,30 +109,34 @@ fn held(value: Value, template: &Value, leaf: &mut Leaf<'_, '_>) -> Beside {
                     "set it with the `aws` program; what it denies is refused when it is applied";
                 leaf.refuse_member(&at, "a stack policy, which no plan changes", hint);
             }
-            let given = entries(&mut members, "Parameters", leaf);
-            let parameters = parameters(given, Some(template), leaf);
-            let given = entries(&mut members, "Tags", leaf);
-            Beside { parameters, tags: tags(given, leaf) }
+            let given = take_entries(&mut members, "Parameters", leaf);
+            let parameters = parse_parameters(given, Some(template), leaf);
+            let given = take_entries(&mut members, "Tags", leaf);
+            ParametersFile { parameters, tags: parse_tags(given, leaf) }
         }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {
-            let message = format!("{}, where parameters are expected", kind_of(&value));
+            let message = format!("{}, where parameters are expected", describe_type(&value));
             leaf.refuse(
                 &root,
                 message,
                 "write `[{\"ParameterKey\": ..., \"ParameterValue\": ...}]`",
             );
-            Beside::default()
+            ParametersFile::default()
         }
     }
 }
 
 /// Parses one list item. A null value means "use the previous value".
-fn one(value: Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) -> Option<(String, Value)> {
+fn parse_parameter(
+    value: Value,
+    at: &Pointer,
+    leaf: &mut DocumentReporter<'_, '_>,
+) -> Option<(String, Value)> {
     if let Some((name, value)) = value.as_str().and_then(|text| text.split_once('=')) {
         return Some((name.to_owned(), Value::from(value)));
     }
-    let mut members = Members::open(value, at, &ONE, leaf)?;
-    let name = members.text("ParameterKey", leaf).given();
+    let mut members = Members::open(value, at, &PARAMETER_FIELDS, leaf)?;
+    let name = members.text("ParameterKey", leaf).into_option();
     let Some(name) = name else {
         leaf.refuse(at, "a parameter without `ParameterKey`", "write its name there");
         return None;

@@ -4,34 +4,34 @@
 use serde_json::Value;
 
 use super::object_body;
-use super::operation::About;
+use super::operation::OperationSubject;
 use super::proposal::Members;
 use super::secret;
-use super::source_text::Leaf;
+use super::source_text::DocumentReporter;
 use crate::document::ids::Pointer;
 use crate::document::operation::{Action, Patch, PatchBody, ResourceRef};
 use crate::manifest::nearest::nearest;
 use crate::manifest::object;
 
 /// Members of a patch.
-pub(super) const PATCH: [&str; 3] = ["resource", "merge", "operations"];
+pub(super) const PATCH_FIELDS: [&str; 3] = ["resource", "merge", "operations"];
 /// Operations of RFC 6902, 4.
 const OPS: [&str; 6] = ["add", "remove", "replace", "move", "copy", "test"];
 
 /// Reads the body of a `patch`.
-pub(super) fn patch(
+pub(super) fn parse_patch(
     value: Value,
     at: &Pointer,
-    leaf: &mut Leaf<'_, '_>,
-) -> Option<(Action, About)> {
-    let mut members = Members::open(value, at, &PATCH, leaf)?;
-    let named = members.need("resource", leaf).and_then(|(value, at)| {
-        let mut members = Members::open(value, &at, &object_body::RESOURCE, leaf)?;
-        object_body::resource(&mut members, leaf)
+    leaf: &mut DocumentReporter<'_, '_>,
+) -> Option<(Action, OperationSubject)> {
+    let mut members = Members::open(value, at, &PATCH_FIELDS, leaf)?;
+    let named = members.require("resource", leaf).and_then(|(value, at)| {
+        let mut members = Members::open(value, &at, &object_body::RESOURCE_FIELDS, leaf)?;
+        object_body::parse_resource(&mut members, leaf)
     });
     let patch = match (members.take("merge"), members.take("operations")) {
-        (Some((value, at)), None) => merge(value, &at, named.as_ref(), leaf),
-        (None, Some((value, at))) => operations(value, &at, named.as_ref(), leaf),
+        (Some((value, at)), None) => parse_merge_patch(value, &at, named.as_ref(), leaf),
+        (None, Some((value, at))) => parse_json_patch(value, &at, named.as_ref(), leaf),
         (Some(_), Some((_, at))) => {
             leaf.refuse_member(&at, "both `merge` and `operations`", "keep one of them");
             None
@@ -42,15 +42,15 @@ pub(super) fn patch(
         }
     };
     let (resource, patch) = (named?, patch?);
-    let about = About::Object(resource.id());
+    let about = OperationSubject::Object(resource.id());
     Some((Action::Patch(PatchBody { resource, patch }), about))
 }
 
-fn merge(
+fn parse_merge_patch(
     value: Value,
     at: &Pointer,
     resource: Option<&ResourceRef>,
-    leaf: &mut Leaf<'_, '_>,
+    leaf: &mut DocumentReporter<'_, '_>,
 ) -> Option<Patch> {
     if !value.is_object() {
         leaf.expected(at, &value, "a map");
@@ -58,26 +58,26 @@ fn merge(
     }
     for pointer in object::server_owned(&value) {
         let whole = pointer.segments().fold(at.clone(), |at, segment| at.join(&segment));
-        object_body::server_owned(&whole, &pointer, leaf);
+        object_body::report_server_owned(&whole, &pointer, leaf);
     }
     if let Value::Object(members) = &value {
         for name in members.keys().filter(|name| object::is_items(name)) {
-            items(&at.join(name), leaf);
+            report_items_field(&at.join(name), leaf);
         }
     }
-    object_body::depth(&value, at, leaf);
+    object_body::check_depth(&value, at, leaf);
     match resource {
-        Some(resource) => secret::body(&value, resource, at, leaf),
-        None => secret::none(&value, at, leaf),
+        Some(resource) => secret::check_body(&value, resource, at, leaf),
+        None => secret::reject_references(&value, at, leaf),
     }
     Some(Patch::Merge(value))
 }
 
-fn operations(
+fn parse_json_patch(
     value: Value,
     at: &Pointer,
     resource: Option<&ResourceRef>,
-    leaf: &mut Leaf<'_, '_>,
+    leaf: &mut DocumentReporter<'_, '_>,
 ) -> Option<Patch> {
     let Value::Array(items) = &value else {
         leaf.expected(at, &value, "a list");
@@ -89,14 +89,19 @@ fn operations(
     let secret = resource.is_some_and(ResourceRef::is_secret);
     let mut good = true;
     for (index, item) in items.iter().enumerate() {
-        good &= operation(item, &at.join(&index.to_string()), secret, leaf).is_some();
+        good &= check_operation(item, &at.join(&index.to_string()), secret, leaf).is_some();
     }
-    object_body::depth(&value, at, leaf);
+    object_body::check_depth(&value, at, leaf);
     good.then_some(Patch::Operations(value))
 }
 
 /// Checks one RFC 6902 operation; `None` if it is malformed.
-fn operation(item: &Value, at: &Pointer, secret: bool, leaf: &mut Leaf<'_, '_>) -> Option<()> {
+fn check_operation(
+    item: &Value,
+    at: &Pointer,
+    secret: bool,
+    leaf: &mut DocumentReporter<'_, '_>,
+) -> Option<()> {
     let op = item.get("op").and_then(Value::as_str).unwrap_or_default();
     let known: &[&str] = match op {
         "add" | "replace" | "test" => &["op", "path", "value"],
@@ -113,37 +118,50 @@ fn operation(item: &Value, at: &Pointer, secret: bool, leaf: &mut Leaf<'_, '_>) 
     };
     let mut members = Members::open(item.clone(), at, known, leaf)?;
     let _ = members.take("op");
-    let path = pointer(&mut members, "path", leaf)?;
+    let path = parse_pointer(&mut members, "path", leaf)?;
     let place = members.at("path");
     if path.as_str().is_empty() && op != "test" {
         let hint = "`apply` takes a whole object";
         leaf.refuse(&place, "a patch of the whole object", hint);
     }
-    let from =
-        if known.contains(&"from") { Some(pointer(&mut members, "from", leaf)?) } else { None };
-    let value = if known.contains(&"value") { Some(members.need("value", leaf)?) } else { None };
+    let from = if known.contains(&"from") {
+        Some(parse_pointer(&mut members, "from", leaf)?)
+    } else {
+        None
+    };
+    let value = if known.contains(&"value") { Some(members.require("value", leaf)?) } else { None };
     if op != "test" {
         if path.segments().next().is_some_and(|first| object::is_items(&first)) {
-            items(&place, leaf);
+            report_items_field(&place, leaf);
         }
-        owned_at(&path, value.as_ref().map(|(value, _)| value), from.is_some(), &place, leaf);
+        check_server_owned(
+            &path,
+            value.as_ref().map(|(value, _)| value),
+            from.is_some(),
+            &place,
+            leaf,
+        );
     }
     if secret {
-        in_secret(op, &path, from.as_ref(), value.as_ref(), &place, leaf);
+        check_secret_operation(op, &path, from.as_ref(), value.as_ref(), &place, leaf);
     } else if let Some((value, at)) = &value {
-        secret::none(value, at, leaf);
+        secret::reject_references(value, at, leaf);
     }
     Some(())
 }
 
 /// Reports a patch that would make its object look like a list.
-fn items(at: &Pointer, leaf: &mut Leaf<'_, '_>) {
+fn report_items_field(at: &Pointer, leaf: &mut DocumentReporter<'_, '_>) {
     let message = "a top-level `items` makes tools treat the object as a list";
     leaf.refuse_member(at, message, "no object has such a member; leave it out");
 }
 
-fn pointer(members: &mut Members, name: &str, leaf: &mut Leaf<'_, '_>) -> Option<Pointer> {
-    let (value, at) = members.need(name, leaf)?;
+fn parse_pointer(
+    members: &mut Members,
+    name: &str,
+    leaf: &mut DocumentReporter<'_, '_>,
+) -> Option<Pointer> {
+    let (value, at) = members.require(name, leaf)?;
     let text = value.as_str().map(str::parse::<Pointer>);
     match text {
         Some(Ok(pointer)) => Some(pointer),
@@ -159,12 +177,12 @@ fn pointer(members: &mut Members, name: &str, leaf: &mut Leaf<'_, '_>) -> Option
 }
 
 /// Reports server-managed fields that an operation would write.
-fn owned_at(
+fn check_server_owned(
     path: &Pointer,
     value: Option<&Value>,
     whole: bool,
     place: &Pointer,
-    leaf: &mut Leaf<'_, '_>,
+    leaf: &mut DocumentReporter<'_, '_>,
 ) {
     for text in object::SERVER_OWNED {
         let Ok(owned) = text.parse::<Pointer>() else { continue };
@@ -172,24 +190,27 @@ fn owned_at(
         let brought = beneath
             .is_some_and(|rest| whole || value.is_some_and(|value| value.pointer(rest).is_some()));
         if path.is_within(&owned) || brought {
-            object_body::server_owned(place, &owned, leaf);
+            object_body::report_server_owned(place, &owned, leaf);
             return;
         }
     }
 }
 
 /// Checks an operation on a Secret.
-fn in_secret(
+fn check_secret_operation(
     op: &str,
     path: &Pointer,
     from: Option<&Pointer>,
     value: Option<&(Value, Pointer)>,
     place: &Pointer,
-    leaf: &mut Leaf<'_, '_>,
+    leaf: &mut DocumentReporter<'_, '_>,
 ) {
     let segments: Vec<_> = path.segments().collect();
     let inside = |pointer: &Pointer| {
-        pointer.segments().next().is_none_or(|first| secret::HOLDERS.contains(&first.as_str()))
+        pointer
+            .segments()
+            .next()
+            .is_none_or(|first| secret::SECRET_DATA_FIELDS.contains(&first.as_str()))
     };
     if from.is_some_and(|from| inside(from) || inside(path)) {
         let hint = "remove it, and add a reference to an entry of countersign.toml";
@@ -197,12 +218,12 @@ fn in_secret(
     }
     let Some((value, at)) = value else { return };
     match segments.as_slice() {
-        _ if !inside(path) => secret::none(value, at, leaf),
+        _ if !inside(path) => secret::reject_references(value, at, leaf),
         _ if op == "test" => {
             leaf.refuse(at, "a test of a secret value", "leave it out");
         }
-        [_] => secret::holder(value, at, leaf),
-        [_, _] => secret::held(value, at, leaf),
+        [_] => secret::check_data_map(value, at, leaf),
+        [_, _] => secret::require_reference(value, at, leaf),
         _ => leaf.refuse(place, "a path beneath a secret value", "name the value itself"),
     }
 }

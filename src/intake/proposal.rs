@@ -2,9 +2,9 @@
 
 use serde_json::{Map, Value};
 
-use super::operation::{self, Draft};
-use super::source_text::{Leaf, Page, Place, Report};
-use super::{Defaults, Settled};
+use super::operation::{self, DraftOperation};
+use super::source_text::{DocumentReporter, InputPosition, Report, SourceText};
+use super::{Defaults, ResolvedHeader};
 use crate::document::ids::{Label, Pointer};
 use crate::document::operation::Consent;
 use crate::document::proposal::Intent;
@@ -12,16 +12,16 @@ use crate::manifest::diagnostic::Problem;
 use crate::manifest::nearest::nearest;
 
 /// Members of a Proposal.
-pub(super) const PROPOSAL: [&str; 7] =
+pub(super) const PROPOSAL_FIELDS: [&str; 7] =
     ["apiVersion", "kind", "name", "environment", "target", "intent", "operations"];
 /// Members of an intent.
-pub(super) const INTENT: [&str; 2] = ["request", "summary"];
+pub(super) const INTENT_FIELDS: [&str; 2] = ["request", "summary"];
 
 /// The only supported version.
 const API_VERSION: &str = "countersign/v1";
 
 /// Keys that only the trusted configuration may set.
-const FIXED: [&str; 20] = [
+const CONFIG_ONLY_KEYS: [&str; 20] = [
     "context",
     "cluster",
     "kubeconfig",
@@ -51,16 +51,16 @@ pub(super) enum Member<T> {
     #[default]
     Missing,
     /// Present but invalid. The problem has been reported.
-    Wrong,
+    Invalid,
     /// Present and valid.
     Given(T),
 }
 
 impl<T> Member<T> {
-    pub(super) fn given(self) -> Option<T> {
+    pub(super) fn into_option(self) -> Option<T> {
         match self {
             Self::Given(value) => Some(value),
-            Self::Missing | Self::Wrong => None,
+            Self::Missing | Self::Invalid => None,
         }
     }
 }
@@ -77,7 +77,7 @@ impl Members {
         value: Value,
         at: &Pointer,
         known: &[&str],
-        leaf: &mut Leaf<'_, '_>,
+        leaf: &mut DocumentReporter<'_, '_>,
     ) -> Option<Self> {
         let Value::Object(map) = value else {
             leaf.expected(at, &value, "a map");
@@ -88,7 +88,7 @@ impl Members {
                 break;
             }
             let shown: String = name.chars().take(60).collect();
-            let hint = advice(name, known);
+            let hint = unknown_key_hint(name, known);
             leaf.refuse_member(&at.join(name), format!("unknown member {shown:?}"), &hint);
         }
         Some(Self { at: at.clone(), map })
@@ -112,7 +112,11 @@ impl Members {
     }
 
     /// Takes a required field, and reports it if it is missing.
-    pub(super) fn need(&mut self, name: &str, leaf: &mut Leaf<'_, '_>) -> Option<(Value, Pointer)> {
+    pub(super) fn require(
+        &mut self,
+        name: &str,
+        leaf: &mut DocumentReporter<'_, '_>,
+    ) -> Option<(Value, Pointer)> {
         let found = self.take(name);
         if found.is_none() {
             leaf.refuse(&self.at, format!("`{name}` is missing"), &format!("write `{name}:`"));
@@ -120,36 +124,44 @@ impl Members {
         found
     }
 
-    pub(super) fn text(&mut self, name: &str, leaf: &mut Leaf<'_, '_>) -> Member<String> {
+    pub(super) fn text(
+        &mut self,
+        name: &str,
+        leaf: &mut DocumentReporter<'_, '_>,
+    ) -> Member<String> {
         match self.take(name) {
             None => Member::Missing,
             Some((Value::String(text), _)) => Member::Given(text),
             Some((value, at)) => {
                 leaf.expected(&at, &value, "a text");
-                Member::Wrong
+                Member::Invalid
             }
         }
     }
 
-    pub(super) fn label(&mut self, name: &str, leaf: &mut Leaf<'_, '_>) -> Member<(Label, Place)> {
+    pub(super) fn label(
+        &mut self,
+        name: &str,
+        leaf: &mut DocumentReporter<'_, '_>,
+    ) -> Member<(Label, InputPosition)> {
         let at = self.at(name);
         match self.text(name, leaf) {
             Member::Missing => Member::Missing,
-            Member::Wrong => Member::Wrong,
+            Member::Invalid => Member::Invalid,
             Member::Given(text) => match text.parse() {
-                Ok(label) => Member::Given((label, leaf.place(&at))),
+                Ok(label) => Member::Given((label, leaf.position(&at))),
                 Err(error) => {
                     leaf.refuse(&at, format!("{error}"), "for example `scale-web`");
-                    Member::Wrong
+                    Member::Invalid
                 }
             },
         }
     }
 
-    pub(super) fn consent(&mut self, name: &str, leaf: &mut Leaf<'_, '_>) -> Consent {
+    pub(super) fn consent(&mut self, name: &str, leaf: &mut DocumentReporter<'_, '_>) -> Consent {
         let at = self.at(name);
         match self.text(name, leaf) {
-            Member::Missing | Member::Wrong => Consent::default(),
+            Member::Missing | Member::Invalid => Consent::default(),
             Member::Given(text) => match text.as_str() {
                 "allowed" => Consent::Allowed,
                 "refused" => Consent::Refused,
@@ -164,7 +176,7 @@ impl Members {
 }
 
 /// The hint for an unknown key.
-fn advice(name: &str, known: &[&str]) -> String {
+fn unknown_key_hint(name: &str, known: &[&str]) -> String {
     match name {
         "requestedBy" => return "`--requested-by` says who asked".to_owned(),
         "planner" => return "the signing key determines the planner".to_owned(),
@@ -175,7 +187,7 @@ fn advice(name: &str, known: &[&str]) -> String {
         "metadata" => return "write `namespace` and `name` without `metadata`".to_owned(),
         _ => {}
     }
-    if FIXED.contains(&name) {
+    if CONFIG_ONLY_KEYS.contains(&name) {
         return "only countersign.toml can set this".to_owned();
     }
     match nearest(name, known.iter().copied()) {
@@ -187,32 +199,32 @@ fn advice(name: &str, known: &[&str]) -> String {
 /// A Proposal's top-level fields, before defaults are applied.
 #[derive(Default)]
 pub(super) struct Header {
-    name: Member<(Label, Place)>,
-    environment: Member<(Label, Place)>,
-    target: Member<(Label, Place)>,
+    name: Member<(Label, InputPosition)>,
+    environment: Member<(Label, InputPosition)>,
+    target: Member<(Label, InputPosition)>,
     intent: Intent,
 }
 
 impl Header {
     /// Applies the defaults; `None` if a value is missing or conflicts with the command line.
-    pub(super) fn settled(
+    pub(super) fn resolve(
         self,
         defaults: &Defaults,
-        pages: &[Page<'_>],
+        pages: &[SourceText<'_>],
         report: &mut Report,
-    ) -> Option<Settled> {
+    ) -> Option<ResolvedHeader> {
         let mut settle = |found, given: [Option<&Label>; 2], member, flag| {
-            settled(found, given, (member, flag), pages, report)
+            resolve_field(found, given, (member, flag), pages, report)
         };
         let names_target = matches!(self.target, Member::Given(_));
-        let only = defaults.only.as_ref();
+        let only = defaults.only_target.as_ref();
         let [environment, target] = [only.map(|only| &only.0), only.map(|only| &only.1)];
         let environment = [defaults.environment.as_ref(), environment];
         let target = [defaults.target.as_ref(), target];
         let name = settle(self.name, [defaults.name.as_ref(), None], "name", "--name");
         let environment = settle(self.environment, environment, "environment", "--env");
         let target = settle(self.target, target, "target", "--target");
-        Some(Settled {
+        Some(ResolvedHeader {
             name: name?,
             environment: environment?,
             target: target?,
@@ -222,11 +234,11 @@ impl Header {
     }
 }
 
-fn settled(
-    found: Member<(Label, Place)>,
+fn resolve_field(
+    found: Member<(Label, InputPosition)>,
     [given, only]: [Option<&Label>; 2],
     (member, flag): (&str, &str),
-    pages: &[Page<'_>],
+    pages: &[SourceText<'_>],
     report: &mut Report,
 ) -> Option<Label> {
     match (found, given) {
@@ -245,7 +257,7 @@ fn settled(
             report.add("", problem.hint(hint));
             None
         }
-        (Member::Wrong, _) => None,
+        (Member::Invalid, _) => None,
     }
 }
 
@@ -259,17 +271,23 @@ pub(super) fn is_proposal(value: &Value) -> bool {
 }
 
 /// Parses a Proposal into its header and operations.
-pub(super) fn proposal(value: Value, leaf: &mut Leaf<'_, '_>) -> (Header, Vec<Draft>) {
+pub(super) fn parse_proposal(
+    value: Value,
+    leaf: &mut DocumentReporter<'_, '_>,
+) -> (Header, Vec<DraftOperation>) {
     let mut header = Header::default();
     let mut drafts = Vec::new();
-    let Some(mut members) = Members::open(value, &Pointer::default(), &PROPOSAL, leaf) else {
+    let Some(mut members) = Members::open(value, &Pointer::default(), &PROPOSAL_FIELDS, leaf)
+    else {
         return (header, drafts);
     };
     for (name, wanted) in [("apiVersion", API_VERSION), ("kind", "Proposal")] {
         let at = members.at(name);
-        match members.need(name, leaf) {
+        match members.require(name, leaf) {
             Some((value, _)) if value == wanted => {}
-            Some(_) => leaf.refuse(&at, format!("`{name}` is not {wanted}"), "no other is supported"),
+            Some(_) => {
+                leaf.refuse(&at, format!("`{name}` is not {wanted}"), "no other is supported")
+            }
             None => {}
         }
     }
@@ -277,18 +295,18 @@ pub(super) fn proposal(value: Value, leaf: &mut Leaf<'_, '_>) -> (Header, Vec<Dr
     header.environment = members.label("environment", leaf);
     header.target = members.label("target", leaf);
     if let Some((value, at)) = members.take("intent")
-        && let Some(mut intent) = Members::open(value, &at, &INTENT, leaf)
+        && let Some(mut intent) = Members::open(value, &at, &INTENT_FIELDS, leaf)
     {
-        header.intent.request = intent.text("request", leaf).given().unwrap_or_default();
-        header.intent.summary = intent.text("summary", leaf).given().unwrap_or_default();
+        header.intent.request = intent.text("request", leaf).into_option().unwrap_or_default();
+        header.intent.summary = intent.text("summary", leaf).into_option().unwrap_or_default();
     }
-    match members.need("operations", leaf) {
+    match members.require("operations", leaf) {
         Some((Value::Array(items), at)) => {
             if items.is_empty() {
                 leaf.refuse(&at, "no operations", "add at least one operation");
             }
             for (index, item) in items.into_iter().enumerate() {
-                drafts.push(operation::draft(item, &at.join(&index.to_string()), leaf));
+                drafts.push(operation::parse_operation(item, &at.join(&index.to_string()), leaf));
             }
         }
         Some((value, at)) => {

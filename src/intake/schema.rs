@@ -20,39 +20,39 @@ pub fn proposal() -> Value {
     let mut settings = SchemaSettings::draft2020_12();
     settings.inline_subschemas = true;
     let mut schema = settings.into_generator().into_root_schema_for::<Proposal>().to_value();
-    without_defaults(&mut schema);
+    remove_defaults(&mut schema);
     schema
 }
 
 /// Removes `default` keywords. They come from the placeholder types below; the real defaults are in
 /// the descriptions.
-fn without_defaults(schema: &mut Value) {
+fn remove_defaults(schema: &mut Value) {
     match schema {
         Value::Object(map) => {
             map.remove("default");
-            map.values_mut().for_each(without_defaults);
+            map.values_mut().for_each(remove_defaults);
         }
-        Value::Array(items) => items.iter_mut().for_each(without_defaults),
+        Value::Array(items) => items.iter_mut().for_each(remove_defaults),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
 }
 
 /// `plan.json`.
 pub fn plan() -> Value {
-    of::<PlanDocument>()
+    root_schema::<PlanDocument>()
 }
 
 /// The predicate of a receipt.
 pub fn receipt() -> Value {
-    of::<Receipt>()
+    root_schema::<Receipt>()
 }
 
 /// countersign.toml.
 pub fn config() -> Value {
-    of::<Config>()
+    root_schema::<Config>()
 }
 
-fn of<T: JsonSchema>() -> Value {
+fn root_schema<T: JsonSchema>() -> Value {
     SchemaSettings::draft2020_12().into_generator().into_root_schema_for::<T>().to_value()
 }
 
@@ -374,30 +374,33 @@ mod tests {
     #[test]
     fn the_schema_names_the_members_that_are_read() {
         let schema = proposal();
-        assert_eq!(members(&schema, ""), sorted(&proposal::PROPOSAL));
-        assert_eq!(members(&schema, "/properties/intent"), sorted(&proposal::INTENT));
+        assert_eq!(members(&schema, ""), sorted(&proposal::PROPOSAL_FIELDS));
+        assert_eq!(members(&schema, "/properties/intent"), sorted(&proposal::INTENT_FIELDS));
         let verbs = "/properties/operations/items/anyOf";
         for (index, verb) in operation::VERBS.into_iter().enumerate() {
             let at = format!("{verbs}/{index}");
-            let wanted = [&[verb], operation::BESIDE.as_slice()].concat();
+            let wanted = [&[verb], operation::COMMON_FIELDS.as_slice()].concat();
             assert_eq!(members(&schema, &at), sorted(&wanted), "{at}");
             assert_eq!(
                 members(&schema, &format!("{at}/properties/wait")),
-                sorted(&operation::WAIT)
+                sorted(&operation::WAIT_FIELDS)
             );
         }
         let patches = format!("{verbs}/1/properties/patch/anyOf");
         assert_eq!(members(&schema, &format!("{patches}/0")), sorted(&["resource", "merge"]));
         assert_eq!(members(&schema, &format!("{patches}/1")), sorted(&["resource", "operations"]));
-        assert_eq!(sorted(&patch::PATCH), sorted(&["merge", "operations", "resource"]));
+        assert_eq!(sorted(&patch::PATCH_FIELDS), sorted(&["merge", "operations", "resource"]));
         let resource = format!("{patches}/0/properties/resource");
-        assert_eq!(members(&schema, &resource), sorted(&object_body::RESOURCE));
+        assert_eq!(members(&schema, &resource), sorted(&object_body::RESOURCE_FIELDS));
         assert_eq!(
             members(&schema, &format!("{verbs}/2/properties/delete")),
-            sorted(&object_body::DELETE)
+            sorted(&object_body::DELETE_FIELDS)
         );
-        assert_eq!(members(&schema, &format!("{verbs}/3/properties/stack")), sorted(&stack::STACK));
+        assert_eq!(
+            members(&schema, &format!("{verbs}/3/properties/stack")),
+            sorted(&stack::STACK_FIELDS)
+        );
         let module = format!("{verbs}/4/properties/module");
-        assert_eq!(members(&schema, &module), sorted(&module::MODULE));
+        assert_eq!(members(&schema, &module), sorted(&module::MODULE_FIELDS));
     }
 }

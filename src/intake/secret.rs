@@ -4,24 +4,29 @@
 
 use serde_json::Value;
 
-use super::source_text::{Leaf, kind_of};
-pub(super) use crate::custody::vault::HOLDERS;
+use super::source_text::{DocumentReporter, describe_type};
+pub(super) use crate::custody::vault::SECRET_DATA_FIELDS;
 use crate::custody::vault::reference;
 use crate::document::ids::Pointer;
-use crate::document::operation::{MEMBER, ResourceRef};
+use crate::document::operation::{ResourceRef, SECRET_REF_KEY};
 
 const HINT: &str = "write `{\"$secret\": \"name\"}`, an entry of countersign.toml; a folder of manifests takes no secrets";
 
 /// Checks an object, or a merge patch of one.
-pub(super) fn body(value: &Value, resource: &ResourceRef, at: &Pointer, leaf: &mut Leaf<'_, '_>) {
-    let Value::Object(map) = value else { return none(value, at, leaf) };
+pub(super) fn check_body(
+    value: &Value,
+    resource: &ResourceRef,
+    at: &Pointer,
+    leaf: &mut DocumentReporter<'_, '_>,
+) {
+    let Value::Object(map) = value else { return reject_references(value, at, leaf) };
     let secret = resource.is_secret();
     for (name, value) in map {
         let at = at.join(name);
-        if secret && HOLDERS.contains(&name.as_str()) {
-            holder(value, &at, leaf);
+        if secret && SECRET_DATA_FIELDS.contains(&name.as_str()) {
+            check_data_map(value, &at, leaf);
         } else {
-            none(value, &at, leaf);
+            reject_references(value, &at, leaf);
         }
     }
     // kubectl stores a copy of the whole object here, including its values.
@@ -39,12 +44,12 @@ pub(super) fn body(value: &Value, resource: &ResourceRef, at: &Pointer, leaf: &m
 }
 
 /// Checks `data` or `stringData`: every value is a reference, or null.
-pub(super) fn holder(value: &Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) {
+pub(super) fn check_data_map(value: &Value, at: &Pointer, leaf: &mut DocumentReporter<'_, '_>) {
     match value {
         Value::Null => {}
         Value::Object(map) => {
             for (name, value) in map {
-                held(value, &at.join(name), leaf);
+                require_reference(value, &at.join(name), leaf);
             }
         }
         Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) => {
@@ -54,7 +59,7 @@ pub(super) fn holder(value: &Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) {
 }
 
 /// Checks one value at a sensitive pointer.
-pub(super) fn held(value: &Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) {
+pub(super) fn require_reference(value: &Value, at: &Pointer, leaf: &mut DocumentReporter<'_, '_>) {
     match reference(value) {
         _ if value.is_null() => {}
         Some(Ok(_)) => {}
@@ -64,25 +69,25 @@ pub(super) fn held(value: &Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) {
 }
 
 /// Reports every secret reference in a value that must not contain any.
-pub(super) fn none(value: &Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) {
-    if !anywhere(value) {
+pub(super) fn reject_references(value: &Value, at: &Pointer, leaf: &mut DocumentReporter<'_, '_>) {
+    if !contains_reference(value) {
         return;
     }
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
         Value::Array(items) => {
             for (index, item) in items.iter().enumerate() {
-                none(item, &at.join(&index.to_string()), leaf);
+                reject_references(item, &at.join(&index.to_string()), leaf);
             }
         }
         Value::Object(map) => {
             for (name, item) in map {
                 let at = at.join(name);
-                if name == MEMBER {
+                if name == SECRET_REF_KEY {
                     let hint = "only values of a Secret and NoEcho parameters take one";
                     leaf.refuse_member(&at, "`$secret` where no secret belongs", hint);
                 } else {
-                    none(item, &at, leaf);
+                    reject_references(item, &at, leaf);
                 }
             }
         }
@@ -90,24 +95,26 @@ pub(super) fn none(value: &Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) {
 }
 
 /// Whether a value contains a reference. A fast check that allocates no pointers.
-fn anywhere(value: &Value) -> bool {
+fn contains_reference(value: &Value) -> bool {
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => false,
-        Value::Array(items) => items.iter().any(anywhere),
-        Value::Object(map) => map.contains_key(MEMBER) || map.values().any(anywhere),
+        Value::Array(items) => items.iter().any(contains_reference),
+        Value::Object(map) => {
+            map.contains_key(SECRET_REF_KEY) || map.values().any(contains_reference)
+        }
     }
 }
 
 /// Converts a stack parameter to the string that CloudFormation expects. Null keeps the previous
 /// value. Returns `None` if the value is invalid.
-pub(super) fn parameter(
+pub(super) fn parse_parameter(
     value: Value,
     hidden: bool,
     at: &Pointer,
-    leaf: &mut Leaf<'_, '_>,
+    leaf: &mut DocumentReporter<'_, '_>,
 ) -> Option<Value> {
     if hidden {
-        held(&value, at, leaf);
+        require_reference(&value, at, leaf);
         return (value.is_object() || value.is_null()).then_some(value);
     }
     match value {
@@ -118,8 +125,12 @@ pub(super) fn parameter(
             Some(Value::String(number.to_string()))
         }
         Value::Number(_) | Value::Array(_) | Value::Object(_) => {
-            none(&value, at, leaf);
-            leaf.refuse(at, format!("{}, where a text is expected", kind_of(&value)), "quote it");
+            reject_references(&value, at, leaf);
+            leaf.refuse(
+                at,
+                format!("{}, where a text is expected", describe_type(&value)),
+                "quote it",
+            );
             None
         }
     }

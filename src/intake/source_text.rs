@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{IntakeError, MOST_PROBLEMS};
+use super::{IntakeError, MAX_PROBLEMS};
 use crate::config;
 use crate::document::ids::Pointer;
 use crate::manifest::diagnostic::Problem;
@@ -13,31 +13,31 @@ use crate::manifest::span::Node;
 use crate::manifest::{self, text};
 
 /// Maximum number of dropped fields listed in a note.
-const MOST_NAMED: usize = 6;
+const MAX_LISTED_FIELDS: usize = 6;
 
 /// The problems and notes collected for an input.
 #[derive(Default)]
 pub(super) struct Report {
     problems: Vec<Problem>,
     /// How many of the problems are values that resolve only at deploy time.
-    floating: usize,
+    unpinned_count: usize,
     /// Whether any target has a default namespace.
-    places: bool,
+    has_default_namespace: bool,
     /// Template names that look like secrets but are not.
     not_secret: BTreeSet<String>,
     /// Informational notes for the user.
     notes: Vec<String>,
     /// The server-managed fields that were dropped, and the number of objects affected.
-    left_out: (BTreeSet<String>, usize),
+    dropped_fields: (BTreeSet<String>, usize),
 }
 
 impl Report {
     pub(super) fn new(places: bool, not_secret: BTreeSet<String>) -> Self {
-        Self { places, not_secret, ..Self::default() }
+        Self { has_default_namespace: places, not_secret, ..Self::default() }
     }
 
     pub(super) fn add(&mut self, file: &str, problem: Problem) {
-        if self.problems.len() < MOST_PROBLEMS {
+        if self.problems.len() < MAX_PROBLEMS {
             self.problems.push(Problem { file: file.to_owned(), ..problem });
         }
     }
@@ -52,30 +52,35 @@ impl Report {
 
     /// Whether the problem limit has been reached.
     pub(super) fn is_full(&self) -> bool {
-        self.problems.len() >= MOST_PROBLEMS
+        self.problems.len() >= MAX_PROBLEMS
     }
 
     /// Returns the notes, or an error if there are problems.
     pub(super) fn finish(self) -> Result<Vec<String>, IntakeError> {
-        let Self { problems, floating, mut notes, left_out: (names, objects), .. } = self;
+        let Self {
+            problems,
+            unpinned_count: floating,
+            mut notes,
+            dropped_fields: (names, objects),
+            ..
+        } = self;
         if !problems.is_empty() {
             let floats = floating == problems.len();
             return Err(IntakeError { problems, floats });
         }
         if !names.is_empty() {
-            let named: Vec<&str> = names.iter().take(MOST_NAMED).map(String::as_str).collect();
+            let named: Vec<&str> =
+                names.iter().take(MAX_LISTED_FIELDS).map(String::as_str).collect();
             let more = if names.len() > named.len() { " and more" } else { "" };
             let (named, of) = (named.join(", "), if objects == 1 { "object" } else { "objects" });
-            notes.push(format!(
-                "dropped server-managed fields from {objects} {of}: {named}{more}"
-            ));
+            notes.push(format!("dropped server-managed fields from {objects} {of}: {named}{more}"));
         }
         Ok(notes)
     }
 }
 
 /// Text to parse as YAML: a whole file or one fenced block.
-pub(super) struct Page<'s> {
+pub(super) struct SourceText<'s> {
     /// Its index among the input's texts.
     pub(super) index: usize,
     /// Name of the file.
@@ -88,8 +93,8 @@ pub(super) struct Page<'s> {
     pub(super) indents: Vec<u32>,
 }
 
-impl<'s> Page<'s> {
-    pub(super) fn whole(file: &'s str, text: &'s str) -> Self {
+impl<'s> SourceText<'s> {
+    pub(super) fn from_file(file: &'s str, text: &'s str) -> Self {
         Self { index: 0, file: file.into(), text: text.into(), first_line: 1, indents: Vec::new() }
     }
 
@@ -98,47 +103,51 @@ impl<'s> Page<'s> {
     }
 
     /// Converts a line number in the text to a line number in the file.
-    pub(super) fn line(&self, line: u32) -> u32 {
+    pub(super) fn file_line(&self, line: u32) -> u32 {
         line.saturating_add(self.first_line).saturating_sub(1)
     }
 
     /// Converts a problem's position in the text to its position in the file.
-    pub(super) fn placed(&self, mut problem: Problem) -> Problem {
+    pub(super) fn map_to_file(&self, mut problem: Problem) -> Problem {
         if problem.line > 0 {
             let index = usize::try_from(problem.line - 1).unwrap_or(usize::MAX);
             problem.column += self.indents.get(index).copied().unwrap_or_default();
-            problem.line = self.line(problem.line);
+            problem.line = self.file_line(problem.line);
         }
         problem
     }
 
     /// Creates a reporter for one document in this text.
-    pub(super) fn leaf<'p>(&'p self, node: Node, report: &'p mut Report) -> Leaf<'p, 's> {
-        Leaf { page: self, node, report }
+    pub(super) fn reporter<'p>(
+        &'p self,
+        node: Node,
+        report: &'p mut Report,
+    ) -> DocumentReporter<'p, 's> {
+        DocumentReporter { page: self, node, report }
     }
 }
 
 /// Reports problems in one document, with their positions.
-pub(super) struct Leaf<'p, 's> {
-    page: &'p Page<'s>,
+pub(super) struct DocumentReporter<'p, 's> {
+    page: &'p SourceText<'s>,
     node: Node,
     report: &'p mut Report,
 }
 
-impl Leaf<'_, '_> {
+impl DocumentReporter<'_, '_> {
     /// A problem with the value at a pointer.
     pub(super) fn problem(&self, at: &Pointer, message: impl Into<String>) -> Problem {
-        self.placed(self.node.value_at(at), at, message.into())
+        self.problem_at_offset(self.node.value_at(at), at, message.into())
     }
 
     /// A problem with the member at a pointer, placed at its name.
-    pub(super) fn member(&self, at: &Pointer, message: impl Into<String>) -> Problem {
-        self.placed(self.node.name_at(at), at, message.into())
+    pub(super) fn key_problem(&self, at: &Pointer, message: impl Into<String>) -> Problem {
+        self.problem_at_offset(self.node.name_at(at), at, message.into())
     }
 
-    fn placed(&self, byte: usize, at: &Pointer, message: String) -> Problem {
+    fn problem_at_offset(&self, byte: usize, at: &Pointer, message: String) -> Problem {
         let (line, column) = text::position(&self.page.text, byte);
-        self.page.placed(Problem::new(message).at(line, column).within(at.clone()))
+        self.page.map_to_file(Problem::new(message).at(line, column).at_pointer(at.clone()))
     }
 
     pub(super) fn add(&mut self, problem: Problem) {
@@ -164,14 +173,14 @@ impl Leaf<'_, '_> {
             ("true or false", _) => "write it without quotes",
             _ => "write its members as `name: value`",
         };
-        self.refuse(at, format!("{}, where {expected} is expected", kind_of(found)), hint);
+        self.refuse(at, format!("{}, where {expected} is expected", describe_type(found)), hint);
     }
 
     /// Reports a value that resolves only at deploy time.
-    pub(super) fn float(&mut self, at: &Pointer, message: impl Into<String>, hint: &str) {
+    pub(super) fn report_unpinned(&mut self, at: &Pointer, message: impl Into<String>, hint: &str) {
         if !self.is_full() {
             self.refuse_member(at, message, hint);
-            self.report.floating += 1;
+            self.report.unpinned_count += 1;
         }
     }
 
@@ -180,7 +189,7 @@ impl Leaf<'_, '_> {
         if self.is_full() {
             return;
         }
-        let problem = self.member(at, message).hint(hint);
+        let problem = self.key_problem(at, message).hint(hint);
         self.add(problem);
     }
 
@@ -189,8 +198,8 @@ impl Leaf<'_, '_> {
     }
 
     /// Records the fields dropped from an object.
-    pub(super) fn left_out(&mut self, names: Vec<String>) {
-        let (all, objects) = &mut self.report.left_out;
+    pub(super) fn record_dropped_fields(&mut self, names: Vec<String>) {
+        let (all, objects) = &mut self.report.dropped_fields;
         *objects += usize::from(!names.is_empty());
         all.extend(names);
     }
@@ -201,8 +210,8 @@ impl Leaf<'_, '_> {
     }
 
     /// Whether any target has a default namespace.
-    pub(super) fn places(&self) -> bool {
-        self.report.places
+    pub(super) fn has_default_namespace(&self) -> bool {
+        self.report.has_default_namespace
     }
 
     /// Template names that look like secrets but are not.
@@ -211,43 +220,47 @@ impl Leaf<'_, '_> {
     }
 
     /// The position of a value, for reporting problems later.
-    pub(super) fn place(&self, at: &Pointer) -> Place {
-        Place { page: self.page.index, byte: self.node.value_at(at), pointer: at.clone() }
+    pub(super) fn position(&self, at: &Pointer) -> InputPosition {
+        InputPosition {
+            text_index: self.page.index,
+            byte: self.node.value_at(at),
+            pointer: at.clone(),
+        }
     }
 }
 
 /// A position in the input. The line number is computed on demand.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Place {
-    pub(super) page: usize,
+pub(super) struct InputPosition {
+    pub(super) text_index: usize,
     pub(super) byte: usize,
     pub(super) pointer: Pointer,
 }
 
-impl Place {
+impl InputPosition {
     /// Creates a problem at this position and returns it with the file name.
     pub(super) fn problem<'p>(
         &self,
-        pages: &'p [Page<'_>],
+        pages: &'p [SourceText<'_>],
         message: impl Into<String>,
     ) -> (&'p str, Problem) {
-        let problem = Problem::new(message).within(self.pointer.clone());
-        let Some(page) = pages.get(self.page) else {
+        let problem = Problem::new(message).at_pointer(self.pointer.clone());
+        let Some(page) = pages.get(self.text_index) else {
             return ("", problem);
         };
         let (line, column) = text::position(&page.text, self.byte);
-        (&page.file, page.placed(problem.at(line, column)))
+        (&page.file, page.map_to_file(problem.at(line, column)))
     }
 
     /// Formats the position as `file, line n`.
-    pub(super) fn said(&self, pages: &[Page<'_>]) -> String {
+    pub(super) fn describe(&self, pages: &[SourceText<'_>]) -> String {
         let (file, problem) = self.problem(pages, "");
         format!("{file}, line {}", problem.line)
     }
 }
 
 /// Describes a value's type for messages.
-pub(super) fn kind_of(value: &Value) -> &'static str {
+pub(super) fn describe_type(value: &Value) -> &'static str {
     match value {
         Value::Null => "nothing",
         Value::Bool(_) => "true or false",

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::operation::About;
-use super::parameters_file::Beside;
+use super::operation::OperationSubject;
+use super::parameters_file::ParametersFile;
 use super::proposal::Members;
-use super::source_text::{Leaf, kind_of};
+use super::source_text::{DocumentReporter, describe_type};
 use super::{object_body, secret};
 use crate::document::ids::Pointer;
 use crate::document::operation::{Action, Consent, StackBody};
@@ -17,14 +17,15 @@ use crate::targets::cloudformation::template::secrets::Secrets;
 use crate::targets::cloudformation::template::unpinned;
 
 /// Members of a stack.
-pub(super) const STACK: [&str; 5] = ["name", "template", "parameters", "tags", "capabilities"];
+pub(super) const STACK_FIELDS: [&str; 5] =
+    ["name", "template", "parameters", "tags", "capabilities"];
 /// Source: AWS CloudFormation API Reference, CreateStack, `Capabilities`.
 const CAPABILITIES: [&str; 3] =
     ["CAPABILITY_IAM", "CAPABILITY_NAMED_IAM", "CAPABILITY_AUTO_EXPAND"];
 
 /// Command-line options for a template file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AsStack {
+pub struct StackOptions {
     /// Name of the stack.
     pub name: String,
     /// The parameters file, which may also contain tags.
@@ -38,40 +39,42 @@ pub struct AsStack {
 }
 
 /// Reads the body of a `stack`.
-pub(super) fn stack(
+pub(super) fn parse_stack(
     value: Value,
     at: &Pointer,
-    leaf: &mut Leaf<'_, '_>,
-) -> Option<(Action, About)> {
-    let mut members = Members::open(value, at, &STACK, leaf)?;
-    let name = members.need("name", leaf).and_then(|(value, at)| stack_name(&value, &at, leaf));
-    let capabilities = capabilities(members.take("capabilities"), leaf);
-    let expands = capabilities.iter().any(|one| one == unpinned::EXPANDS);
-    let template =
-        members.need("template", leaf).and_then(|(value, at)| template(value, &at, expands, leaf));
-    let given = entries(&mut members, "parameters", leaf);
-    let parameters = parameters(given, template.as_ref(), leaf);
-    let given = entries(&mut members, "tags", leaf);
-    let tags = tags(given, leaf);
-    made(name?, template?, parameters, tags, capabilities)
+    leaf: &mut DocumentReporter<'_, '_>,
+) -> Option<(Action, OperationSubject)> {
+    let mut members = Members::open(value, at, &STACK_FIELDS, leaf)?;
+    let name =
+        members.require("name", leaf).and_then(|(value, at)| parse_stack_name(&value, &at, leaf));
+    let capabilities = parse_capabilities(members.take("capabilities"), leaf);
+    let expands = capabilities.iter().any(|one| one == unpinned::AUTO_EXPAND);
+    let template = members
+        .require("template", leaf)
+        .and_then(|(value, at)| parse_template(value, &at, expands, leaf));
+    let given = take_entries(&mut members, "parameters", leaf);
+    let parameters = parse_parameters(given, template.as_ref(), leaf);
+    let given = take_entries(&mut members, "tags", leaf);
+    let tags = parse_tags(given, leaf);
+    build_action(name?, template?, parameters, tags, capabilities)
 }
 
 /// Builds a stack from a standalone template. `beside` is the parsed parameters file.
-pub(super) fn given(
+pub(super) fn from_template(
     value: Value,
-    stack: &AsStack,
-    beside: Beside,
-    leaf: &mut Leaf<'_, '_>,
-) -> Option<(Action, About)> {
+    stack: &StackOptions,
+    beside: ParametersFile,
+    leaf: &mut DocumentReporter<'_, '_>,
+) -> Option<(Action, OperationSubject)> {
     let root = Pointer::default();
-    let AsStack { name, parameters: _, tags, capabilities: acknowledged, replace: _ } = stack;
-    let name = stack_name(&Value::from(name.as_str()), &root, leaf);
-    let expands = acknowledged.iter().any(|one| one == unpinned::EXPANDS);
-    let template = template(value, &root, expands, leaf)?;
+    let StackOptions { name, parameters: _, tags, capabilities: acknowledged, replace: _ } = stack;
+    let name = parse_stack_name(&Value::from(name.as_str()), &root, leaf);
+    let expands = acknowledged.iter().any(|one| one == unpinned::AUTO_EXPAND);
+    let template = parse_template(value, &root, expands, leaf)?;
     let acknowledged = Value::from(acknowledged.clone());
-    let capabilities = capabilities(Some((acknowledged, root)), leaf);
+    let capabilities = parse_capabilities(Some((acknowledged, root)), leaf);
     let tags = beside.tags.into_iter().chain(tags.clone()).collect();
-    made(name?, template, beside.parameters, tags, capabilities)
+    build_action(name?, template, beside.parameters, tags, capabilities)
 }
 
 /// Whether the text unambiguously looks like a template.
@@ -86,25 +89,30 @@ pub(super) fn is_template(text: &str) -> bool {
     json || (begins(&own) && !begins(&["apiVersion:", "kind:"]))
 }
 
-fn made(
+fn build_action(
     name: String,
     template: Value,
     parameters: BTreeMap<String, Value>,
     tags: BTreeMap<String, String>,
     capabilities: Vec<String>,
-) -> Option<(Action, About)> {
-    let about = About::Stack(name.clone());
+) -> Option<(Action, OperationSubject)> {
+    let about = OperationSubject::Stack(name.clone());
     Some((Action::Stack(StackBody { name, template, parameters, tags, capabilities }), about))
 }
 
 /// Validates a template. If `expands` is set, macros are allowed; CloudFormation expands them
 /// during planning.
-fn template(value: Value, at: &Pointer, expands: bool, leaf: &mut Leaf<'_, '_>) -> Option<Value> {
+fn parse_template(
+    value: Value,
+    at: &Pointer,
+    expands: bool,
+    leaf: &mut DocumentReporter<'_, '_>,
+) -> Option<Value> {
     match value {
         Value::Null => return Some(value),
         Value::Object(_) => {}
         Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) => {
-            let message = format!("{}, where a template is expected", kind_of(&value));
+            let message = format!("{}, where a template is expected", describe_type(&value));
             leaf.refuse(at, message, "write it as a map; null deletes the stack");
             return None;
         }
@@ -114,20 +122,22 @@ fn template(value: Value, at: &Pointer, expands: bool, leaf: &mut Leaf<'_, '_>) 
     if resources.is_none_or(|all| all.is_empty()) {
         leaf.refuse(at, "a template without `Resources`", "a stack has at least one resource");
     }
-    object_body::depth(&value, at, leaf);
-    secret::none(&value, at, leaf);
-    for one in unpinned::floating(&value).into_iter().filter(|one| !(expands && one.is_macro())) {
-        leaf.float(&within(&one.at), one.what, one.instead);
+    object_body::check_depth(&value, at, leaf);
+    secret::reject_references(&value, at, leaf);
+    for one in
+        unpinned::find_unpinned(&value).into_iter().filter(|one| !(expands && one.is_macro()))
+    {
+        leaf.report_unpinned(&within(&one.at), one.what, one.instead);
     }
     let plain = leaf.not_secret();
-    for place in Secrets::of(&Value::Null, &value, &plain).in_template(&value) {
-        leaf.refuse(&within(&place), "a literal secret value", &instead_of(&place));
+    for place in Secrets::new(&Value::Null, &value, &plain).in_template(&value) {
+        leaf.refuse(&within(&place), "a literal secret value", &literal_secret_hint(&place));
     }
     Some(value)
 }
 
 /// What to write instead of a secret value in a template.
-fn instead_of(place: &Pointer) -> String {
+fn literal_secret_hint(place: &Pointer) -> String {
     let segments: Vec<String> = place.segments().collect();
     if let [part, name, default] = segments.as_slice()
         && part == "Parameters"
@@ -146,10 +156,10 @@ fn instead_of(place: &Pointer) -> String {
 }
 
 /// Converts parameters to the strings that CloudFormation expects. Null keeps the previous value.
-pub(super) fn parameters(
+pub(super) fn parse_parameters(
     given: Vec<(String, Value, Pointer)>,
     template: Option<&Value>,
-    leaf: &mut Leaf<'_, '_>,
+    leaf: &mut DocumentReporter<'_, '_>,
 ) -> BTreeMap<String, Value> {
     // An invalid template has already been reported.
     let Some(template) = template else { return BTreeMap::new() };
@@ -160,7 +170,7 @@ pub(super) fn parameters(
         return BTreeMap::new();
     }
     let plain = leaf.not_secret();
-    let secrets = Secrets::of(&Value::Null, template, &plain);
+    let secrets = Secrets::new(&Value::Null, template, &plain);
     let declared = template.get("Parameters").and_then(Value::as_object);
     let mut parameters = BTreeMap::new();
     for (name, value, at) in given {
@@ -172,8 +182,8 @@ pub(super) fn parameters(
             continue;
         }
         let hidden = secrets.parameters().contains(&name);
-        if let Some(value) = secret::parameter(value, hidden, &at, leaf) {
-            if value.as_str().is_some_and(|text| secrets.is_exposed(&name, text)) {
+        if let Some(value) = secret::parse_parameter(value, hidden, &at, leaf) {
+            if value.as_str().is_some_and(|text| secrets.looks_secret(&name, text)) {
                 let hint = format!(
                     "mark {name} as `NoEcho: true` and give it as `{{\"$secret\": \"name\"}}`, or list it in `not-secret` of the target in countersign.toml"
                 );
@@ -185,9 +195,9 @@ pub(super) fn parameters(
     parameters
 }
 
-pub(super) fn tags(
+pub(super) fn parse_tags(
     given: Vec<(String, Value, Pointer)>,
-    leaf: &mut Leaf<'_, '_>,
+    leaf: &mut DocumentReporter<'_, '_>,
 ) -> BTreeMap<String, String> {
     let mut tags = BTreeMap::new();
     for (name, value, at) in given {
@@ -204,7 +214,11 @@ pub(super) fn tags(
 }
 
 /// Source: AWS CloudFormation API Reference, CreateStack, `StackName`.
-fn stack_name(value: &Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) -> Option<String> {
+fn parse_stack_name(
+    value: &Value,
+    at: &Pointer,
+    leaf: &mut DocumentReporter<'_, '_>,
+) -> Option<String> {
     let name = value.as_str().unwrap_or_default();
     let good = name.starts_with(|c: char| c.is_ascii_alphabetic())
         && name.len() <= 128
@@ -216,10 +230,10 @@ fn stack_name(value: &Value, at: &Pointer, leaf: &mut Leaf<'_, '_>) -> Option<St
     good.then(|| name.to_owned())
 }
 
-pub(super) fn entries(
+pub(super) fn take_entries(
     members: &mut Members,
     name: &str,
-    leaf: &mut Leaf<'_, '_>,
+    leaf: &mut DocumentReporter<'_, '_>,
 ) -> Vec<(String, Value, Pointer)> {
     match members.take(name) {
         None => Vec::new(),
@@ -237,7 +251,10 @@ pub(super) fn entries(
     }
 }
 
-fn capabilities(given: Option<(Value, Pointer)>, leaf: &mut Leaf<'_, '_>) -> Vec<String> {
+fn parse_capabilities(
+    given: Option<(Value, Pointer)>,
+    leaf: &mut DocumentReporter<'_, '_>,
+) -> Vec<String> {
     let mut found: Vec<String> = Vec::new();
     match given {
         None => {}

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 /// Text with typographic substitutions undone.
 #[derive(Debug, Default)]
-pub(super) struct Restored {
+pub(super) struct NormalizedText {
     pub(super) text: String,
     /// A description of each kind of fix, with the 1-based line of its first occurrence.
     pub(super) undone: BTreeMap<&'static str, u32>,
@@ -26,14 +26,14 @@ pub(super) fn is_blank(c: char) -> bool {
 
 /// Whether a character is a plain or typographic quote.
 pub(super) fn is_quote(c: char) -> bool {
-    matches!(c, '"' | '\'') || is_double(c) || is_single(c)
+    matches!(c, '"' | '\'') || is_curly_double_quote(c) || is_curly_single_quote(c)
 }
 
-fn is_double(c: char) -> bool {
+fn is_curly_double_quote(c: char) -> bool {
     matches!(c, '\u{201c}'..='\u{201f}')
 }
 
-fn is_single(c: char) -> bool {
+fn is_curly_single_quote(c: char) -> bool {
     matches!(c, '\u{2018}'..='\u{201b}')
 }
 
@@ -43,12 +43,12 @@ fn is_invisible(c: char) -> bool {
 }
 
 /// Whitespace that YAML treats as ordinary characters.
-fn is_odd_space(c: char) -> bool {
+fn is_non_yaml_space(c: char) -> bool {
     c.is_whitespace() && !matches!(c, ' ' | '\t' | '\r' | '\n')
 }
 
 /// The value of a key on an unindented line of its own: `apiVersion: v1`.
-pub(super) fn member<'l>(line: &'l str, name: &str) -> Option<&'l str> {
+pub(super) fn top_level_value<'l>(line: &'l str, name: &str) -> Option<&'l str> {
     let edge = |c: char| is_invisible(c) || is_quote(c);
     let rest = line.trim_start_matches(edge).strip_prefix(name)?;
     let value = rest.trim_start_matches(edge).strip_prefix(':')?;
@@ -58,23 +58,23 @@ pub(super) fn member<'l>(line: &'l str, name: &str) -> Option<&'l str> {
 }
 
 /// Undoes typographic substitutions; `None` if there are none.
-pub(super) fn restored(text: &str) -> Option<Restored> {
+pub(super) fn normalize(text: &str) -> Option<NormalizedText> {
     if text.is_ascii() {
         return None;
     }
-    let mut scan = Scan::default();
+    let mut scan = TypographyScanner::default();
     for line in text.split_inclusive('\n') {
         scan.line += 1;
-        scan.take(line);
+        scan.scan_line(line);
     }
-    let Scan { out, undone, straight, .. } = scan;
+    let TypographyScanner { out, undone, straight, .. } = scan;
     let mixed = undone.get(QUOTES).copied().filter(|_| straight);
-    (!undone.is_empty()).then_some(Restored { text: out, undone, mixed })
+    (!undone.is_empty()).then_some(NormalizedText { text: out, undone, mixed })
 }
 
 /// The state of the line-by-line scan.
 #[derive(Default)]
-struct Scan {
+struct TypographyScanner {
     out: String,
     undone: BTreeMap<&'static str, u32>,
     line: u32,
@@ -85,21 +85,21 @@ struct Scan {
     /// The nesting depth of braces and brackets.
     flow: usize,
     /// Inside a block scalar: its parent's column and, once known, its own indentation.
-    several: Option<(usize, Option<usize>)>,
+    block_scalar: Option<(usize, Option<usize>)>,
 }
 
-impl Scan {
-    fn undo(&mut self, what: &'static str) {
+impl TypographyScanner {
+    fn record_fix(&mut self, what: &'static str) {
         let line = self.line;
         self.undone.entry(what).or_insert(line);
     }
 
-    fn take(&mut self, line: &str) {
+    fn scan_line(&mut self, line: &str) {
         let rest = line.trim_start_matches(|c: char| is_blank(c) && !matches!(c, '\r' | '\n'));
         let before = line.get(..line.len() - rest.len()).unwrap_or_default();
         let column = before.chars().filter(|c| !is_invisible(*c)).count();
         let empty = rest.trim_end().is_empty();
-        if let Some((parent, indent)) = self.several {
+        if let Some((parent, indent)) = self.block_scalar {
             if empty || column > parent {
                 let known = indent.unwrap_or(column);
                 // Anything after the indentation is part of the scalar.
@@ -107,24 +107,24 @@ impl Scan {
                 if plain {
                     self.out.push_str(before)
                 } else {
-                    self.margin(before)
+                    self.scan_indent(before)
                 }
                 self.out.push_str(rest);
-                self.several = Some((parent, indent.or((!empty).then_some(column))));
+                self.block_scalar = Some((parent, indent.or((!empty).then_some(column))));
                 return;
             }
-            self.several = None;
+            self.block_scalar = None;
         }
-        self.margin(before);
-        self.structure(rest, column);
+        self.scan_indent(before);
+        self.scan_content(rest, column);
     }
 
-    fn margin(&mut self, before: &str) {
+    fn scan_indent(&mut self, before: &str) {
         for c in before.chars() {
             if is_invisible(c) {
-                self.undo(INVISIBLE);
-            } else if is_odd_space(c) {
-                self.undo(SPACES);
+                self.record_fix(INVISIBLE);
+            } else if is_non_yaml_space(c) {
+                self.record_fix(SPACES);
                 self.out.push(' ');
             } else {
                 self.out.push(c);
@@ -133,7 +133,7 @@ impl Scan {
     }
 
     /// Scans a line outside block scalars, starting after its indentation.
-    fn structure(&mut self, line: &str, mut column: usize) {
+    fn scan_content(&mut self, line: &str, mut column: usize) {
         let chars: Vec<char> = line.chars().collect();
         let at = |index: usize| chars.get(index).copied().unwrap_or('\n');
         // `fresh`: a key or value may start here. `name`: the line's key has not ended yet.
@@ -160,15 +160,15 @@ impl Scan {
                 _ if is_invisible(c) => {
                     // In non-ASCII text, it may mark a word boundary.
                     if at(index.wrapping_sub(2)).is_ascii() && at(index).is_ascii() {
-                        self.undo(INVISIBLE);
+                        self.record_fix(INVISIBLE);
                     } else {
                         self.out.push(c);
                     }
                 }
-                _ if is_odd_space(c) => {
+                _ if is_non_yaml_space(c) => {
                     let last = chars.iter().skip(index).all(|c| is_blank(*c));
                     if fresh || last {
-                        self.undo(SPACES);
+                        self.record_fix(SPACES);
                         self.out.push(' ');
                     } else {
                         self.out.push(c);
@@ -187,14 +187,14 @@ impl Scan {
                     (self.straight, self.quote, fresh) = (true, Some(c), false);
                     self.out.push(c);
                 }
-                _ if fresh && (is_double(c) || is_single(c)) => {
+                _ if fresh && (is_curly_double_quote(c) || is_curly_single_quote(c)) => {
                     fresh = false;
                     if name && !flow {
                         parent = column - 1;
                     }
-                    match quoted(&chars, index, is_double(c), flow) {
+                    match straighten_quotes(&chars, index, is_curly_double_quote(c), flow) {
                         Some((value, end)) => {
-                            self.undo(QUOTES);
+                            self.record_fix(QUOTES);
                             self.out.push_str(&value);
                             column += end - index;
                             index = end;
@@ -216,12 +216,12 @@ impl Scan {
                     fresh = true;
                     self.out.push(c);
                 }
-                ':' if (name || flow) && ends_name(at(index), flow) => {
+                ':' if (name || flow) && ends_key(at(index), flow) => {
                     (fresh, name) = (true, false);
                     self.out.push(c);
                 }
-                '|' | '>' if fresh && !flow && is_header(&chars, index) => {
-                    self.several = Some((parent, None));
+                '|' | '>' if fresh && !flow && is_block_scalar_header(&chars, index) => {
+                    self.block_scalar = Some((parent, None));
                     self.out.push(c);
                     self.out.extend(chars.iter().skip(index));
                     return;
@@ -248,12 +248,12 @@ impl Scan {
 }
 
 /// Whether a `:` ends a key, given the next character.
-fn ends_name(next: char, flow: bool) -> bool {
+fn ends_key(next: char, flow: bool) -> bool {
     is_blank(next) || (flow && (is_quote(next) || matches!(next, ',' | '}' | ']')))
 }
 
 /// Whether the text after `|` or `>` makes it a block scalar header.
-fn is_header(chars: &[char], index: usize) -> bool {
+fn is_block_scalar_header(chars: &[char], index: usize) -> bool {
     let rest: String = chars.iter().skip(index).collect();
     let rest = rest.trim_start_matches(|c: char| matches!(c, '+' | '-') || c.is_ascii_digit());
     let rest = rest.trim();
@@ -262,14 +262,19 @@ fn is_header(chars: &[char], index: usize) -> bool {
 
 /// Converts a value in typographic quotes to plain quotes, and returns it with its end index. It
 /// ends at the first closing quote in a position where a value can end.
-fn quoted(chars: &[char], start: usize, double: bool, flow: bool) -> Option<(String, usize)> {
+fn straighten_quotes(
+    chars: &[char],
+    start: usize,
+    double: bool,
+    flow: bool,
+) -> Option<(String, usize)> {
     let (closes, plain): (fn(char) -> bool, char) =
-        if double { (is_double, '"') } else { (is_single, '\'') };
+        if double { (is_curly_double_quote, '"') } else { (is_curly_single_quote, '\'') };
     let ends = |index: usize| {
         let mut rest = chars.iter().skip(index).copied().skip_while(|c| is_blank(*c) && *c != '\n');
         match rest.next() {
             None | Some('\n' | '#') => true,
-            Some(':') => flow || rest.next().is_none_or(|next| ends_name(next, flow)),
+            Some(':') => flow || rest.next().is_none_or(|next| ends_key(next, flow)),
             Some(',' | '}' | ']') => flow,
             Some(_) => false,
         }
@@ -284,7 +289,7 @@ fn quoted(chars: &[char], start: usize, double: bool, flow: bool) -> Option<(Str
         }
         if double && c == '\\' {
             let next = *chars.get(index)?;
-            value.extend([c, if is_double(next) { plain } else { next }]);
+            value.extend([c, if is_curly_double_quote(next) { plain } else { next }]);
             index += 1;
         } else if !closes(c) {
             value.push(c);

@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::operation::{About, Draft};
+use super::operation::{DraftOperation, OperationSubject};
 use super::proposal::Member;
-use super::source_text::{Page, Place, Report};
+use super::source_text::{InputPosition, Report, SourceText};
 use crate::config::Limits;
 use crate::document::ids::Label;
 use crate::document::operation::{Action, Operation, Wait};
@@ -14,10 +14,10 @@ use crate::manifest::nearest::nearest;
 
 /// Validates the drafts and assigns default ids. The result is meaningful only if no problem was
 /// reported.
-pub(super) fn checked(
-    drafts: Vec<Draft>,
+pub(super) fn validate_operations(
+    drafts: Vec<DraftOperation>,
     wait: Option<&Wait>,
-    pages: &[Page<'_>],
+    pages: &[SourceText<'_>],
     limits: &Limits,
     report: &mut Report,
 ) -> Vec<Operation> {
@@ -27,18 +27,26 @@ pub(super) fn checked(
         report.add("", problem.hint("make several plans; `max-operations` is the limit"));
         return Vec::new();
     }
-    let mut check = Check { pages, report };
-    let ids = check.ids(&drafts);
-    check.objects(&drafts);
-    let known = !drafts.iter().any(|draft| matches!(draft.id, Member::Wrong));
-    if known && check.orders(&drafts, &ids) {
-        check.circle(&drafts, &ids);
+    let mut check = OperationValidator { pages, report };
+    let ids = check.assign_ids(&drafts);
+    check.check_duplicate_objects(&drafts);
+    let known = !drafts.iter().any(|draft| matches!(draft.id, Member::Invalid));
+    if known && check.check_dependencies(&drafts, &ids) {
+        check.check_cycles(&drafts, &ids);
     }
-    drafts.into_iter().zip(ids).filter_map(|(draft, id)| operation(draft, id?, wait)).collect()
+    drafts
+        .into_iter()
+        .zip(ids)
+        .filter_map(|(draft, id)| build_operation(draft, id?, wait))
+        .collect()
 }
 
-fn operation(draft: Draft, id: Label, otherwise: Option<&Wait>) -> Option<Operation> {
-    let Draft { action, reason, depends_on, replace, force, wait, .. } = draft;
+fn build_operation(
+    draft: DraftOperation,
+    id: Label,
+    otherwise: Option<&Wait>,
+) -> Option<Operation> {
+    let DraftOperation { action, reason, depends_on, replace, force, wait, .. } = draft;
     let depends_on = depends_on.into_iter().map(|(label, _)| label).collect();
     let action = action?;
     let wait = wait.unwrap_or_else(|| match &action {
@@ -50,13 +58,18 @@ fn operation(draft: Draft, id: Label, otherwise: Option<&Wait>) -> Option<Operat
     Some(Operation { id, action, reason, depends_on, replace, force, wait })
 }
 
-struct Check<'c, 'p> {
-    pages: &'c [Page<'p>],
+struct OperationValidator<'c, 'p> {
+    pages: &'c [SourceText<'p>],
     report: &'c mut Report,
 }
 
-impl Check<'_, '_> {
-    fn refuse(&mut self, place: &Place, message: impl Into<String>, hint: impl Into<String>) {
+impl OperationValidator<'_, '_> {
+    fn refuse(
+        &mut self,
+        place: &InputPosition,
+        message: impl Into<String>,
+        hint: impl Into<String>,
+    ) {
         if self.report.is_full() {
             return;
         }
@@ -65,14 +78,14 @@ impl Check<'_, '_> {
     }
 
     /// The id of each operation; `None` for an invalid one.
-    fn ids(&mut self, drafts: &[Draft]) -> Vec<Option<Label>> {
-        let mut seen: BTreeMap<Label, (usize, &Place)> = BTreeMap::new();
+    fn assign_ids(&mut self, drafts: &[DraftOperation]) -> Vec<Option<Label>> {
+        let mut seen: BTreeMap<Label, (usize, &InputPosition)> = BTreeMap::new();
         let mut ids = Vec::with_capacity(drafts.len());
         for (number, draft) in (1..).zip(drafts) {
             let (id, place) = match &draft.id {
                 Member::Given((id, place)) => (Some(id.clone()), place),
-                Member::Missing => (format!("op-{number}").parse().ok(), &draft.place),
-                Member::Wrong => (None, &draft.place),
+                Member::Missing => (format!("op-{number}").parse().ok(), &draft.position),
+                Member::Invalid => (None, &draft.position),
             };
             if let Some(id) = &id {
                 match seen.get(id) {
@@ -92,26 +105,26 @@ impl Check<'_, '_> {
         ids
     }
 
-    fn objects(&mut self, drafts: &[Draft]) {
-        let mut seen: BTreeMap<&About, &Place> = BTreeMap::new();
+    fn check_duplicate_objects(&mut self, drafts: &[DraftOperation]) {
+        let mut seen: BTreeMap<&OperationSubject, &InputPosition> = BTreeMap::new();
         for draft in drafts {
-            let Some(about) = &draft.about else { continue };
+            let Some(about) = &draft.subject else { continue };
             match seen.get(about) {
                 Some(_) if self.report.is_full() => {}
                 Some(first) => {
-                    let first = first.said(self.pages);
+                    let first = first.describe(self.pages);
                     let message = format!("{about} is changed twice; the first is at {first}");
-                    self.refuse(&draft.place, message, "merge the two operations");
+                    self.refuse(&draft.position, message, "merge the two operations");
                 }
                 None => {
-                    seen.insert(about, &draft.place);
+                    seen.insert(about, &draft.position);
                 }
             }
         }
     }
 
     /// Whether every id in `dependsOn` refers to another operation.
-    fn orders(&mut self, drafts: &[Draft], ids: &[Option<Label>]) -> bool {
+    fn check_dependencies(&mut self, drafts: &[DraftOperation], ids: &[Option<Label>]) -> bool {
         let known: BTreeSet<&Label> = ids.iter().flatten().collect();
         let mut good = true;
         for (draft, id) in drafts.iter().zip(ids) {
@@ -139,8 +152,8 @@ impl Check<'_, '_> {
     }
 
     /// Reports the first dependency cycle, if any.
-    fn circle(&mut self, drafts: &[Draft], ids: &[Option<Label>]) {
-        let before: BTreeMap<&Label, &Draft> =
+    fn check_cycles(&mut self, drafts: &[DraftOperation], ids: &[Option<Label>]) {
+        let before: BTreeMap<&Label, &DraftOperation> =
             ids.iter().zip(drafts).filter_map(|(id, draft)| Some((id.as_ref()?, draft))).collect();
         let mut done: BTreeSet<&Label> = BTreeSet::new();
         let mut open: BTreeSet<&Label> = BTreeSet::new();

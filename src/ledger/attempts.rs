@@ -3,8 +3,8 @@
 use super::Ledger;
 use super::error::LedgerError;
 use super::lock::Lock;
-use super::record::{self, Claim, PlanRecord, Round};
-use super::store::{Found, Name, Version};
+use super::record::{self, ApplyAttempt, Claim, PlanRecord};
+use super::store::{Name, StoredRecord, Version};
 use crate::document::ids::Digest;
 use crate::document::statement::ApprovalId;
 
@@ -29,8 +29,8 @@ impl Lock {
     /// Whether the attempts of this lock's plan have spent an approval. Claims by other plans are
     /// only detected when it is spent.
     pub fn approval_use(&self, approval: &ApprovalId) -> ApprovalUse {
-        let record = self.known.plan.as_ref().map(|(record, _)| record);
-        record.map_or(ApprovalUse::Unspent, |record| used(record, approval))
+        let record = self.records.plan.as_ref().map(|(record, _)| record);
+        record.map_or(ApprovalUse::Unspent, |record| approval_use_in(record, approval))
     }
 }
 
@@ -45,21 +45,25 @@ impl Ledger {
         approval: &ApprovalId,
     ) -> Result<ApprovalUse, LedgerError> {
         let names = [record::claim(approval), record::plan(&plan)];
-        let found = self.home.store.read(&names).map_err(|error| self.failed(error))?;
+        let found = self.backend.store.read(&names).map_err(|error| self.store_error(error))?;
         let [claim, of_plan] = &names;
         let mut found = found.into_iter();
-        let claimed = self.claim_of(claim, approval, found.next().flatten())?;
-        let record = self.of_plan(of_plan, &plan, found.next().flatten())?;
+        let claimed = self.decode_claim(claim, approval, found.next().flatten())?;
+        let record = self.decode_plan_record(of_plan, &plan, found.next().flatten())?;
         if let Some(other) = claimed.filter(|claimed| *claimed != plan) {
             return Ok(ApprovalUse::Spent { plan: other });
         }
-        let found = record.map_or(ApprovalUse::Unspent, |(record, _)| used(&record, approval));
-        if found != ApprovalUse::Unspent || claimed.is_none() || !self.is_listed(&plan, approval)? {
+        let found =
+            record.map_or(ApprovalUse::Unspent, |(record, _)| approval_use_in(&record, approval));
+        if found != ApprovalUse::Unspent
+            || claimed.is_none()
+            || !self.is_listed_in_receipt(&plan, approval)?
+        {
             return Ok(found);
         }
         // The plan claimed it and a receipt lists it, but the plan's record does not. Either it was
         // spent after the record was read, or the record is older than the receipt.
-        match self.plan_record(&plan)?.map(|(record, _)| used(&record, approval)) {
+        match self.plan_record(&plan)?.map(|(record, _)| approval_use_in(&record, approval)) {
             Some(ApprovalUse::Unspent) | None => {
                 Err(self
                     .damaged(&record::plan(&plan), "an approval that a receipt lists is not in it"))
@@ -72,24 +76,24 @@ impl Ledger {
     ///
     /// # Errors
     /// [`LedgerError::Damaged`], [`LedgerError::Unusable`].
-    pub fn rounds(&self, plan: Digest) -> Result<Vec<Round>, LedgerError> {
+    pub fn attempts(&self, plan: Digest) -> Result<Vec<ApplyAttempt>, LedgerError> {
         Ok(self.plan_record(&plan)?.map(|(record, _)| record.rounds).unwrap_or_default())
     }
 
     /// The plan that has claimed an approval, if any.
     pub(super) fn claimed_by(&self, approval: &ApprovalId) -> Result<Option<Digest>, LedgerError> {
         let name = record::claim(approval);
-        let found = self.home.read(&name).map_err(|error| self.failed(error))?;
-        self.claim_of(&name, approval, found)
+        let found = self.backend.read(&name).map_err(|error| self.store_error(error))?;
+        self.decode_claim(&name, approval, found)
     }
 
-    fn claim_of(
+    fn decode_claim(
         &self,
         name: &Name,
         approval: &ApprovalId,
-        found: Option<Found>,
+        found: Option<StoredRecord>,
     ) -> Result<Option<Digest>, LedgerError> {
-        match self.decoded::<Claim>(name, found)? {
+        match self.decode_record::<Claim>(name, found)? {
             Some((found, _)) if found.approval != *approval => Err(self.misplaced(name)),
             Some((found, _)) => Ok(Some(found.plan)),
             None => Ok(None),
@@ -101,22 +105,22 @@ impl Ledger {
         plan: &Digest,
     ) -> Result<Option<(PlanRecord, Version)>, LedgerError> {
         let name = record::plan(plan);
-        let found = self.home.read(&name).map_err(|error| self.failed(error))?;
-        self.of_plan(&name, plan, found)
+        let found = self.backend.read(&name).map_err(|error| self.store_error(error))?;
+        self.decode_plan_record(&name, plan, found)
     }
 
     /// Decodes the record of a plan and checks it against the rollback guard.
-    pub(super) fn of_plan(
+    pub(super) fn decode_plan_record(
         &self,
         name: &Name,
         plan: &Digest,
-        found: Option<Found>,
+        found: Option<StoredRecord>,
     ) -> Result<Option<(PlanRecord, Version)>, LedgerError> {
-        let found = self.decoded::<PlanRecord>(name, found)?;
+        let found = self.decode_record::<PlanRecord>(name, found)?;
         if found.as_ref().is_some_and(|(found, _)| found.plan != *plan) {
             return Err(self.misplaced(name));
         }
-        if let Some(memory) = &self.home.memory {
+        if let Some(memory) = &self.backend.rollback_guard {
             memory.check_plan(plan, found.as_ref().map(|(found, _)| found))?;
         }
         Ok(found)
@@ -125,9 +129,9 @@ impl Ledger {
 
 /// Refuses a plan with an unfinished attempt, unless `resume` is set or the attempt stopped before
 /// its first write.
-pub(super) fn refuse_begun(record: &PlanRecord, resume: bool) -> Result<(), LedgerError> {
-    match record.open_round() {
-        Some(open) if !resume && open.state.may_be_half_done() => Err(LedgerError::Begun {
+pub(super) fn ensure_not_in_progress(record: &PlanRecord, resume: bool) -> Result<(), LedgerError> {
+    match record.open_attempt() {
+        Some(open) if !resume && open.state.may_be_partial() => Err(LedgerError::Begun {
             plan: record.plan,
             apply_id: open.apply_id.clone(),
             started_at: open.started_at,
@@ -138,8 +142,8 @@ pub(super) fn refuse_begun(record: &PlanRecord, resume: bool) -> Result<(), Ledg
 
 /// An open attempt includes the approvals of those it resumes, so it alone decides what is
 /// resumable.
-pub(super) fn used(record: &PlanRecord, approval: &ApprovalId) -> ApprovalUse {
-    if let Some(open) = record.open_round().filter(|open| open.approvals.contains(approval)) {
+pub(super) fn approval_use_in(record: &PlanRecord, approval: &ApprovalId) -> ApprovalUse {
+    if let Some(open) = record.open_attempt().filter(|open| open.approvals.contains(approval)) {
         return ApprovalUse::Resumable { apply_id: open.apply_id.clone() };
     }
     if record.rounds.iter().any(|round| round.approvals.contains(approval)) {

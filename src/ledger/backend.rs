@@ -3,13 +3,13 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::journal::Records;
-use super::local::Local;
-use super::rollback_guard::Memory;
-use super::store::{Found, Journals, Name, Store, StoreError};
+use super::journal::StoreJournals;
+use super::local::LocalStore;
+use super::rollback_guard::RollbackGuard;
+use super::store::{Journals, Name, Store, StoreError, StoredRecord};
 
 /// Receives a message that says what the ledger is waiting for.
-pub type Teller = dyn Fn(&str) + Send + Sync;
+pub type WaitCallback = dyn Fn(&str) + Send + Sync;
 
 /// The storage behind a ledger.
 ///
@@ -21,38 +21,38 @@ pub type Teller = dyn Fn(&str) + Send + Sync;
 /// those files until they are committed. A resume on another machine inspects its own checkout, and
 /// treats a file that matches neither its old nor its new content as someone else's change.
 #[derive(Clone)]
-pub struct Home {
+pub struct LedgerBackend {
     pub(super) store: Arc<dyn Store>,
     pub(super) journals: Arc<dyn Journals>,
-    pub(super) memory: Option<Arc<Memory>>,
+    pub(super) rollback_guard: Option<Arc<RollbackGuard>>,
     interrupted: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
-    told: Option<Arc<Teller>>,
+    on_wait: Option<Arc<WaitCallback>>,
 }
 
-impl Home {
+impl LedgerBackend {
     /// A local folder that holds both records and journals.
-    pub fn local(folder: Local) -> Self {
+    pub fn local(folder: LocalStore) -> Self {
         let folder = Arc::new(folder);
         let store = Arc::clone(&folder) as Arc<dyn Store>;
-        Self { store, journals: folder, memory: None, interrupted: None, told: None }
+        Self { store, journals: folder, rollback_guard: None, interrupted: None, on_wait: None }
     }
 
     /// A store that several machines share. Journals are kept as records in it.
     pub fn shared(store: Arc<dyn Store>) -> Self {
-        let journals = Arc::new(Records::new(Arc::clone(&store)));
-        Self { store, journals, memory: None, interrupted: None, told: None }
+        let journals = Arc::new(StoreJournals::new(Arc::clone(&store)));
+        Self { store, journals, rollback_guard: None, interrupted: None, on_wait: None }
     }
 
     /// Keeps the journals on this machine, for targets that are local files.
     #[must_use]
-    pub fn with_journals(self, folder: Local) -> Self {
+    pub fn with_journals(self, folder: LocalStore) -> Self {
         Self { journals: Arc::new(folder), ..self }
     }
 
     /// Requires the store to still contain everything this machine has seen in it.
     #[must_use]
-    pub fn remembered(self, memory: Memory) -> Self {
-        Self { memory: Some(Arc::new(memory)), ..self }
+    pub fn with_rollback_guard(self, memory: RollbackGuard) -> Self {
+        Self { rollback_guard: Some(Arc::new(memory)), ..self }
     }
 
     /// Stops waiting for another process's lock once `interrupted` returns true.
@@ -63,8 +63,8 @@ impl Home {
 
     /// Sets the callback that reports what the ledger is waiting for, and for how long.
     #[must_use]
-    pub fn telling(self, told: Arc<Teller>) -> Self {
-        Self { told: Some(told), ..self }
+    pub fn with_wait_callback(self, told: Arc<WaitCallback>) -> Self {
+        Self { on_wait: Some(told), ..self }
     }
 
     /// The record store.
@@ -81,7 +81,7 @@ impl Home {
         Arc::clone(&self.store)
     }
 
-    pub(super) fn read(&self, name: &Name) -> Result<Option<Found>, StoreError> {
+    pub(super) fn read(&self, name: &Name) -> Result<Option<StoredRecord>, StoreError> {
         Ok(self.store.read(std::slice::from_ref(name))?.pop().flatten())
     }
 
@@ -89,14 +89,14 @@ impl Home {
         self.interrupted.as_ref().is_some_and(|interrupted| interrupted())
     }
 
-    pub(super) fn tell(&self, what: &str) {
-        if let Some(told) = &self.told {
+    pub(super) fn notify_waiting(&self, what: &str) {
+        if let Some(told) = &self.on_wait {
             told(what);
         }
     }
 }
 
-impl fmt::Debug for Home {
+impl fmt::Debug for LedgerBackend {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("LedgerBackend").field("store", &self.store).finish_non_exhaustive()
     }

@@ -5,8 +5,8 @@ use super::Ledger;
 use super::error::LedgerError;
 use super::lock::{Holder, Lock};
 use super::receipt_chain::StoredReceipt;
-use super::record::{self, AttemptState, PlanRecord, Round, TargetKey};
-use super::rollback_guard::News;
+use super::record::{self, ApplyAttempt, AttemptState, PlanRecord, TargetKey};
+use super::rollback_guard::GuardUpdate;
 use super::store::{Change, StoreError, Version};
 use crate::document::ids::Digest;
 use crate::document::statement::{ApprovalId, Outcome, Receipt};
@@ -26,7 +26,7 @@ impl Ledger {
         holder: Holder,
     ) -> Result<Option<StoredReceipt>, LedgerError> {
         let Some((record, _)) = self.plan_record(&plan)? else { return Ok(None) };
-        if self.unrecorded_end(&record)?.is_none() {
+        if self.unrecorded_receipt(&record)?.is_none() {
             return Ok(None);
         }
         let mut lock = self.lock(target, plan, id, holder, true)?;
@@ -37,50 +37,50 @@ impl Ledger {
 
     /// Like [`Ledger::conclude`], for a newly acquired lock whose previous holder may have died.
     pub(super) fn conclude_locked(&self, lock: &mut Lock) -> Result<(), LedgerError> {
-        let Some(found) = lock.known.plan.take() else { return Ok(()) };
-        let (found, receipt) = self.concluded(found)?;
-        (lock.known.plan, lock.concluded) = (Some(found), receipt);
+        let Some(found) = lock.records.plan.take() else { return Ok(()) };
+        let (found, receipt) = self.conclude_from_receipt(found)?;
+        (lock.records.plan, lock.concluded) = (Some(found), receipt);
         Ok(())
     }
 
     /// Closes the last attempt if its receipt is stored. Returns the plan's record and the receipt.
-    pub(super) fn concluded(
+    pub(super) fn conclude_from_receipt(
         &self,
         (mut record, version): (PlanRecord, Version),
     ) -> Result<((PlanRecord, Version), Option<StoredReceipt>), LedgerError> {
-        let Some(stored) = self.unrecorded_end(&record)? else {
+        let Some(stored) = self.unrecorded_receipt(&record)? else {
             return Ok(((record, version), None));
         };
         let Receipt { apply_id, outcome, finished_at, .. } = &stored.statement.predicate;
-        let state = AttemptState::ended(*outcome, stored.digest);
+        let state = AttemptState::from_outcome(*outcome, stored.digest);
         match (outcome, record.rounds.last_mut()) {
-            (Outcome::Abandoned, _) => record.give_up(apply_id, *finished_at, state),
+            (Outcome::Abandoned, _) => record.abandon(apply_id, *finished_at, state),
             (_, Some(last)) => last.state = state,
             (_, None) => {}
         }
         let name = record::plan(&record.plan);
-        let put = self.put(name.clone(), &record, Some(version))?;
+        let put = self.prepare_put(name.clone(), &record, Some(version))?;
         let why = format!(
             "End an apply of plan {} by its receipt\n\nApply: {apply_id}\nReceipt: {}\n",
             record.plan, stored.digest
         );
-        let version = match self.home.store.write(&Change::of(why, put)) {
+        let version = match self.backend.store.write(&Change::single(why, put)) {
             Ok(versions) => versions.into_iter().next(),
             Err(StoreError::Conflict(name)) => return Err(LedgerError::Contended(name)),
-            Err(error) => return Err(self.failed(error)),
+            Err(error) => return Err(self.store_error(error)),
         };
         let version = version.ok_or_else(|| self.damaged(&name, "its store gave no version"))?;
         let receipts = Some((&record.target, stored.number));
         // The write succeeded, even if updating the rollback guard fails.
         let _only_remembered_elsewhere =
-            self.saw(&News { receipts, plan: Some(&record), trust: None });
+            self.update_rollback_guard(&GuardUpdate { receipts, plan: Some(&record), trust: None });
         Ok(((record, version), Some(stored)))
     }
 }
 
 impl PlanRecord {
     /// Permanently closes the open attempt, recording its abandonment as attempt `apply_id`.
-    pub(super) fn give_up(
+    pub(super) fn abandon(
         &mut self,
         apply_id: &ApprovalId,
         at: crate::clock::Instant,
@@ -90,6 +90,6 @@ impl PlanRecord {
         last.state = AttemptState::Resumed;
         let (approvals, branch) = (last.approvals.clone(), last.branch.clone());
         let apply_id = apply_id.clone();
-        self.rounds.push(Round { apply_id, approvals, started_at: at, branch, state });
+        self.rounds.push(ApplyAttempt { apply_id, approvals, started_at: at, branch, state });
     }
 }

@@ -89,7 +89,7 @@ pub enum LedgerError {
         "target {} is locked by {} for plan {} since {}",
         .0.target, .0.lock.holder.principal, .0.lock.plan, .0.lock.holder.since
     )]
-    Held(Box<Held>),
+    Held(Box<HeldLock>),
     /// Another process is acquiring or releasing the lock right now.
     #[error("target {0} is being locked or unlocked by another process")]
     Busy(TargetKey),
@@ -167,18 +167,18 @@ pub enum LedgerError {
 
 /// A lock held by another process.
 #[derive(Clone, Debug)]
-pub struct Held {
+pub struct HeldLock {
     /// The target.
     pub target: TargetKey,
     /// The lock.
     pub lock: LockView,
     /// Whether the process that holds it is alive.
-    pub life: Life,
+    pub holder_status: HolderStatus,
 }
 
 /// Whether the holder of a lock is alive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Life {
+pub enum HolderStatus {
     /// The holder is running.
     Alive,
     /// The holder has exited.
@@ -203,7 +203,7 @@ pub enum Damage {
 
 impl LedgerError {
     /// Converts an error from the store at `place`.
-    pub fn store(error: StoreError, place: &str) -> Self {
+    pub fn from_store(error: StoreError, place: &str) -> Self {
         match error {
             StoreError::Conflict(name) => Self::Contended(name),
             StoreError::Missing(place) => Self::Missing(place),

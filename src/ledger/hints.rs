@@ -1,6 +1,6 @@
 //! Exit codes and hints for ledger errors.
 
-use super::{LedgerError, Life};
+use super::{HolderStatus, LedgerError};
 use crate::document::exit_code::Code;
 
 impl LedgerError {
@@ -60,12 +60,12 @@ impl LedgerError {
             Self::Lost(_) => {
                 "`countersign ledger show` says who holds it now; if nobody unlocked it, the ledger is too slow: raise `lease-seconds` well above its response time"
             }
-            Self::Held(held) => match held.life {
-                Life::Alive => "wait for that apply to end",
-                Life::Gone => {
+            Self::Held(held) => match held.holder_status {
+                HolderStatus::Alive => "wait for that apply to end",
+                HolderStatus::Gone => {
                     "its process is gone: finish it with `--resume`, or look at the target and `countersign ledger unlock ID`"
                 }
-                Life::Unknown => {
+                HolderStatus::Unknown => {
                     "wait for that apply to end; if its process is gone, finish it with `--resume`, or look at the target and `countersign ledger unlock ID`"
                 }
             },

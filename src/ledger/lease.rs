@@ -14,18 +14,18 @@ use super::lock::{Holder, Lock, LockView};
 use super::record::{self, LockRecord, TargetKey};
 use super::store::{Change, Put, Store, StoreError, Version};
 use super::{Ledger, LedgerError, encode};
-use crate::clock::{Instant, Moment};
+use crate::clock::{Instant, MonotonicTime};
 
 /// The longest lease to wait for. Matches the limit in the configuration.
-const LONGEST: Duration = Duration::from_secs(3600);
+const MAX_LEASE: Duration = Duration::from_secs(3600);
 /// How often the holder renews per lease.
-const RENEWALS: u32 = 3;
+const RENEWALS_PER_LEASE: u32 = 3;
 /// How often a watcher polls per lease at least, and the bounds of the polling interval.
-const LOOKS: u32 = 8;
-const SHORTEST_LOOK: Duration = Duration::from_millis(50);
-const LONGEST_LOOK: Duration = Duration::from_secs(5);
+const POLLS_PER_LEASE: u32 = 8;
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(50);
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Waits longer than this are reported to the user.
-const UNTOLD: Duration = Duration::from_millis(500);
+const REPORT_WAIT_AFTER: Duration = Duration::from_millis(500);
 
 /// The heartbeat of a lock in a shared store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,63 +58,66 @@ impl Lease {
 
     fn length(&self) -> Duration {
         // Capped, so that a record cannot make others wait indefinitely.
-        Duration::from_millis(self.milliseconds).min(LONGEST)
+        Duration::from_millis(self.milliseconds).min(MAX_LEASE)
     }
 }
 
 /// Renews a lock that this process holds, and tracks how long it remains valid.
 #[derive(Debug)]
-pub(super) struct Standing {
+pub(super) struct LeaseRenewal {
     shared: Arc<Shared>,
 }
 
 #[derive(Debug)]
 struct Shared {
     store: Arc<dyn Store>,
-    place: String,
+    location: String,
     target: TargetKey,
-    taken: Moment,
-    record: Mutex<Recorded>,
-    life: Mutex<Life>,
+    acquired_at: MonotonicTime,
+    record: Mutex<VersionedLock>,
+    state: Mutex<LeaseState>,
     wake: Condvar,
 }
 
 /// The lock record as this process last wrote it. Its mutex is held during each write.
 #[derive(Clone, Debug)]
-pub(super) struct Recorded {
+pub(super) struct VersionedLock {
     pub(super) view: LockView,
     pub(super) version: Version,
 }
 
 #[derive(Debug)]
-struct Life {
+struct LeaseState {
     /// The holder starts no write at or after this time. `None` if the lock does not expire.
-    until: Option<Moment>,
+    until: Option<MonotonicTime>,
     /// The record no longer names this lock.
     lost: bool,
     /// The lock was released or dropped.
-    over: bool,
+    stopped: bool,
 }
 
-impl Standing {
+impl LeaseRenewal {
     /// Starts tracking a lock whose record was written by a request sent at `sent`. If it has a
     /// lease, a background thread renews it until this value is dropped.
     pub(super) fn new(
         (store, place): (Arc<dyn Store>, String),
         target: TargetKey,
-        recorded: Recorded,
-        sent: Moment,
+        recorded: VersionedLock,
+        sent: MonotonicTime,
     ) -> Self {
         let lease = recorded.view.lease;
-        let life =
-            Life { until: lease.and_then(|lease| end(&lease, sent)), lost: false, over: false };
+        let life = LeaseState {
+            until: lease.and_then(|lease| holder_deadline(&lease, sent)),
+            lost: false,
+            stopped: false,
+        };
         let shared = Arc::new(Shared {
             store,
-            place,
+            location: place,
             target,
-            taken: sent,
+            acquired_at: sent,
             record: Mutex::new(recorded),
-            life: Mutex::new(life),
+            state: Mutex::new(life),
             wake: Condvar::new(),
         });
         if let Some(lease) = lease {
@@ -126,8 +129,8 @@ impl Standing {
     }
 
     /// Locks the record. Hold the guard while writing it to the store.
-    pub(super) fn record(&self) -> MutexGuard<'_, Recorded> {
-        unpoisoned(&self.shared.record)
+    pub(super) fn record(&self) -> MutexGuard<'_, VersionedLock> {
+        lock_ignoring_poison(&self.shared.record)
     }
 
     /// The lock as it would be if renewed now.
@@ -136,26 +139,27 @@ impl Standing {
     }
 
     /// Extends the deadline after a successful write that was sent at `sent`.
-    pub(super) fn wrote(&self, lease: Option<Lease>, sent: Moment) {
-        unpoisoned(&self.shared.life).until = lease.and_then(|lease| end(&lease, sent));
+    pub(super) fn extend_deadline(&self, lease: Option<Lease>, sent: MonotonicTime) {
+        lock_ignoring_poison(&self.shared.state).until =
+            lease.and_then(|lease| holder_deadline(&lease, sent));
     }
 
     /// Stops renewing before the lock is released. The caller should hold the record's guard.
-    pub(super) fn over(&self) {
-        unpoisoned(&self.shared.life).over = true;
+    pub(super) fn stop(&self) {
+        lock_ignoring_poison(&self.shared.state).stopped = true;
         self.shared.wake.notify_all();
     }
 
     /// Whether this process is certain to still hold the lock.
-    pub(super) fn is_alive(&self) -> bool {
-        let life = unpoisoned(&self.shared.life);
-        !life.lost && life.until.is_none_or(|until| Moment::now() < until)
+    pub(super) fn is_held(&self) -> bool {
+        let life = lock_ignoring_poison(&self.shared.state);
+        !life.lost && life.until.is_none_or(|until| MonotonicTime::now() < until)
     }
 }
 
-impl Drop for Standing {
+impl Drop for LeaseRenewal {
     fn drop(&mut self) {
-        self.over();
+        self.stop();
     }
 }
 
@@ -163,7 +167,8 @@ impl Shared {
     fn renewed(&self, view: &LockView) -> LockView {
         let mut view = view.clone();
         if let Some(lease) = &mut view.lease {
-            let held = i64::try_from(Moment::now().since(self.taken).as_secs()).unwrap_or(i64::MAX);
+            let held = i64::try_from(MonotonicTime::now().since(self.acquired_at).as_secs())
+                .unwrap_or(i64::MAX);
             lease.renewals = lease.renewals.saturating_add(1);
             lease.renewed_at = view.holder.since.plus_seconds(held);
         }
@@ -171,13 +176,13 @@ impl Shared {
     }
 
     fn renew_while_alive(&self, lease: Duration) {
-        let (often, soon) = (lease / RENEWALS, lease / (RENEWALS * 4));
+        let (often, soon) = (lease / RENEWALS_PER_LEASE, lease / (RENEWALS_PER_LEASE * 4));
         let mut pause = often;
         loop {
-            let life = unpoisoned(&self.life);
-            let waited = self.wake.wait_timeout_while(life, pause, |life| !life.over);
+            let life = lock_ignoring_poison(&self.state);
+            let waited = self.wake.wait_timeout_while(life, pause, |life| !life.stopped);
             let (life, _) = waited.unwrap_or_else(PoisonError::into_inner);
-            if life.over || life.lost {
+            if life.stopped || life.lost {
                 return;
             }
             drop(life);
@@ -187,28 +192,29 @@ impl Shared {
 
     /// Renews the lease once. Returns whether it succeeded.
     fn renew(&self) -> bool {
-        let mut record = unpoisoned(&self.record);
-        if unpoisoned(&self.life).over {
+        let mut record = lock_ignoring_poison(&self.record);
+        if lock_ignoring_poison(&self.state).stopped {
             return true;
         }
         let name = record::lock(&self.target);
         let view = self.renewed(&record.view);
         let new = LockRecord::held(self.target.clone(), view.clone());
-        let Ok(bytes) = encode(&new, &name, &self.place) else {
+        let Ok(bytes) = encode(&new, &name, &self.location) else {
             return false;
         };
         let why = format!("Renew the lock of {}\n\nLock: {}\n", self.target, view.id);
         let put = Put { name, bytes, expected: Some(record.version.clone()) };
-        let sent = Moment::now();
-        match self.store.write(&Change::of(why, put)) {
+        let sent = MonotonicTime::now();
+        match self.store.write(&Change::single(why, put)) {
             Ok(versions) => {
                 record.version = versions.into_iter().next().unwrap_or(record.version.clone());
                 let lease = view.lease;
                 record.view = view;
-                unpoisoned(&self.life).until = lease.and_then(|lease| end(&lease, sent));
+                lock_ignoring_poison(&self.state).until =
+                    lease.and_then(|lease| holder_deadline(&lease, sent));
                 true
             }
-            Err(StoreError::Conflict(_)) => self.look(&mut record),
+            Err(StoreError::Conflict(_)) => self.reload_after_conflict(&mut record),
             Err(_) => {
                 // The write may have landed. The next renewal will find out.
                 false
@@ -218,7 +224,7 @@ impl Shared {
 
     /// Rereads the record after a conflict, which was either our own renewal with a lost response
     /// or a takeover. Always returns false, so that the next renewal comes soon.
-    fn look(&self, record: &mut Recorded) -> bool {
+    fn reload_after_conflict(&self, record: &mut VersionedLock) -> bool {
         let name = record::lock(&self.target);
         let found =
             self.store.refresh().and_then(|()| self.store.read(std::slice::from_ref(&name)));
@@ -227,31 +233,31 @@ impl Shared {
         };
         let found = found.into_iter().next().flatten();
         let read = found.and_then(|found| {
-            let held: LockRecord = super::decode(&found.bytes, &name, &self.place).ok()?;
+            let held: LockRecord = super::decode(&found.bytes, &name, &self.location).ok()?;
             Some((held.held?, found.version))
         });
         match read {
             Some((view, version)) if view.id == record.view.id => {
-                *record = Recorded { view, version }
+                *record = VersionedLock { view, version }
             }
-            Some(_) | None => unpoisoned(&self.life).lost = true,
+            Some(_) | None => lock_ignoring_poison(&self.state).lost = true,
         }
         false
     }
 }
 
 /// The holder's deadline: well before a watcher can have seen the full lease pass.
-fn end(lease: &Lease, sent: Moment) -> Option<Moment> {
-    sent.after(lease.length() / 4 * 3)
+fn holder_deadline(lease: &Lease, sent: MonotonicTime) -> Option<MonotonicTime> {
+    sent.checked_add(lease.length() / 4 * 3)
 }
 
-fn unpoisoned<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     // The guarded values are never left half-updated.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The progress message shown while watching a lock.
-fn waiting(target: &TargetKey, lock: &LockView, lease: Duration) -> String {
+fn wait_message(target: &TargetKey, lock: &LockView, lease: Duration) -> String {
     let Holder { principal, host, pid, since } = &lock.holder;
     format!(
         "waiting up to {} s to see whether {principal} is still working on {target} (process {pid} on \
@@ -261,7 +267,7 @@ fn waiting(target: &TargetKey, lock: &LockView, lease: Duration) -> String {
 }
 
 /// The result of watching a lock.
-pub(super) enum Watched {
+pub(super) enum WatchOutcome {
     /// The holder has exited, or did not renew for a full lease. Holds the version to replace.
     Gone(Version),
     /// It was renewed.
@@ -278,45 +284,49 @@ impl Ledger {
         target: &TargetKey,
         lock: &LockView,
         own: Duration,
-    ) -> Result<Watched, LedgerError> {
+    ) -> Result<WatchOutcome, LedgerError> {
         let lease = lock.lease.map_or(own, |lease| lease.length().max(own));
-        let longest = (lease / LOOKS).clamp(SHORTEST_LOOK, LONGEST_LOOK);
-        let mut pause = SHORTEST_LOOK;
+        let longest = (lease / POLLS_PER_LEASE).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL);
+        let mut pause = MIN_POLL_INTERVAL;
         let name = record::lock(target);
-        let mut same: Option<(Version, LockView, Moment)> = None;
+        let mut same: Option<(Version, LockView, MonotonicTime)> = None;
         let mut told = false;
         loop {
-            let looking = Moment::now();
+            let looking = MonotonicTime::now();
             self.refresh()?;
             let Some((LockRecord { held: Some(view), .. }, version)) =
                 self.get::<LockRecord>(&name)?
             else {
-                return Ok(Watched::Changed);
+                return Ok(WatchOutcome::Changed);
             };
             if view.id != lock.id {
-                return Ok(Watched::Changed);
+                return Ok(WatchOutcome::Changed);
             }
             if view.has_ended() {
                 // A holder that only just exited may have changed the target in the meantime.
-                return Ok(if view == *lock { Watched::Gone(version) } else { Watched::Changed });
+                return Ok(if view == *lock {
+                    WatchOutcome::Gone(version)
+                } else {
+                    WatchOutcome::Changed
+                });
             }
             match &same {
-                None => same = Some((version, view, Moment::now())),
-                Some((_, first, _)) if *first != view => return Ok(Watched::Alive),
+                None => same = Some((version, view, MonotonicTime::now())),
+                Some((_, first, _)) if *first != view => return Ok(WatchOutcome::Alive),
                 // Measured from the end of the first read to the start of this one, so the last
                 // renewal is at least that old.
                 Some((version, _, since)) if looking.since(*since) > lease => {
-                    return Ok(Watched::Gone(version.clone()));
+                    return Ok(WatchOutcome::Gone(version.clone()));
                 }
                 Some((_, view, since)) => {
-                    if !told && looking.since(*since) >= UNTOLD {
-                        self.home.tell(&waiting(target, view, lease));
+                    if !told && looking.since(*since) >= REPORT_WAIT_AFTER {
+                        self.backend.notify_waiting(&wait_message(target, view, lease));
                         told = true;
                     }
                 }
             }
-            if self.home.is_interrupted() {
-                return Ok(Watched::Alive);
+            if self.backend.is_interrupted() {
+                return Ok(WatchOutcome::Alive);
             }
             std::thread::sleep(pause);
             // Start with short intervals, because most locks are released soon.
@@ -330,8 +340,8 @@ impl Lock {
     ///
     /// # Errors
     /// [`LedgerError::Lost`].
-    pub(super) fn alive(&self) -> Result<(), LedgerError> {
-        match self.standing.is_alive() {
+    pub(super) fn ensure_held(&self) -> Result<(), LedgerError> {
+        match self.renewal.is_held() {
             true => Ok(()),
             false => Err(LedgerError::Lost(self.target.clone())),
         }

@@ -14,35 +14,37 @@
 use std::path::{Path, PathBuf};
 
 use super::store::{
-    Change, Found, Holds, Journal, Journals, Liveness, Name, Presence, Put, Store, StoreError,
-    Version,
+    Change, Journal, Journals, Liveness, Name, ProcessLockGuard, ProcessLocks, Put, Store,
+    StoreError, StoredRecord, Version,
 };
 use crate::document::ids::Digest;
-use crate::files::{Append, FileError, Folder, Hold, Mode, make_folder, open_folder};
+use crate::files::{
+    AppendFile, FileError, FileLock, Folder, Mode, open_folder, open_or_create_folder,
+};
 
 /// Largest record that is read, in bytes.
 const MAX_RECORD: u64 = 64 << 20;
 /// Largest journal that is read, in bytes.
 const MAX_JOURNAL: u64 = 256 << 20;
-const RECORD: &str = ".json";
-const JOURNAL: &str = ".lines";
-const WRITING: &str = "write.hold";
+const RECORD_SUFFIX: &str = ".json";
+const JOURNAL_SUFFIX: &str = ".lines";
+const WRITE_LOCK_FILE: &str = "write.hold";
 
 /// A [`Store`] in a local folder.
 #[derive(Debug)]
-pub struct Local {
+pub struct LocalStore {
     folder: Folder,
     path: PathBuf,
 }
 
-impl Local {
+impl LocalStore {
     /// Creates the folder with owner-only permissions if it is missing, and opens it.
     ///
     /// # Errors
     /// [`StoreError::Unusable`], including when another user owns the folder or can write to it:
     /// anyone who can write records controls what counts as spent.
     pub fn create(path: &Path) -> Result<Self, StoreError> {
-        let folder = make_folder(path).map_err(|error| unusable(path, error))?;
+        let folder = open_or_create_folder(path).map_err(|error| unusable(path, error))?;
         folder.check_private().map_err(|error| unusable(path, error))?;
         Ok(Self { folder, path: path.to_owned() })
     }
@@ -57,35 +59,36 @@ impl Local {
                 folder.check_private().map_err(|error| unusable(path, error))?;
                 Ok(Self { folder, path: path.to_owned() })
             }
-            Err(error) if error.is_absent() => Err(StoreError::Missing(shown(path))),
+            Err(error) if error.is_absent() => Err(StoreError::Missing(display_path(path))),
             Err(error) => Err(unusable(path, error)),
         }
     }
 
-    fn failed(&self, error: FileError) -> StoreError {
+    fn store_error(&self, error: FileError) -> StoreError {
         unusable(&self.path, error)
     }
 
     /// A record's parent folder, if it exists.
-    fn above(&self, name: &Name) -> Result<Option<Folder>, StoreError> {
+    fn parent_folder(&self, name: &Name) -> Result<Option<Folder>, StoreError> {
         match self.folder.folder(name.split().1) {
             Ok(folder) => Ok(Some(folder)),
             Err(error) if error.is_absent() => Ok(None),
-            Err(error) => Err(self.failed(error)),
+            Err(error) => Err(self.store_error(error)),
         }
     }
 
-    fn above_made(&self, name: &Name) -> Result<Folder, StoreError> {
-        self.folder.folder_made(name.split().1).map_err(|error| self.failed(error))
+    fn create_parent_folder(&self, name: &Name) -> Result<Folder, StoreError> {
+        self.folder.ensure_folder(name.split().1).map_err(|error| self.store_error(error))
     }
 
-    fn record(&self, name: &Name) -> Result<Option<Found>, StoreError> {
-        let Some(folder) = self.above(name)? else {
+    fn read_record(&self, name: &Name) -> Result<Option<StoredRecord>, StoreError> {
+        let Some(folder) = self.parent_folder(name)? else {
             return Ok(None);
         };
-        let file = format!("{}{RECORD}", name.split().0);
-        let bytes = folder.read_if_there(&file, MAX_RECORD).map_err(|error| self.failed(error))?;
-        Ok(bytes.map(|bytes| Found { version: version(&bytes), bytes }))
+        let file = format!("{}{RECORD_SUFFIX}", name.split().0);
+        let bytes =
+            folder.read_if_exists(&file, MAX_RECORD).map_err(|error| self.store_error(error))?;
+        Ok(bytes.map(|bytes| StoredRecord { version: version(&bytes), bytes }))
     }
 
     /// Writes a record. The caller holds the write lock and has checked the version.
@@ -94,9 +97,9 @@ impl Local {
         if put.expected.as_ref() == Some(&version) {
             return Ok(version);
         }
-        let failed = |error| self.failed(error);
-        let folder = self.above_made(&put.name)?;
-        let file = format!("{}{RECORD}", put.name.split().0);
+        let failed = |error| self.store_error(error);
+        let folder = self.create_parent_folder(&put.name)?;
+        let file = format!("{}{RECORD_SUFFIX}", put.name.split().0);
         match put.expected {
             None => folder.create(&file, &put.bytes, Mode::Private).map_err(failed)?,
             Some(_) => folder.replace(&file, &put.bytes, Mode::Private).map_err(failed)?,
@@ -105,7 +108,7 @@ impl Local {
     }
 
     /// Recursively collects the record names under a prefix.
-    fn walk(&self, prefix: &str, found: &mut Vec<Name>) -> Result<(), FileError> {
+    fn collect_names(&self, prefix: &str, found: &mut Vec<Name>) -> Result<(), FileError> {
         let folder = match self.folder.folder(prefix) {
             Ok(folder) => folder,
             Err(error) if error.is_absent() => return Ok(()),
@@ -113,8 +116,8 @@ impl Local {
         };
         for entry in folder.entries()? {
             if entry.folder {
-                self.walk(&format!("{prefix}/{}", entry.name), found)?;
-            } else if let Some(last) = entry.name.strip_suffix(RECORD) {
+                self.collect_names(&format!("{prefix}/{}", entry.name), found)?;
+            } else if let Some(last) = entry.name.strip_suffix(RECORD_SUFFIX) {
                 // Skip temporary files and anything else that is not a record.
                 found.extend(format!("{prefix}/{last}").parse::<Name>());
             }
@@ -123,30 +126,31 @@ impl Local {
     }
 
     /// Removes temporary files left by killed writers. The caller must hold the write lock.
-    fn sweep(&self, folder: &Folder) -> Result<(), FileError> {
+    fn remove_temporaries(&self, folder: &Folder) -> Result<(), FileError> {
         folder.remove_temporaries()?;
         for entry in folder.entries()? {
             if entry.folder {
-                self.sweep(&folder.folder(&entry.name)?)?;
+                self.remove_temporaries(&folder.folder(&entry.name)?)?;
             }
         }
         Ok(())
     }
 }
 
-impl Store for Local {
-    fn place(&self) -> String {
-        shown(&self.path)
+impl Store for LocalStore {
+    fn location(&self) -> String {
+        display_path(&self.path)
     }
 
-    fn read(&self, names: &[Name]) -> Result<Vec<Option<Found>>, StoreError> {
-        names.iter().map(|name| self.record(name)).collect()
+    fn read(&self, names: &[Name]) -> Result<Vec<Option<StoredRecord>>, StoreError> {
+        names.iter().map(|name| self.read_record(name)).collect()
     }
 
     fn write(&self, change: &Change) -> Result<Vec<Version>, StoreError> {
-        let _writing = self.folder.hold(WRITING).map_err(|error| self.failed(error))?;
+        let _writing =
+            self.folder.lock(WRITE_LOCK_FILE).map_err(|error| self.store_error(error))?;
         for put in change.puts() {
-            let found = self.record(&put.name)?;
+            let found = self.read_record(&put.name)?;
             if found.map(|found| found.version) != put.expected {
                 return Err(StoreError::Conflict(put.name.clone()));
             }
@@ -156,37 +160,38 @@ impl Store for Local {
 
     fn names(&self, prefix: &Name) -> Result<Vec<Name>, StoreError> {
         let mut found = Vec::new();
-        self.walk(prefix.as_str(), &mut found).map_err(|error| self.failed(error))?;
+        self.collect_names(prefix.as_str(), &mut found).map_err(|error| self.store_error(error))?;
         found.sort();
         Ok(found)
     }
 
     fn liveness(&self) -> Liveness<'_> {
-        Liveness::Held(self)
+        Liveness::ProcessLock(self)
     }
 }
 
-impl Journals for Local {
+impl Journals for LocalStore {
     fn start(&self, name: &Name) -> Result<Box<dyn Journal>, StoreError> {
-        let failed = |error| self.failed(error);
-        let _writing = self.folder.hold(WRITING).map_err(failed)?;
-        let folder = self.above_made(name)?;
-        let file = format!("{}{JOURNAL}", name.split().0);
+        let failed = |error| self.store_error(error);
+        let _writing = self.folder.lock(WRITE_LOCK_FILE).map_err(failed)?;
+        let folder = self.create_parent_folder(name)?;
+        let file = format!("{}{JOURNAL_SUFFIX}", name.split().0);
         match folder.create(&file, b"", Mode::Private) {
             Ok(()) => {}
             Err(FileError::Exists { .. }) => return Err(StoreError::Conflict(name.clone())),
             Err(error) => return Err(failed(error)),
         }
         let file = folder.append(&file).map_err(failed)?;
-        Ok(Box::new(Lines { file, path: self.path.clone() }))
+        Ok(Box::new(FileJournal { file, path: self.path.clone() }))
     }
 
     fn lines(&self, name: &Name) -> Result<Vec<Vec<u8>>, StoreError> {
-        let Some(folder) = self.above(name)? else {
+        let Some(folder) = self.parent_folder(name)? else {
             return Ok(Vec::new());
         };
-        let file = format!("{}{JOURNAL}", name.split().0);
-        let bytes = folder.read_if_there(&file, MAX_JOURNAL).map_err(|error| self.failed(error))?;
+        let file = format!("{}{JOURNAL_SUFFIX}", name.split().0);
+        let bytes =
+            folder.read_if_exists(&file, MAX_JOURNAL).map_err(|error| self.store_error(error))?;
         let bytes = bytes.unwrap_or_default();
         let mut lines: Vec<_> = bytes.split(|byte| *byte == b'\n').map(<[u8]>::to_vec).collect();
         // The text after the last line feed is empty or a truncated line.
@@ -195,17 +200,17 @@ impl Journals for Local {
     }
 }
 
-impl Holds for Local {
-    fn hold(&self, name: &Name) -> Result<Option<Box<dyn Presence>>, StoreError> {
-        let failed = |error| self.failed(error);
+impl ProcessLocks for LocalStore {
+    fn try_lock(&self, name: &Name) -> Result<Option<Box<dyn ProcessLockGuard>>, StoreError> {
+        let failed = |error| self.store_error(error);
         let (last, above) = name.split();
-        let folder = self.folder.folder_made(&format!("hold/{above}")).map_err(failed)?;
-        let Some(hold) = folder.try_hold(last).map_err(failed)? else {
+        let folder = self.folder.ensure_folder(&format!("hold/{above}")).map_err(failed)?;
+        let Some(hold) = folder.try_lock(last).map_err(failed)? else {
             return Ok(None);
         };
-        let _writing = self.folder.hold(WRITING).map_err(failed)?;
-        self.sweep(&self.folder).map_err(failed)?;
-        Ok(Some(Box::new(Alive { _hold: hold })))
+        let _writing = self.folder.lock(WRITE_LOCK_FILE).map_err(failed)?;
+        self.remove_temporaries(&self.folder).map_err(failed)?;
+        Ok(Some(Box::new(LocalLockGuard { _hold: hold })))
     }
 }
 
@@ -216,39 +221,41 @@ fn version(bytes: &[u8]) -> Version {
 }
 
 fn unusable(path: &Path, error: FileError) -> StoreError {
-    StoreError::Unusable { place: shown(path), source: Box::new(error) }
+    StoreError::Unusable { place: display_path(path), source: Box::new(error) }
 }
 
-fn shown(path: &Path) -> String {
+fn display_path(path: &Path) -> String {
     path.display().to_string()
 }
 
 #[derive(Debug)]
-struct Alive {
-    _hold: Hold,
+struct LocalLockGuard {
+    _hold: FileLock,
 }
 
-impl Presence for Alive {}
+impl ProcessLockGuard for LocalLockGuard {}
 
 #[derive(Debug)]
-struct Lines {
-    file: Append,
+struct FileJournal {
+    file: AppendFile,
     path: PathBuf,
 }
 
-impl Lines {
-    fn line(line: &[u8]) -> Vec<u8> {
+impl FileJournal {
+    fn with_newline(line: &[u8]) -> Vec<u8> {
         // A single write, so that a reader never sees the line feed without the full line.
         [line, b"\n"].concat()
     }
 }
 
-impl Journal for Lines {
+impl Journal for FileJournal {
     fn push(&mut self, line: &[u8]) -> Result<(), StoreError> {
-        self.file.push(&Self::line(line)).map_err(|error| unusable(&self.path, error))
+        self.file.push(&Self::with_newline(line)).map_err(|error| unusable(&self.path, error))
     }
 
-    fn note(&mut self, line: &[u8]) -> Result<(), StoreError> {
-        self.file.note(&Self::line(line)).map_err(|error| unusable(&self.path, error))
+    fn push_buffered(&mut self, line: &[u8]) -> Result<(), StoreError> {
+        self.file
+            .push_unsynced(&Self::with_newline(line))
+            .map_err(|error| unusable(&self.path, error))
     }
 }

@@ -6,21 +6,21 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::attempts::refuse_begun;
-use super::error::{Held, LedgerError, Life};
-use super::lease::{Lease, Recorded, Standing, Watched};
-use super::receipt_chain::{Newest, StoredReceipt};
+use super::attempts::ensure_not_in_progress;
+use super::error::{HeldLock, HolderStatus, LedgerError};
+use super::lease::{Lease, LeaseRenewal, VersionedLock, WatchOutcome};
+use super::receipt_chain::{LatestReceipt, StoredReceipt};
 use super::record::{self, LockRecord, PlanRecord, TargetKey, TrustRecord};
-use super::store::{Change, Holds, Liveness, Presence, StoreError, Version};
-use super::{Ledger, TRIES};
-use crate::clock::{Instant, Moment};
+use super::store::{Change, Liveness, ProcessLockGuard, ProcessLocks, StoreError, Version};
+use super::{Ledger, MAX_TRIES};
+use crate::clock::{Instant, MonotonicTime};
 use crate::document::ids::{Digest, Label};
 use crate::document::statement::ApprovalId;
 
 /// Number of tries for a process lock, and the delay between them, before its holder counts as
 /// alive. Other processes take it briefly just to check for a holder.
-const ASKS: u32 = 5;
-const BETWEEN: Duration = Duration::from_millis(20);
+const PROCESS_LOCK_TRIES: u32 = 5;
+const PROCESS_LOCK_RETRY_DELAY: Duration = Duration::from_millis(20);
 
 /// Who holds a lock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,21 +68,21 @@ pub struct Lock {
     pub(super) target: TargetKey,
     pub(super) id: ApprovalId,
     pub(super) plan: Digest,
-    pub(super) known: Known,
-    pub(super) standing: Standing,
+    pub(super) records: LockedRecords,
+    pub(super) renewal: LeaseRenewal,
     /// The stored receipt that closed the plan's last attempt when the lock was acquired.
     pub(super) concluded: Option<StoredReceipt>,
     /// Declared last, so that it is released after everything that writes under it.
-    _alive: Option<Box<dyn Presence>>,
+    _process_lock: Option<Box<dyn ProcessLockGuard>>,
 }
 
 /// The records read when the lock was acquired. Later writes are conditional on their versions,
 /// even though the lock keeps out other applies to the target.
 #[derive(Debug)]
-pub(super) struct Known {
+pub(super) struct LockedRecords {
     pub(super) plan: Option<(PlanRecord, Version)>,
     pub(super) trust: Option<(TrustRecord, Version)>,
-    pub(super) newest: Option<Newest>,
+    pub(super) latest_receipt: Option<LatestReceipt>,
 }
 
 impl Lock {
@@ -102,20 +102,20 @@ impl Lock {
     }
 
     /// Digest of the payload of the target's newest receipt, which the next one must name.
-    pub fn previous(&self) -> Option<Digest> {
-        self.known.newest.as_ref().map(|newest| newest.digest)
+    pub fn previous_receipt(&self) -> Option<Digest> {
+        self.records.latest_receipt.as_ref().map(|newest| newest.digest)
     }
 
     /// When the target's latest apply finished, by the applier's clock; `None` if there was none.
     pub fn last_finished(&self) -> Option<Instant> {
-        self.known.newest.as_ref().map(|newest| newest.finished_at)
+        self.records.latest_receipt.as_ref().map(|newest| newest.finished_at)
     }
 }
 
 /// What is needed to acquire a lock: the version to replace, and the records read with it.
-struct Taking {
+struct Acquisition {
     expected: Option<Version>,
-    known: Known,
+    records: LockedRecords,
 }
 
 impl Ledger {
@@ -138,53 +138,68 @@ impl Ledger {
         holder: Holder,
         resume: bool,
     ) -> Result<Lock, LedgerError> {
-        let liveness = self.home.store.liveness();
+        let liveness = self.backend.store.liveness();
         let (alive, lease) = match liveness {
-            Liveness::Held(holds) => (self.present(holds, target)?, None),
+            Liveness::ProcessLock(holds) => (self.acquire_process_lock(holds, target)?, None),
             Liveness::Leased(length) => (None, Some(Lease::new(length, holder.since))),
         };
         let view = LockView { id: id.clone(), plan, holder, lease };
-        for _ in 0..TRIES {
+        for _ in 0..MAX_TRIES {
             let taking = match liveness {
-                Liveness::Held(_) => self.take(target, plan, resume, |lock, free| {
-                    // While we hold the process lock, no other apply can change these records.
-                    match free && alive.is_some() {
-                        true => Ok(None),
-                        false if alive.is_none() => Err(held(target, lock, Life::Alive)),
-                        false => Err(held(target, lock, Life::Gone)),
-                    }
-                }),
-                Liveness::Leased(own) => self.take(target, plan, resume, |lock, free| match free {
-                    true => self.watch(target, lock, own).map(Some),
-                    false if lock.has_ended() => Err(held(target, lock, Life::Gone)),
-                    false => Err(held(target, lock, Life::Unknown)),
-                }),
+                Liveness::ProcessLock(_) => {
+                    self.prepare_acquisition(target, plan, resume, |lock, free| {
+                        // While we hold the process lock, no other apply can change these records.
+                        match free && alive.is_some() {
+                            true => Ok(None),
+                            false if alive.is_none() => {
+                                Err(held_error(target, lock, HolderStatus::Alive))
+                            }
+                            false => Err(held_error(target, lock, HolderStatus::Gone)),
+                        }
+                    })
+                }
+                Liveness::Leased(own) => {
+                    self.prepare_acquisition(target, plan, resume, |lock, free| match free {
+                        true => self.watch(target, lock, own).map(Some),
+                        false if lock.has_ended() => {
+                            Err(held_error(target, lock, HolderStatus::Gone))
+                        }
+                        false => Err(held_error(target, lock, HolderStatus::Unknown)),
+                    })
+                }
             };
-            let Some(Taking { expected, known }) = taking? else {
+            let Some(Acquisition { expected, records: known }) = taking? else {
                 continue;
             };
-            if alive.is_none() && matches!(liveness, Liveness::Held(_)) {
+            if alive.is_none() && matches!(liveness, Liveness::ProcessLock(_)) {
                 return Err(LedgerError::Busy(target.clone()));
             }
             let record = LockRecord::held(target.clone(), view.clone());
-            let put = self.put(record::lock(target), &record, expected)?;
-            let why = format!("Lock {target} for plan {plan}\n\n{}", by(&view));
-            let sent = Moment::now();
-            match self.home.store.write(&Change::of(why, put)) {
+            let put = self.prepare_put(record::lock(target), &record, expected)?;
+            let why = format!("Lock {target} for plan {plan}\n\n{}", lock_trailers(&view));
+            let sent = MonotonicTime::now();
+            match self.backend.store.write(&Change::single(why, put)) {
                 Ok(versions) => {
-                    let version = only(versions);
-                    let home = (self.home.shared_store(), self.place());
-                    let recorded = Recorded { view, version };
-                    let standing = Standing::new(home, target.clone(), recorded, sent);
+                    let version = single_version(versions);
+                    let home = (self.backend.shared_store(), self.location());
+                    let recorded = VersionedLock { view, version };
+                    let standing = LeaseRenewal::new(home, target.clone(), recorded, sent);
                     let target = target.clone();
                     let concluded = None;
-                    let mut lock =
-                        Lock { target, id, plan, known, standing, concluded, _alive: alive };
+                    let mut lock = Lock {
+                        target,
+                        id,
+                        plan,
+                        records: known,
+                        renewal: standing,
+                        concluded,
+                        _process_lock: alive,
+                    };
                     self.conclude_locked(&mut lock)?;
                     return Ok(lock);
                 }
                 Err(StoreError::Conflict(_)) => self.refresh()?,
-                Err(error) => return Err(self.failed(error)),
+                Err(error) => return Err(self.store_error(error)),
             }
         }
         Err(LedgerError::Contended(record::lock(target)))
@@ -195,19 +210,19 @@ impl Ledger {
     ///
     /// `wait` receives an existing lock, and whether it could be taken over from a dead holder. It
     /// returns the result of watching it, `None` to replace the version just read, or an error.
-    fn take(
+    fn prepare_acquisition(
         &self,
         target: &TargetKey,
         plan: Digest,
         resume: bool,
-        wait: impl Fn(&LockView, bool) -> Result<Option<Watched>, LedgerError>,
-    ) -> Result<Option<Taking>, LedgerError> {
+        wait: impl Fn(&LockView, bool) -> Result<Option<WatchOutcome>, LedgerError>,
+    ) -> Result<Option<Acquisition>, LedgerError> {
         let mut fresh = false;
         loop {
-            let taking = self.looked_at(target, plan, resume, &wait);
+            let taking = self.check_available(target, plan, resume, &wait);
             // A holder that was just seen alive is not watched again: that would double the wait.
             let refused = match &taking {
-                Err(LedgerError::Held(held)) => held.life != Life::Alive,
+                Err(LedgerError::Held(held)) => held.holder_status != HolderStatus::Alive,
                 Err(error) => matches!(error, LedgerError::Busy(_) | LedgerError::Begun { .. }),
                 Ok(_) => false,
             };
@@ -220,59 +235,61 @@ impl Ledger {
         }
     }
 
-    fn looked_at(
+    fn check_available(
         &self,
         target: &TargetKey,
         plan: Digest,
         resume: bool,
-        wait: &impl Fn(&LockView, bool) -> Result<Option<Watched>, LedgerError>,
-    ) -> Result<Option<Taking>, LedgerError> {
-        let (found, known) = self.known(target, plan)?;
+        wait: &impl Fn(&LockView, bool) -> Result<Option<WatchOutcome>, LedgerError>,
+    ) -> Result<Option<Acquisition>, LedgerError> {
+        let (found, known) = self.read_lock_state(target, plan)?;
         let (found, mut expected) = found.map_or((None, None), |(old, v)| (Some(old), Some(v)));
         let mut left = false;
-        if let Some(lock) = self.holder(found.as_ref(), target)? {
+        if let Some(lock) = self.current_lock(found.as_ref(), target)? {
             left = lock.plan == plan;
             let same = resume && lock.plan == plan;
-            let free = same || !self.is_half_done(lock.plan)?;
+            let free = same || !self.may_be_partially_applied(lock.plan)?;
             match wait(lock, free)? {
                 None => {}
-                Some(Watched::Gone(version)) => expected = Some(version),
-                Some(Watched::Alive) => return Err(held(target, lock, Life::Alive)),
-                Some(Watched::Changed) => return Ok(None),
+                Some(WatchOutcome::Gone(version)) => expected = Some(version),
+                Some(WatchOutcome::Alive) => {
+                    return Err(held_error(target, lock, HolderStatus::Alive));
+                }
+                Some(WatchOutcome::Changed) => return Ok(None),
             }
         }
         if let Some((record, _)) = &known.plan {
-            refuse_begun(record, resume)?;
+            ensure_not_in_progress(record, resume)?;
             // An apply that died between its receipt and closing its attempt still has its lock.
             if !left {
-                self.refuse_ended(record)?;
+                self.ensure_not_finished(record)?;
             }
         }
-        Ok(Some(Taking { expected, known }))
+        Ok(Some(Acquisition { expected, records: known }))
     }
 
     /// Reads a target's lock record, and the other records that this plan's apply needs.
-    fn known(
+    fn read_lock_state(
         &self,
         target: &TargetKey,
         plan: Digest,
-    ) -> Result<(Option<(LockRecord, Version)>, Known), LedgerError> {
+    ) -> Result<(Option<(LockRecord, Version)>, LockedRecords), LedgerError> {
         let names = [record::lock(target), record::plan(&plan), record::trust()];
-        let found = self.home.store.read(&names).map_err(|error| self.failed(error))?;
+        let found = self.backend.store.read(&names).map_err(|error| self.store_error(error))?;
         let [lock, of_plan, _] = &names;
         let mut found = found.into_iter();
-        let lock = self.decoded(lock, found.next().flatten())?;
-        let of_plan = self.of_plan(of_plan, &plan, found.next().flatten())?;
-        let trust = self.of_trust(found.next().flatten())?;
+        let lock = self.decode_record(lock, found.next().flatten())?;
+        let of_plan = self.decode_plan_record(of_plan, &plan, found.next().flatten())?;
+        let trust = self.decode_trust_record(found.next().flatten())?;
         let record = of_plan.as_ref().map(|(record, _)| record);
-        let newest = self.newest(target, (&plan, record))?;
-        Ok((lock, Known { plan: of_plan, trust, newest }))
+        let newest = self.latest_receipt(target, (&plan, record))?;
+        Ok((lock, LockedRecords { plan: of_plan, trust, latest_receipt: newest }))
     }
 
     /// Whether this plan may be partially applied.
-    pub(super) fn is_half_done(&self, plan: Digest) -> Result<bool, LedgerError> {
+    pub(super) fn may_be_partially_applied(&self, plan: Digest) -> Result<bool, LedgerError> {
         Ok(self.plan_record(&plan)?.is_some_and(|(found, _): (PlanRecord, _)| {
-            found.rounds.last().is_some_and(|round| round.state.may_be_half_done())
+            found.rounds.last().is_some_and(|round| round.state.may_be_partial())
         }))
     }
 
@@ -287,7 +304,7 @@ impl Ledger {
 
     pub(super) fn lock_records(&self) -> Result<Vec<(TargetKey, LockView, Version)>, LedgerError> {
         let mut locks = Vec::new();
-        for (name, found, version) in self.all::<LockRecord>(&record::locks())? {
+        for (name, found, version) in self.get_all::<LockRecord>(&record::locks())? {
             if name != record::lock(&found.target) {
                 return Err(self.misplaced(&name));
             }
@@ -296,7 +313,7 @@ impl Ledger {
         Ok(locks)
     }
 
-    fn holder<'a>(
+    fn current_lock<'a>(
         &self,
         found: Option<&'a LockRecord>,
         target: &TargetKey,
@@ -308,19 +325,19 @@ impl Ledger {
         }
     }
 
-    pub(super) fn present(
+    pub(super) fn acquire_process_lock(
         &self,
-        holds: &dyn Holds,
+        holds: &dyn ProcessLocks,
         target: &TargetKey,
-    ) -> Result<Option<Box<dyn Presence>>, LedgerError> {
-        let name = record::presence(target);
-        for ask in 0..ASKS {
-            let held = holds.hold(&name).map_err(|error| self.failed(error))?;
+    ) -> Result<Option<Box<dyn ProcessLockGuard>>, LedgerError> {
+        let name = record::process_lock(target);
+        for ask in 0..PROCESS_LOCK_TRIES {
+            let held = holds.try_lock(&name).map_err(|error| self.store_error(error))?;
             if held.is_some() {
                 return Ok(held);
             }
-            if ask + 1 < ASKS {
-                sleep(BETWEEN);
+            if ask + 1 < PROCESS_LOCK_TRIES {
+                sleep(PROCESS_LOCK_RETRY_DELAY);
             }
         }
         Ok(None)
@@ -328,16 +345,20 @@ impl Ledger {
 }
 
 /// The version returned by a single-record change.
-fn only(versions: Vec<Version>) -> Version {
+fn single_version(versions: Vec<Version>) -> Version {
     versions.into_iter().next().unwrap_or_else(|| Version(String::new()))
 }
 
 /// Trailers for a change's message that identify the plan, the lock and its holder.
-pub(super) fn by(lock: &LockView) -> String {
+pub(super) fn lock_trailers(lock: &LockView) -> String {
     let Holder { principal, host, pid, .. } = &lock.holder;
     format!("Plan: {}\nLock: {}\nBy: {principal}, process {pid} on {host}\n", lock.plan, lock.id)
 }
 
-pub(super) fn held(target: &TargetKey, lock: &LockView, life: Life) -> LedgerError {
-    LedgerError::Held(Box::new(Held { target: target.clone(), lock: lock.clone(), life }))
+pub(super) fn held_error(target: &TargetKey, lock: &LockView, life: HolderStatus) -> LedgerError {
+    LedgerError::Held(Box::new(HeldLock {
+        target: target.clone(),
+        lock: lock.clone(),
+        holder_status: life,
+    }))
 }

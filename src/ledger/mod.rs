@@ -64,30 +64,30 @@ use crate::document::canonical;
 use crate::document::ids::Label;
 use crate::document::statement::ApprovalId;
 use record::{FORMAT, Head};
-use rollback_guard::News;
-use store::{Change, Found, Name, Put, StoreError, Version};
+use rollback_guard::GuardUpdate;
+use store::{Change, Name, Put, StoreError, StoredRecord, Version};
 
 pub use attempts::ApprovalUse;
-pub use backend::{Home, Teller};
+pub use backend::{LedgerBackend, WaitCallback};
 #[cfg(feature = "requests")]
-pub use compare_and_swap::{Proof, ProofError};
-pub use error::{Damage, Held, LedgerError, Life};
+pub use compare_and_swap::{SelfTestError, SelfTestReport};
+pub use error::{Damage, HeldLock, HolderStatus, LedgerError};
 pub use lease::Lease;
 pub use lock::{Holder, Lock, LockView};
-pub use receipt_chain::{StoredReceipt, outcome};
-pub use record::{AttemptState, Line, Round, TargetKey};
-pub use rollback_guard::Memory;
-pub use spend::{Spending, Spent};
-pub use summary::{Chain, Description, PlanHistory, TargetLock, Trust};
+pub use receipt_chain::{StoredReceipt, receipt_outcome};
+pub use record::{ApplyAttempt, AttemptState, JournalLine, TargetKey};
+pub use rollback_guard::RollbackGuard;
+pub use spend::{SpendRequest, Spent};
+pub use summary::{ChainSummary, LedgerSummary, PlanHistory, TargetLock, TrustVersion};
 pub use write_ahead::{Recorded, Written};
 
 /// Maximum number of tries for a write that keeps conflicting with other writers.
-const TRIES: u32 = 64;
+const MAX_TRIES: u32 = 64;
 
 /// The ledger of one project.
 #[derive(Debug)]
 pub struct Ledger {
-    home: Home,
+    backend: LedgerBackend,
     head: Head,
 }
 
@@ -97,25 +97,28 @@ impl Ledger {
     /// # Errors
     /// [`LedgerError::Exists`] if there is one; [`LedgerError::Unusable`].
     pub fn create(
-        home: Home,
+        home: LedgerBackend,
         project: &Label,
         id: ApprovalId,
         now: Instant,
     ) -> Result<Self, LedgerError> {
-        if let Some(memory) = &home.memory {
+        if let Some(memory) = &home.rollback_guard {
             let there = home.read(&record::head());
-            if there.map_err(|error| LedgerError::store(error, &home.store.place()))?.is_none() {
+            if there
+                .map_err(|error| LedgerError::from_store(error, &home.store.location()))?
+                .is_none()
+            {
                 memory.check_missing()?;
             }
         }
         let head = Head { format: FORMAT, project: project.clone(), id, created_at: now };
-        let ledger = Self { home, head };
+        let ledger = Self { backend: home, head };
         let why = format!("Make the ledger of project {project}");
-        let change = Change::of(why, ledger.put(record::head(), &ledger.head, None)?);
-        match ledger.home.store.write(&change) {
-            Ok(_) => ledger.saw(&News::default()).map(|()| ledger),
-            Err(StoreError::Conflict(_)) => Err(LedgerError::Exists(ledger.place())),
-            Err(error) => Err(ledger.failed(error)),
+        let change = Change::single(why, ledger.prepare_put(record::head(), &ledger.head, None)?);
+        match ledger.backend.store.write(&change) {
+            Ok(_) => ledger.update_rollback_guard(&GuardUpdate::default()).map(|()| ledger),
+            Err(StoreError::Conflict(_)) => Err(LedgerError::Exists(ledger.location())),
+            Err(error) => Err(ledger.store_error(error)),
         }
     }
 
@@ -124,12 +127,12 @@ impl Ledger {
     /// # Errors
     /// [`LedgerError::Missing`], [`LedgerError::Foreign`], [`LedgerError::Format`],
     /// [`LedgerError::Damaged`], [`LedgerError::Unusable`].
-    pub fn open(home: Home, project: &Label) -> Result<Self, LedgerError> {
-        let place = home.store.place();
+    pub fn open(home: LedgerBackend, project: &Label) -> Result<Self, LedgerError> {
+        let place = home.store.location();
         let name = record::head();
-        let found = home.read(&name).map_err(|error| LedgerError::store(error, &place))?;
-        let Some(Found { bytes, .. }) = found else {
-            if let Some(memory) = &home.memory {
+        let found = home.read(&name).map_err(|error| LedgerError::from_store(error, &place))?;
+        let Some(StoredRecord { bytes, .. }) = found else {
+            if let Some(memory) = &home.rollback_guard {
                 memory.check_missing()?;
             }
             return Err(LedgerError::Missing(place));
@@ -150,32 +153,32 @@ impl Ledger {
                 wanted: project.clone(),
             });
         }
-        if let Some(memory) = &home.memory {
+        if let Some(memory) = &home.rollback_guard {
             let known = memory.check_ledger(home.store(), &head.id);
             if matches!(known, Err(LedgerError::Rewound { .. })) {
                 // Another local process may have recorded a state newer than our snapshot.
-                home.store.refresh().map_err(|error| LedgerError::store(error, &place))?;
+                home.store.refresh().map_err(|error| LedgerError::from_store(error, &place))?;
                 memory.check_ledger(home.store(), &head.id)?;
             } else {
                 known?;
             }
         }
-        let ledger = Self { home, head };
-        ledger.saw(&News::default())?;
+        let ledger = Self { backend: home, head };
+        ledger.update_rollback_guard(&GuardUpdate::default())?;
         Ok(ledger)
     }
 
     /// Records what was just read or written in the rollback guard.
-    fn saw(&self, news: &News<'_>) -> Result<(), LedgerError> {
-        match &self.home.memory {
-            Some(memory) => memory.saw(self.home.store(), self.id(), news),
+    fn update_rollback_guard(&self, news: &GuardUpdate<'_>) -> Result<(), LedgerError> {
+        match &self.backend.rollback_guard {
+            Some(memory) => memory.update(self.backend.store(), self.id(), news),
             None => Ok(()),
         }
     }
 
     /// The ledger's location, for messages.
-    pub fn place(&self) -> String {
-        self.home.store.place()
+    pub fn location(&self) -> String {
+        self.backend.store.location()
     }
 
     /// Its random id.
@@ -187,19 +190,19 @@ impl Ledger {
         &self,
         name: &Name,
     ) -> Result<Option<(T, Version)>, LedgerError> {
-        self.decoded(name, self.home.read(name).map_err(|error| self.failed(error))?)
+        self.decode_record(name, self.backend.read(name).map_err(|error| self.store_error(error))?)
     }
 
     /// Decodes a record, if it exists.
-    fn decoded<T: Serialize + DeserializeOwned>(
+    fn decode_record<T: Serialize + DeserializeOwned>(
         &self,
         name: &Name,
-        found: Option<Found>,
+        found: Option<StoredRecord>,
     ) -> Result<Option<(T, Version)>, LedgerError> {
-        let Some(Found { bytes, version }) = found else {
+        let Some(StoredRecord { bytes, version }) = found else {
             return Ok(None);
         };
-        Ok(Some((decode(&bytes, name, &self.place())?, version)))
+        Ok(Some((decode(&bytes, name, &self.location())?, version)))
     }
 
     /// Ensures that later reads are at least as fresh as this call.
@@ -207,58 +210,58 @@ impl Ledger {
     /// # Errors
     /// [`LedgerError::Missing`], [`LedgerError::Rewound`], [`LedgerError::Unusable`].
     pub fn refresh(&self) -> Result<(), LedgerError> {
-        self.home.store.refresh().map_err(|error| self.failed(error))
+        self.backend.store.refresh().map_err(|error| self.store_error(error))
     }
 
     /// The names of all records under a prefix, sorted.
     fn names(&self, prefix: &Name) -> Result<Vec<Name>, LedgerError> {
-        self.home.store.names(prefix).map_err(|error| self.failed(error))
+        self.backend.store.names(prefix).map_err(|error| self.store_error(error))
     }
 
     /// Reads all records under a prefix without decoding them, sorted by name.
-    fn beneath(&self, prefix: &Name) -> Result<Vec<(Name, Option<Found>)>, LedgerError> {
+    fn read_prefix(&self, prefix: &Name) -> Result<Vec<(Name, Option<StoredRecord>)>, LedgerError> {
         let names = self.names(prefix)?;
-        let found = self.home.store.read(&names).map_err(|error| self.failed(error))?;
+        let found = self.backend.store.read(&names).map_err(|error| self.store_error(error))?;
         Ok(names.into_iter().zip(found).collect())
     }
 
     /// Reads and decodes all records under a prefix.
-    fn all<T: Serialize + DeserializeOwned>(
+    fn get_all<T: Serialize + DeserializeOwned>(
         &self,
         prefix: &Name,
     ) -> Result<Vec<(Name, T, Version)>, LedgerError> {
-        let found = self.beneath(prefix)?.into_iter();
+        let found = self.read_prefix(prefix)?.into_iter();
         let there = found.filter_map(|(name, found)| Some((name, found?)));
         there
-            .map(|(name, Found { bytes, version })| {
-                let record = decode(&bytes, &name, &self.place())?;
+            .map(|(name, StoredRecord { bytes, version })| {
+                let record = decode(&bytes, &name, &self.location())?;
                 Ok((name, record, version))
             })
             .collect()
     }
 
     /// Encodes a record as canonical JSON.
-    fn encoded<T: Serialize>(&self, record: &T, name: &Name) -> Result<Vec<u8>, LedgerError> {
-        encode(record, name, &self.place())
+    fn encode_record<T: Serialize>(&self, record: &T, name: &Name) -> Result<Vec<u8>, LedgerError> {
+        encode(record, name, &self.location())
     }
 
     /// Builds the conditional write of a record.
-    fn put<T: Serialize>(
+    fn prepare_put<T: Serialize>(
         &self,
         name: Name,
         record: &T,
         expected: Option<Version>,
     ) -> Result<Put, LedgerError> {
-        Ok(Put { bytes: self.encoded(record, &name)?, name, expected })
+        Ok(Put { bytes: self.encode_record(record, &name)?, name, expected })
     }
 
-    fn failed(&self, error: StoreError) -> LedgerError {
-        LedgerError::store(error, &self.place())
+    fn store_error(&self, error: StoreError) -> LedgerError {
+        LedgerError::from_store(error, &self.location())
     }
 
     fn damaged(&self, record: &Name, what: &'static str) -> LedgerError {
         LedgerError::Damaged {
-            place: self.place(),
+            place: self.location(),
             record: record.clone(),
             source: Damage::Contradicts(what),
         }
@@ -266,7 +269,7 @@ impl Ledger {
 
     fn misplaced(&self, record: &Name) -> LedgerError {
         LedgerError::Damaged {
-            place: self.place(),
+            place: self.location(),
             record: record.clone(),
             source: Damage::Misplaced,
         }

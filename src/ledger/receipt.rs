@@ -1,13 +1,13 @@
 //! Ends an attempt: stores its receipt, closes it and releases the lock, all in one change.
 
 use super::error::LedgerError;
-use super::lock::{Lock, LockView, by};
-use super::receipt_chain::open;
-use super::record::{self, AttemptState, LockRecord, PlanRecord, Round};
-use super::rollback_guard::News;
+use super::lock::{Lock, LockView, lock_trailers};
+use super::receipt_chain::parse_receipt;
+use super::record::{self, ApplyAttempt, AttemptState, LockRecord, PlanRecord};
+use super::rollback_guard::GuardUpdate;
 use super::spend::Spent;
-use super::store::{Along, Change, Put, StoreError};
-use super::{Ledger, TRIES};
+use super::store::{BranchUpdate, Change, Put, StoreError};
+use super::{Ledger, MAX_TRIES};
 use crate::clock::Instant;
 use crate::document::ids::Digest;
 use crate::document::statement::{ApprovalId, Outcome, Receipt, Statement};
@@ -26,20 +26,20 @@ impl Ledger {
         &self,
         mut spent: Spent,
         envelope: &[u8],
-        along: Option<Along>,
+        along: Option<BranchUpdate>,
     ) -> Result<Digest, LedgerError> {
         if spent.ledger != *self.id() {
             return Err(LedgerError::Mismatch);
         }
-        let (statement, digest) = open(envelope)?;
+        let (statement, digest) = parse_receipt(envelope)?;
         let outcome = statement.predicate.outcome;
         if outcome == Outcome::Abandoned {
             return Err(LedgerError::Receipt("an apply does not abandon itself"));
         }
-        let state = AttemptState::ended(outcome, digest);
+        let state = AttemptState::from_outcome(outcome, digest);
         let apply_id = spent.apply_id().clone();
         let receipt = self.next_receipt(&spent.lock, &apply_id, envelope, &statement)?;
-        self.end(&mut spent.lock, receipt, along, |record| {
+        self.end_attempt(&mut spent.lock, receipt, along, |record| {
             let last = record.rounds.last_mut();
             let Some(last) = last.filter(|round| round.apply_id == apply_id) else {
                 return Err(LedgerError::Receipt("another attempt has started in the meantime"));
@@ -62,23 +62,23 @@ impl Ledger {
         envelope: &[u8],
         now: Instant,
     ) -> Result<Digest, LedgerError> {
-        let (statement, digest) = open(envelope)?;
+        let (statement, digest) = parse_receipt(envelope)?;
         let outcome = statement.predicate.outcome;
         if outcome != Outcome::Abandoned {
             return Err(LedgerError::Receipt("its outcome is not that of an abandoned apply"));
         }
-        let open = lock.known.plan.as_ref().and_then(|(record, _)| record.open_round());
+        let open = lock.records.plan.as_ref().and_then(|(record, _)| record.open_attempt());
         if open.is_none() {
             let plan = lock.plan;
             self.release(lock)?;
             return Err(LedgerError::NothingBegun(plan));
         }
         let receipt = self.next_receipt(&lock, apply_id, envelope, &statement)?;
-        self.end(&mut lock, receipt, None, |record| {
-            if record.open_round().is_none() {
+        self.end_attempt(&mut lock, receipt, None, |record| {
+            if record.open_attempt().is_none() {
                 return Err(LedgerError::NothingBegun(record.plan));
             }
-            record.give_up(apply_id, now, AttemptState::ended(outcome, digest));
+            record.abandon(apply_id, now, AttemptState::from_outcome(outcome, digest));
             Ok(())
         })?;
         Ok(digest)
@@ -86,39 +86,45 @@ impl Ledger {
 
     /// Stores a receipt, then closes its attempt, then releases the lock unless the plan may be
     /// partially applied.
-    fn end(
+    fn end_attempt(
         &self,
         lock: &mut Lock,
         receipt: Put,
-        along: Option<Along>,
+        along: Option<BranchUpdate>,
         ended: impl Fn(&mut PlanRecord) -> Result<(), LedgerError>,
     ) -> Result<(), LedgerError> {
         let name = record::plan(&lock.plan);
-        lock.alive()?;
-        for _ in 0..TRIES {
-            let Some((mut plan, version)) = lock.known.plan.clone() else {
+        lock.ensure_held()?;
+        for _ in 0..MAX_TRIES {
+            let Some((mut plan, version)) = lock.records.plan.clone() else {
                 return Err(self.damaged(&name, "it is gone"));
             };
             ended(&mut plan)?;
-            let mut held = lock.standing.record();
-            lock.standing.over();
-            let view = lock.standing.renewed(&held.view);
-            let record = left(lock, &view, &plan);
-            let last = self.put(record::lock(&lock.target), &record, Some(held.version.clone()))?;
+            let mut held = lock.renewal.record();
+            lock.renewal.stop();
+            let view = lock.renewal.renewed(&held.view);
+            let record = final_lock_record(lock, &view, &plan);
+            let last =
+                self.prepare_put(record::lock(&lock.target), &record, Some(held.version.clone()))?;
             let steps = vec![
                 vec![receipt.clone()],
-                vec![self.put(name.clone(), &plan, Some(version))?],
+                vec![self.prepare_put(name.clone(), &plan, Some(version))?],
                 vec![last],
             ];
-            let change = Change { why: ends(&view, lock, &plan), steps, along: along.clone() };
-            match self.home.store.write(&change) {
+            let change = Change {
+                message: end_message(&view, lock, &plan),
+                steps,
+                branch_update: along.clone(),
+            };
+            match self.backend.store.write(&change) {
                 Ok(versions) => {
                     held.version = versions.last().cloned().unwrap_or(held.version.clone());
-                    let receipts = lock.known.newest.as_ref().map_or(0, |newest| newest.number);
+                    let receipts =
+                        lock.records.latest_receipt.as_ref().map_or(0, |newest| newest.number);
                     let receipts = Some((&lock.target, receipts.saturating_add(1)));
-                    let news = News { receipts, plan: Some(&plan), trust: None };
+                    let news = GuardUpdate { receipts, plan: Some(&plan), trust: None };
                     // The write succeeded, even if updating the rollback guard fails.
-                    let _only_remembered_elsewhere = self.saw(&news);
+                    let _only_remembered_elsewhere = self.update_rollback_guard(&news);
                     return Ok(());
                 }
                 Err(StoreError::Conflict(changed)) => {
@@ -127,17 +133,21 @@ impl Ledger {
                     let found = self.plan_record(&lock.plan)?;
                     if found.as_ref().is_some_and(|(found, _)| *found == plan) {
                         // The receipt and the plan were written; only the lock conflicted.
-                        return if record.held.is_none() { self.give_back(lock) } else { Ok(()) };
+                        return if record.held.is_none() {
+                            self.release_if_held(lock)
+                        } else {
+                            Ok(())
+                        };
                     }
                     if changed == receipt.name {
                         return Err(LedgerError::Receipt(
                             "another receipt of the target was stored meanwhile",
                         ));
                     }
-                    self.still_holds(lock)?;
-                    lock.known.plan = found;
+                    self.reload_lock(lock)?;
+                    lock.records.plan = found;
                 }
-                Err(error) => return Err(self.failed(error)),
+                Err(error) => return Err(self.store_error(error)),
             }
         }
         Err(LedgerError::Contended(name))
@@ -160,8 +170,8 @@ impl Ledger {
             return Err(LedgerError::Receipt("it belongs to another apply"));
         }
         let (number, previous) = lock
-            .known
-            .newest
+            .records
+            .latest_receipt
             .as_ref()
             .map_or((0, String::new()), |newest| (newest.number, newest.digest.to_string()));
         if predicate.previous != previous {
@@ -173,9 +183,9 @@ impl Ledger {
 }
 
 /// The lock record after an attempt ends: free, unless the plan may be partially applied.
-fn left(lock: &Lock, view: &LockView, plan: &PlanRecord) -> LockRecord {
+fn final_lock_record(lock: &Lock, view: &LockView, plan: &PlanRecord) -> LockRecord {
     let state = plan.rounds.last().map(|round| &round.state);
-    if !state.is_some_and(AttemptState::may_be_half_done) {
+    if !state.is_some_and(AttemptState::may_be_partial) {
         return LockRecord::free(lock.target.clone(), &lock.id);
     }
     let left = match state {
@@ -187,8 +197,8 @@ fn left(lock: &Lock, view: &LockView, plan: &PlanRecord) -> LockRecord {
 }
 
 /// The history message for the end of an attempt.
-fn ends(view: &LockView, lock: &Lock, plan: &PlanRecord) -> String {
-    let Some(Round { apply_id, state, .. }) = plan.rounds.last() else {
+fn end_message(view: &LockView, lock: &Lock, plan: &PlanRecord) -> String {
+    let Some(ApplyAttempt { apply_id, state, .. }) = plan.rounds.last() else {
         return String::new();
     };
     let (AttemptState::Finished { outcome, receipt } | AttemptState::Stopped { outcome, receipt }) =
@@ -201,6 +211,6 @@ fn ends(view: &LockView, lock: &Lock, plan: &PlanRecord) -> String {
         lock.plan,
         lock.target,
         outcome.as_str(),
-        by(view)
+        lock_trailers(view)
     )
 }

@@ -10,7 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use super::Ledger;
 use super::error::LedgerError;
 use super::record::{self, AttemptState, PlanRecord, TargetKey};
-use super::store::{Found, Name};
+use super::store::{Name, StoredRecord};
 use crate::clock::Instant;
 use crate::document::canonical::{self, CanonicalError};
 use crate::document::ids::Digest;
@@ -31,7 +31,7 @@ pub struct StoredReceipt {
 
 /// What the next receipt needs to know about a target's latest one.
 #[derive(Clone, Debug)]
-pub(super) struct Newest {
+pub(super) struct LatestReceipt {
     /// Its position in the chain, from 1.
     pub(super) number: u64,
     /// Digest of its payload.
@@ -48,19 +48,19 @@ impl Ledger {
     /// [`LedgerError::Damaged`] if a receipt is missing or names the wrong predecessor.
     pub fn receipts(&self, target: &TargetKey) -> Result<Vec<StoredReceipt>, LedgerError> {
         // Where records are read one by one, an apply that ends between two reads looks like damage.
-        match self.chain(target) {
+        match self.read_chain(target) {
             Err(LedgerError::Damaged { .. }) => {
                 self.refresh()?;
-                self.chain(target)
+                self.read_chain(target)
             }
             found => found,
         }
     }
 
-    fn chain(&self, target: &TargetKey) -> Result<Vec<StoredReceipt>, LedgerError> {
+    fn read_chain(&self, target: &TargetKey) -> Result<Vec<StoredReceipt>, LedgerError> {
         let mut chain: Vec<StoredReceipt> = Vec::new();
-        for (name, found) in self.beneath(&record::receipts(target))? {
-            let receipt = self.stored(&name, target, found)?;
+        for (name, found) in self.read_prefix(&record::receipts(target))? {
+            let receipt = self.decode_receipt(&name, target, found)?;
             let before = chain.last().map(|before| before.digest.to_string()).unwrap_or_default();
             let number = u64::try_from(chain.len()).unwrap_or(u64::MAX).saturating_add(1);
             if receipt.number != number || receipt.statement.predicate.previous != before {
@@ -68,7 +68,7 @@ impl Ledger {
             }
             chain.push(receipt);
         }
-        if let Some(memory) = &self.home.memory {
+        if let Some(memory) = &self.backend.rollback_guard {
             memory.check_receipts(target, u64::try_from(chain.len()).unwrap_or(u64::MAX))?;
         }
         let records: Vec<_> = self.plan_records()?;
@@ -77,7 +77,11 @@ impl Ledger {
             records.map(|found| (found.1.plan, found)).collect();
         for receipt in &chain {
             let plan = receipt.statement.plan;
-            self.known_to(records.get(&plan).map(|(_, record)| record), &plan, &receipt.statement)?;
+            self.ensure_attempt_recorded(
+                records.get(&plan).map(|(_, record)| record),
+                &plan,
+                &receipt.statement,
+            )?;
         }
         let held: BTreeSet<Digest> = chain.iter().map(|receipt| receipt.digest).collect();
         for (name, record) in records.values() {
@@ -91,7 +95,7 @@ impl Ledger {
 
     /// Checks that the plan's record contains the receipt's attempt. Otherwise the record is older
     /// than the receipt and would allow its approvals to be reused.
-    fn known_to(
+    fn ensure_attempt_recorded(
         &self,
         record: Option<&PlanRecord>,
         plan: &Digest,
@@ -111,34 +115,44 @@ impl Ledger {
 
     /// The latest receipt of a target, if any. If it belongs to this plan, the plan's record must
     /// contain its attempt.
-    pub(super) fn newest(
+    pub(super) fn latest_receipt(
         &self,
         target: &TargetKey,
         (plan, record): (&Digest, Option<&PlanRecord>),
-    ) -> Result<Option<Newest>, LedgerError> {
+    ) -> Result<Option<LatestReceipt>, LedgerError> {
         let names = self.names(&record::receipts(target))?;
-        if let Some(memory) = &self.home.memory {
+        if let Some(memory) = &self.backend.rollback_guard {
             memory.check_receipts(target, u64::try_from(names.len()).unwrap_or(u64::MAX))?;
         }
         let Some(name) = names.last() else {
             return Ok(None);
         };
-        let found = self.home.read(name).map_err(|error| self.failed(error))?;
-        let StoredReceipt { number, digest, statement, .. } = self.stored(name, target, found)?;
-        if statement.plan == *plan && self.known_to(record, plan, &statement).is_err() {
+        let found = self.backend.read(name).map_err(|error| self.store_error(error))?;
+        let StoredReceipt { number, digest, statement, .. } =
+            self.decode_receipt(name, target, found)?;
+        if statement.plan == *plan
+            && self.ensure_attempt_recorded(record, plan, &statement).is_err()
+        {
             // It may have been stored since the plan's record was read.
             let again = self.plan_record(plan)?;
-            self.known_to(again.as_ref().map(|(record, _)| record), plan, &statement)?;
+            self.ensure_attempt_recorded(
+                again.as_ref().map(|(record, _)| record),
+                plan,
+                &statement,
+            )?;
         }
-        Ok(Some(Newest { number, digest, finished_at: statement.predicate.finished_at }))
+        Ok(Some(LatestReceipt { number, digest, finished_at: statement.predicate.finished_at }))
     }
 
     /// Refuses a plan record whose last attempt is open although a receipt shows that it finished.
     /// Such a record is older than the receipt and would allow its approvals to be reused.
-    pub(super) fn refuse_ended(&self, record: &PlanRecord) -> Result<(), LedgerError> {
-        let ended = self.unrecorded_end(record)?.is_some_and(|receipt| {
+    pub(super) fn ensure_not_finished(&self, record: &PlanRecord) -> Result<(), LedgerError> {
+        let ended = self.unrecorded_receipt(record)?.is_some_and(|receipt| {
             let Receipt { outcome, .. } = receipt.statement.predicate;
-            matches!(AttemptState::ended(outcome, receipt.digest), AttemptState::Finished { .. })
+            matches!(
+                AttemptState::from_outcome(outcome, receipt.digest),
+                AttemptState::Finished { .. }
+            )
         });
         match ended {
             true => Err(self.damaged(
@@ -150,19 +164,20 @@ impl Ledger {
     }
 
     /// The receipt that ended a plan's last attempt, if the plan's record does not reflect it yet.
-    pub(super) fn unrecorded_end(
+    pub(super) fn unrecorded_receipt(
         &self,
         record: &PlanRecord,
     ) -> Result<Option<StoredReceipt>, LedgerError> {
-        let Some(open) = record.open_round() else {
+        let Some(open) = record.open_attempt() else {
             return Ok(None);
         };
-        for (name, found) in self.beneath(&record::receipts(&record.target))?.into_iter().rev() {
-            let receipt = self.stored(&name, &record.target, found)?;
+        for (name, found) in self.read_prefix(&record::receipts(&record.target))?.into_iter().rev()
+        {
+            let receipt = self.decode_receipt(&name, &record.target, found)?;
             if receipt.statement.plan != record.plan {
                 continue;
             }
-            self.known_to(Some(record), &record.plan, &receipt.statement)?;
+            self.ensure_attempt_recorded(Some(record), &record.plan, &receipt.statement)?;
             let Receipt { apply_id, outcome, .. } = &receipt.statement.predicate;
             let ended = match outcome {
                 // The attempt that records an abandonment is added after its receipt.
@@ -182,14 +197,15 @@ impl Ledger {
     }
 
     /// Whether a receipt of this plan lists the approval as spent.
-    pub(super) fn is_listed(
+    pub(super) fn is_listed_in_receipt(
         &self,
         plan: &Digest,
         approval: &ApprovalId,
     ) -> Result<bool, LedgerError> {
-        for (name, found) in self.beneath(&record::all_receipts())? {
-            let Some(Found { bytes, .. }) = found else { continue };
-            let read = open(&bytes).map_err(|_| self.damaged(&name, "it is not a receipt"));
+        for (name, found) in self.read_prefix(&record::all_receipts())? {
+            let Some(StoredRecord { bytes, .. }) = found else { continue };
+            let read =
+                parse_receipt(&bytes).map_err(|_| self.damaged(&name, "it is not a receipt"));
             let (Statement { plan: of, predicate }, _) = read?;
             if of == *plan && predicate.approvals.contains(approval) {
                 return Ok(true);
@@ -198,11 +214,11 @@ impl Ledger {
         Ok(false)
     }
 
-    fn stored(
+    fn decode_receipt(
         &self,
         name: &Name,
         target: &TargetKey,
-        found: Option<Found>,
+        found: Option<StoredRecord>,
     ) -> Result<StoredReceipt, LedgerError> {
         let number = name.split().0.parse().unwrap_or_default();
         if *name != record::receipt(target, number) {
@@ -210,7 +226,7 @@ impl Ledger {
         }
         let found = found.ok_or_else(|| self.damaged(name, "it is gone"))?;
         let envelope = found.bytes;
-        let read = open(&envelope).map_err(|_| self.damaged(name, "it is not a receipt"));
+        let read = parse_receipt(&envelope).map_err(|_| self.damaged(name, "it is not a receipt"));
         let (statement, digest) = read?;
         Ok(StoredReceipt { number, envelope, digest, statement })
     }
@@ -218,12 +234,12 @@ impl Ledger {
 
 /// The outcome in a receipt's envelope, or `None` if it is not a receipt. Does not verify the
 /// signature.
-pub fn outcome(envelope: &[u8]) -> Option<Outcome> {
-    open(envelope).ok().map(|(statement, _)| statement.predicate.outcome)
+pub fn receipt_outcome(envelope: &[u8]) -> Option<Outcome> {
+    parse_receipt(envelope).ok().map(|(statement, _)| statement.predicate.outcome)
 }
 
 /// Returns an envelope's statement and payload digest. Does not verify the signature.
-pub(super) fn open(envelope: &[u8]) -> Result<(Statement<Receipt>, Digest), LedgerError> {
+pub(super) fn parse_receipt(envelope: &[u8]) -> Result<(Statement<Receipt>, Digest), LedgerError> {
     let unread = |error| LedgerError::ReceiptUnread(Box::new(StatementError::Read(error)));
     let value = canonical::parse_strict(envelope).map_err(unread)?;
     let shape = |message| unread(CanonicalError::Shape(serde::de::Error::custom(message)));

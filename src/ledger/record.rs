@@ -77,13 +77,13 @@ pub(super) struct PlanRecord {
     pub(super) plan: Digest,
     pub(super) target: TargetKey,
     /// Oldest first. All but the last have ended.
-    pub(super) rounds: Vec<Round>,
+    pub(super) rounds: Vec<ApplyAttempt>,
 }
 
 /// One attempt to apply a plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct Round {
+pub struct ApplyAttempt {
     /// Its id, which names its receipt and its journal.
     pub apply_id: ApprovalId,
     /// The approvals it spent, including those of the attempts it resumes.
@@ -127,7 +127,7 @@ pub enum AttemptState {
 
 impl AttemptState {
     /// The state of an attempt that ended with this outcome and receipt.
-    pub(super) fn ended(outcome: Outcome, receipt: Digest) -> Self {
+    pub(super) fn from_outcome(outcome: Outcome, receipt: Digest) -> Self {
         match outcome {
             // Fully written, rolled back or abandoned: there is nothing to resume.
             Outcome::Applied | Outcome::NotReady | Outcome::RolledBack | Outcome::Abandoned => {
@@ -156,7 +156,7 @@ impl AttemptState {
     }
 
     /// Whether the plan may be partially applied, which blocks other applies until a person acts.
-    pub fn may_be_half_done(&self) -> bool {
+    pub fn may_be_partial(&self) -> bool {
         match self {
             Self::Begun => true,
             Self::Stopped { outcome, .. } => match outcome {
@@ -174,13 +174,13 @@ impl AttemptState {
 
 impl PlanRecord {
     /// The attempt that can be resumed, if any.
-    pub(super) fn open_round(&self) -> Option<&Round> {
+    pub(super) fn open_attempt(&self) -> Option<&ApplyAttempt> {
         self.rounds.last().filter(|round| round.state.is_open())
     }
 
     /// The open attempt, preceded by the attempts it resumes, oldest first.
-    pub(super) fn open_chain(&self) -> &[Round] {
-        if self.open_round().is_none() {
+    pub(super) fn open_chain(&self) -> &[ApplyAttempt] {
+        if self.open_attempt().is_none() {
             return &[];
         }
         let before = self.rounds.len().saturating_sub(1);
@@ -206,7 +206,7 @@ pub(super) struct TrustRecord {
     rename_all_fields = "camelCase",
     deny_unknown_fields
 )]
-pub enum Line {
+pub enum JournalLine {
     /// A write is about to start, and may have happened.
     Begun {
         /// Resource id, or path of a file.
@@ -231,52 +231,52 @@ pub enum Line {
 }
 
 pub(super) fn head() -> Name {
-    Name::of(&[&"head"])
+    Name::from_segments(&[&"head"])
 }
 
 pub(super) fn trust() -> Name {
-    Name::of(&[&"trust"])
+    Name::from_segments(&[&"trust"])
 }
 
 pub(super) fn locks() -> Name {
-    Name::of(&[&"lock"])
+    Name::from_segments(&[&"lock"])
 }
 
 pub(super) fn lock(target: &TargetKey) -> Name {
-    Name::of(&[&"lock", &target.environment, &target.target])
+    Name::from_segments(&[&"lock", &target.environment, &target.target])
 }
 
 /// The name of the process lock that accompanies a target's lock record.
-pub(super) fn presence(target: &TargetKey) -> Name {
-    Name::of(&[&target.environment, &target.target])
+pub(super) fn process_lock(target: &TargetKey) -> Name {
+    Name::from_segments(&[&target.environment, &target.target])
 }
 
 pub(super) fn plans() -> Name {
-    Name::of(&[&"plan"])
+    Name::from_segments(&[&"plan"])
 }
 
 pub(super) fn plan(digest: &Digest) -> Name {
-    Name::of(&[&"plan", digest])
+    Name::from_segments(&[&"plan", digest])
 }
 
 pub(super) fn claim(approval: &ApprovalId) -> Name {
-    Name::of(&[&"approval", approval])
+    Name::from_segments(&[&"approval", approval])
 }
 
 pub(super) fn journal(apply_id: &ApprovalId) -> Name {
-    Name::of(&[&"journal", apply_id])
+    Name::from_segments(&[&"journal", apply_id])
 }
 
 pub(super) fn all_receipts() -> Name {
-    Name::of(&[&"receipt"])
+    Name::from_segments(&[&"receipt"])
 }
 
 pub(super) fn receipts(target: &TargetKey) -> Name {
-    Name::of(&[&"receipt", &target.environment, &target.target])
+    Name::from_segments(&[&"receipt", &target.environment, &target.target])
 }
 
 pub(super) fn receipt(target: &TargetKey, number: u64) -> Name {
     // Zero-padded so that names sort numerically.
     let number = format!("{number:012}");
-    Name::of(&[&"receipt", &target.environment, &target.target, &number])
+    Name::from_segments(&[&"receipt", &target.environment, &target.target, &number])
 }

@@ -17,21 +17,21 @@ use crate::files::{FileError, Folder, Mode};
 
 const FORMAT: u32 = 1;
 /// Maximum size of the state file, in bytes.
-const MOST: u64 = 64 << 20;
-const UPDATING: &str = "update.hold";
+const MAX_STATE_SIZE: u64 = 64 << 20;
+const UPDATE_LOCK_FILE: &str = "update.hold";
 
 /// What this machine has seen at one ledger location.
 #[derive(Debug)]
-pub struct Memory {
+pub struct RollbackGuard {
     folder: Folder,
     file: String,
-    place: String,
-    seen: Mutex<Option<Seen>>,
+    location: String,
+    seen: Mutex<Option<GuardState>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-struct Seen {
+struct GuardState {
     format: u32,
     place: String,
     ledger: ApprovalId,
@@ -44,7 +44,7 @@ struct Seen {
     rounds: BTreeMap<Digest, u64>,
 }
 
-impl Memory {
+impl RollbackGuard {
     /// Opens the guard for a location. `folder` must be private to this user.
     ///
     /// # Errors
@@ -52,7 +52,7 @@ impl Memory {
     pub fn open(folder: Folder, place: &str) -> Result<Self, LedgerError> {
         let key: String = Digest::of(place.as_bytes()).to_string().chars().take(32).collect();
         let (file, place) = (format!("{key}.json"), place.to_owned());
-        let memory = Self { folder, file, place, seen: Mutex::new(None) };
+        let memory = Self { folder, file, location: place, seen: Mutex::new(None) };
         let seen = memory.read()?;
         *memory.seen.lock().unwrap_or_else(PoisonError::into_inner) = seen;
         Ok(memory)
@@ -60,7 +60,7 @@ impl Memory {
 
     /// Id of the ledger seen at this location, if any.
     pub fn ledger(&self) -> Option<ApprovalId> {
-        self.with(|seen| seen.map(|seen| seen.ledger.clone()))
+        self.with_state(|seen| seen.map(|seen| seen.ledger.clone()))
     }
 
     /// Clears the saved state, so that the next ledger found at this location is accepted.
@@ -68,7 +68,7 @@ impl Memory {
     /// # Errors
     /// [`LedgerError::Unusable`].
     pub fn forget(&self) -> Result<(), LedgerError> {
-        let _updating = self.folder.hold(UPDATING).map_err(|error| self.unusable(error))?;
+        let _updating = self.folder.lock(UPDATE_LOCK_FILE).map_err(|error| self.unusable(error))?;
         match self.folder.remove(&self.file) {
             Err(error) if !error.is_absent() => return Err(self.unusable(error)),
             Ok(()) | Err(_) => {}
@@ -94,7 +94,7 @@ impl Memory {
         store: &dyn Store,
         id: &ApprovalId,
     ) -> Result<(), LedgerError> {
-        let Some(seen) = self.with(|seen| seen.cloned()) else {
+        let Some(seen) = self.with_state(|seen| seen.cloned()) else {
             return Ok(());
         };
         if seen.ledger != *id {
@@ -103,8 +103,8 @@ impl Memory {
         let Some(position) = seen.position else {
             return Ok(());
         };
-        let follows = store.follows(&position);
-        match follows.map_err(|error| LedgerError::store(error, &self.place))? {
+        let follows = store.descends_from(&position);
+        match follows.map_err(|error| LedgerError::from_store(error, &self.location))? {
             true => Ok(()),
             false => Err(self.rewound(format!(
                 "{position}, which was seen here, is not in it (ledger {})",
@@ -114,7 +114,7 @@ impl Memory {
     }
 
     pub(super) fn check_trust(&self, found: Option<&TrustRecord>) -> Result<(), LedgerError> {
-        let seen = self.with(|seen| seen.and_then(|seen| seen.trust.clone()));
+        let seen = self.with_state(|seen| seen.and_then(|seen| seen.trust.clone()));
         let Some(seen) = seen else {
             return Ok(());
         };
@@ -133,7 +133,7 @@ impl Memory {
         plan: &Digest,
         found: Option<&PlanRecord>,
     ) -> Result<(), LedgerError> {
-        let seen = self.with(|seen| seen.and_then(|seen| seen.rounds.get(plan).copied()));
+        let seen = self.with_state(|seen| seen.and_then(|seen| seen.rounds.get(plan).copied()));
         let found = found.map_or(0, progress);
         match seen.unwrap_or_default() > found {
             true => Err(self.rewound(format!("an apply of plan {plan} is gone"))),
@@ -143,7 +143,7 @@ impl Memory {
 
     pub(super) fn check_receipts(&self, target: &TargetKey, found: u64) -> Result<(), LedgerError> {
         let key = target.to_string();
-        let seen = self.with(|seen| seen.and_then(|seen| seen.receipts.get(&key).copied()));
+        let seen = self.with_state(|seen| seen.and_then(|seen| seen.receipts.get(&key).copied()));
         match seen.unwrap_or_default() > found {
             true => Err(self.rewound(format!("receipts of {target} are gone"))),
             false => Ok(()),
@@ -151,37 +151,37 @@ impl Memory {
     }
 
     /// Records what was just read or written. The saved state only moves forward.
-    pub(super) fn saw(
+    pub(super) fn update(
         &self,
         store: &dyn Store,
         ledger: &ApprovalId,
-        news: &News<'_>,
+        news: &GuardUpdate<'_>,
     ) -> Result<(), LedgerError> {
-        let _updating = self.folder.hold(UPDATING).map_err(|error| self.unusable(error))?;
+        let _updating = self.folder.lock(UPDATE_LOCK_FILE).map_err(|error| self.unusable(error))?;
         let before = self.read()?.filter(|seen| seen.ledger == *ledger);
-        let mut kept = before.clone().unwrap_or_else(|| self.nothing(ledger));
-        let follows = |position: &String| store.follows(position).unwrap_or(false);
+        let mut kept = before.clone().unwrap_or_else(|| self.empty_state(ledger));
+        let follows = |position: &String| store.descends_from(position).unwrap_or(false);
         if kept.position.as_ref().is_none_or(follows) {
             kept.position = store.position();
         }
-        kept.learn(news);
+        kept.merge(news);
         if before.as_ref() != Some(&kept) {
             let name = super::record::head();
-            let bytes = encode(&kept, &name, &self.place)?;
+            let bytes = encode(&kept, &name, &self.location)?;
             let written = self.folder.replace(&self.file, &bytes, Mode::Private);
             written.map_err(|error| self.unusable(error))?;
         }
         // Do not adopt other processes' state: it may be newer than this process's snapshot.
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         let own = seen.take().filter(|seen| seen.ledger == *ledger);
-        seen.insert(own.unwrap_or_else(|| self.nothing(ledger))).learn(news);
+        seen.insert(own.unwrap_or_else(|| self.empty_state(ledger))).merge(news);
         Ok(())
     }
 
-    fn nothing(&self, ledger: &ApprovalId) -> Seen {
-        Seen {
+    fn empty_state(&self, ledger: &ApprovalId) -> GuardState {
+        GuardState {
             format: FORMAT,
-            place: self.place.clone(),
+            place: self.location.clone(),
             ledger: ledger.clone(),
             position: None,
             trust: None,
@@ -190,8 +190,8 @@ impl Memory {
         }
     }
 
-    fn read(&self) -> Result<Option<Seen>, LedgerError> {
-        let bytes = self.folder.read_if_there(&self.file, MOST);
+    fn read(&self) -> Result<Option<GuardState>, LedgerError> {
+        let bytes = self.folder.read_if_exists(&self.file, MAX_STATE_SIZE);
         let Some(bytes) = bytes.map_err(|error| self.unusable(error))? else {
             return Ok(None);
         };
@@ -199,7 +199,7 @@ impl Memory {
         decode(&bytes, &super::record::head(), &place).map(Some)
     }
 
-    fn with<T>(&self, look: impl FnOnce(Option<&Seen>) -> T) -> T {
+    fn with_state<T>(&self, look: impl FnOnce(Option<&GuardState>) -> T) -> T {
         look(self.seen.lock().unwrap_or_else(PoisonError::into_inner).as_ref())
     }
 
@@ -209,12 +209,12 @@ impl Memory {
     }
 
     fn rewound(&self, what: String) -> LedgerError {
-        LedgerError::Rewound { place: self.place.clone(), what }
+        LedgerError::Rewound { place: self.location.clone(), what }
     }
 }
 
-impl Seen {
-    fn learn(&mut self, news: &News<'_>) {
+impl GuardState {
+    fn merge(&mut self, news: &GuardUpdate<'_>) {
         if let Some(trust) = news.trust
             && self.trust.as_ref().is_none_or(|old| old.version < trust.version)
         {
@@ -233,7 +233,7 @@ impl Seen {
 
 /// New state for the rollback guard to record.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct News<'n> {
+pub(super) struct GuardUpdate<'n> {
     pub(super) trust: Option<&'n TrustRecord>,
     pub(super) receipts: Option<(&'n TargetKey, u64)>,
     pub(super) plan: Option<&'n PlanRecord>,
@@ -242,5 +242,5 @@ pub(super) struct News<'n> {
 /// A counter that increases whenever an attempt of the plan starts or finishes.
 fn progress(record: &PlanRecord) -> u64 {
     let rounds = u64::try_from(record.rounds.len()).unwrap_or(u64::MAX).saturating_mul(2);
-    rounds.saturating_sub(u64::from(record.open_round().is_some()))
+    rounds.saturating_sub(u64::from(record.open_attempt().is_some()))
 }

@@ -4,15 +4,17 @@
 use std::collections::BTreeSet;
 use std::sync::Mutex;
 
-use super::attempts::{ApprovalUse, refuse_begun, used};
+use super::attempts::{ApprovalUse, approval_use_in, ensure_not_in_progress};
 use super::error::LedgerError;
-use super::lease::Recorded;
-use super::lock::{Lock, LockView, by};
-use super::record::{self, AttemptState, Claim, Line, LockRecord, PlanRecord, Round, TrustRecord};
-use super::rollback_guard::News;
+use super::lease::VersionedLock;
+use super::lock::{Lock, LockView, lock_trailers};
+use super::record::{
+    self, ApplyAttempt, AttemptState, Claim, JournalLine, LockRecord, PlanRecord, TrustRecord,
+};
+use super::rollback_guard::GuardUpdate;
 use super::store::{Change, Journal, Name, StoreError, Version};
-use super::{Ledger, TRIES, trust_version};
-use crate::clock::{Instant, Moment};
+use super::{Ledger, MAX_TRIES, trust_version};
+use crate::clock::{Instant, MonotonicTime};
 use crate::document::ids::Digest;
 use crate::document::statement::ApprovalId;
 
@@ -50,15 +52,15 @@ use crate::document::statement::ApprovalId;
 pub struct Spent {
     pub(super) lock: Lock,
     pub(super) ledger: ApprovalId,
-    pub(super) round: Round,
+    pub(super) attempt: ApplyAttempt,
     pub(super) journal: Mutex<Box<dyn Journal>>,
     earlier: Vec<ApprovalId>,
-    before: Before,
+    earlier_writes: EarlierWrites,
 }
 
 /// The items in the journals of earlier attempts.
 #[derive(Debug, Default)]
-struct Before {
+struct EarlierWrites {
     begun: BTreeSet<String>,
     done: BTreeSet<String>,
 }
@@ -66,17 +68,17 @@ struct Before {
 impl Spent {
     /// The id of this attempt, which also names its receipt.
     pub fn apply_id(&self) -> &ApprovalId {
-        &self.round.apply_id
+        &self.attempt.apply_id
     }
 
     /// When the attempt started.
     pub fn started_at(&self) -> Instant {
-        self.round.started_at
+        self.attempt.started_at
     }
 
     /// The spent approvals, including those of the attempts it resumes.
     pub fn approvals(&self) -> &BTreeSet<ApprovalId> {
-        &self.round.approvals
+        &self.attempt.approvals
     }
 
     /// The lock it holds.
@@ -88,8 +90,8 @@ impl Spent {
     ///
     /// # Errors
     /// [`LedgerError::Lost`].
-    pub fn holds(&self) -> Result<(), LedgerError> {
-        self.lock.alive()
+    pub fn ensure_lock_held(&self) -> Result<(), LedgerError> {
+        self.lock.ensure_held()
     }
 
     /// The unfinished attempts that this one resumes, oldest first.
@@ -99,18 +101,18 @@ impl Spent {
 
     /// The items that those attempts started to write, successfully or not.
     pub fn begun_before(&self) -> &BTreeSet<String> {
-        &self.before.begun
+        &self.earlier_writes.begun
     }
 
     /// The items that those attempts are known to have written.
     pub fn done_before(&self) -> &BTreeSet<String> {
-        &self.before.done
+        &self.earlier_writes.done
     }
 }
 
 /// The arguments of [`Ledger::spend`].
 #[derive(Clone, Debug)]
-pub struct Spending {
+pub struct SpendRequest {
     /// All approvals that were counted.
     pub approvals: BTreeSet<ApprovalId>,
     /// Id of the attempt: 128 random bits.
@@ -126,10 +128,10 @@ pub struct Spending {
 }
 
 /// The result of a successful spend.
-struct Committed {
-    round: Round,
+struct SpendResult {
+    attempt: ApplyAttempt,
     earlier: Vec<ApprovalId>,
-    before: Before,
+    before: EarlierWrites,
     journal: Box<dyn Journal>,
 }
 
@@ -144,11 +146,11 @@ impl Ledger {
     /// [`LedgerError::Lost`], [`LedgerError::NoApproval`], [`LedgerError::ApplyId`],
     /// [`LedgerError::Unusable`]. In all these cases nothing was spent. After
     /// [`LedgerError::Unknown`] the approvals may have been spent.
-    pub fn spend(&self, mut lock: Lock, spending: Spending) -> Result<Spent, LedgerError> {
+    pub fn spend(&self, mut lock: Lock, spending: SpendRequest) -> Result<Spent, LedgerError> {
         match self.commit(&mut lock, spending) {
-            Ok(Committed { round, earlier, before, journal }) => {
+            Ok(SpendResult { attempt: round, earlier, before, journal }) => {
                 let (journal, ledger) = (Mutex::new(journal), self.id().clone());
-                Ok(Spent { lock, ledger, round, journal, earlier, before })
+                Ok(Spent { lock, ledger, attempt: round, journal, earlier, earlier_writes: before })
             }
             Err(refusal) => {
                 // The refusal matters more than a leftover lock, which is visible anyway.
@@ -159,49 +161,51 @@ impl Ledger {
     }
 
     /// Performs the spend, up to and including the decisive write.
-    fn commit(&self, lock: &mut Lock, spending: Spending) -> Result<Committed, LedgerError> {
-        let Spending { approvals, apply_id, resume, branch, trust: (version, digest), now } =
+    fn commit(&self, lock: &mut Lock, spending: SpendRequest) -> Result<SpendResult, LedgerError> {
+        let SpendRequest { approvals, apply_id, resume, branch, trust: (version, digest), now } =
             spending;
         if approvals.is_empty() {
             return Err(LedgerError::NoApproval);
         }
         let state = AttemptState::Begun;
-        let new = Round { apply_id, approvals, started_at: now, branch, state };
+        let new = ApplyAttempt { apply_id, approvals, started_at: now, branch, state };
         let trust = TrustRecord { version, digest };
-        let found = lock.known.plan.as_ref().map(|(record, _)| record);
+        let found = lock.records.plan.as_ref().map(|(record, _)| record);
         // Without `resume`, this attempt inherits approvals but no earlier work.
         let earlier = found.filter(|_| resume).map_or(&[][..], PlanRecord::open_chain).to_vec();
         let earlier: Vec<_> = earlier.into_iter().map(|round| round.apply_id).collect();
         // Fail before writing anything. The check is repeated for each write below.
-        self.next(found, lock, &new, resume)?;
-        let before = self.before(&earlier)?;
-        let journal = match self.home.journals.start(&record::journal(&new.apply_id)) {
+        self.append_attempt(found, lock, &new, resume)?;
+        let before = self.read_earlier_writes(&earlier)?;
+        let journal = match self.backend.journals.start(&record::journal(&new.apply_id)) {
             Ok(journal) => journal,
             Err(StoreError::Conflict(_)) => return Err(LedgerError::ApplyId(new.apply_id.clone())),
-            Err(error) => return Err(self.failed(error)),
+            Err(error) => return Err(self.store_error(error)),
         };
-        let mut claimed = found.and_then(PlanRecord::open_round).map(|open| open.approvals.clone());
-        for _ in 0..TRIES {
-            lock.alive()?;
-            let found = lock.known.plan.as_ref().map(|(record, _)| record);
-            let plan = self.next(found, lock, &new, resume)?;
-            trust_version::check(lock.known.trust.as_ref().map(|(seen, _)| seen), &trust)?;
+        let mut claimed =
+            found.and_then(PlanRecord::open_attempt).map(|open| open.approvals.clone());
+        for _ in 0..MAX_TRIES {
+            lock.ensure_held()?;
+            let found = lock.records.plan.as_ref().map(|(record, _)| record);
+            let plan = self.append_attempt(found, lock, &new, resume)?;
+            trust_version::check(lock.records.trust.as_ref().map(|(seen, _)| seen), &trust)?;
             let claimed = claimed.get_or_insert_default();
             let unclaimed: Vec<_> = new.approvals.difference(claimed).cloned().collect();
-            match self.write_round(lock, &plan, &unclaimed, &trust)? {
+            match self.write_attempt(lock, &plan, &unclaimed, &trust)? {
                 Ok(version) => {
                     let round = plan.rounds.last().cloned();
-                    let news = News { trust: Some(&trust), plan: Some(&plan), receipts: None };
+                    let news =
+                        GuardUpdate { trust: Some(&trust), plan: Some(&plan), receipts: None };
                     // The approvals are spent, even if updating the rollback guard fails.
-                    let _only_remembered_elsewhere = self.saw(&news);
-                    lock.known.plan = Some((plan, version));
+                    let _only_remembered_elsewhere = self.update_rollback_guard(&news);
+                    lock.records.plan = Some((plan, version));
                     let name = record::plan(&lock.plan);
                     let round = round
                         .ok_or_else(|| self.damaged(&name, "it has no attempt after a spend"))?;
-                    return Ok(Committed { round, earlier, before, journal });
+                    return Ok(SpendResult { attempt: round, earlier, before, journal });
                 }
                 // Another process changed one of the records.
-                Err(_) => *claimed = self.look_again(lock, &new.approvals)?,
+                Err(_) => *claimed = self.reload_for_spend(lock, &new.approvals)?,
             }
         }
         Err(LedgerError::Contended(record::plan(&lock.plan)))
@@ -210,58 +214,62 @@ impl Ledger {
     /// Renews the lock, claims each approval and records the trust root, then writes the plan's
     /// record, which is the commit point. Returns that record's version, or the name of a record
     /// that conflicted.
-    fn write_round(
+    fn write_attempt(
         &self,
         lock: &Lock,
         plan: &PlanRecord,
         unclaimed: &[ApprovalId],
         trust: &TrustRecord,
     ) -> Result<Result<Version, Name>, LedgerError> {
-        let mut held = lock.standing.record();
-        let view = lock.standing.renewed(&held.view);
+        let mut held = lock.renewal.record();
+        let view = lock.renewal.renewed(&held.view);
         let record = LockRecord::held(lock.target.clone(), view.clone());
         let lock_name = record::lock(&lock.target);
-        let mut first = vec![self.put(lock_name.clone(), &record, Some(held.version.clone()))?];
+        let mut first =
+            vec![self.prepare_put(lock_name.clone(), &record, Some(held.version.clone()))?];
         for approval in unclaimed {
             let claim = Claim { approval: approval.clone(), plan: lock.plan };
-            first.push(self.put(record::claim(approval), &claim, None)?);
+            first.push(self.prepare_put(record::claim(approval), &claim, None)?);
         }
         // Written even if unchanged, so that a newer trust root recorded by a concurrent apply to
         // another target causes a conflict.
-        let version = lock.known.trust.as_ref().map(|(_, version)| version.clone());
-        first.push(self.put(record::trust(), trust, version)?);
-        let version = lock.known.plan.as_ref().map(|(_, version)| version.clone());
-        let last = self.put(record::plan(&lock.plan), plan, version)?;
-        let change =
-            Change { why: spends(&view, lock, plan), steps: vec![first, vec![last]], along: None };
-        let sent = Moment::now();
-        match self.home.store.write(&change) {
+        let version = lock.records.trust.as_ref().map(|(_, version)| version.clone());
+        first.push(self.prepare_put(record::trust(), trust, version)?);
+        let version = lock.records.plan.as_ref().map(|(_, version)| version.clone());
+        let last = self.prepare_put(record::plan(&lock.plan), plan, version)?;
+        let change = Change {
+            message: spend_message(&view, lock, plan),
+            steps: vec![first, vec![last]],
+            branch_update: None,
+        };
+        let sent = MonotonicTime::now();
+        match self.backend.store.write(&change) {
             Ok(versions) => {
                 let (first, last) = (versions.first().cloned(), versions.last().cloned());
                 let (Some(first), Some(last)) = (first, last) else {
                     return Err(self.damaged(&lock_name, "its store gave no version"));
                 };
-                lock.standing.wrote(view.lease, sent);
-                *held = Recorded { view, version: first };
+                lock.renewal.extend_deadline(view.lease, sent);
+                *held = VersionedLock { view, version: first };
                 Ok(Ok(last))
             }
             // Retry even if the lock conflicted: a renewal with a lost response may have landed.
             Err(StoreError::Conflict(name)) => Ok(Err(name)),
-            Err(error) => Err(self.failed(error)),
+            Err(error) => Err(self.store_error(error)),
         }
     }
 
     /// Rereads the records that a spend depends on. Returns the approvals this plan has claimed.
-    fn look_again(
+    fn reload_for_spend(
         &self,
         lock: &mut Lock,
         approvals: &BTreeSet<ApprovalId>,
     ) -> Result<BTreeSet<ApprovalId>, LedgerError> {
         self.refresh()?;
         // The first step may have been written, which renews the lock.
-        self.still_holds(lock)?;
-        lock.known.plan = self.plan_record(&lock.plan)?;
-        lock.known.trust = self.trust_record()?;
+        self.reload_lock(lock)?;
+        lock.records.plan = self.plan_record(&lock.plan)?;
+        lock.records.trust = self.trust_record()?;
         let mut claimed = BTreeSet::new();
         for approval in approvals {
             match self.claimed_by(approval)? {
@@ -274,11 +282,11 @@ impl Ledger {
     }
 
     /// Rereads the lock record and checks that it still names this lock.
-    pub(super) fn still_holds(&self, lock: &Lock) -> Result<(), LedgerError> {
-        let mut held = lock.standing.record();
+    pub(super) fn reload_lock(&self, lock: &Lock) -> Result<(), LedgerError> {
+        let mut held = lock.renewal.record();
         match self.get::<LockRecord>(&record::lock(&lock.target))? {
             Some((LockRecord { held: Some(view), .. }, version)) if view.id == lock.id => {
-                *held = Recorded { view, version };
+                *held = VersionedLock { view, version };
                 Ok(())
             }
             Some(_) | None => Err(LedgerError::Lost(lock.target.clone())),
@@ -286,11 +294,11 @@ impl Ledger {
     }
 
     /// Returns the plan's record with the new attempt appended, if the attempt is allowed.
-    fn next(
+    fn append_attempt(
         &self,
         found: Option<&PlanRecord>,
         lock: &Lock,
-        new: &Round,
+        new: &ApplyAttempt,
         resume: bool,
     ) -> Result<PlanRecord, LedgerError> {
         let fresh =
@@ -299,12 +307,12 @@ impl Ledger {
         if record.target != lock.target {
             return Err(LedgerError::Target { plan: lock.plan, recorded: record.target });
         }
-        refuse_begun(&record, resume)?;
+        ensure_not_in_progress(&record, resume)?;
         if record.rounds.iter().any(|round| round.apply_id == new.apply_id) {
             return Err(LedgerError::ApplyId(new.apply_id.clone()));
         }
         for approval in &new.approvals {
-            match used(&record, approval) {
+            match approval_use_in(&record, approval) {
                 ApprovalUse::Unspent | ApprovalUse::Resumable { .. } => {}
                 ApprovalUse::Spent { plan } => {
                     return Err(LedgerError::Spent { approval: approval.clone(), plan });
@@ -321,14 +329,14 @@ impl Ledger {
     }
 
     /// Reads the journals of these attempts.
-    fn before(&self, rounds: &[ApprovalId]) -> Result<Before, LedgerError> {
-        let mut before = Before::default();
+    fn read_earlier_writes(&self, rounds: &[ApprovalId]) -> Result<EarlierWrites, LedgerError> {
+        let mut before = EarlierWrites::default();
         for apply_id in rounds {
             for line in self.journal_lines(apply_id)? {
                 match line {
-                    Line::Begun { item, .. } => before.begun.insert(item),
-                    Line::Done { item } => before.done.insert(item),
-                    Line::Made { .. } => false,
+                    JournalLine::Begun { item, .. } => before.begun.insert(item),
+                    JournalLine::Done { item } => before.done.insert(item),
+                    JournalLine::Made { .. } => false,
                 };
             }
         }
@@ -337,7 +345,7 @@ impl Ledger {
 }
 
 /// The history message for a spend.
-fn spends(view: &LockView, lock: &Lock, plan: &PlanRecord) -> String {
+fn spend_message(view: &LockView, lock: &Lock, plan: &PlanRecord) -> String {
     let Some(round) = plan.rounds.last() else {
         return String::new();
     };
@@ -350,5 +358,5 @@ fn spends(view: &LockView, lock: &Lock, plan: &PlanRecord) -> String {
     for approval in &round.approvals {
         why.push_str(&format!("Approval: {approval}\n"));
     }
-    why + &by(view)
+    why + &lock_trailers(view)
 }

@@ -35,7 +35,7 @@ pub struct NameError(String);
 impl Name {
     /// Joins segments without validating them. Each must be a label, digest, id or number, which
     /// contain only valid characters.
-    pub(super) fn of(segments: &[&dyn fmt::Display]) -> Self {
+    pub(super) fn from_segments(segments: &[&dyn fmt::Display]) -> Self {
         let segments: Vec<_> = segments.iter().map(ToString::to_string).collect();
         Self(segments.join("/"))
     }
@@ -79,7 +79,7 @@ pub struct Version(pub String);
 
 /// A record read from a store.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Found {
+pub struct StoredRecord {
     /// Its bytes.
     pub bytes: Vec<u8>,
     /// Its version.
@@ -101,18 +101,18 @@ pub struct Put {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Change {
     /// A message for the history, in commit message format, that says who did what.
-    pub why: String,
+    pub message: String,
     /// Steps are written in order; records within a step in any order or concurrently. Never empty,
     /// and no name appears twice.
     pub steps: Vec<Vec<Put>>,
     /// A branch update that must land atomically with this change.
-    pub along: Option<Along>,
+    pub branch_update: Option<BranchUpdate>,
 }
 
 /// An update of a project branch that is pushed atomically with a ledger change. Only a store in
 /// the same Git remote supports this.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Along {
+pub struct BranchUpdate {
     /// The branch, without `refs/heads/`.
     pub branch: String,
     /// Full id of the commit that it must be at.
@@ -123,8 +123,8 @@ pub struct Along {
 
 impl Change {
     /// A change of one record.
-    pub fn of(why: impl Into<String>, put: Put) -> Self {
-        Self { why: why.into(), steps: vec![vec![put]], along: None }
+    pub fn single(why: impl Into<String>, put: Put) -> Self {
+        Self { message: why.into(), steps: vec![vec![put]], branch_update: None }
     }
 
     /// All writes of the change, in order.
@@ -184,22 +184,22 @@ pub enum StoreError {
 #[derive(Clone, Copy, Debug)]
 pub enum Liveness<'s> {
     /// The holder has an OS lock that is released when it exits.
-    Held(&'s dyn Holds),
+    ProcessLock(&'s dyn ProcessLocks),
     /// The holder renews the lock record several times within this duration.
     Leased(Duration),
 }
 
 /// Named exclusive locks that are released when their process exits.
-pub trait Holds: Send + Sync + fmt::Debug {
+pub trait ProcessLocks: Send + Sync + fmt::Debug {
     /// Acquires a lock, or returns `None` if another process holds it.
     ///
     /// # Errors
     /// [`StoreError`], never `Conflict`.
-    fn hold(&self, name: &Name) -> Result<Option<Box<dyn Presence>>, StoreError>;
+    fn try_lock(&self, name: &Name) -> Result<Option<Box<dyn ProcessLockGuard>>, StoreError>;
 }
 
 /// Holds a lock from [`ProcessLocks::try_lock`] until it is dropped.
-pub trait Presence: Send + Sync + fmt::Debug {}
+pub trait ProcessLockGuard: Send + Sync + fmt::Debug {}
 
 /// Storage for append-only journals.
 pub trait Journals: Send + Sync + fmt::Debug {
@@ -229,13 +229,13 @@ pub trait Journal: Send + fmt::Debug {
     ///
     /// # Errors
     /// As [`Journal::push`].
-    fn note(&mut self, line: &[u8]) -> Result<(), StoreError>;
+    fn push_buffered(&mut self, line: &[u8]) -> Result<(), StoreError>;
 }
 
 /// Storage for ledger records.
 pub trait Store: Send + Sync + fmt::Debug {
     /// The store's location, for messages.
-    fn place(&self) -> String;
+    fn location(&self) -> String;
 
     /// Ensures that later reads are at least as fresh as this call. A no-op for uncached stores.
     ///
@@ -250,7 +250,7 @@ pub trait Store: Send + Sync + fmt::Debug {
     ///
     /// # Errors
     /// [`StoreError`], never `Conflict`.
-    fn read(&self, names: &[Name]) -> Result<Vec<Option<Found>>, StoreError>;
+    fn read(&self, names: &[Name]) -> Result<Vec<Option<StoredRecord>>, StoreError>;
 
     /// The names of all records under a prefix (`plan` finds `plan/x` and `plan/y/z`), sorted.
     ///
@@ -279,7 +279,7 @@ pub trait Store: Send + Sync + fmt::Debug {
     ///
     /// # Errors
     /// [`StoreError`], never `Conflict`.
-    fn follows(&self, _earlier: &str) -> Result<bool, StoreError> {
+    fn descends_from(&self, _earlier: &str) -> Result<bool, StoreError> {
         Ok(true)
     }
 }

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::Ledger;
 use super::error::LedgerError;
 use super::lock::LockView;
-use super::record::{self, PlanRecord, Round, TargetKey};
+use super::record::{self, ApplyAttempt, PlanRecord, TargetKey};
 use super::store::{Name, Version};
 use crate::clock::Instant;
 use crate::document::ids::{Digest, Label};
@@ -16,7 +16,7 @@ use crate::document::statement::ApprovalId;
 /// What a ledger holds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Description {
+pub struct LedgerSummary {
     /// Where it is.
     pub place: String,
     /// Its project.
@@ -26,19 +26,19 @@ pub struct Description {
     /// When it was created.
     pub created_at: Instant,
     /// The newest trust root that an apply has used.
-    pub trust: Option<Trust>,
+    pub trust: Option<TrustVersion>,
     /// Held locks, sorted by target.
     pub locks: Vec<TargetLock>,
     /// Plans with at least one attempt, sorted by digest.
     pub plans: Vec<PlanHistory>,
     /// Chains of receipts, sorted by target.
-    pub chains: Vec<Chain>,
+    pub chains: Vec<ChainSummary>,
 }
 
 /// A version of the trust root.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Trust {
+pub struct TrustVersion {
     /// Its version.
     pub version: u64,
     /// Its digest.
@@ -64,13 +64,13 @@ pub struct PlanHistory {
     /// Its target.
     pub target: TargetKey,
     /// Its applies, oldest first.
-    pub rounds: Vec<Round>,
+    pub rounds: Vec<ApplyAttempt>,
 }
 
 /// The receipts of one target.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Chain {
+pub struct ChainSummary {
     /// The target.
     pub target: TargetKey,
     /// How many there are.
@@ -84,8 +84,8 @@ impl Ledger {
     ///
     /// # Errors
     /// [`LedgerError::Damaged`], [`LedgerError::Unusable`].
-    pub fn describe(&self) -> Result<Description, LedgerError> {
-        let trust = self.trust_seen()?.map(|(version, digest)| Trust { version, digest });
+    pub fn describe(&self) -> Result<LedgerSummary, LedgerError> {
+        let trust = self.latest_trust()?.map(|(version, digest)| TrustVersion { version, digest });
         let mut locks: Vec<_> =
             self.locks()?.into_iter().map(|(target, lock)| TargetLock { target, lock }).collect();
         locks.sort_by(|a, b| a.target.cmp(&b.target));
@@ -98,14 +98,14 @@ impl Ledger {
         for target in self.targets()? {
             let receipts = self.receipts(&target)?;
             let newest = receipts.last();
-            chains.extend(newest.map(|newest| Chain {
+            chains.extend(newest.map(|newest| ChainSummary {
                 target: target.clone(),
                 length: newest.number,
                 head: newest.digest,
             }));
         }
-        Ok(Description {
-            place: self.place(),
+        Ok(LedgerSummary {
+            place: self.location(),
             project: self.head.project.clone(),
             id: self.head.id.clone(),
             created_at: self.head.created_at,
@@ -123,7 +123,7 @@ impl Ledger {
     pub fn unfinished(&self, target: &TargetKey) -> Result<Vec<Digest>, LedgerError> {
         let records = self.plan_records()?.into_iter().map(|(_, record)| record);
         let half_way = |record: &PlanRecord| {
-            record.rounds.last().is_some_and(|round| round.state.may_be_half_done())
+            record.rounds.last().is_some_and(|round| round.state.may_be_partial())
         };
         let found = records.filter(|record| record.target == *target && half_way(record));
         Ok(found.map(|record| record.plan).collect())
@@ -158,6 +158,6 @@ impl Ledger {
             name if name == record::plan(&found.plan) => Ok((name, found)),
             name => Err(self.misplaced(&name)),
         };
-        self.all::<PlanRecord>(&record::plans())?.into_iter().map(checked).collect()
+        self.get_all::<PlanRecord>(&record::plans())?.into_iter().map(checked).collect()
     }
 }

@@ -5,7 +5,7 @@ use super::Ledger;
 use super::error::LedgerError;
 use super::lock::Lock;
 use super::record::{self, TrustRecord};
-use super::store::{Found, Version};
+use super::store::{StoredRecord, Version};
 use crate::document::ids::Digest;
 
 impl Ledger {
@@ -13,22 +13,24 @@ impl Ledger {
     ///
     /// # Errors
     /// [`LedgerError::Damaged`], [`LedgerError::Unusable`].
-    pub fn trust_seen(&self) -> Result<Option<(u64, Digest)>, LedgerError> {
+    pub fn latest_trust(&self) -> Result<Option<(u64, Digest)>, LedgerError> {
         Ok(self.trust_record()?.map(|(TrustRecord { version, digest }, _)| (version, digest)))
     }
 
     /// The record of the trust root.
     pub(super) fn trust_record(&self) -> Result<Option<(TrustRecord, Version)>, LedgerError> {
-        self.of_trust(self.home.read(&record::trust()).map_err(|error| self.failed(error))?)
+        self.decode_trust_record(
+            self.backend.read(&record::trust()).map_err(|error| self.store_error(error))?,
+        )
     }
 
     /// Decodes the trust record and checks it against the rollback guard.
-    pub(super) fn of_trust(
+    pub(super) fn decode_trust_record(
         &self,
-        found: Option<Found>,
+        found: Option<StoredRecord>,
     ) -> Result<Option<(TrustRecord, Version)>, LedgerError> {
-        let found = self.decoded::<TrustRecord>(&record::trust(), found)?;
-        if let Some(memory) = &self.home.memory {
+        let found = self.decode_record::<TrustRecord>(&record::trust(), found)?;
+        if let Some(memory) = &self.backend.rollback_guard {
             memory.check_trust(found.as_ref().map(|(found, _)| found))?;
         }
         Ok(found)
@@ -42,7 +44,7 @@ impl Lock {
     /// [`LedgerError::TrustRolledBack`] if a newer one was seen, [`LedgerError::TrustDiffers`] if
     /// a different one with the same version was.
     pub fn check_trust(&self, version: u64, digest: Digest) -> Result<(), LedgerError> {
-        let seen = self.known.trust.as_ref().map(|(seen, _)| seen);
+        let seen = self.records.trust.as_ref().map(|(seen, _)| seen);
         check(seen, &TrustRecord { version, digest })
     }
 }

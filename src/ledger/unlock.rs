@@ -1,9 +1,9 @@
 //! Releases a lock, leaves it for a resume, or removes it at a person's request.
 
 use super::Ledger;
-use super::error::{Held, LedgerError, Life};
-use super::lease::Watched;
-use super::lock::{Lock, LockView, by, held};
+use super::error::{HeldLock, HolderStatus, LedgerError};
+use super::lease::WatchOutcome;
+use super::lock::{Lock, LockView, held_error, lock_trailers};
 use super::record::{self, LockRecord, TargetKey};
 use super::store::{Change, Liveness, StoreError, Version};
 use crate::document::statement::ApprovalId;
@@ -15,40 +15,44 @@ impl Ledger {
     /// # Errors
     /// [`LedgerError::Unusable`], in which case the lock record stays.
     pub fn release(&self, lock: Lock) -> Result<(), LedgerError> {
-        if self.is_half_done(lock.plan)? {
-            self.leave(&lock);
+        if self.may_be_partially_applied(lock.plan)? {
+            self.leave_for_resume(&lock);
             return Ok(());
         }
-        self.give_back(&lock)
+        self.release_if_held(&lock)
     }
 
     /// Marks the lease as ended so that the next resume need not wait for it to expire. Best
     /// effort: if the write fails, the resume waits.
-    fn leave(&self, lock: &Lock) {
-        let held = lock.standing.record();
-        lock.standing.over();
-        let Some(ended) = lock.standing.renewed(&held.view).ended() else { return };
-        let why = format!("Leave the lock of {} to a resume\n\n{}", lock.target, by(&held.view));
+    fn leave_for_resume(&self, lock: &Lock) {
+        let held = lock.renewal.record();
+        lock.renewal.stop();
+        let Some(ended) = lock.renewal.renewed(&held.view).ended() else { return };
+        let why = format!(
+            "Leave the lock of {} to a resume\n\n{}",
+            lock.target,
+            lock_trailers(&held.view)
+        );
         let record = LockRecord::held(lock.target.clone(), ended);
-        let put = self.put(record::lock(&lock.target), &record, Some(held.version.clone()));
-        let _written = put.map(|put| self.home.store.write(&Change::of(why, put)));
+        let put = self.prepare_put(record::lock(&lock.target), &record, Some(held.version.clone()));
+        let _written = put.map(|put| self.backend.store.write(&Change::single(why, put)));
     }
 
     /// Frees the target, unless another process has taken over the lock.
-    pub(super) fn give_back(&self, lock: &Lock) -> Result<(), LedgerError> {
-        let record = lock.standing.record();
-        lock.standing.over();
+    pub(super) fn release_if_held(&self, lock: &Lock) -> Result<(), LedgerError> {
+        let record = lock.renewal.record();
+        lock.renewal.stop();
         let (view, version) = (record.view.clone(), record.version.clone());
         drop(record);
-        if self.free(&lock.target, &view, &version)? {
+        if self.try_free(&lock.target, &view, &version)? {
             return Ok(());
         }
         // A renewal with a lost response may have landed.
         self.refresh()?;
-        match self.still_holds(lock) {
+        match self.reload_lock(lock) {
             Ok(()) => {
-                let version = lock.standing.record().version.clone();
-                self.free(&lock.target, &view, &version).map(drop)
+                let version = lock.renewal.record().version.clone();
+                self.try_free(&lock.target, &view, &version).map(drop)
             }
             Err(LedgerError::Lost(_)) => Ok(()),
             Err(error) => Err(error),
@@ -60,40 +64,40 @@ impl Ledger {
     /// # Errors
     /// [`LedgerError::NoLock`]; [`LedgerError::Held`] while its process is alive, which takes a whole
     /// lease to find out in a shared store; [`LedgerError::Unusable`].
-    pub fn unlock(&self, id: &ApprovalId) -> Result<Held, LedgerError> {
+    pub fn unlock(&self, id: &ApprovalId) -> Result<HeldLock, LedgerError> {
         self.refresh()?;
         let found = || {
             let found = self.lock_records()?.into_iter().find(|(_, lock, _)| lock.id == *id);
             found.ok_or_else(|| LedgerError::NoLock(id.clone()))
         };
         let (target, lock, version) = found()?;
-        let (_nobody_else, version) = match self.home.store.liveness() {
-            Liveness::Held(holds) => match self.present(holds, &target)? {
+        let (_nobody_else, version) = match self.backend.store.liveness() {
+            Liveness::ProcessLock(holds) => match self.acquire_process_lock(holds, &target)? {
                 Some(presence) => (Some(presence), version),
-                None => return Err(held(&target, &lock, Life::Alive)),
+                None => return Err(held_error(&target, &lock, HolderStatus::Alive)),
             },
             Liveness::Leased(own) => match self.watch(&target, &lock, own)? {
-                Watched::Gone(version) => (None, version),
-                Watched::Alive => return Err(held(&target, &lock, Life::Alive)),
+                WatchOutcome::Gone(version) => (None, version),
+                WatchOutcome::Alive => return Err(held_error(&target, &lock, HolderStatus::Alive)),
                 // It was released, or its holder stopped midway after the user decided to unlock.
-                Watched::Changed => {
+                WatchOutcome::Changed => {
                     let (target, lock, _) = found()?;
-                    return Err(held(&target, &lock, Life::Gone));
+                    return Err(held_error(&target, &lock, HolderStatus::Gone));
                 }
             },
         };
         // Record the outcome of a stored receipt while the target is still locked.
         if let Some(found) = self.plan_record(&lock.plan)? {
-            self.concluded(found)?;
+            self.conclude_from_receipt(found)?;
         }
-        if !self.free(&target, &lock, &version)? {
+        if !self.try_free(&target, &lock, &version)? {
             return Err(LedgerError::Contended(record::lock(&target)));
         }
-        Ok(Held { target, lock, life: Life::Gone })
+        Ok(HeldLock { target, lock, holder_status: HolderStatus::Gone })
     }
 
     /// Frees the target if its lock record has this version. Returns whether it did.
-    fn free(
+    fn try_free(
         &self,
         target: &TargetKey,
         lock: &LockView,
@@ -101,12 +105,12 @@ impl Ledger {
     ) -> Result<bool, LedgerError> {
         let name = record::lock(target);
         let free = LockRecord::free(target.clone(), &lock.id);
-        let put = self.put(name, &free, Some(version.clone()))?;
-        let why = format!("Give the lock of {target} back\n\n{}", by(lock));
-        match self.home.store.write(&Change::of(why, put)) {
+        let put = self.prepare_put(name, &free, Some(version.clone()))?;
+        let why = format!("Give the lock of {target} back\n\n{}", lock_trailers(lock));
+        match self.backend.store.write(&Change::single(why, put)) {
             Ok(_) => Ok(true),
             Err(StoreError::Conflict(_)) => Ok(false),
-            Err(error) => Err(self.failed(error)),
+            Err(error) => Err(self.store_error(error)),
         }
     }
 }

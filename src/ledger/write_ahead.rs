@@ -5,7 +5,7 @@ use std::sync::{MutexGuard, PoisonError};
 
 use super::Ledger;
 use super::error::LedgerError;
-use super::record::{self, Line};
+use super::record::{self, JournalLine};
 use super::spend::Spent;
 use super::store::Journal;
 use crate::document::canonical;
@@ -90,10 +90,10 @@ impl Ledger {
         after: Option<Digest>,
     ) -> Result<Recorded, LedgerError> {
         let recorded = Recorded { item: item.to_owned(), before, after };
-        let line = self.begun(spent, &recorded)?;
-        journal(spent).push(&line).map_err(|error| self.failed(error))?;
+        let line = self.encode_begun(spent, &recorded)?;
+        lock_journal(spent).push(&line).map_err(|error| self.store_error(error))?;
         // The lease may have expired during the journal write.
-        spent.lock.alive()?;
+        spent.lock.ensure_held()?;
         Ok(recorded)
     }
 
@@ -113,22 +113,22 @@ impl Ledger {
         let Some((last, others)) = recorded.split_last() else {
             return Ok(recorded);
         };
-        let mut journal = journal(spent);
+        let mut journal = lock_journal(spent);
         for one in others {
-            let line = self.begun(spent, one)?;
-            journal.note(&line).map_err(|error| self.failed(error))?;
+            let line = self.encode_begun(spent, one)?;
+            journal.push_buffered(&line).map_err(|error| self.store_error(error))?;
         }
-        let line = self.begun(spent, last)?;
-        journal.push(&line).map_err(|error| self.failed(error))?;
+        let line = self.encode_begun(spent, last)?;
+        journal.push(&line).map_err(|error| self.store_error(error))?;
         drop(journal);
-        spent.lock.alive()?;
+        spent.lock.ensure_held()?;
         Ok(recorded)
     }
 
-    fn begun(&self, spent: &Spent, recorded: &Recorded) -> Result<Vec<u8>, LedgerError> {
+    fn encode_begun(&self, spent: &Spent, recorded: &Recorded) -> Result<Vec<u8>, LedgerError> {
         let Recorded { item, before, after } = recorded;
         let (item, before, after) = (item.clone(), *before, *after);
-        self.line(spent, &Line::Begun { item, before, after })
+        self.encode_line(spent, &JournalLine::Begun { item, before, after })
     }
 
     /// Records that a write completed. The line is only durable after the next flush, which is
@@ -136,9 +136,9 @@ impl Ledger {
     ///
     /// # Errors
     /// As [`Ledger::begin`].
-    pub fn done(&self, spent: &Spent, written: Written) -> Result<(), LedgerError> {
-        let line = self.line(spent, &Line::Done { item: written.item })?;
-        journal(spent).note(&line).map_err(|error| self.failed(error))
+    pub fn record_done(&self, spent: &Spent, written: Written) -> Result<(), LedgerError> {
+        let line = self.encode_line(spent, &JournalLine::Done { item: written.item })?;
+        lock_journal(spent).push_buffered(&line).map_err(|error| self.store_error(error))
     }
 
     /// Durably records the ids of newly created objects, so that a resume can find them even if the
@@ -146,26 +146,30 @@ impl Ledger {
     ///
     /// # Errors
     /// As [`Ledger::begin`].
-    pub fn made(&self, spent: &Spent, objects: &[(String, String)]) -> Result<(), LedgerError> {
+    pub fn record_created(
+        &self,
+        spent: &Spent,
+        objects: &[(String, String)],
+    ) -> Result<(), LedgerError> {
         let line = |(item, id): &(String, String)| {
-            self.line(spent, &Line::Made { item: item.clone(), id: id.clone() })
+            self.encode_line(spent, &JournalLine::Made { item: item.clone(), id: id.clone() })
         };
         let lines = objects.iter().map(line).collect::<Result<Vec<_>, _>>()?;
         let Some((last, others)) = lines.split_last() else { return Ok(()) };
-        let mut journal = journal(spent);
+        let mut journal = lock_journal(spent);
         for one in others {
-            journal.note(one).map_err(|error| self.failed(error))?;
+            journal.push_buffered(one).map_err(|error| self.store_error(error))?;
         }
-        journal.push(last).map_err(|error| self.failed(error))
+        journal.push(last).map_err(|error| self.store_error(error))
     }
 
     /// The journal of an attempt: the writes it started and completed.
     ///
     /// # Errors
     /// [`LedgerError::Damaged`], [`LedgerError::Unusable`].
-    pub fn journal_lines(&self, apply_id: &ApprovalId) -> Result<Vec<Line>, LedgerError> {
+    pub fn journal_lines(&self, apply_id: &ApprovalId) -> Result<Vec<JournalLine>, LedgerError> {
         let name = record::journal(apply_id);
-        let lines = self.home.journals.lines(&name).map_err(|error| self.failed(error))?;
+        let lines = self.backend.journals.lines(&name).map_err(|error| self.store_error(error))?;
         let read = |line: &Vec<u8>| {
             let value = canonical::parse_strict(line).ok()?;
             serde_json::from_value(value).ok()
@@ -176,17 +180,17 @@ impl Ledger {
             .collect()
     }
 
-    fn line(&self, spent: &Spent, line: &Line) -> Result<Vec<u8>, LedgerError> {
+    fn encode_line(&self, spent: &Spent, line: &JournalLine) -> Result<Vec<u8>, LedgerError> {
         if spent.ledger != *self.id() {
             return Err(LedgerError::Mismatch);
         }
-        spent.lock.alive()?;
+        spent.lock.ensure_held()?;
         let name = record::journal(spent.apply_id());
         canonical::to_jcs(line).map_err(|_| self.damaged(&name, "a line cannot be written"))
     }
 }
 
-fn journal(spent: &Spent) -> MutexGuard<'_, Box<dyn Journal>> {
+fn lock_journal(spent: &Spent) -> MutexGuard<'_, Box<dyn Journal>> {
     // A panic elsewhere does not corrupt the journal.
     spent.journal.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -25,33 +25,33 @@ const ANNOTATIONS: [&str; 3] = [
 ];
 
 /// kapp's copies of the object: `kapp.k14s.io/original`, `…/original-diff-md5` and the like.
-const COPIES: &str = "kapp.k14s.io/original";
+const KAPP_COPY_PREFIX: &str = "kapp.k14s.io/original";
 
 /// Whether an annotation is bookkeeping.
 pub fn is_annotation(name: &str) -> bool {
-    ANNOTATIONS.contains(&name) || name.starts_with(COPIES)
+    ANNOTATIONS.contains(&name) || name.starts_with(KAPP_COPY_PREFIX)
 }
 
 /// Removes empty bookkeeping fields, such as `creationTimestamp: null` and `status: {}`, and
 /// returns their names.
-pub fn take_empty(object: &mut Value) -> Vec<String> {
-    take(object, says_nothing)
+pub fn remove_empty(object: &mut Value) -> Vec<String> {
+    remove_matching(object, is_deeply_empty)
 }
 
 /// Whether a value is empty at every level, like `{loadBalancer: {}}`.
-fn says_nothing(value: &Value) -> bool {
+fn is_deeply_empty(value: &Value) -> bool {
     match value {
         Value::Null => true,
         Value::Bool(_) | Value::Number(_) => false,
         Value::String(text) => text.is_empty(),
-        Value::Array(items) => items.iter().all(says_nothing),
-        Value::Object(members) => members.values().all(says_nothing),
+        Value::Array(items) => items.iter().all(is_deeply_empty),
+        Value::Object(members) => members.values().all(is_deeply_empty),
     }
 }
 
 /// Removes all bookkeeping fields and returns their names.
-pub fn take_all(object: &mut Value) -> Vec<String> {
-    let mut taken = take(object, |_| true);
+pub fn remove_all(object: &mut Value) -> Vec<String> {
+    let mut taken = remove_matching(object, |_| true);
     let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) else {
         return taken;
     };
@@ -74,7 +74,7 @@ pub fn take_all(object: &mut Value) -> Vec<String> {
     taken
 }
 
-fn take(object: &mut Value, which: impl Fn(&Value) -> bool) -> Vec<String> {
+fn remove_matching(object: &mut Value, which: impl Fn(&Value) -> bool) -> Vec<String> {
     let mut taken = Vec::new();
     let Some(members) = object.as_object_mut() else { return taken };
     if members.get("status").is_some_and(&which) {

@@ -36,7 +36,7 @@ pub fn is_lower_case_kind(word: &str) -> bool {
 
 /// The built-in kind that differs from `kind` only in case. Tools that map kinds to resources
 /// case-insensitively would confuse the two.
-pub fn respelled(group: &str, kind: &str) -> Option<&'static str> {
+pub fn corrected_spelling(group: &str, kind: &str) -> Option<&'static str> {
     let tables = [KINDS.cluster_scoped.get(group), KINDS.namespaced.get(group)];
     let mut known = tables.into_iter().flatten().flatten();
     let known = known.find(|known| *known != kind && known.eq_ignore_ascii_case(kind));

@@ -73,12 +73,12 @@ const FUNCTIONS: [(&str, &str); 21] = [
 ];
 
 /// The long form of the intrinsic function for a tag, given without its `!`.
-pub(super) fn function(tag: &str) -> Option<&'static str> {
+pub(super) fn intrinsic_function(tag: &str) -> Option<&'static str> {
     FUNCTIONS.iter().find(|(short, _)| *short == tag).map(|(_, long)| *long)
 }
 
 /// Builds the long form of a function call and its syntax node.
-pub(super) fn called(name: &'static str, argument: Value, inner: Node) -> (Value, Node) {
+pub(super) fn expand_call(name: &'static str, argument: Value, inner: Node) -> (Value, Node) {
     let argument = match (name, argument) {
         ("Fn::GetAtt", Value::String(text)) => match text.split_once('.') {
             Some((resource, attribute)) => json!([resource, attribute]),

@@ -32,7 +32,7 @@ impl Problem {
     }
 
     /// Creates a problem for a line of a file, or for the whole file if `line` is 0.
-    pub fn of_line(file: impl Into<String>, line: u32, message: impl Into<String>) -> Self {
+    pub fn in_file(file: impl Into<String>, line: u32, message: impl Into<String>) -> Self {
         Self { file: file.into(), line, ..Self::new(message) }
     }
 
@@ -45,7 +45,7 @@ impl Problem {
 
     /// Sets the JSON pointer.
     #[must_use]
-    pub fn within(mut self, pointer: Pointer) -> Self {
+    pub fn at_pointer(mut self, pointer: Pointer) -> Self {
         self.pointer = pointer;
         self
     }
@@ -58,7 +58,7 @@ impl Problem {
     }
 
     /// Formats the problem, followed by its hint in parentheses.
-    pub fn with_hint(&self) -> String {
+    pub fn to_string_with_hint(&self) -> String {
         if self.hint.is_empty() { self.to_string() } else { format!("{self} ({})", self.hint) }
     }
 }

@@ -2,8 +2,8 @@
 
 use serde_json::{Map, Value};
 
-use super::scalar::{Plain, plain};
-use crate::document::canonical::float_text;
+use super::scalar::{PlainScalar, parse_plain};
+use crate::document::canonical::format_float;
 
 /// Indentation widths, in columns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,15 +24,15 @@ impl Default for Indent {
 
 /// Renders a document in block style, with a final newline.
 pub fn document(value: &Value) -> String {
-    document_as(value, Indent::default())
+    document_with_indent(value, Indent::default())
 }
 
 /// Like [`document`], with the given indentation.
-pub fn document_as(value: &Value, indent: Indent) -> String {
+pub fn document_with_indent(value: &Value, indent: Indent) -> String {
     let mut out = String::new();
     match value {
-        Value::Object(map) if !map.is_empty() => lines(value, 0, indent, &mut out),
-        Value::Array(list) if !list.is_empty() => lines(value, 0, indent, &mut out),
+        Value::Object(map) if !map.is_empty() => write_collection(value, 0, indent, &mut out),
+        Value::Array(list) if !list.is_empty() => write_collection(value, 0, indent, &mut out),
         Value::Null
         | Value::Bool(_)
         | Value::Number(_)
@@ -49,25 +49,25 @@ pub fn document_as(value: &Value, indent: Indent) -> String {
 /// Renders a member of a block map at `column`, from its key to its final newline.
 pub fn member(name: &str, value: &Value, column: usize, indent: Indent) -> String {
     let mut out = String::new();
-    block_name(name, column, &mut out);
-    after_colon(value, column, indent, &mut out);
+    write_block_key(name, column, &mut out);
+    write_after_colon(value, column, indent, &mut out);
     out
 }
 
 /// Renders an item of a block list at `column`, from its dash to its final newline.
 pub fn item(value: &Value, column: usize, indent: Indent) -> String {
     let mut out = String::from("-");
-    after_dash(value, column, indent, &mut out);
+    write_after_dash(value, column, indent, &mut out);
     out
 }
 
 /// The maximum length of an implicit key, in characters (YAML 1.2.2, 7.4.2).
-const LONGEST: usize = 1024;
+const MAX_IMPLICIT_KEY: usize = 1024;
 
 /// Writes a key and its colon. A long key uses the explicit `? key` form.
-fn block_name(name: &str, column: usize, out: &mut String) {
+fn write_block_key(name: &str, column: usize, out: &mut String) {
     let name = scalar_text(name, false);
-    if name.chars().count() <= LONGEST {
+    if name.chars().count() <= MAX_IMPLICIT_KEY {
         out.push_str(&name);
     } else {
         out.push_str("? ");
@@ -79,28 +79,28 @@ fn block_name(name: &str, column: usize, out: &mut String) {
 }
 
 /// Adds the colon to a flow map key. A long key uses the explicit `? key` form.
-pub fn flow_name(name: &str) -> String {
-    match name.chars().count() <= LONGEST {
+pub fn flow_key(name: &str) -> String {
+    match name.chars().count() <= MAX_IMPLICIT_KEY {
         true => format!("{name}:"),
         false => format!("? {name} :"),
     }
 }
 
 /// Writes a block map or list with its keys or dashes at `column`.
-pub fn lines(value: &Value, column: usize, indent: Indent, out: &mut String) {
+pub fn write_collection(value: &Value, column: usize, indent: Indent, out: &mut String) {
     match value {
         Value::Object(map) => {
-            for (name, value) in in_order(map) {
+            for (name, value) in sorted_members(map) {
                 pad(column, out);
-                block_name(name, column, out);
-                after_colon(value, column, indent, out);
+                write_block_key(name, column, out);
+                write_after_colon(value, column, indent, out);
             }
         }
         Value::Array(list) => {
             for value in list {
                 pad(column, out);
                 out.push('-');
-                after_dash(value, column, indent, out);
+                write_after_dash(value, column, indent, out);
             }
         }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
@@ -108,19 +108,19 @@ pub fn lines(value: &Value, column: usize, indent: Indent, out: &mut String) {
 }
 
 /// Writes the value for a key at `column`, including the final newline.
-pub fn after_colon(value: &Value, column: usize, indent: Indent, out: &mut String) {
+pub fn write_after_colon(value: &Value, column: usize, indent: Indent, out: &mut String) {
     match value {
         Value::Object(map) if !map.is_empty() => {
             out.push('\n');
-            lines(value, column + indent.map, indent, out);
+            write_collection(value, column + indent.map, indent, out);
         }
         Value::Array(list) if !list.is_empty() => {
             out.push('\n');
-            lines(value, column + indent.list, indent, out);
+            write_collection(value, column + indent.list, indent, out);
         }
         Value::String(text) => {
             out.push(' ');
-            block_text(text, column, indent.map, out);
+            write_string(text, column, indent.map, out);
         }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => {
             out.push(' ');
@@ -131,27 +131,27 @@ pub fn after_colon(value: &Value, column: usize, indent: Indent, out: &mut Strin
 }
 
 /// Writes the value for a dash at `column`, including the final newline.
-pub fn after_dash(value: &Value, column: usize, indent: Indent, out: &mut String) {
+pub fn write_after_dash(value: &Value, column: usize, indent: Indent, out: &mut String) {
     let inner = column + indent.item;
     pad(indent.item - 1, out);
     match value {
         // The first entry shares a line with the dash.
         Value::Object(map) if !map.is_empty() => {
-            for (at, (name, value)) in in_order(map).enumerate() {
+            for (at, (name, value)) in sorted_members(map).enumerate() {
                 pad(if at == 0 { 0 } else { inner }, out);
                 out.push_str(&scalar_text(name, false));
                 out.push(':');
-                after_colon(value, inner, indent, out);
+                write_after_colon(value, inner, indent, out);
             }
         }
         Value::Array(list) if !list.is_empty() => {
             for (at, value) in list.iter().enumerate() {
                 pad(if at == 0 { 0 } else { inner }, out);
                 out.push('-');
-                after_dash(value, inner, indent, out);
+                write_after_dash(value, inner, indent, out);
             }
         }
-        Value::String(text) => block_text(text, column, indent.item, out),
+        Value::String(text) => write_string(text, column, indent.item, out),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => {
             out.push_str(&flow(value));
             out.push('\n');
@@ -171,9 +171,9 @@ pub fn flow(value: &Value) -> String {
         }
         Value::Object(map) => {
             let member = |(name, value): (&String, &Value)| {
-                format!("{} {}", flow_name(&scalar_text(name, true)), flow(value))
+                format!("{} {}", flow_key(&scalar_text(name, true)), flow(value))
             };
-            format!("{{{}}}", in_order(map).map(member).collect::<Vec<_>>().join(", "))
+            format!("{{{}}}", sorted_members(map).map(member).collect::<Vec<_>>().join(", "))
         }
     }
 }
@@ -188,7 +188,7 @@ pub fn double_quoted(text: &str) -> String {
             '\n' => out.push_str("\\n"),
             '\t' => out.push_str("\\t"),
             '\r' => out.push_str("\\r"),
-            c if printable(c) => out.push(c),
+            c if is_printable(c) => out.push(c),
             c if u32::from(c) <= 0xffff => out.push_str(&format!("\\u{:04x}", u32::from(c))),
             c => out.push_str(&format!("\\U{:08x}", u32::from(c))),
         }
@@ -199,40 +199,40 @@ pub fn double_quoted(text: &str) -> String {
 
 /// Renders a string on one line: plain if that is safe, otherwise double-quoted.
 pub fn scalar_text(text: &str, in_flow: bool) -> String {
-    if safe_plain(text, in_flow) { text.to_owned() } else { double_quoted(text) }
+    if is_safe_plain(text, in_flow) { text.to_owned() } else { double_quoted(text) }
 }
 
 /// Whether YAML 1.1 and 1.2 both parse `text`, unquoted, as exactly that string.
-pub fn safe_plain(text: &str, in_flow: bool) -> bool {
+pub fn is_safe_plain(text: &str, in_flow: bool) -> bool {
     let first = |c: char| {
         c.is_ascii_alphanumeric()
             || matches!(c, '/' | '.' | '_' | '<' | '(' | '$')
-            || (!c.is_ascii() && printable(c) && !('\u{2018}'..='\u{201f}').contains(&c))
+            || (!c.is_ascii() && is_printable(c) && !('\u{2018}'..='\u{201f}').contains(&c))
     };
     // A command-line option, such as `--port=80` or `-c`.
     let option = text.strip_prefix("--").or_else(|| text.strip_prefix('-'));
     let option = option.is_some_and(|name| name.starts_with(|c: char| c.is_ascii_alphabetic()));
-    plain(text) == Plain::Value(text.into())
+    parse_plain(text) == PlainScalar::Value(text.into())
         && (!may_be_number(text) || is_quantity(text))
-        && !is_word(text)
+        && !is_reserved_word(text)
         && (text.starts_with(first) || option)
         && !text.contains(": ")
         && !text.contains(" #")
         && !text.ends_with([':', ' '])
-        && text.chars().all(shown_plain)
+        && text.chars().all(is_plain_char)
         && !(in_flow && text.contains([',', '[', ']', '{', '}', ':', '?', '"', '\'']))
         && !text.starts_with("...")
 }
 
 /// Whether an existing plain scalar can be set to `text` without adding quotes. Punctuation in its
 /// current source, `old`, is allowed because the file's parsers already accept it.
-pub fn stays_plain(text: &str, old: &str, in_flow: bool) -> bool {
+pub fn can_stay_plain(text: &str, old: &str, in_flow: bool) -> bool {
     let mut letters = text.chars();
     let first = letters.next().is_some_and(|c| !",[]{}#&*!|>'\"%@` ".contains(c));
     let second = letters.next().is_some_and(|c| c != ' ');
     let known = |c: char| !matches!(c, ':' | '?' | '"' | '\'') || old.contains(c);
-    plain(text) == Plain::Value(text.into())
-        && !is_word(text)
+    parse_plain(text) == PlainScalar::Value(text.into())
+        && !is_reserved_word(text)
         && first
         && (second || !text.starts_with(['-', '?', ':']))
         && !text.starts_with("---")
@@ -240,16 +240,16 @@ pub fn stays_plain(text: &str, old: &str, in_flow: bool) -> bool {
         && !text.contains(": ")
         && !text.contains(" #")
         && !text.ends_with([':', ' '])
-        && text.chars().all(|c| shown_plain(c) && (!in_flow || known(c)))
+        && text.chars().all(|c| is_plain_char(c) && (!in_flow || known(c)))
         && !(in_flow && text.contains([',', '[', ']', '{', '}']))
 }
 
-fn is_word(text: &str) -> bool {
-    WORDS.iter().any(|word| text.eq_ignore_ascii_case(word))
+fn is_reserved_word(text: &str) -> bool {
+    RESERVED_WORDS.iter().any(|word| text.eq_ignore_ascii_case(word))
 }
 
 /// Words that some parsers read as non-strings, in at least one capitalization.
-const WORDS: [&str; 12] =
+const RESERVED_WORDS: [&str; 12] =
     ["null", "true", "false", "yes", "no", "on", "off", "y", "n", "inf", "infinity", "nan"];
 
 /// Whether a string starts like a number, time or date. Parsers disagree on these, so they are
@@ -271,12 +271,12 @@ fn is_quantity(text: &str) -> bool {
 }
 
 /// Whether a character is safe unquoted. Excludes unusual spaces and zero-width characters.
-fn shown_plain(c: char) -> bool {
+fn is_plain_char(c: char) -> bool {
     let unseen = matches!(c, '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2060}');
-    printable(c) && (c == ' ' || !c.is_whitespace()) && !unseen
+    is_printable(c) && (c == ' ' || !c.is_whitespace()) && !unseen
 }
 
-fn printable(c: char) -> bool {
+fn is_printable(c: char) -> bool {
     !c.is_control() && !matches!(c, '\u{2028}' | '\u{2029}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}')
 }
 
@@ -284,7 +284,7 @@ fn number_text(number: &serde_json::Number) -> String {
     if number.is_i64() || number.is_u64() {
         return number.to_string();
     }
-    let text = float_text(number.as_f64().unwrap_or_default());
+    let text = format_float(number.as_f64().unwrap_or_default());
     // YAML 1.1 requires a decimal point before an exponent.
     match text.split_once('e') {
         Some((mantissa, exponent)) if !mantissa.contains('.') => format!("{mantissa}.0e{exponent}"),
@@ -295,7 +295,7 @@ fn number_text(number: &serde_json::Number) -> String {
 
 /// The members sorted by key. `serde_json` maps are only sorted as long as no dependency enables
 /// `preserve_order`.
-fn in_order(map: &Map<String, Value>) -> impl Iterator<Item = (&String, &Value)> {
+fn sorted_members(map: &Map<String, Value>) -> impl Iterator<Item = (&String, &Value)> {
     let mut members: Vec<_> = map.iter().collect();
     members.sort_unstable_by_key(|(name, _)| *name);
     members.into_iter()
@@ -307,7 +307,7 @@ fn pad(column: usize, out: &mut String) {
 
 /// Writes a multi-line string as a literal block if possible, and any other string on one line.
 /// The block is indented by `indent` from the `column` of its key or dash.
-fn block_text(text: &str, column: usize, indent: usize, out: &mut String) {
+fn write_string(text: &str, column: usize, indent: usize, out: &mut String) {
     let body = text.trim_end_matches('\n');
     if !text.contains('\n') || !fits_literal(text) {
         out.push_str(&scalar_text(text, false));
@@ -337,7 +337,7 @@ fn block_text(text: &str, column: usize, indent: usize, out: &mut String) {
 /// Whether a block scalar can represent a string. It has no escapes, and parsers treat some
 /// characters other than `\n` as line breaks.
 pub fn fits_literal(text: &str) -> bool {
-    let keep = |c: char| c == '\n' || c == '\t' || printable(c);
+    let keep = |c: char| c == '\n' || c == '\t' || is_printable(c);
     !text.trim_end_matches('\n').is_empty() && text.chars().all(keep)
 }
 

@@ -6,21 +6,22 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::diagnostic::Problem;
-use super::edit::{self, EditError, Edited};
+use super::edit::{self, EditError, EditOutcome};
 use super::{Limits, object, read, text};
 
 /// Fields that list paths of resources.
-const OBJECTS: [&str; 4] = ["resources", "bases", "components", "crds"];
+const RESOURCE_FIELDS: [&str; 4] = ["resources", "bases", "components", "crds"];
 /// Fields that list paths of files that modify or generate objects.
-const PATCHES: [&str; 5] =
+const PATCH_FIELDS: [&str; 5] =
     ["patchesStrategicMerge", "transformers", "generators", "validators", "configurations"];
 /// Fields that list such files as maps with a `path`.
-const PATCHES_BY_PATH: [&str; 3] = ["patches", "patchesJson6902", "replacements"];
+const PATCH_MAP_FIELDS: [&str; 3] = ["patches", "patchesJson6902", "replacements"];
 
 /// The unresolved paths of patches and other files that modify objects instead of declaring them.
 pub fn patches(kustomization: &Value) -> impl Iterator<Item = &str> {
-    let plain = PATCHES.iter().flat_map(|name| list(kustomization, name)).filter_map(Value::as_str);
-    let by_path = PATCHES_BY_PATH.iter().flat_map(|name| list(kustomization, name));
+    let plain =
+        PATCH_FIELDS.iter().flat_map(|name| list(kustomization, name)).filter_map(Value::as_str);
+    let by_path = PATCH_MAP_FIELDS.iter().flat_map(|name| list(kustomization, name));
     let by_path = by_path.filter_map(|item| item.get("path")?.as_str());
     // Skip inline patches.
     plain.chain(by_path).filter(|path| !path.contains('\n'))
@@ -28,7 +29,7 @@ pub fn patches(kustomization: &Value) -> impl Iterator<Item = &str> {
 
 /// The unresolved paths of the manifests and folders to build.
 pub fn resources(kustomization: &Value) -> impl Iterator<Item = &str> {
-    OBJECTS.iter().flat_map(|name| list(kustomization, name)).filter_map(Value::as_str)
+    RESOURCE_FIELDS.iter().flat_map(|name| list(kustomization, name)).filter_map(Value::as_str)
 }
 
 fn list<'v>(value: &'v Value, name: &str) -> impl Iterator<Item = &'v Value> {
@@ -83,7 +84,7 @@ pub fn resolve(folder: &str, entry: &str) -> Option<String> {
 ///
 /// # Errors
 /// [`EditError`], if the text cannot be read or changed.
-pub fn follow(
+pub fn update_file_lists(
     path: &str,
     text: &str,
     added: &BTreeSet<&str>,
@@ -94,16 +95,16 @@ pub fn follow(
     // Kustomize ignores all documents but the first.
     let mut values: Vec<Value> = documents.into_iter().map(|document| document.value).collect();
     let Some(first) = values.first_mut() else { return Ok(None) };
-    let next = followed(folder, first, added, removed);
+    let next = with_updated_lists(folder, first, added, removed);
     if next == *first {
         return Ok(None);
     }
     *first = next;
-    let Edited { text, .. } = edit::edit_values(text, &values, false)?;
+    let EditOutcome { text, .. } = edit::edit_values(text, &values, false)?;
     Ok(text)
 }
 
-fn followed(
+fn with_updated_lists(
     folder: &str,
     value: &Value,
     added: &BTreeSet<&str>,
@@ -116,7 +117,7 @@ fn followed(
         let path = path.and_then(|path| resolve(folder, path));
         path.is_some_and(|path| removed.contains(path.as_str()))
     };
-    for name in OBJECTS.iter().chain(&PATCHES).chain(&PATCHES_BY_PATH) {
+    for name in RESOURCE_FIELDS.iter().chain(&PATCH_FIELDS).chain(&PATCH_MAP_FIELDS) {
         let Some(Value::Array(entries)) = members.get_mut(*name) else { continue };
         let before = entries.len();
         entries.retain(|entry| !gone(entry));
@@ -126,7 +127,7 @@ fn followed(
         }
     }
     let new: Vec<&str> =
-        added.iter().copied().filter(|path| lists_beside(folder, value, path)).collect();
+        added.iter().copied().filter(|path| should_list(folder, value, path)).collect();
     if !new.is_empty() {
         let entries = members.entry("resources").or_insert_with(|| Value::Array(Vec::new()));
         if entries.is_null() {
@@ -141,7 +142,7 @@ fn followed(
 
 /// Returns `after` with the entries for added and removed files reverted. The result equals
 /// `before` if the edit did nothing else, apart from reordering entries.
-pub fn without_followed(
+pub fn revert_file_entries(
     folder: &str,
     (before, after): (&Value, &Value),
     added: &BTreeSet<&str>,
@@ -149,8 +150,8 @@ pub fn without_followed(
 ) -> Value {
     let mut kept = after.clone();
     let Value::Object(members) = &mut kept else { return kept };
-    let is_of = |files, entry: &Value| is_of(folder, entry, files);
-    for name in OBJECTS {
+    let is_of = |files, entry: &Value| refers_to_any(folder, entry, files);
+    for name in RESOURCE_FIELDS {
         let old: Vec<&Value> = list(before, name).collect();
         let new: Vec<&Value> = list(after, name).collect();
         let stays = |entry: &&&Value| new.contains(*entry) || is_of(removed, entry);
@@ -174,7 +175,7 @@ pub fn without_followed(
 
 /// Whether an entry of the Kustomization in `folder` refers to one of `files`, or to a folder whose
 /// Kustomization is among them.
-fn is_of(folder: &str, entry: &Value, files: &BTreeSet<&str>) -> bool {
+fn refers_to_any(folder: &str, entry: &Value, files: &BTreeSet<&str>) -> bool {
     let path = entry.as_str().or_else(|| entry.get("path")?.as_str());
     let path = path.and_then(|path| resolve(folder, path));
     path.is_some_and(|path| {
@@ -188,7 +189,7 @@ fn is_of(folder: &str, entry: &Value, files: &BTreeSet<&str>) -> bool {
 
 /// The entries of a Kustomization that are out of date after files were added or removed.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Unfitting {
+pub struct FileListMismatch {
     /// Entries for removed files.
     pub listed: Vec<String>,
     /// New manifests that are not listed although their siblings are.
@@ -196,15 +197,16 @@ pub struct Unfitting {
 }
 
 /// Compares the file lists of a Kustomization with the added and removed files.
-pub fn unfitting(
+pub fn check_file_lists(
     folder: &str,
     kustomization: &Value,
     added: &BTreeSet<&str>,
     removed: &BTreeSet<&str>,
-) -> Unfitting {
-    let names = OBJECTS.iter().chain(&PATCHES).chain(&PATCHES_BY_PATH);
+) -> FileListMismatch {
+    let names = RESOURCE_FIELDS.iter().chain(&PATCH_FIELDS).chain(&PATCH_MAP_FIELDS);
     let entries = names.flat_map(|name| list(kustomization, name));
-    let gone = entries.filter(|one| is_of(folder, one, removed) && !is_of(folder, one, added));
+    let gone = entries
+        .filter(|one| refers_to_any(folder, one, removed) && !refers_to_any(folder, one, added));
     let path = |entry: &Value| {
         entry.as_str().or_else(|| entry.get("path")?.as_str()).unwrap_or_default().to_owned()
     };
@@ -212,8 +214,8 @@ pub fn unfitting(
         let name = split(path).1;
         object::is_manifest_name(name) && !object::is_kustomization_name(name)
     };
-    let new = added.iter().filter(manifest).filter(|one| lists_beside(folder, kustomization, one));
-    Unfitting {
+    let new = added.iter().filter(manifest).filter(|one| should_list(folder, kustomization, one));
+    FileListMismatch {
         listed: gone.map(path).collect(),
         unlisted: new.map(|path| (*path).to_owned()).collect(),
     }
@@ -221,13 +223,14 @@ pub fn unfitting(
 
 /// Whether the Kustomization in `folder` should list `path` but does not yet: the file is in that
 /// folder, or its siblings are listed.
-pub fn lists_beside(folder: &str, kustomization: &Value, path: &str) -> bool {
+pub fn should_list(folder: &str, kustomization: &Value, path: &str) -> bool {
     let (own, _) = split(path);
     if !is_within(own, folder) {
         return false;
     }
     let mut beside = own == folder;
-    for entry in OBJECTS.iter().flat_map(|name| list(kustomization, name)).filter_map(Value::as_str)
+    for entry in
+        RESOURCE_FIELDS.iter().flat_map(|name| list(kustomization, name)).filter_map(Value::as_str)
     {
         let Some(entry) = resolve(folder, entry) else { continue };
         if entry == path {
@@ -253,7 +256,7 @@ mod tests {
 
     fn after(path: &str, text: &str, added: &[&str], removed: &[&str]) -> Option<String> {
         let (added, removed) = (added.iter().copied().collect(), removed.iter().copied().collect());
-        follow(path, text, &added, &removed).unwrap()
+        update_file_lists(path, text, &added, &removed).unwrap()
     }
 
     #[test]

@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::document::canonical::MAX_DEPTH;
 
 /// The maximum nesting of an object, chosen so that the enclosing plan stays within its own limit.
-pub const BODY_DEPTH: usize = MAX_DEPTH - 8;
+pub const MAX_BODY_DEPTH: usize = MAX_DEPTH - 8;
 
 /// The nesting depth of lists and maps.
 pub fn depth(value: &Value) -> usize {
@@ -17,17 +17,19 @@ pub fn depth(value: &Value) -> usize {
 }
 
 /// Estimates the memory used by a value, in bytes. Returns `None` as soon as it exceeds `most`.
-pub fn weight(value: &Value, most: usize) -> Option<usize> {
-    fn take(value: &Value, left: usize) -> Option<usize> {
+pub fn estimate_size(value: &Value, most: usize) -> Option<usize> {
+    fn subtract_size(value: &Value, left: usize) -> Option<usize> {
         let left = left.checked_sub(size_of::<Value>())?;
         match value {
             Value::Null | Value::Bool(_) | Value::Number(_) => Some(left),
             Value::String(text) => left.checked_sub(text.len()),
-            Value::Array(items) => items.iter().try_fold(left, |left, item| take(item, left)),
+            Value::Array(items) => {
+                items.iter().try_fold(left, |left, item| subtract_size(item, left))
+            }
             Value::Object(members) => members.iter().try_fold(left, |left, (name, item)| {
-                take(item, left.checked_sub(size_of::<String>() + name.len())?)
+                subtract_size(item, left.checked_sub(size_of::<String>() + name.len())?)
             }),
         }
     }
-    take(value, most).map(|left| most - left)
+    subtract_size(value, most).map(|left| most - left)
 }

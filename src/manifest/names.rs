@@ -6,14 +6,14 @@
 use crate::document::ids::Label;
 
 /// Kinds whose names only have to be valid URL path segments.
-const ANY_NAME: [(&str, &str); 3] = [
+const PATH_SEGMENT_KINDS: [(&str, &str); 3] = [
     ("apiregistration.k8s.io", "APIService"),
     ("certificates.k8s.io", "ClusterTrustBundle"),
     ("networking.k8s.io", "IPAddress"),
 ];
 
 /// Groups in which that applies to every kind.
-const ANY_NAMES: [&str; 5] = [
+const PATH_SEGMENT_GROUPS: [&str; 5] = [
     "authorization.openshift.io",
     "image.openshift.io",
     "oauth.openshift.io",
@@ -22,23 +22,29 @@ const ANY_NAMES: [&str; 5] = [
 ];
 
 /// Describes a valid RFC 1123 label, for error messages.
-pub(super) const LABEL: &str = "1 to 63 of a-z, 0-9 and -, with a letter or digit at either end";
-const SUBDOMAIN: &str =
+pub(super) const LABEL_RULE: &str =
+    "1 to 63 of a-z, 0-9 and -, with a letter or digit at either end";
+const SUBDOMAIN_RULE: &str =
     "up to 253 of a-z, 0-9, - and ., with a letter or digit at either end of each part";
-const SEGMENT: &str = "no `/`, `%` or control character, and not `.` or `..`";
+const PATH_SEGMENT_RULE: &str = "no `/`, `%` or control character, and not `.` or `..`";
 
 /// Checks the name of an object of this group and kind.
 ///
 /// # Errors
 /// A description of the violated rule.
-pub(super) fn object_name(group: &str, kind: &str, name: &str) -> Result<(), &'static str> {
-    let (good, rule) = if ANY_NAMES.contains(&group) || ANY_NAME.contains(&(group, kind)) {
-        (is_path_segment(name), SEGMENT)
-    } else if (group, kind) == ("", "Namespace") {
-        (is_label(name), LABEL)
-    } else {
-        (is_subdomain(name), SUBDOMAIN)
-    };
+pub(super) fn validate_object_name(
+    group: &str,
+    kind: &str,
+    name: &str,
+) -> Result<(), &'static str> {
+    let (good, rule) =
+        if PATH_SEGMENT_GROUPS.contains(&group) || PATH_SEGMENT_KINDS.contains(&(group, kind)) {
+            (is_path_segment(name), PATH_SEGMENT_RULE)
+        } else if (group, kind) == ("", "Namespace") {
+            (is_label(name), LABEL_RULE)
+        } else {
+            (is_subdomain(name), SUBDOMAIN_RULE)
+        };
     if good { Ok(()) } else { Err(rule) }
 }
 
@@ -102,7 +108,11 @@ mod tests {
             ("networking.k8s.io", "IPAddress", "2001:db8::1", true),
             ("user.openshift.io", "User", "kube:admin", true),
         ] {
-            assert_eq!(object_name(group, kind, name).is_ok(), good, "{group} {kind} {name}");
+            assert_eq!(
+                validate_object_name(group, kind, name).is_ok(),
+                good,
+                "{group} {kind} {name}"
+            );
         }
     }
 }

@@ -15,7 +15,7 @@ use crate::document::stack::STACK_GROUP;
 /// Formats an ID for display, such as `Secret shop/db` or `Namespace shop`. Third-party kinds get
 /// their group appended because they can share a name with a built-in kind. CloudFormation types
 /// already include their vendor.
-pub fn words(id: &ResourceId) -> String {
+pub fn display_id(id: &ResourceId) -> String {
     if let Some(path) = edited_file::path_of(id) {
         return format!("{} {path}", id.kind);
     }
@@ -32,7 +32,7 @@ pub fn words(id: &ResourceId) -> String {
 }
 
 /// Formats a receipt item for display. An item is an object ID or a file path, which is kept as is.
-pub fn item_words(item: &str) -> String {
+pub fn display_item(item: &str) -> String {
     // A kind starts with a capital letter, and a group either has a dot or is well known.
     let is_object = |id: &ResourceId| {
         let known = id.group.contains('.') || is_builtin(&id.group) || id.group == STACK_GROUP;
@@ -41,7 +41,7 @@ pub fn item_words(item: &str) -> String {
             && !is_manifest_name(&id.name)
     };
     match item.parse::<ResourceId>() {
-        Ok(id) if is_object(&id) || id.group == MODULE_GROUP => words(&id),
+        Ok(id) if is_object(&id) || id.group == MODULE_GROUP => display_id(&id),
         Ok(_) | Err(_) => item.to_owned(),
     }
 }
@@ -187,14 +187,14 @@ pub fn check(resource: ResourceRef) -> Result<ResourceRef, ObjectError> {
     if !names::is_kind(kind) {
         return wrong("kind", kind, "a letter, and up to 62 more, digits or -");
     }
-    if let Some(known) = builtin_kinds::respelled(group, kind) {
+    if let Some(known) = builtin_kinds::corrected_spelling(group, kind) {
         return Err(ObjectError::Spelling { kind: kind.clone(), known });
     }
-    if let Err(rule) = names::object_name(group, kind, name) {
+    if let Err(rule) = names::validate_object_name(group, kind, name) {
         return wrong("metadata.name", name, rule);
     }
     if !namespace.is_empty() && !names::is_label(namespace) {
-        return wrong("metadata.namespace", namespace, names::LABEL);
+        return wrong("metadata.namespace", namespace, names::LABEL_RULE);
     }
     let (kind, name) = (kind.clone(), name.clone());
     match (is_cluster_scoped(group, &kind), namespace.is_empty()) {
@@ -219,7 +219,7 @@ pub fn is_same(one: &ResourceRef, other: &ResourceRef, default: Option<&Label>) 
 
 /// Fills in the default namespace. Returns `None` if there is no default, the object has a
 /// namespace, or its kind is known to be cluster-scoped.
-pub fn in_default(named: &ResourceRef, default: Option<&Label>) -> Option<ResourceRef> {
+pub fn with_default_namespace(named: &ResourceRef, default: Option<&Label>) -> Option<ResourceRef> {
     let is_open =
         named.namespace.is_empty() && is_cluster_scoped(named.group(), &named.kind) != Some(true);
     let namespace = default.filter(|_| is_open)?.as_str().to_owned();
@@ -278,17 +278,17 @@ pub fn is_kustomization_name(name: &str) -> bool {
 /// The path for a new object: `<namespace>/<kind>-<name>.yaml` in lower case, under `_cluster/` if
 /// it has no namespace. Non-portable characters become `_`, and long names are truncated.
 pub fn default_path(resource: &ResourceRef) -> String {
-    const MOST: usize = 240;
+    const MAX_STEM_CHARS: usize = 240;
     let folder = if resource.namespace.is_empty() { "_cluster" } else { &resource.namespace };
     let name = format!("{}-{}", resource.kind, resource.name).to_lowercase();
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '.' | '_' | '@' | '+');
-    let file = name.chars().take(MOST).map(|c| if plain(c) { c } else { '_' });
+    let file = name.chars().take(MAX_STEM_CHARS).map(|c| if plain(c) { c } else { '_' });
     format!("{folder}/{}.yaml", file.collect::<String>())
 }
 
 #[cfg(test)]
 mod tests {
-    use super::item_words;
+    use super::display_item;
 
     #[test]
     fn an_object_is_read_in_words_and_a_file_by_its_path() {
@@ -300,7 +300,7 @@ mod tests {
             ("apps/shop/base/web.yaml", "apps/shop/base/web.yaml"),
             ("shop/web.yaml", "shop/web.yaml"),
         ] {
-            assert_eq!(item_words(item), words);
+            assert_eq!(display_item(item), words);
         }
     }
 }

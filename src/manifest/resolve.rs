@@ -10,11 +10,11 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Number, Value};
 
 use super::{emit, scalar};
-use crate::document::canonical::float_text;
+use crate::document::canonical::format_float;
 
 /// The type and value of a plain scalar.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Resolved {
+pub enum ResolvedScalar {
     /// Null.
     Null,
     /// A boolean.
@@ -30,58 +30,58 @@ pub enum Resolved {
 }
 
 /// Reads a plain scalar.
-pub fn resolve(text: &str) -> Resolved {
+pub fn resolve(text: &str) -> ResolvedScalar {
     match text.as_bytes().first() {
         None | Some(b'~' | b'y' | b'Y' | b'n' | b'N' | b't' | b'T' | b'f' | b'F' | b'o' | b'O') => {
-            word(text)
+            resolve_keyword(text)
         }
         Some(b'.') => match text {
-            ".nan" | ".NaN" | ".NAN" => Resolved::Float(f64::NAN),
-            ".inf" | ".Inf" | ".INF" => Resolved::Float(f64::INFINITY),
-            _ => fraction(text),
+            ".nan" | ".NaN" | ".NAN" => ResolvedScalar::Float(f64::NAN),
+            ".inf" | ".Inf" | ".INF" => ResolvedScalar::Float(f64::INFINITY),
+            _ => resolve_fraction(text),
         },
         Some(b'+' | b'-' | b'0'..=b'9') => match text {
-            "+.inf" | "+.Inf" | "+.INF" => Resolved::Float(f64::INFINITY),
-            "-.inf" | "-.Inf" | "-.INF" => Resolved::Float(f64::NEG_INFINITY),
-            _ => number(text),
+            "+.inf" | "+.Inf" | "+.INF" => ResolvedScalar::Float(f64::INFINITY),
+            "-.inf" | "-.Inf" | "-.INF" => ResolvedScalar::Float(f64::NEG_INFINITY),
+            _ => resolve_number(text),
         },
-        Some(_) => Resolved::Text,
+        Some(_) => ResolvedScalar::Text,
     }
 }
 
-fn word(text: &str) -> Resolved {
+fn resolve_keyword(text: &str) -> ResolvedScalar {
     match text {
-        "" | "~" | "null" | "Null" | "NULL" => Resolved::Null,
+        "" | "~" | "null" | "Null" | "NULL" => ResolvedScalar::Null,
         "true" | "True" | "TRUE" | "y" | "Y" | "yes" | "Yes" | "YES" | "on" | "On" | "ON" => {
-            Resolved::Bool(true)
+            ResolvedScalar::Bool(true)
         }
         "false" | "False" | "FALSE" | "n" | "N" | "no" | "No" | "NO" | "off" | "Off" | "OFF" => {
-            Resolved::Bool(false)
+            ResolvedScalar::Bool(false)
         }
-        _ => Resolved::Text,
+        _ => ResolvedScalar::Text,
     }
 }
 
 /// Resolves a scalar like `.5`. Underscores are allowed only between two digits.
-fn fraction(text: &str) -> Resolved {
+fn resolve_fraction(text: &str) -> ResolvedScalar {
     let digit = |at: Option<&u8>| at.is_some_and(u8::is_ascii_digit);
     let bytes = text.as_bytes();
     let loose = |at: usize| {
         !digit(at.checked_sub(1).and_then(|at| bytes.get(at))) || !digit(bytes.get(at + 1))
     };
     if text.match_indices('_').any(|(at, _)| loose(at)) {
-        return Resolved::Text;
+        return ResolvedScalar::Text;
     }
-    float(&without_underscores(text))
+    resolve_float(&without_underscores(text))
 }
 
-fn number(text: &str) -> Resolved {
+fn resolve_number(text: &str) -> ResolvedScalar {
     // Fast path: most scalars that start with a digit are versions, times or quantities.
     let known = |c: u8| {
         c.is_ascii_hexdigit() || matches!(c, b'+' | b'-' | b'.' | b'_' | b'x' | b'X' | b'o' | b'O')
     };
     if !text.bytes().all(known) {
-        return Resolved::Text;
+        return ResolvedScalar::Text;
     }
     let bare = without_underscores(text);
     // `0b` is the only prefix that a sign may follow.
@@ -89,7 +89,7 @@ fn number(text: &str) -> Resolved {
         && digits.starts_with(['+', '-'])
         && let Ok(value) = i64::from_str_radix(digits, 2)
     {
-        return Resolved::Integer(value);
+        return ResolvedScalar::Integer(value);
     }
     let (sign, digits) = match bare.strip_prefix(['+', '-']) {
         Some(digits) => (bare.get(..1).unwrap_or_default(), digits),
@@ -103,17 +103,17 @@ fn number(text: &str) -> Resolved {
         _ => (10, Some(digits)),
     };
     let digits = digits.filter(|digits| digits.starts_with(|c: char| c.is_digit(radix)));
-    let Some(digits) = digits else { return float(&bare) };
+    let Some(digits) = digits else { return resolve_float(&bare) };
     match u64::from_str_radix(digits, radix) {
         Ok(value) => match (sign, i64::try_from(value)) {
             ("-", _) if value <= i64::MIN.unsigned_abs() => {
-                Resolved::Integer(0_i64.wrapping_sub_unsigned(value))
+                ResolvedScalar::Integer(0_i64.wrapping_sub_unsigned(value))
             }
-            ("" | "+", Ok(value)) => Resolved::Integer(value),
-            ("", Err(_)) => Resolved::Large(value),
-            _ => float(&bare),
+            ("" | "+", Ok(value)) => ResolvedScalar::Integer(value),
+            ("", Err(_)) => ResolvedScalar::Large(value),
+            _ => resolve_float(&bare),
         },
-        Err(_) => float(&bare),
+        Err(_) => resolve_float(&bare),
     }
 }
 
@@ -122,7 +122,7 @@ fn without_underscores(text: &str) -> Cow<'_, str> {
 }
 
 /// Resolves a decimal number. One that overflows `f64` is a string.
-fn float(text: &str) -> Resolved {
+fn resolve_float(text: &str) -> ResolvedScalar {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
     let (mantissa, exponent) = match unsigned.split_once(['e', 'E']) {
         Some((mantissa, exponent)) => (mantissa, Some(exponent)),
@@ -137,17 +137,17 @@ fn float(text: &str) -> Resolved {
         || !digits(fraction)
         || exponent.is_some_and(|e| e.is_empty() || !digits(e))
     {
-        return Resolved::Text;
+        return ResolvedScalar::Text;
     }
     text.parse()
         .ok()
         .filter(|value: &f64| value.is_finite())
-        .map_or(Resolved::Text, Resolved::Float)
+        .map_or(ResolvedScalar::Text, ResolvedScalar::Float)
 }
 
-impl Resolved {
+impl ResolvedScalar {
     /// Converts to JSON, where `1.0` and `1` are the same. Returns `None` for infinity and NaN.
-    pub fn value(self, text: impl Into<String>) -> Option<Value> {
+    pub fn to_json(self, text: impl Into<String>) -> Option<Value> {
         Some(match self {
             Self::Null => Value::Null,
             Self::Bool(value) => value.into(),
@@ -155,7 +155,7 @@ impl Resolved {
             Self::Large(value) => Value::Number(Number::from_f64(value as f64)?),
             Self::Float(value) => {
                 let number = Number::from_f64(value)?;
-                let integer = (value.fract() == 0.0).then(|| float_text(value).parse());
+                let integer = (value.fract() == 0.0).then(|| format_float(value).parse());
                 integer.and_then(Result::ok).map_or(number, |value: i64| value.into()).into()
             }
             Self::Text => Value::String(text.into()),
@@ -163,12 +163,12 @@ impl Resolved {
     }
 
     /// Converts to a JSON object key, or returns `None` if Kubernetes cannot.
-    pub fn name(self, text: &str) -> Option<Cow<'_, str>> {
+    pub fn to_key(self, text: &str) -> Option<Cow<'_, str>> {
         Some(match self {
             Self::Null | Self::Large(_) => return None,
             Self::Bool(value) => if value { "true" } else { "false" }.into(),
             Self::Integer(value) => value.to_string().into(),
-            Self::Float(value) => float_name(value as f32).into(),
+            Self::Float(value) => format_float_key(value as f32).into(),
             Self::Text => text.into(),
         })
     }
@@ -176,7 +176,7 @@ impl Resolved {
 
 /// Formats a float key with the fewest digits that identify the `f32`. Uses an exponent below 1e-4
 /// and from 1e6.
-fn float_name(value: f32) -> String {
+fn format_float_key(value: f32) -> String {
     if value.is_nan() {
         return ".nan".to_owned();
     }
@@ -195,30 +195,30 @@ fn float_name(value: f32) -> String {
 
 /// Resolves a scalar, quoted or not, with a standard tag (`int` for `!!int`). Returns `None` if the
 /// scalar does not match the tag. Unknown tags produce a string.
-pub(super) fn tagged(tag: &str, text: &str) -> Option<Value> {
+pub(super) fn resolve_tagged(tag: &str, text: &str) -> Option<Value> {
     let resolved = resolve(text);
     let fits = match tag {
-        "null" => resolved == Resolved::Null,
-        "bool" => matches!(resolved, Resolved::Bool(_)),
-        "int" => matches!(resolved, Resolved::Integer(_) | Resolved::Large(_)),
-        "float" => matches!(resolved, Resolved::Integer(_) | Resolved::Float(_)),
-        "timestamp" => scalar::timestamp(text),
-        "binary" => return binary(text).map(Value::String),
+        "null" => resolved == ResolvedScalar::Null,
+        "bool" => matches!(resolved, ResolvedScalar::Bool(_)),
+        "int" => matches!(resolved, ResolvedScalar::Integer(_) | ResolvedScalar::Large(_)),
+        "float" => matches!(resolved, ResolvedScalar::Integer(_) | ResolvedScalar::Float(_)),
+        "timestamp" => scalar::is_timestamp(text),
+        "binary" => return decode_binary(text).map(Value::String),
         _ => return Some(text.into()),
     };
     if !fits {
         return None;
     }
-    if let Resolved::Integer(value) = resolved
+    if let ResolvedScalar::Integer(value) = resolved
         && tag == "float"
     {
-        return Resolved::Float(value as f64).value(text);
+        return ResolvedScalar::Float(value as f64).to_json(text);
     }
-    resolved.value(text)
+    resolved.to_json(text)
 }
 
 /// Decodes Base64. Each invalid UTF-8 byte becomes U+FFFD, as in Go's JSON encoder.
-fn binary(text: &str) -> Option<String> {
+fn decode_binary(text: &str) -> Option<String> {
     let text: String = text.chars().filter(|c| !matches!(c, '\r' | '\n')).collect();
     let bytes = STANDARD.decode(text).ok()?;
     let mut decoded = String::with_capacity(bytes.len());
@@ -230,9 +230,9 @@ fn binary(text: &str) -> Option<String> {
 }
 
 /// Suggests how to rewrite an ambiguous plain scalar without changing its value in Kubernetes.
-pub(super) fn unmistakable(text: &str) -> String {
+pub(super) fn disambiguation_hint(text: &str) -> String {
     let quoted = emit::double_quoted(text);
-    match resolve(text).value(text) {
+    match resolve(text).to_json(text) {
         Some(Value::String(_)) | None => format!("write {quoted}"),
         Some(value) => format!("write {}, or {quoted} for a string", emit::flow(&value)),
     }

@@ -11,7 +11,7 @@ use super::resolve::resolve;
 
 /// The result of parsing a plain scalar strictly.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Plain {
+pub enum PlainScalar {
     /// The same value under YAML 1.1 and 1.2.
     Value(Value),
     /// Parsers disagree. Holds a description of how.
@@ -21,15 +21,17 @@ pub enum Plain {
 }
 
 /// Reads a plain scalar.
-pub fn plain(text: &str) -> Plain {
+pub fn parse_plain(text: &str) -> PlainScalar {
     match ambiguity(text) {
-        Some(how) => Plain::Ambiguous(how),
-        None => resolve(text).value(text).map_or(Plain::Unrepresentable, Plain::Value),
+        Some(how) => PlainScalar::Ambiguous(how),
+        None => {
+            resolve(text).to_json(text).map_or(PlainScalar::Unrepresentable, PlainScalar::Value)
+        }
     }
 }
 
 /// Whether a scalar is a one-letter YAML 1.1 boolean. Template parsers read these as strings.
-pub(super) fn is_letter(text: &str) -> bool {
+pub(super) fn is_one_letter_bool(text: &str) -> bool {
     matches!(text, "y" | "Y" | "n" | "N")
 }
 
@@ -46,10 +48,10 @@ pub fn ambiguity(text: &str) -> Option<&'static str> {
     // Some parsers skip underscores after a sign.
     let first = if unsigned.len() < text.len() { unsigned.trim_start_matches('_') } else { text };
     let numeric = first.starts_with(|c: char| c.is_ascii_digit() || c == '.');
-    if numeric { number(text, unsigned) } else { None }
+    if numeric { number_ambiguity(text, unsigned) } else { None }
 }
 
-fn number(text: &str, unsigned: &str) -> Option<&'static str> {
+fn number_ambiguity(text: &str, unsigned: &str) -> Option<&'static str> {
     let digits = |part: &str| !part.is_empty() && part.bytes().all(|c| c.is_ascii_digit());
     if digits(unsigned) {
         let octal = unsigned.len() > 1 && unsigned.starts_with('0');
@@ -58,7 +60,7 @@ fn number(text: &str, unsigned: &str) -> Option<&'static str> {
     }
     let bare = unsigned.replace('_', "");
     let separated = bare.len() < unsigned.len();
-    if let Some((radix, digits)) = prefixed(&bare, separated) {
+    if let Some((radix, digits)) = split_radix_prefix(&bare, separated) {
         let exact = unsigned.starts_with("0x") && text.len() == unsigned.len() && !separated;
         return match radix {
             16 if exact && u64::from_str_radix(digits, radix).is_ok() => None,
@@ -67,10 +69,10 @@ fn number(text: &str, unsigned: &str) -> Option<&'static str> {
             _ => Some("a number to some readers, a text to others"),
         };
     }
-    if timestamp(unsigned) {
+    if is_timestamp(unsigned) {
         return Some("a timestamp in YAML 1.1, a text in YAML 1.2");
     }
-    if sexagesimal(&bare) {
+    if is_sexagesimal(&bare) {
         return Some("a number in base 60 in YAML 1.1, a text in YAML 1.2");
     }
     let (mantissa, exponent) = match bare.split_once(['e', 'E']) {
@@ -102,7 +104,7 @@ fn number(text: &str, unsigned: &str) -> Option<&'static str> {
 
 /// Splits `0x1F`, `0B11` or `0o17` into radix and digits. A prefix followed only by underscores
 /// also matches, because some parsers fail on it.
-fn prefixed(bare: &str, separated: bool) -> Option<(u32, &str)> {
+fn split_radix_prefix(bare: &str, separated: bool) -> Option<(u32, &str)> {
     let rest = bare.strip_prefix('0')?;
     let radix = match rest.chars().next()?.to_ascii_lowercase() {
         'x' => 16,
@@ -116,7 +118,7 @@ fn prefixed(bare: &str, separated: bool) -> Option<(u32, &str)> {
 }
 
 /// Whether a scalar is a date like `2001-12-14`, optionally followed by the start of a time.
-pub(super) fn timestamp(text: &str) -> bool {
+pub(super) fn is_timestamp(text: &str) -> bool {
     let mut parts = text.splitn(3, '-');
     let part = |part: Option<&str>, from: usize, to: usize| {
         part.is_some_and(|p| {
@@ -134,7 +136,7 @@ pub(super) fn timestamp(text: &str) -> bool {
 }
 
 /// `1:30`, `1:30:00`, `1:30.5`.
-fn sexagesimal(text: &str) -> bool {
+fn is_sexagesimal(text: &str) -> bool {
     let mut groups = text.split(':');
     let digits = |part: &str| !part.is_empty() && part.bytes().all(|c| c.is_ascii_digit());
     let Some(first) = groups.next() else {
@@ -193,7 +195,7 @@ mod tests {
             ("1-2", json!("1-2")),
             ("-.nan", json!("-.nan")),
         ] {
-            assert_eq!(plain(text), Plain::Value(value), "{text}");
+            assert_eq!(parse_plain(text), PlainScalar::Value(value), "{text}");
         }
     }
 
@@ -243,10 +245,14 @@ mod tests {
             "1_0:30",
             "1.0e+999",
         ] {
-            assert!(matches!(plain(text), Plain::Ambiguous(_)), "{text}: {:?}", plain(text));
+            assert!(
+                matches!(parse_plain(text), PlainScalar::Ambiguous(_)),
+                "{text}: {:?}",
+                parse_plain(text)
+            );
         }
         for text in [".inf", "-.INF", ".NaN"] {
-            assert_eq!(plain(text), Plain::Unrepresentable, "{text}");
+            assert_eq!(parse_plain(text), PlainScalar::Unrepresentable, "{text}");
         }
     }
 }

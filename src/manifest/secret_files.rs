@@ -6,10 +6,10 @@ use std::borrow::Cow;
 use super::secret_values::{self, SecretError};
 use super::{Limits, read, text};
 use crate::document::effect::FileChange;
-use crate::files::line_endings::{holds_text, length_with_crlf};
+use crate::files::line_endings::{length_with_crlf, matches_checkout};
 
 /// How many bytes a file's secret values may add to the size of its masked text.
-const MOST_VALUES: u64 = 4 << 20;
+const MAX_SECRET_BYTES: u64 = 4 << 20;
 
 /// Whether the plan has placeholders for values of this file. They are numbered from 1.
 pub fn has_placeholders(change: &FileChange) -> bool {
@@ -17,20 +17,20 @@ pub fn has_placeholders(change: &FileChange) -> bool {
 }
 
 /// The maximum size of the file on disk, before or after the change.
-pub fn most_bytes(change: &FileChange) -> u64 {
+pub fn max_file_size(change: &FileChange) -> u64 {
     let length = |text: &Option<String>| text.as_ref().map_or(0, |text| length_with_crlf(text));
     let longer = length(&change.before).max(length(&change.after));
-    let values = if has_placeholders(change) { MOST_VALUES } else { 0 };
+    let values = if has_placeholders(change) { MAX_SECRET_BYTES } else { 0 };
     u64::try_from(longer).unwrap_or(u64::MAX).saturating_add(values)
 }
 
 /// Normalizes a live file to its form in the plan. A file that cannot be parsed is left unmasked,
 /// so it will not match a masked text.
 pub fn as_planned<'b>(change: &FileChange, live: &'b [u8]) -> Cow<'b, [u8]> {
-    let masked = has_placeholders(change).then(|| masked(live).ok().flatten()).flatten();
+    let masked = has_placeholders(change).then(|| mask_file(live).ok().flatten()).flatten();
     let written = |after: &String, masked: &String| {
         let documents = read::documents(after, &Limits::default()).ok()?;
-        let text = secret_values::renumbered(after, &documents).ok()??;
+        let text = secret_values::renumber(after, &documents).ok()??;
         (text == *masked).then(|| after.clone())
     };
     if let (Some(after), Some(masked)) = (&change.after, &masked)
@@ -40,7 +40,7 @@ pub fn as_planned<'b>(change: &FileChange, live: &'b [u8]) -> Cow<'b, [u8]> {
     }
     let found = masked.map_or(Cow::Borrowed(live), |text| Cow::Owned(text.into_bytes()));
     let mut texts = [&change.before, &change.after].into_iter().flatten();
-    match texts.find(|text| holds_text(&found, text.as_bytes())) {
+    match texts.find(|text| matches_checkout(&found, text.as_bytes())) {
         Some(text) => Cow::Owned(text.clone().into_bytes()),
         None => found,
     }
@@ -58,7 +58,7 @@ pub fn is_expected(change: &FileChange, live: Option<&[u8]>, written: bool) -> b
 ///
 /// # Errors
 /// [`SecretError`].
-pub fn masked(bytes: &[u8]) -> Result<Option<String>, SecretError> {
+pub fn mask_file(bytes: &[u8]) -> Result<Option<String>, SecretError> {
     let text = text::utf8(bytes).map_err(|_| SecretError::Unreadable)?;
     let documents = read::documents(text, &Limits::default());
     secret_values::mask(text, &documents.map_err(|_| SecretError::Unreadable)?)
@@ -68,7 +68,7 @@ pub fn masked(bytes: &[u8]) -> Result<Option<String>, SecretError> {
 ///
 /// # Errors
 /// [`SecretError`].
-pub fn to_write(planned: &str, live: &[u8]) -> Result<String, SecretError> {
+pub fn restore_secrets(planned: &str, live: &[u8]) -> Result<String, SecretError> {
     let live = std::str::from_utf8(live).map_err(|_| SecretError::Unreadable)?;
     secret_values::restore(planned, live)
 }

@@ -14,23 +14,23 @@ const GENERATOR: &str = "secretGenerator";
 /// Kustomization fields that can contain inline patches.
 const PATCHES: [&str; 3] = ["patches", "patchesJson6902", "patchesStrategicMerge"];
 /// The fields of a Secret that contain its values.
-const HOLDERS: [&str; 2] = ["data", "stringData"];
+const DATA_FIELDS: [&str; 2] = ["data", "stringData"];
 
 /// Identifies a value by its Secret and key, regardless of its position in the file.
-pub(super) type Place = (String, Pointer);
+pub(super) type SecretValueId = (String, Pointer);
 
 /// One value of a Secret.
-pub(super) struct Held<'v> {
-    pub(super) place: Place,
+pub(super) struct SecretEntry<'v> {
+    pub(super) place: SecretValueId,
     /// The scalar that contains the value.
     pub(super) at: Pointer,
     /// The text before the value in that scalar: the `KEY=` of a literal.
-    pub(super) lead: &'v str,
+    pub(super) prefix: &'v str,
     pub(super) value: Value,
 }
 
 /// Calls `see` for each secret value in a document.
-pub(super) fn visit(value: &Value, see: &mut impl FnMut(Held<'_>)) {
+pub(super) fn visit(value: &Value, see: &mut impl FnMut(SecretEntry<'_>)) {
     if let Some(items) = object::list_items(value) {
         return items.iter().for_each(|item| visit(item, see));
     }
@@ -45,15 +45,20 @@ pub(super) fn visit(value: &Value, see: &mut impl FnMut(Held<'_>)) {
             let (lead, rest) = plain.split_at_checked(split).unwrap_or_default();
             let key = if lead.is_empty() { index.to_string() } else { lead.to_owned() };
             let value = if lead.is_empty() { literal.clone() } else { Value::from(rest) };
-            see(Held { place: (name.clone(), Pointer::default().join(&key)), at, lead, value });
+            see(SecretEntry {
+                place: (name.clone(), Pointer::default().join(&key)),
+                at,
+                prefix: lead,
+                value,
+            });
         }
     }
     let Some(name) = secret_name(value) else { return };
     let mut own = |at: Pointer, value: &Value| {
         let place = (name.clone(), at.clone());
-        see(Held { place, at, lead: "", value: value.clone() });
+        see(SecretEntry { place, at, prefix: "", value: value.clone() });
     };
-    for holder in HOLDERS {
+    for holder in DATA_FIELDS {
         let members = value.get(holder).and_then(Value::as_object);
         for (key, value) in members.into_iter().flatten() {
             own(Pointer::default().join(holder).join(key), value);
@@ -66,7 +71,7 @@ pub(super) fn visit(value: &Value, see: &mut impl FnMut(Held<'_>)) {
 }
 
 /// Whether a Kustomization has a `secretGenerator` with literal values.
-pub fn has_generated(value: &Value) -> bool {
+pub fn has_generator_literals(value: &Value) -> bool {
     generators(value).iter().any(|one| literals(one).iter().any(is_literal))
 }
 
@@ -103,12 +108,12 @@ pub(super) fn has_secret(value: &Value) -> bool {
 pub(super) fn patch_with_values(kustomization: &Value) -> Option<Pointer> {
     PATCHES.into_iter().find_map(|member| {
         let patches = kustomization.get(member)?.as_array()?;
-        let index = patches.iter().position(gives_values)?;
+        let index = patches.iter().position(sets_secret_values)?;
         Some(Pointer::default().join(member).join(&index.to_string()))
     })
 }
 
-fn gives_values(patch: &Value) -> bool {
+fn sets_secret_values(patch: &Value) -> bool {
     let Some(text) = patch.as_str().or_else(|| patch.get("patch")?.as_str()) else { return false };
     let targets = patch.pointer("/target/kind").and_then(Value::as_str) == Some("Secret");
     let Ok(documents) = read::documents(text, &Limits::default()) else {
@@ -127,22 +132,23 @@ fn gives_values(patch: &Value) -> bool {
         Some(operations) => operations.iter().any(operation),
         None => {
             (targets || secret_name(value).is_some())
-                && HOLDERS.into_iter().any(|member| holder(value, member))
+                && DATA_FIELDS.into_iter().any(|member| holder(value, member))
         }
     })
 }
 
 /// Returns an error if a file that is not valid YAML may contain secret values. Merely mentioning
 /// Secrets is not enough: it takes a generator, or both the kind and values.
-pub(super) fn in_unreadable(text: &str) -> Option<SecretError> {
+pub(super) fn check_unparsable(text: &str) -> Option<SecretError> {
     let generates = |line: &str| line.trim_start().trim_start_matches("- ").starts_with(GENERATOR);
     if text.lines().any(generates) {
         return Some(SecretError::Unreadable);
     }
-    let mut documents = text.split("\n---").filter(|document| document.lines().any(names_secret));
+    let mut documents =
+        text.split("\n---").filter(|document| document.lines().any(declares_secret_kind));
     let holds = |document: &str| {
         has_plain_value(document)
-            || HOLDERS.iter().any(|name| document.contains(&format!("\"{name}\"")))
+            || DATA_FIELDS.iter().any(|name| document.contains(&format!("\"{name}\"")))
     };
     documents.any(holds).then_some(match text.contains("{{") {
         true => SecretError::Template,
@@ -151,7 +157,7 @@ pub(super) fn in_unreadable(text: &str) -> Option<SecretError> {
 }
 
 /// Whether a line of YAML or JSON declares the kind `Secret`.
-fn names_secret(line: &str) -> bool {
+fn declares_secret_kind(line: &str) -> bool {
     let line: String = line.chars().filter(|c| !matches!(c, '"' | '\'')).collect();
     let kind = line.split_once("kind:").map(|(_, kind)| kind.split('#').next().unwrap_or(kind));
     kind.is_some_and(|kind| {
@@ -178,7 +184,7 @@ fn has_plain_value(template: &str) -> bool {
             return is_plain(bare.split_once(": ").map_or(bare.trim_end_matches(':'), |(_, v)| v))
                 && !bare.trim_end().ends_with(':');
         }
-        let rest = HOLDERS.iter().find_map(|name| bare.strip_prefix(name)?.strip_prefix(':'));
+        let rest = DATA_FIELDS.iter().find_map(|name| bare.strip_prefix(name)?.strip_prefix(':'));
         holder = rest.map(|_| indent);
         rest.is_some_and(is_plain)
     })

@@ -12,7 +12,7 @@ use serde_json::Value;
 use thiserror::Error;
 
 use super::read::{self, Document};
-use super::secret_locations::{self, Held, Place, has_secret, visit};
+use super::secret_locations::{self, SecretEntry, SecretValueId, has_secret, visit};
 use super::span::{Node, NodeKind};
 use super::{Limits, emit, object};
 use crate::document::ids::Pointer;
@@ -29,9 +29,7 @@ pub enum SecretError {
         line: usize,
     },
     /// A key that a later duplicate overrides.
-    #[error(
-        "line {line}: this Secret key is overridden by a duplicate further down; delete it"
-    )]
+    #[error("line {line}: this Secret key is overridden by a duplicate further down; delete it")]
     Replaced {
         /// The 1-based line number.
         line: usize,
@@ -80,7 +78,7 @@ pub enum SecretError {
 }
 
 /// A secret value and its location in the source.
-struct Spot {
+struct SecretSpan {
     span: Range<usize>,
     /// The quote to put around its placeholder.
     quote: &'static str,
@@ -104,16 +102,16 @@ pub fn is_literal(value: &Value) -> bool {
 }
 
 /// Redacts the secret values of an object whose file cannot be masked, and so cannot be edited.
-pub fn hide(value: &mut Value) {
+pub fn redact(value: &mut Value) {
     replace(value, is_literal, "(secret 0)");
 }
 
 /// Replaces every secret value that matches `wanted`.
 fn replace(value: &mut Value, wanted: fn(&Value) -> bool, with: &str) {
     let mut found = Vec::new();
-    visit(value, &mut |held: Held<'_>| {
+    visit(value, &mut |held: SecretEntry<'_>| {
         if wanted(&held.value) {
-            found.push((held.at, format!("{}{with}", held.lead)));
+            found.push((held.at, format!("{}{with}", held.prefix)));
         }
     });
     for (at, text) in found {
@@ -128,7 +126,7 @@ fn replace(value: &mut Value, wanted: fn(&Value) -> bool, with: &str) {
 /// # Errors
 /// [`SecretError`].
 pub fn mask(text: &str, documents: &[Document]) -> Result<Option<String>, SecretError> {
-    numbered(text, documents, &is_literal)
+    insert_placeholders(text, documents, &is_literal)
 }
 
 /// Renumbers the placeholders in a planned text as [`mask`] would number them after the apply.
@@ -136,8 +134,8 @@ pub fn mask(text: &str, documents: &[Document]) -> Result<Option<String>, Secret
 ///
 /// # Errors
 /// [`SecretError`].
-pub fn renumbered(text: &str, documents: &[Document]) -> Result<Option<String>, SecretError> {
-    numbered(text, documents, &is_placeholder)
+pub fn renumber(text: &str, documents: &[Document]) -> Result<Option<String>, SecretError> {
+    insert_placeholders(text, documents, &is_placeholder)
 }
 
 /// Masks both versions of an edited file, giving an unchanged value the same placeholder in each.
@@ -149,13 +147,13 @@ pub fn mask_edit(
     before: Option<&str>,
     after: Option<&str>,
 ) -> Result<(Option<String>, Option<String>), SecretError> {
-    let old = literals(before)?;
-    let new = literals(after)?;
-    let numbers: BTreeMap<&Place, (usize, &Value)> =
+    let old = find_literals(before)?;
+    let new = find_literals(after)?;
+    let numbers: BTreeMap<&SecretValueId, (usize, &Value)> =
         old.iter().enumerate().map(|(at, (place, spot))| (place, (at + 1, &spot.value))).collect();
     let masked_before = before.map(|text| {
         let with = old.iter().enumerate().map(|(at, (_, spot))| placeholder(spot, at + 1));
-        spliced(text, with)
+        apply_replacements(text, with)
     });
     let Some(text) = after else { return Ok((masked_before, None)) };
     let mut with = Vec::new();
@@ -167,7 +165,7 @@ pub fn mask_edit(
             }
         }
     }
-    let masked = spliced(text, with.into_iter());
+    let masked = apply_replacements(text, with.into_iter());
     // An apply restores the values from the original file, so check that this works.
     if !new.is_empty() && restore(&masked, before.unwrap_or_default())? != text {
         return Err(SecretError::Unfaithful);
@@ -176,15 +174,16 @@ pub fn mask_edit(
 }
 
 /// The literal secret values of a file, in source order.
-fn literals(text: Option<&str>) -> Result<Vec<(Place, Spot)>, SecretError> {
+fn find_literals(text: Option<&str>) -> Result<Vec<(SecretValueId, SecretSpan)>, SecretError> {
     let Some(text) = text else { return Ok(Vec::new()) };
     let Ok(documents) = read::documents(text, &Limits::default()) else {
-        return match secret_locations::in_unreadable(text) {
+        return match secret_locations::check_unparsable(text) {
             None => Ok(Vec::new()),
             Some(error) => Err(error),
         };
     };
-    let mut found: Vec<(Place, Spot)> = spots(text, &documents)?.into_iter().collect();
+    let mut found: Vec<(SecretValueId, SecretSpan)> =
+        locate_secrets(text, &documents)?.into_iter().collect();
     if let Some((place, _)) = found.iter().find(|(_, spot)| is_placeholder(&spot.value)) {
         return Err(SecretError::Added { name: place.0.clone(), at: place.1.clone() });
     }
@@ -193,23 +192,24 @@ fn literals(text: Option<&str>) -> Result<Vec<(Place, Spot)>, SecretError> {
     Ok(found)
 }
 
-fn numbered(
+fn insert_placeholders(
     text: &str,
     documents: &[Document],
     is_value: &dyn Fn(&Value) -> bool,
 ) -> Result<Option<String>, SecretError> {
-    let spots = spots(text, documents)?;
-    let mut found: Vec<Spot> = spots.into_values().filter(|spot| is_value(&spot.value)).collect();
+    let spots = locate_secrets(text, documents)?;
+    let mut found: Vec<SecretSpan> =
+        spots.into_values().filter(|spot| is_value(&spot.value)).collect();
     if found.is_empty() {
         return Ok(None);
     }
     found.sort_by_key(|spot| spot.span.start);
     let with = found.iter().enumerate().map(|(index, spot)| placeholder(spot, index + 1));
-    Ok(Some(spliced(text, with)))
+    Ok(Some(apply_replacements(text, with)))
 }
 
 /// The range to replace and the placeholder for it.
-fn placeholder(spot: &Spot, number: usize) -> (Range<usize>, String) {
+fn placeholder(spot: &SecretSpan, number: usize) -> (Range<usize>, String) {
     (spot.span.clone(), format!("{0}(secret {number}){0}", spot.quote))
 }
 
@@ -217,11 +217,11 @@ fn placeholder(spot: &Spot, number: usize) -> (Range<usize>, String) {
 ///
 /// # Errors
 /// [`SecretError::Added`] for the first that is not.
-pub fn kept(before: &[Document], after: &[Document]) -> Result<(), SecretError> {
-    let values = |documents: &[Document]| -> Result<BTreeMap<Place, Value>, SecretError> {
+pub fn ensure_none_added(before: &[Document], after: &[Document]) -> Result<(), SecretError> {
+    let values = |documents: &[Document]| -> Result<BTreeMap<SecretValueId, Value>, SecretError> {
         let mut found = BTreeMap::new();
         for document in documents {
-            visit(&document.value, &mut |held: Held<'_>| {
+            visit(&document.value, &mut |held: SecretEntry<'_>| {
                 let _first_counts = found.entry(held.place).or_insert(held.value);
             });
         }
@@ -245,9 +245,9 @@ pub fn restore(planned: &str, live: &str) -> Result<String, SecretError> {
     let read =
         |text: &str| read::documents(text, &Limits::default()).map_err(|_| SecretError::Unreadable);
     let (documents, originals) = (read(planned)?, read(live)?);
-    let mut originals = spots(live, &originals)?;
+    let mut originals = locate_secrets(live, &originals)?;
     let mut with = Vec::new();
-    for (place, spot) in spots(planned, &documents)? {
+    for (place, spot) in locate_secrets(planned, &documents)? {
         if !is_placeholder(&spot.value) {
             continue;
         }
@@ -261,21 +261,26 @@ pub fn restore(planned: &str, live: &str) -> Result<String, SecretError> {
     }
     with.sort_by_key(|(span, _)| span.start);
     let wanted: Vec<Value> = with.iter().map(|(_, original)| original.value.clone()).collect();
-    let raw = |original: &Spot| live.get(original.span.clone()).unwrap_or_default().to_owned();
-    let quoted = |original: &Spot| emit::flow(&original.value);
+    let raw =
+        |original: &SecretSpan| live.get(original.span.clone()).unwrap_or_default().to_owned();
+    let quoted = |original: &SecretSpan| emit::flow(&original.value);
     // Prefer the original source text, unless its indentation or quoting no longer fits.
-    for write in [&raw as &dyn Fn(&Spot) -> String, &quoted] {
-        let text = spliced(planned, with.iter().map(|(span, spot)| (span.clone(), write(spot))));
+    for write in [&raw as &dyn Fn(&SecretSpan) -> String, &quoted] {
+        let text = apply_replacements(
+            planned,
+            with.iter().map(|(span, spot)| (span.clone(), write(spot))),
+        );
         let Ok(again) = read(&text) else { continue };
-        let Ok(found) = spots(&text, &again) else { continue };
-        let mut found: Vec<Spot> = found.into_values().filter(|s| is_literal(&s.value)).collect();
+        let Ok(found) = locate_secrets(&text, &again) else { continue };
+        let mut found: Vec<SecretSpan> =
+            found.into_values().filter(|s| is_literal(&s.value)).collect();
         found.sort_by_key(|spot| spot.span.start);
         let same = found.iter().map(|spot| &spot.value).eq(&wanted);
         // Everything else must still parse as planned.
         let masked = mask(&text, &again)?.unwrap_or_default();
         let rest = read(&masked)?;
         let plain = |documents: &[Document]| -> Vec<Value> {
-            documents.iter().map(|document| without_values(&document.value)).collect()
+            documents.iter().map(|document| strip_placeholder_numbers(&document.value)).collect()
         };
         if same && plain(&rest) == plain(&documents) {
             return Ok(text);
@@ -285,11 +290,11 @@ pub fn restore(planned: &str, live: &str) -> Result<String, SecretError> {
 }
 
 /// Strips the numbers from a document's placeholders, since they depend on the whole file.
-fn without_values(value: &Value) -> Value {
+fn strip_placeholder_numbers(value: &Value) -> Value {
     let mut plain = value.clone();
     if object::list_items(value).is_some() {
         if let Some(Value::Array(items)) = plain.get_mut("items") {
-            items.iter_mut().for_each(|item| *item = without_values(item));
+            items.iter_mut().for_each(|item| *item = strip_placeholder_numbers(item));
         }
         return plain;
     }
@@ -298,10 +303,13 @@ fn without_values(value: &Value) -> Value {
 }
 
 /// Locates every secret value in a file.
-fn spots(text: &str, documents: &[Document]) -> Result<BTreeMap<Place, Spot>, SecretError> {
+fn locate_secrets(
+    text: &str,
+    documents: &[Document],
+) -> Result<BTreeMap<SecretValueId, SecretSpan>, SecretError> {
     let mut found = BTreeMap::new();
     for document in documents {
-        let replaced = document.replaced.first().filter(|_| has_secret(&document.value));
+        let replaced = document.overridden.first().filter(|_| has_secret(&document.value));
         if let Some(replaced) = replaced {
             return Err(SecretError::Replaced { line: line_of(text, replaced.start) });
         }
@@ -318,7 +326,7 @@ fn collect(
     text: &str,
     value: &Value,
     node: &Node,
-    found: &mut BTreeMap<Place, Spot>,
+    found: &mut BTreeMap<SecretValueId, SecretSpan>,
 ) -> Result<(), SecretError> {
     if let Some(items) = object::list_items(value) {
         let nodes = node.named_member("items").map(|(node, _)| &node.kind);
@@ -329,7 +337,7 @@ fn collect(
             .try_for_each(|(item, node)| collect(text, item, node, found));
     }
     let mut failed = None;
-    visit(value, &mut |held: Held<'_>| match spot(text, node, &held) {
+    visit(value, &mut |held: SecretEntry<'_>| match locate_secret(text, node, &held) {
         Ok(spot) => {
             let name = held.place.0.clone();
             if found.insert(held.place, spot).is_some() {
@@ -342,7 +350,11 @@ fn collect(
 }
 
 /// Locates one secret value in the source.
-fn spot(text: &str, node: &Node, held: &Held<'_>) -> Result<Spot, SecretError> {
+fn locate_secret(
+    text: &str,
+    node: &Node,
+    held: &SecretEntry<'_>,
+) -> Result<SecretSpan, SecretError> {
     // A missing node means that an ancestor is an alias or comes from a merge.
     let alias = |at: &Node| SecretError::Alias { line: line_of(text, at.span.start) };
     let (inner, name_end) = descend(node, &held.at).ok_or_else(|| alias(node))?;
@@ -354,13 +366,15 @@ fn spot(text: &str, node: &Node, held: &Held<'_>) -> Result<Spot, SecretError> {
         Some(_) | None => "",
     };
     let value = held.value.clone();
-    if !held.lead.is_empty() {
+    if !held.prefix.is_empty() {
         let start = inner.span.start + quote.len();
-        let behind = text.get(start..end).and_then(|raw| raw.strip_prefix(held.lead));
+        let behind = text.get(start..end).and_then(|raw| raw.strip_prefix(held.prefix));
         let value_end = end - quote.len();
-        let start = start + held.lead.len();
+        let start = start + held.prefix.len();
         return match behind {
-            Some(_) if start <= value_end => Ok(Spot { span: start..value_end, quote: "", value }),
+            Some(_) if start <= value_end => {
+                Ok(SecretSpan { span: start..value_end, quote: "", value })
+            }
             Some(_) | None => Err(SecretError::Written { line: line_of(text, inner.span.start) }),
         };
     }
@@ -375,7 +389,7 @@ fn spot(text: &str, node: &Node, held: &Held<'_>) -> Result<Spot, SecretError> {
         NodeKind::Scalar(_) | NodeKind::List { .. } | NodeKind::Map { .. } => inner.span.start..end,
     };
     let quote = if span.start == inner.span.start { quote } else { "" };
-    Ok(Spot { span, quote, value })
+    Ok(SecretSpan { span, quote, value })
 }
 
 /// The node at a pointer and the end offset of its key.
@@ -389,7 +403,7 @@ fn line_of(text: &str, at: usize) -> usize {
 }
 
 /// Applies replacements, which must be sorted by position.
-fn spliced(text: &str, with: impl Iterator<Item = (Range<usize>, String)>) -> String {
+fn apply_replacements(text: &str, with: impl Iterator<Item = (Range<usize>, String)>) -> String {
     let (mut out, mut at) = (String::with_capacity(text.len()), 0);
     for (span, piece) in with {
         out.push_str(text.get(at..span.start).unwrap_or_default());

@@ -9,15 +9,15 @@ use crate::document::ids::Pointer;
 /// The paths of requested values that are missing or different in `found`.
 pub fn missing(asked: &Value, found: &Value) -> Vec<Pointer> {
     let mut paths = Vec::new();
-    let asked = stored(asked);
+    let asked = to_stored_form(asked);
     let group = text_of(&asked, "/apiVersion").and_then(|version| version.split_once('/'));
     let omits = is_builtin(group.map_or("", |(group, _)| group));
-    lacks((&asked, omits), found, &Pointer::default(), &mut paths);
+    collect_missing((&asked, omits), found, &Pointer::default(), &mut paths);
     paths
 }
 
 /// Converts a request body to its stored form by merging a Secret's `stringData` into `data`.
-pub fn stored(asked: &Value) -> Value {
+pub fn to_stored_form(asked: &Value) -> Value {
     let mut asked = asked.clone();
     if (text_of(&asked, "/apiVersion"), text_of(&asked, "/kind")) != (Some("v1"), Some("Secret")) {
         return asked;
@@ -38,22 +38,29 @@ fn text_of<'v>(object: &'v Value, pointer: &str) -> Option<&'v str> {
 
 /// `omits` is true if the API server may drop zero values. For custom resources, it does so only
 /// in `metadata`.
-fn lacks((asked, omits): (&Value, bool), found: &Value, at: &Pointer, paths: &mut Vec<Pointer>) {
+fn collect_missing(
+    (asked, omits): (&Value, bool),
+    found: &Value,
+    at: &Pointer,
+    paths: &mut Vec<Pointer>,
+) {
     match (asked, found) {
         (Value::Object(asked), Value::Object(found)) => {
             for (member, asked) in asked {
                 let omits = omits || (at.as_str().is_empty() && member == "metadata");
                 match found.get(member) {
-                    Some(found) => lacks((asked, omits), found, &at.join(member), paths),
+                    Some(found) => collect_missing((asked, omits), found, &at.join(member), paths),
                     None if asked.is_null() => {}
-                    None if omits && is_nothing(asked) && !KEPT.contains(&member.as_str()) => {}
+                    None if omits
+                        && is_zero_value(asked)
+                        && !KEEP_ZERO_FIELDS.contains(&member.as_str()) => {}
                     None => paths.push(at.join(member)),
                 }
             }
         }
         (Value::Array(asked), Value::Array(found)) if asked.len() == found.len() => {
             for (index, (asked, found)) in asked.iter().zip(found).enumerate() {
-                lacks((asked, omits), found, &at.join(&index.to_string()), paths);
+                collect_missing((asked, omits), found, &at.join(&index.to_string()), paths);
             }
         }
         _ if asked == found || same_quantity(asked, found, at) => {}
@@ -62,20 +69,20 @@ fn lacks((asked, omits): (&Value, bool), found: &Value, at: &Pointer, paths: &mu
 }
 
 /// Whether this is a zero value, which the API server omits when serializing.
-fn is_nothing(value: &Value) -> bool {
+fn is_zero_value(value: &Value) -> bool {
     match value {
         Value::Null => true,
         Value::Bool(yes) => !yes,
         Value::Number(number) => number.as_f64() == Some(0.0),
         Value::String(text) => text.is_empty(),
         Value::Array(items) => items.is_empty(),
-        Value::Object(members) => members.values().all(is_nothing),
+        Value::Object(members) => members.values().all(is_zero_value),
     }
 }
 
 /// Fields for which the zero value differs from being absent. The API server preserves it, so a
 /// missing field is a real change. Source: k8s.io/api, optional pointer fields.
-const KEPT: [&str; 12] = [
+const KEEP_ZERO_FIELDS: [&str; 12] = [
     "allowPrivilegeEscalation",
     "automountServiceAccountToken",
     "enableServiceLinks",
@@ -91,7 +98,7 @@ const KEPT: [&str; 12] = [
 ];
 
 /// Fields under which the API server normalizes quantities: `1000m` becomes `1`.
-const QUANTITIES: [&str; 13] = [
+const QUANTITY_FIELDS: [&str; 13] = [
     "limits",
     "requests",
     "resources",
@@ -108,19 +115,19 @@ const QUANTITIES: [&str; 13] = [
 ];
 
 /// Top-level fields that never contain quantities, whatever their keys are called.
-const TEXTS: [&str; 4] = ["metadata", "data", "stringData", "binaryData"];
+const STRING_FIELDS: [&str; 4] = ["metadata", "data", "stringData", "binaryData"];
 
 /// Whether `at` is a quantity field and both values are the same quantity.
 fn same_quantity(asked: &Value, found: &Value, at: &Pointer) -> bool {
-    let texts = at.segments().next().is_some_and(|first| TEXTS.contains(&first.as_str()));
-    let amounts = !texts && at.segments().any(|part| QUANTITIES.contains(&part.as_str()));
-    let (asked, found) = (amount(asked), amount(found));
+    let texts = at.segments().next().is_some_and(|first| STRING_FIELDS.contains(&first.as_str()));
+    let amounts = !texts && at.segments().any(|part| QUANTITY_FIELDS.contains(&part.as_str()));
+    let (asked, found) = (quantity_in_nanos(asked), quantity_in_nanos(found));
     amounts && asked.is_some() && asked == found
 }
 
 /// Parses a quantity into an exact number of billionths. Returns `None` if it is invalid, too
 /// precise or too large. Format: k8s.io/apimachinery, `resource.Quantity`.
-pub fn amount(value: &Value) -> Option<i128> {
+pub fn quantity_in_nanos(value: &Value) -> Option<i128> {
     const ONE: i128 = 1_000_000_000;
     let text = match value {
         Value::String(text) => text.clone(),

@@ -21,14 +21,14 @@ pub enum Encoding {
 
 /// A decoded file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Text<'b> {
+pub struct DecodedText<'b> {
     /// The text including any byte order mark, so [`Encoding::encode`] reproduces the file.
     pub whole: Cow<'b, str>,
     /// The file's encoding.
     pub encoding: Encoding,
 }
 
-impl Text<'_> {
+impl DecodedText<'_> {
     /// The text without a byte order mark.
     pub fn content(&self) -> &str {
         self.whole.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&self.whole)
@@ -46,7 +46,7 @@ impl Encoding {
     }
 
     /// Detects the encoding from the byte order mark.
-    fn of(bytes: &[u8]) -> Self {
+    fn detect(bytes: &[u8]) -> Self {
         match bytes {
             [0xff, 0xfe, ..] => Self::Utf16Le,
             [0xfe, 0xff, ..] => Self::Utf16Be,
@@ -59,14 +59,14 @@ impl Encoding {
 ///
 /// # Errors
 /// A [`Problem`] with the position of the invalid byte.
-pub fn decode(bytes: &[u8]) -> Result<Text<'_>, Problem> {
-    let encoding = Encoding::of(bytes);
+pub fn decode(bytes: &[u8]) -> Result<DecodedText<'_>, Problem> {
+    let encoding = Encoding::detect(bytes);
     let whole = match encoding {
         Encoding::Utf8 => Cow::Borrowed(utf8(bytes)?),
         Encoding::Utf16Le => Cow::Owned(utf16(bytes, u16::from_le_bytes)?),
         Encoding::Utf16Be => Cow::Owned(utf16(bytes, u16::from_be_bytes)?),
     };
-    Ok(Text { whole, encoding })
+    Ok(DecodedText { whole, encoding })
 }
 
 /// Decodes a file that must be UTF-8, keeping any byte order mark.
@@ -75,7 +75,7 @@ pub fn decode(bytes: &[u8]) -> Result<Text<'_>, Problem> {
 /// A [`Problem`] with the position of the invalid byte.
 pub fn utf8(bytes: &[u8]) -> Result<&str, Problem> {
     let hint = "save it as UTF-8";
-    if Encoding::of(bytes) != Encoding::Utf8 {
+    if Encoding::detect(bytes) != Encoding::Utf8 {
         return Err(Problem::new("UTF-16, not UTF-8").at(1, 1).hint(hint));
     }
     let text = std::str::from_utf8(bytes).map_err(|error| {
@@ -83,7 +83,7 @@ pub fn utf8(bytes: &[u8]) -> Result<&str, Problem> {
         let (line, column) = position(&String::from_utf8_lossy(good), good.len());
         Problem::new("not UTF-8").at(line, column).hint(hint)
     })?;
-    without_nul(text)?;
+    reject_nul(text)?;
     Ok(text)
 }
 
@@ -100,11 +100,11 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, Problem> {
             .at(line, column)
             .hint("save it as UTF-8"));
     }
-    without_nul(&text)?;
+    reject_nul(&text)?;
     Ok(text)
 }
 
-fn without_nul(text: &str) -> Result<(), Problem> {
+fn reject_nul(text: &str) -> Result<(), Problem> {
     let Some(at) = text.find('\0') else { return Ok(()) };
     let (line, column) = position(text, at);
     let problem = Problem::new("a NUL byte").at(line, column);
@@ -121,11 +121,11 @@ pub fn position(text: &str, at: usize) -> (u32, u32) {
     let line = before.bytes().filter(|c| *c == b'\n').count() + 1;
     let start = before.rsplit('\n').next().unwrap_or_default();
     let column = start.trim_start_matches(BYTE_ORDER_MARK).chars().count() + 1;
-    (number(line), number(column))
+    (saturating_u32(line), saturating_u32(column))
 }
 
 /// Converts a line or column number for a [`Problem`].
-pub(super) fn number(value: usize) -> u32 {
+pub(super) fn saturating_u32(value: usize) -> u32 {
     u32::try_from(value).unwrap_or(u32::MAX)
 }
 

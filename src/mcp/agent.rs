@@ -4,42 +4,42 @@ use std::io::{Cursor, Read};
 use std::sync::Arc;
 
 use crate::review::{self, Page, Style};
-use crate::workflow::{self, Event, Teller, User, WorkflowError};
+use crate::workflow::{self, Event, ProgressCallback, User, WorkflowError};
 
 /// A non-interactive user that supplies input text and collects output text.
 #[derive(Default)]
 pub(super) struct Agent {
     input: Cursor<Vec<u8>>,
-    heard: String,
+    output: String,
 }
 
 impl Agent {
     /// Creates an agent with `text` as its standard input.
-    pub(super) fn giving(text: String) -> Self {
-        Self { input: Cursor::new(text.into_bytes()), heard: String::new() }
+    pub(super) fn with_input(text: String) -> Self {
+        Self { input: Cursor::new(text.into_bytes()), output: String::new() }
     }
 
     /// Returns the collected output.
-    pub(super) fn heard(self) -> String {
-        self.heard
+    pub(super) fn into_output(self) -> String {
+        self.output
     }
 }
 
 impl User for Agent {
-    fn hear(&mut self, event: Event<'_>) {
+    fn on_event(&mut self, event: Event<'_>) {
         match event {
             Event::Plan(page) => {
-                self.heard.push_str(&review::terminal(page, Style::default()).text);
+                self.output.push_str(&review::terminal(page, Style::default()).text);
             }
             Event::Note(text) | Event::Warning(text) => {
-                self.heard.push_str(&review::message("", text, None));
+                self.output.push_str(&review::message("", text, None));
             }
-            Event::Unchanged(target) => self.heard.push_str(&workflow::unchanged(target)),
-            Event::Progress(_) | Event::Sending { .. } | Event::Signed(_) | Event::Asking => {}
+            Event::Unchanged(target) => self.output.push_str(&workflow::unchanged_message(target)),
+            Event::Progress(_) | Event::Sending { .. } | Event::Signed(_) | Event::Prompting => {}
         }
     }
 
-    fn answers(&self) -> bool {
+    fn can_prompt(&self) -> bool {
         false
     }
 
@@ -55,7 +55,7 @@ impl User for Agent {
         &mut self.input
     }
 
-    fn teller(&self) -> Teller {
+    fn progress_callback(&self) -> ProgressCallback {
         Arc::new(|_| {})
     }
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::propose::folder;
+use super::propose::plan_folder;
 use super::tools::ToolError;
 use crate::document::exit_code::Code;
 use crate::document::ids::{Digest, Label};
@@ -19,7 +19,7 @@ use crate::workflow::apply::process;
 use crate::workflow::{Context, WorkflowError};
 
 /// How long a call waits for the apply. Clients time out after a minute, some after ten seconds.
-const PATIENCE: Duration = Duration::from_secs(8);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// The approved plan to apply.
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -33,11 +33,11 @@ pub(super) struct Order {
 
 /// The applies that this server started, by plan: `None` while running, then their output.
 #[derive(Default)]
-pub(super) struct Applies(Mutex<BTreeMap<Label, Option<String>>>);
+pub(super) struct ApplyTracker(Mutex<BTreeMap<Label, Option<String>>>);
 
-impl Applies {
+impl ApplyTracker {
     /// Marks the plan as running. Returns `false` if it already is.
-    fn begin(&self, plan: &Label) -> bool {
+    fn try_start(&self, plan: &Label) -> bool {
         let mut applies = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let free = applies.get(plan).is_none_or(Option::is_some);
         if free {
@@ -46,13 +46,13 @@ impl Applies {
         free
     }
 
-    fn end(&self, plan: &Label, said: String) {
+    fn finish(&self, plan: &Label, said: String) {
         let mut applies = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         applies.insert(plan.clone(), Some(said));
     }
 
     /// A note on the running or last apply, to append to the plan's status.
-    pub(super) fn told(&self, plan: &Label) -> Option<String> {
+    pub(super) fn status_note(&self, plan: &Label) -> Option<String> {
         let applies = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         applies.get(plan).map(|said| match said {
             None => "plan_apply is still running: check again later.\n".to_owned(),
@@ -65,11 +65,11 @@ impl Applies {
 pub(super) fn apply(
     order: Order,
     context: &Context,
-    applies: &Arc<Applies>,
+    applies: &Arc<ApplyTracker>,
 ) -> Result<String, ToolError> {
     let mut command = command(&order, context)?;
     let plan = order.plan;
-    if !applies.begin(&plan) {
+    if !applies.try_start(&plan) {
         let message = format!("plan_apply is already running for {plan}");
         let fault = WorkflowError::new(Code::LockHeld, message);
         return Err(fault.hint("plan_status reports the outcome").into());
@@ -78,13 +78,13 @@ pub(super) fn apply(
     let (of, known) = (plan.clone(), Arc::clone(applies));
     let child = command.spawn();
     std::thread::spawn(move || {
-        let said = said(child.and_then(std::process::Child::wait_with_output));
+        let said = to_tool_result(child.and_then(std::process::Child::wait_with_output));
         let (Ok(text) | Err(ToolError(text))) = &said;
-        known.end(&of, text.clone());
+        known.finish(&of, text.clone());
         // The caller may have timed out.
         let _unheard = sender.send(said);
     });
-    end.recv_timeout(PATIENCE).unwrap_or_else(|_at_work| {
+    end.recv_timeout(WAIT_TIMEOUT).unwrap_or_else(|_at_work| {
         Ok(format!(
             "The apply of {plan} is still running in the background. plan_status reports the outcome.\n"
         ))
@@ -92,15 +92,15 @@ pub(super) fn apply(
 }
 
 fn command(order: &Order, context: &Context) -> Result<Command, WorkflowError> {
-    let mut command = process::command(&folder(&order.plan), order.digest, true, context)?;
+    let mut command = process::command(&plan_folder(&order.plan), order.digest, true, context)?;
     command.stdout(Stdio::piped()).stderr(Stdio::piped());
     Ok(command)
 }
 
 /// Returns the output of an apply, as an error if it failed.
-fn said(output: io::Result<Output>) -> Result<String, ToolError> {
+fn to_tool_result(output: io::Result<Output>) -> Result<String, ToolError> {
     let Output { status, stdout, stderr } =
-        output.map_err(|error| WorkflowError::of(Code::Error, &error))?;
+        output.map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let text = text(&stdout) + &text(&stderr);
     match status.code() {

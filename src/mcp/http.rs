@@ -23,24 +23,24 @@ use tokio::time::timeout;
 
 use super::{Server, runtime};
 use crate::custody::random;
-use crate::custody::state_dir::State;
+use crate::custody::state_dir::StateDir;
 use crate::document::exit_code::Code;
 use crate::document::ids::Digest;
 use crate::files::Mode;
-use crate::workflow::{Context, WorkflowError, state_fault};
+use crate::workflow::{Context, WorkflowError, state_error};
 
 /// Maximum size of a request body.
-const MOST: usize = 1 << 20;
+const MAX_REQUEST_BYTES: usize = 1 << 20;
 /// Path of the only resource.
 const PATH: &str = "/mcp";
 /// How often the server checks for an interrupt.
-const LOOK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-type Answer = Response<BoxBody<Bytes, Infallible>>;
+type HttpResponse = Response<BoxBody<Bytes, Infallible>>;
 
 /// Where the server can be reached.
 #[derive(Debug)]
-pub struct Address {
+pub struct HttpEndpoint {
     /// The URL to connect to.
     pub url: String,
     /// The bearer token that clients must send.
@@ -58,10 +58,10 @@ pub fn serve_http(
     context: &Context,
     applies: bool,
     port: u16,
-    tell: &mut dyn FnMut(&Address),
+    tell: &mut dyn FnMut(&HttpEndpoint),
 ) -> Result<(), WorkflowError> {
-    let server = Server::of(context, applies)?;
-    let failed = |error: io::Error| WorkflowError::of(Code::Error, &error);
+    let server = Server::new(context, applies)?;
+    let failed = |error: io::Error| WorkflowError::from_error(Code::Error, &error);
     context.catch_signals().map_err(failed)?;
     let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|error| {
         WorkflowError::new(Code::Error, format!("port {port} of 127.0.0.1 cannot be used"))
@@ -71,12 +71,13 @@ pub fn serve_http(
     listener.set_nonblocking(true).map_err(failed)?;
     let port = listener.local_addr().map_err(failed)?.port();
 
-    let random = random::bytes::<32>().map_err(|error| WorkflowError::of(Code::Error, &error))?;
+    let random =
+        random::bytes::<32>().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
     let token = random.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-    let state =
-        State::made(&server.context.state()?).map_err(|error| state_fault(Code::Error, &error))?;
-    let unkept = |error| WorkflowError::of(Code::Error, &error);
-    let folder = state.folder().private_folder_made("mcp").map_err(unkept)?;
+    let state = StateDir::open_or_create(&server.context.state()?)
+        .map_err(|error| state_error(Code::Error, &error))?;
+    let unkept = |error| WorkflowError::from_error(Code::Error, &error);
+    let folder = state.folder().ensure_private_folder("mcp").map_err(unkept)?;
     let name = format!("token-{port}");
     folder.replace(&name, token.as_bytes(), Mode::Private).map_err(unkept)?;
 
@@ -85,9 +86,9 @@ pub fn serve_http(
     let served = runtime()?.block_on(async {
         let listener = TcpListener::from_std(listener).map_err(failed)?;
         let url = format!("http://127.0.0.1:{port}{PATH}");
-        tell(&Address { url, token, file: folder.path().join(&name) });
+        tell(&HttpEndpoint { url, token, file: folder.path().join(&name) });
         while !context.is_interrupted() {
-            match timeout(LOOK, listener.accept()).await {
+            match timeout(POLL_INTERVAL, listener.accept()).await {
                 Ok(Ok((stream, _))) => {
                     let service = service.clone();
                     let answer = move |request| answer(request, accepted, service.clone());
@@ -97,7 +98,7 @@ pub fn serve_http(
                     tokio::spawn(connection);
                 }
                 // Possibly transient, such as too many open files.
-                Ok(Err(_)) => tokio::time::sleep(LOOK).await,
+                Ok(Err(_)) => tokio::time::sleep(POLL_INTERVAL).await,
                 Err(_nobody) => {}
             }
         }
@@ -118,7 +119,7 @@ fn service(server: Server, port: u16) -> Service {
         .with_allowed_origins(hosts.each_ref().map(|host| format!("http://{host}")))
         .with_allowed_hosts(hosts)
         .enforce_origin_validation()
-        .with_max_request_body_bytes(MOST);
+        .with_max_request_body_bytes(MAX_REQUEST_BYTES);
     StreamableHttpService::new(move || Ok(server.clone()), Arc::default(), config)
 }
 
@@ -126,7 +127,7 @@ async fn answer(
     request: Request<Incoming>,
     accepted: Digest,
     service: Service,
-) -> Result<Answer, Infallible> {
+) -> Result<HttpResponse, Infallible> {
     let given = request.headers().get(AUTHORIZATION).and_then(|value| value.to_str().ok());
     // Compare digests, so that timing reveals nothing about the token.
     let known = given

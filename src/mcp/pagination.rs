@@ -4,7 +4,7 @@ use crate::document::exit_code::Code;
 use crate::workflow::WorkflowError;
 
 /// About 10,000 tokens.
-const MOST: usize = 40_000;
+const MAX_PAGE_BYTES: usize = 40_000;
 
 /// Returns page `number` (from 1). Splits at line breaks unless a line is longer than a page.
 ///
@@ -12,8 +12,8 @@ const MOST: usize = 40_000;
 /// The text has fewer pages.
 pub(super) fn page(text: &str, number: usize) -> Result<String, WorkflowError> {
     let (mut pages, mut start) = (Vec::new(), 0);
-    while text.len() - start > MOST {
-        let most = text.floor_char_boundary(start + MOST);
+    while text.len() - start > MAX_PAGE_BYTES {
+        let most = text.floor_char_boundary(start + MAX_PAGE_BYTES);
         let line = text.get(start..most).and_then(|piece| piece.rfind('\n'));
         let end = line.map_or(most, |line| start + line + 1);
         pages.push(start..end);

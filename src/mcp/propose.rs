@@ -15,7 +15,7 @@ use crate::review::Detail;
 use crate::workflow::{self, Context, PlanRequest, Session, WorkflowError};
 
 /// Upper limit of the `wait` argument.
-const LONGEST_WAIT: u32 = 86_400;
+const MAX_WAIT_SECONDS: u32 = 86_400;
 
 /// The change to plan. Without `content`, `files`, `again` or `delete`, plans the edited files.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
@@ -59,7 +59,7 @@ pub(super) struct Proposed {
 
 impl Proposed {
     /// Returns a message for each conflicting, incomplete or out-of-range argument.
-    fn contradictions(&self) -> Vec<&'static str> {
+    fn argument_errors(&self) -> Vec<&'static str> {
         let gives = self.content.is_some() || !self.files.is_empty();
         let of_stack = !self.parameters.is_empty()
             || !self.tags.is_empty()
@@ -93,18 +93,21 @@ impl Proposed {
                 self.stack.is_some() && (self.namespace.is_some() || self.wait.is_some()),
                 "`namespace` and `wait` are for Kubernetes objects, not for a stack",
             ),
-            (self.wait.is_some_and(|wait| wait > LONGEST_WAIT), "`wait` is 86400 seconds at most"),
+            (
+                self.wait.is_some_and(|wait| wait > MAX_WAIT_SECONDS),
+                "`wait` is 86400 seconds at most",
+            ),
         ];
         rules.into_iter().filter(|(broken, _)| *broken).map(|(_, rule)| rule).collect()
     }
 
-    fn request(self, context: &Context) -> Result<(PlanRequest, String), WorkflowError> {
-        let contradictions = self.contradictions();
+    fn into_request(self, context: &Context) -> Result<(PlanRequest, String), WorkflowError> {
+        let contradictions = self.argument_errors();
         if !contradictions.is_empty() {
             let fault = WorkflowError::new(Code::Usage, "the arguments contradict each other");
             return Err(contradictions.into_iter().fold(fault, WorkflowError::because));
         }
-        let files = self.files.iter().map(|typed| inside(typed, &context.directory));
+        let files = self.files.iter().map(|typed| path_in_project(typed, &context.directory));
         let mut file = files.collect::<Result<Vec<_>, _>>()?;
         // `content` is passed as standard input.
         file.extend(self.content.as_ref().map(|_| PathBuf::from("-")));
@@ -114,7 +117,7 @@ impl Proposed {
         let request = PlanRequest {
             file,
             base: self.base,
-            again: self.again.as_ref().map(folder),
+            again: self.again.as_ref().map(plan_folder),
             name: self.name,
             env: self.environment,
             target: self.target,
@@ -136,12 +139,12 @@ impl Proposed {
 }
 
 /// The folder of a plan. A `Label` cannot escape `plans/`.
-pub(super) fn folder(plan: &Label) -> PathBuf {
+pub(super) fn plan_folder(plan: &Label) -> PathBuf {
     Path::new("plans").join(plan.as_str())
 }
 
 /// Rejects paths that leave the project, including through symlinks.
-fn inside(typed: &str, project: &Path) -> Result<PathBuf, WorkflowError> {
+fn path_in_project(typed: &str, project: &Path) -> Result<PathBuf, WorkflowError> {
     let refused = || {
         WorkflowError::new(Code::Usage, format!("{typed} is not a path within the project")).hint(
             "use paths relative to the folder of countersign.toml, or give their text as `content`",
@@ -160,14 +163,14 @@ fn inside(typed: &str, project: &Path) -> Result<PathBuf, WorkflowError> {
 
 /// Creates the plans and returns their review text and the next step.
 pub(super) fn propose(proposed: Proposed, context: &Arc<Context>) -> Result<String, WorkflowError> {
-    let (request, content) = proposed.request(context)?;
-    let mut agent = Agent::giving(content);
+    let (request, content) = proposed.into_request(context)?;
+    let mut agent = Agent::with_input(content);
     let done = workflow::plan(&request, &mut Session::new(context, &mut agent))?;
-    let mut text = agent.heard();
-    if done.of_edits && done.plans.is_empty() && done.unchanged.is_empty() {
-        text.push_str(&workflow::unedited(request.base.as_deref()));
+    let mut text = agent.into_output();
+    if done.from_edits && done.plans.is_empty() && done.unchanged.is_empty() {
+        text.push_str(&workflow::no_edits_message(request.base.as_deref()));
     }
-    if let Some(strays) = workflow::strays(&done.strays) {
+    if let Some(strays) = workflow::stray_files_message(&done.strays) {
         text.push_str(&format!("{strays}\n"));
     }
     let mut text = pagination::page(&text, 1)?;

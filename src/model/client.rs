@@ -12,33 +12,33 @@ use reqwest::redirect::Policy;
 use zeroize::Zeroizing;
 
 use super::wire;
-use super::{Answer, Message, ModelError, Request};
+use super::{Completion, Message, ModelError, Request};
 use crate::config::{ModelEntry, Wire};
 use crate::custody::masked::Masked;
-use crate::remote::runtime::Worker;
+use crate::remote::runtime::RequestRuntime;
 
 /// Timeout for establishing a connection.
-const CONNECT: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for a complete response.
-const PATIENCE: Duration = Duration::from_secs(600);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(600);
 /// Maximum size of a response body.
-const MOST: usize = 8 << 20;
+const MAX_RESPONSE_BYTES: usize = 8 << 20;
 /// Includes the first attempt.
-const TRIES: u32 = 3;
+const MAX_ATTEMPTS: u32 = 3;
 /// Caps the retry delay that a provider can request.
-const LONGEST_ASKED: Duration = Duration::from_secs(30);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(30);
 /// How often to check for an interrupt.
-const LOOK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// An API key and the header that carries it.
-pub struct Key {
+pub struct ApiKey {
     /// The key itself.
     pub value: Zeroizing<String>,
     /// `authorization`, `x-api-key` or `api-key`; empty for the wire format's default.
     pub header: String,
 }
 
-impl fmt::Debug for Key {
+impl fmt::Debug for ApiKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Key").field("header", &self.header).finish_non_exhaustive()
     }
@@ -48,7 +48,7 @@ impl fmt::Debug for Key {
 #[derive(Debug)]
 pub struct Client {
     http: reqwest::Client,
-    worker: Worker,
+    worker: RequestRuntime,
     entry: ModelEntry,
     address: String,
     host: String,
@@ -59,7 +59,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ModelError::Client`].
-    pub fn new(entry: &ModelEntry, key: Option<&Key>) -> Result<Self, ModelError> {
+    pub fn new(entry: &ModelEntry, key: Option<&ApiKey>) -> Result<Self, ModelError> {
         let failed = |why: String| ModelError::Client(why);
         let mut headers = HeaderMap::new();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
@@ -86,12 +86,12 @@ impl Client {
             .redirect(Policy::none())
             .default_headers(headers)
             .user_agent(concat!("countersign/", env!("CARGO_PKG_VERSION")))
-            .connect_timeout(CONNECT)
-            .timeout(PATIENCE)
+            .connect_timeout(CONNECT_TIMEOUT)
+            .timeout(RESPONSE_TIMEOUT)
             .build()
-            .map_err(|error| failed(crate::error_chain::line(&error)))?;
-        let worker = Worker::start().map_err(|error| failed(error.to_string()))?;
-        let address = wire::address(entry);
+            .map_err(|error| failed(crate::error_chain::to_line(&error)))?;
+        let worker = RequestRuntime::start().map_err(|error| failed(error.to_string()))?;
+        let address = wire::endpoint_url(entry);
         let host = address.split('/').nth(2).unwrap_or_default().to_owned();
         Ok(Self { http, worker, entry: entry.clone(), address, host })
     }
@@ -103,7 +103,7 @@ impl Client {
 
     /// Builds a request without sending it.
     pub fn request(&self, system: &Masked, messages: &[Message]) -> Request {
-        wire::request(&self.entry, system, messages)
+        wire::build_request(&self.entry, system, messages)
     }
 
     /// Sends a request and waits for the complete response, retrying transient errors. Calls `tell`
@@ -116,21 +116,22 @@ impl Client {
         request: &Request,
         interrupted: &Arc<AtomicBool>,
         tell: &dyn Fn(Duration),
-    ) -> Result<Answer, ModelError> {
+    ) -> Result<Completion, ModelError> {
         let started = Instant::now();
         let mut tries = 1;
         loop {
-            let (found, asked) = self.once(request, interrupted, &|| tell(started.elapsed()))?;
+            let (found, asked) =
+                self.send_once(request, interrupted, &|| tell(started.elapsed()))?;
             let (bytes, milliseconds) = (request.bytes.len(), started.elapsed().as_millis());
             let why = found.as_ref().err().map(ToString::to_string);
             tracing::debug!(host = self.host, bytes, milliseconds, tries, why, "asked a model");
             let error = match found {
                 Ok(answer) => return Ok(answer),
-                Err(error) if error.may_pass() && tries < TRIES => error,
+                Err(error) if error.is_transient() && tries < MAX_ATTEMPTS => error,
                 Err(error) => return Err(error),
             };
-            let pause = asked.unwrap_or(Duration::from_millis(500 << tries)).min(LONGEST_ASKED);
-            if started.elapsed() + pause > PATIENCE {
+            let pause = asked.unwrap_or(Duration::from_millis(500 << tries)).min(MAX_RETRY_DELAY);
+            if started.elapsed() + pause > RESPONSE_TIMEOUT {
                 return Err(error);
             }
             tries += 1;
@@ -139,27 +140,29 @@ impl Client {
                 if interrupted.load(Ordering::SeqCst) {
                     return Err(ModelError::Interrupted);
                 }
-                std::thread::sleep(LOOK.min(until.saturating_duration_since(Instant::now())));
+                std::thread::sleep(
+                    POLL_INTERVAL.min(until.saturating_duration_since(Instant::now())),
+                );
             }
         }
     }
 
     /// Makes one attempt. Also returns the retry delay, if the provider gave one.
-    fn once(
+    fn send_once(
         &self,
         request: &Request,
         interrupted: &Arc<AtomicBool>,
         tell: &dyn Fn(),
-    ) -> Result<(Result<Answer, ModelError>, Option<Duration>), ModelError> {
+    ) -> Result<(Result<Completion, ModelError>, Option<Duration>), ModelError> {
         let asked = self.http.post(&self.address).body(request.bytes.clone());
         let (host, wire, sent) = (self.host.clone(), self.entry.wire, request.bytes.len());
         let (say, heard) = std::sync::mpsc::channel();
-        self.worker.begin(async move {
+        self.worker.spawn(async move {
             // The caller may have stopped waiting.
-            let _late = say.send(answered(asked, &host, wire, sent).await);
+            let _late = say.send(fetch_completion(asked, &host, wire, sent).await);
         });
         loop {
-            match heard.recv_timeout(LOOK) {
+            match heard.recv_timeout(POLL_INTERVAL) {
                 Ok(found) => return Ok(found),
                 Err(std::sync::mpsc::RecvTimeoutError::Timeout) => {}
                 Err(std::sync::mpsc::RecvTimeoutError::Disconnected) => {
@@ -174,15 +177,15 @@ impl Client {
     }
 }
 
-async fn answered(
+async fn fetch_completion(
     asked: reqwest::RequestBuilder,
     host: &str,
     wire: Wire,
     sent: usize,
-) -> (Result<Answer, ModelError>, Option<Duration>) {
+) -> (Result<Completion, ModelError>, Option<Duration>) {
     let lost = |error: reqwest::Error| {
         // Omit the URL; the error already names the host.
-        let why = crate::error_chain::line(&error.without_url());
+        let why = crate::error_chain::to_line(&error.without_url());
         ModelError::Unanswered { host: host.to_owned(), why }
     };
     let mut response = match asked.send().await {
@@ -193,7 +196,7 @@ async fn answered(
     if status.is_redirection() {
         return (Err(ModelError::Redirected { host: host.to_owned() }), None);
     }
-    let pause = pause(response.headers());
+    let pause = retry_after(response.headers());
     let mut body = Vec::new();
     loop {
         match response.chunk().await {
@@ -201,15 +204,15 @@ async fn answered(
             Ok(None) => break,
             Err(error) => return (Err(lost(error)), pause),
         }
-        if body.len() > MOST {
-            return (Err(ModelError::TooLarge(MOST)), None);
+        if body.len() > MAX_RESPONSE_BYTES {
+            return (Err(ModelError::TooLarge(MAX_RESPONSE_BYTES)), None);
         }
     }
-    (wire::answer(wire, host, (status.as_u16(), &body), sent), pause)
+    (wire::parse_response(wire, host, (status.as_u16(), &body), sent), pause)
 }
 
 /// Parses the retry delay, given in milliseconds, in seconds or as a date.
-fn pause(headers: &HeaderMap) -> Option<Duration> {
+fn retry_after(headers: &HeaderMap) -> Option<Duration> {
     let text = |name: &str| headers.get(name)?.to_str().ok().map(str::trim);
     if let Some(milliseconds) = text("retry-after-ms").and_then(|text| text.parse::<f64>().ok()) {
         return Duration::try_from_secs_f64(milliseconds / 1_000.0).ok();

@@ -34,7 +34,7 @@ pub enum ModelError {
     },
     /// The response hit the token limit.
     #[error("the answer was cut off after {tokens} tokens, so it is not read")]
-    Cut {
+    Truncated {
         /// The number of output tokens.
         tokens: u64,
     },
@@ -43,7 +43,7 @@ pub enum ModelError {
     Declined(Option<String>),
     /// The response has an unexpected format.
     #[error("the answer cannot be read: {0}")]
-    Odd(String),
+    InvalidResponse(String),
     /// The response exceeds the size limit.
     #[error("the answer has more than {0} bytes")]
     TooLarge(usize),
@@ -83,12 +83,12 @@ impl ModelError {
                 "try again later, or name another model with `--model`"
             }
             Self::Redirected { .. } => "set `url` to the redirect target, if you trust it",
-            Self::Cut { .. } => "raise `answer-tokens` of the model in countersign.toml",
+            Self::Truncated { .. } => "raise `answer-tokens` of the model in countersign.toml",
             Self::Declined(_) => "rephrase the question, or name another model with `--model`",
             Self::PartlyRead { .. } => {
                 "give the server a larger window (Ollama: OLLAMA_CONTEXT_LENGTH), or lower `context-tokens`"
             }
-            Self::Odd(_) => {
+            Self::InvalidResponse(_) => {
                 "check `wire` and `url` of the model in countersign.toml; `--save DIR` keeps the request"
             }
             Self::Client(_) | Self::TooLarge(_) | Self::Interrupted => "",
@@ -96,15 +96,15 @@ impl ModelError {
     }
 
     /// Whether a retry could succeed.
-    pub(super) fn may_pass(&self) -> bool {
+    pub(super) fn is_transient(&self) -> bool {
         match self {
             Self::Refused { status, .. } => matches!(status, 408 | 409 | 429 | 500..=599),
             Self::Unanswered { .. } => true,
             Self::Client(_)
             | Self::Redirected { .. }
-            | Self::Cut { .. }
+            | Self::Truncated { .. }
             | Self::Declined(_)
-            | Self::Odd(_)
+            | Self::InvalidResponse(_)
             | Self::TooLarge(_)
             | Self::PartlyRead { .. }
             | Self::Interrupted => false,

@@ -14,7 +14,7 @@ mod wire;
 use crate::custody::masked::Masked;
 use crate::document::ids::Digest;
 
-pub use client::{Client, Key};
+pub use client::{ApiKey, Client};
 pub use error::ModelError;
 
 /// The author of a message.
@@ -55,7 +55,7 @@ impl Request {
 
 /// A model's response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Answer {
+pub struct Completion {
     /// The complete text. Untrusted.
     pub text: String,
     /// Input and output token counts; 0 if the provider does not report them.

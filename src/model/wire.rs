@@ -3,7 +3,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::{Answer, Message, ModelError, Request, Role};
+use super::{Completion, Message, ModelError, Request, Role};
 use crate::config::{ModelEntry, Wire};
 use crate::custody::masked::Masked;
 
@@ -11,7 +11,7 @@ use crate::custody::masked::Masked;
 const BYTES_PER_TOKEN: u64 = 6;
 
 /// The entry's URL, with the wire format's path appended if it is missing.
-pub(super) fn address(entry: &ModelEntry) -> String {
+pub(super) fn endpoint_url(entry: &ModelEntry) -> String {
     let url = entry.url.trim_end_matches('/');
     let (end, first) = match entry.wire {
         Wire::Chat => ("/chat/completions", "/v1"),
@@ -26,7 +26,7 @@ pub(super) fn address(entry: &ModelEntry) -> String {
 }
 
 /// Builds a minimal request body.
-pub(super) fn request(entry: &ModelEntry, system: &Masked, messages: &[Message]) -> Request {
+pub(super) fn build_request(entry: &ModelEntry, system: &Masked, messages: &[Message]) -> Request {
     let message = |message: &Message| {
         let role = match message.role {
             Role::User => "user",
@@ -55,16 +55,16 @@ pub(super) fn request(entry: &ModelEntry, system: &Masked, messages: &[Message])
 }
 
 /// Parses a response. An incomplete response is always an error.
-pub(super) fn answer(
+pub(super) fn parse_response(
     wire: Wire,
     host: &str,
     (status, body): (u16, &[u8]),
     sent: usize,
-) -> Result<Answer, ModelError> {
+) -> Result<Completion, ModelError> {
     let parsed: Option<Value> = serde_json::from_slice(body).ok();
     let error = parsed.as_ref().and_then(|body| body.get("error")).filter(|one| !one.is_null());
     if !(200..300).contains(&status) || error.is_some() {
-        let message = error.map(message_of).unwrap_or_default();
+        let message = error.map(error_message).unwrap_or_default();
         let named = error.and_then(|error| error.get("code")).and_then(Value::as_u64);
         let status =
             if (200..300).contains(&status) { named.unwrap_or(500) } else { status.into() };
@@ -74,10 +74,10 @@ pub(super) fn answer(
             message: if message.is_empty() { "no reason given".to_owned() } else { message },
         });
     }
-    let body = parsed.ok_or_else(|| ModelError::Odd("it is not JSON".to_owned()))?;
+    let body = parsed.ok_or_else(|| ModelError::InvalidResponse("it is not JSON".to_owned()))?;
     let answer = match wire {
-        Wire::Chat => chat(&body)?,
-        Wire::Messages => messages(&body)?,
+        Wire::Chat => parse_chat(&body)?,
+        Wire::Messages => parse_messages(&body)?,
     };
     let least = u64::try_from(sent).unwrap_or(u64::MAX) / BYTES_PER_TOKEN;
     if answer.tokens.0 > 0 && answer.tokens.0 < least / 2 && least > 500 {
@@ -86,7 +86,7 @@ pub(super) fn answer(
     Ok(answer)
 }
 
-fn message_of(error: &Value) -> String {
+fn error_message(error: &Value) -> String {
     let text = error.get("message").or(Some(error)).and_then(Value::as_str);
     text.unwrap_or_default().chars().take(500).collect()
 }
@@ -95,8 +95,8 @@ fn count(body: &Value, at: &str) -> u64 {
     body.pointer(at).and_then(Value::as_u64).unwrap_or_default()
 }
 
-fn chat(body: &Value) -> Result<Answer, ModelError> {
-    let odd = |why: &str| ModelError::Odd(why.to_owned());
+fn parse_chat(body: &Value) -> Result<Completion, ModelError> {
+    let odd = |why: &str| ModelError::InvalidResponse(why.to_owned());
     let choice = body.pointer("/choices/0").ok_or_else(|| odd("it has no `choices`"))?;
     let tokens = (count(body, "/usage/prompt_tokens"), count(body, "/usage/completion_tokens"));
     if let Some(refusal) = choice.pointer("/message/refusal").and_then(Value::as_str) {
@@ -104,7 +104,7 @@ fn chat(body: &Value) -> Result<Answer, ModelError> {
     }
     match choice.get("finish_reason").and_then(Value::as_str) {
         Some("stop") => {}
-        Some("length") => return Err(ModelError::Cut { tokens: tokens.1 }),
+        Some("length") => return Err(ModelError::Truncated { tokens: tokens.1 }),
         Some("content_filter") => {
             return Err(ModelError::Declined(Some("content filter".to_owned())));
         }
@@ -115,18 +115,18 @@ fn chat(body: &Value) -> Result<Answer, ModelError> {
     }
     let text = choice.pointer("/message/content").and_then(Value::as_str);
     let text = text.ok_or_else(|| odd("it has no text"))?.to_owned();
-    Ok(Answer { text, tokens })
+    Ok(Completion { text, tokens })
 }
 
-fn messages(body: &Value) -> Result<Answer, ModelError> {
-    let odd = |why: &str| ModelError::Odd(why.to_owned());
+fn parse_messages(body: &Value) -> Result<Completion, ModelError> {
+    let odd = |why: &str| ModelError::InvalidResponse(why.to_owned());
     let read = ["input_tokens", "cache_creation_input_tokens", "cache_read_input_tokens"];
     let read = read.iter().map(|name| count(body, &format!("/usage/{name}"))).sum();
     let tokens = (read, count(body, "/usage/output_tokens"));
     match body.get("stop_reason").and_then(Value::as_str) {
         Some("end_turn" | "stop_sequence") => {}
         Some("max_tokens" | "model_context_window_exceeded") => {
-            return Err(ModelError::Cut { tokens: tokens.1 });
+            return Err(ModelError::Truncated { tokens: tokens.1 });
         }
         Some("refusal") => {
             let category = body.pointer("/stop_details/category").and_then(Value::as_str);
@@ -141,7 +141,7 @@ fn messages(body: &Value) -> Result<Answer, ModelError> {
     let blocks = blocks.ok_or_else(|| odd("it has no `content`"))?;
     let texts = blocks.iter().filter(|block| block.get("type").is_some_and(|kind| kind == "text"));
     let text: String = texts.filter_map(|block| block.get("text")?.as_str()).collect();
-    Ok(Answer { text, tokens })
+    Ok(Completion { text, tokens })
 }
 
 #[cfg(test)]
@@ -173,7 +173,7 @@ mod tests {
             (Wire::Messages, "https://api.anthropic.com", "https://api.anthropic.com/v1/messages"),
             (Wire::Messages, "https://a.b/x/v1/messages", "https://a.b/x/v1/messages"),
         ] {
-            assert_eq!(address(&entry(wire, url)), whole);
+            assert_eq!(endpoint_url(&entry(wire, url)), whole);
         }
     }
 
@@ -189,8 +189,8 @@ mod tests {
                 "stop_details": {"category": "cyber"}, "usage": {"output_tokens": 7}})
         };
         let none = json!({});
-        let cut = Err(ModelError::Cut { tokens: 7 });
-        let hi = Ok(Answer { text: "hi".to_owned(), tokens: (0, 7) });
+        let cut = Err(ModelError::Truncated { tokens: 7 });
+        let hi = Ok(Completion { text: "hi".to_owned(), tokens: (0, 7) });
         let declined = |why: &str| Err(ModelError::Declined(Some(why.to_owned())));
         for (wire, body, wanted) in [
             (Wire::Chat, chat(json!("stop"), none.clone()), hi.clone()),
@@ -202,7 +202,7 @@ mod tests {
             (Wire::Messages, messages(json!("refusal")), declined("cyber")),
         ] {
             let bytes = body.to_string().into_bytes();
-            assert_eq!(answer(wire, "h", (200, &bytes), 10), wanted, "{body}");
+            assert_eq!(parse_response(wire, "h", (200, &bytes), 10), wanted, "{body}");
         }
         for (wire, body) in [
             (Wire::Chat, chat(json!("tool_calls"), json!({}))),
@@ -212,7 +212,10 @@ mod tests {
         ] {
             let bytes = body.to_string().into_bytes();
             assert!(
-                matches!(answer(wire, "h", (200, &bytes), 10), Err(ModelError::Odd(_))),
+                matches!(
+                    parse_response(wire, "h", (200, &bytes), 10),
+                    Err(ModelError::InvalidResponse(_))
+                ),
                 "{body}"
             );
         }
@@ -221,7 +224,7 @@ mod tests {
     #[test]
     fn an_error_in_a_successful_answer_counts_as_its_own_status() {
         let body = json!({"error": {"code": 402, "message": "no credits"}}).to_string();
-        let found = answer(Wire::Chat, "h", (200, body.as_bytes()), 10);
+        let found = parse_response(Wire::Chat, "h", (200, body.as_bytes()), 10);
         let wanted = ModelError::Refused {
             host: "h".to_owned(),
             status: 402,
@@ -234,7 +237,7 @@ mod tests {
     fn a_request_that_was_read_in_part_has_no_answer() {
         let body = json!({"choices": [{"message": {"content": "hi"}, "finish_reason": "stop"}],
             "usage": {"prompt_tokens": 4096}});
-        let found = answer(Wire::Chat, "h", (200, body.to_string().as_bytes()), 100_000);
+        let found = parse_response(Wire::Chat, "h", (200, body.to_string().as_bytes()), 100_000);
         assert_eq!(found, Err(ModelError::PartlyRead { read: 4096, sent: 100_000 }));
     }
 }

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::class::Difference;
+use super::class::ObjectDiff;
 use crate::document::effect::{Certainty, Class, Flag, Preview, Step};
 use crate::document::ids::{Pointer, ResourceId, at};
 use crate::document::operation::{Propagation, ResourceRef};
 
 /// The input to the classification rules: only the observed fields of one change.
 #[derive(Clone, Debug)]
-pub struct Case<'a> {
+pub struct ChangeView<'a> {
     /// The object's ID.
     pub id: ResourceId,
     /// The object, with its version.
@@ -27,7 +27,7 @@ pub struct Case<'a> {
     /// The resulting object, or null if it is deleted.
     pub after: &'a Value,
     /// The diff between `before` and `after`.
-    pub difference: Arc<Difference<'a>>,
+    pub difference: Arc<ObjectDiff<'a>>,
     /// Fields whose values the target decides at apply time.
     pub unknown: &'a [Pointer],
     /// The UID of the current object. Empty if it does not exist or the UID is unknown.
@@ -36,7 +36,7 @@ pub struct Case<'a> {
     pub propagation: Option<Propagation>,
 }
 
-impl Case<'_> {
+impl ChangeView<'_> {
     /// Whether the value at a pointer is added, removed or changed.
     pub(crate) fn differs(&self, pointer: &str) -> bool {
         at(self.before, pointer) != at(self.after, pointer)
@@ -85,7 +85,7 @@ impl Assessment {
     }
 
     /// Records that something about the change could not be read.
-    pub(crate) fn is_uncertain(&mut self) {
+    pub(crate) fn mark_uncertain(&mut self) {
         if self.class > Class::None {
             self.certainty = Certainty::Unknown;
         }

@@ -14,9 +14,9 @@ use crate::document::operation::Propagation;
 use crate::document::root_module::MODULE_GROUP;
 use crate::document::stack::STACK_GROUP;
 use crate::manifest::object;
-use crate::objects::assessment::{Assessment, Case};
+use crate::objects::assessment::{Assessment, ChangeView};
 use crate::objects::facts::edge_types;
-use crate::objects::object_fields::{Workload, is_stateful, size};
+use crate::objects::object_fields::{Workload, declared_pods, is_stateful};
 
 /// The maximum number of edges to follow from a change.
 pub const MAX_DEPTH: usize = 8;
@@ -25,16 +25,16 @@ pub const MAX_DEPTH: usize = 8;
 pub const MAX_DEPENDENTS: usize = 1_000;
 
 /// Whether a change deletes its object, including as part of a replacement.
-pub(crate) fn goes(case: &Case<'_>) -> bool {
+pub(crate) fn deletes_object(case: &ChangeView<'_>) -> bool {
     case.actions.contains(&Step::Delete)
 }
 
 /// Whether a deletion cascades to the dependent of an edge, such as the contents of a namespace,
 /// the instances of a CRD, or owned objects that are not orphaned.
-pub fn goes_along(change: &Change, edge: &Edge) -> bool {
+pub fn deletion_cascades(change: &Change, edge: &Edge) -> bool {
     let orphaned = change.propagation == Some(Propagation::Orphan)
-        && edge_types::row(&edge.by) == edge_types::OWNER;
-    !orphaned && edge_types::carries(&edge.by, true)
+        && edge_types::type_of(&edge.by) == edge_types::OWNER;
+    !orphaned && edge_types::deletes_dependent(&edge.by, true)
 }
 
 /// The result of a walk.
@@ -51,9 +51,9 @@ pub(crate) struct Walk {
 }
 
 /// The graph queries that a walk needs.
-pub(crate) struct Links<'l> {
+pub(crate) struct GraphQueries<'l> {
     /// Returns the edges into an object. The flag is true if the object is deleted.
-    pub(crate) into: &'l dyn Fn(&ResourceId, bool) -> Vec<Edge>,
+    pub(crate) edges_into: &'l dyn Fn(&ResourceId, bool) -> Vec<Edge>,
     /// Returns the grouped Services that select a workload. Each group is returned only once.
     pub(crate) selecting: &'l dyn Fn(&ResourceId) -> Vec<ResourceId>,
 }
@@ -62,22 +62,22 @@ pub(crate) struct Links<'l> {
 pub(crate) fn walk(
     starts: &BTreeMap<ResourceId, bool>,
     changed: &BTreeSet<&ResourceId>,
-    links: &Links<'_>,
+    links: &GraphQueries<'_>,
 ) -> Walk {
-    let mut steps = Steps::new(changed, starts);
+    let mut steps = Walker::new(changed, starts);
     let mut front: BTreeSet<ResourceId> = starts.keys().cloned().collect();
     for depth in 0..=MAX_DEPTH {
-        steps.last = depth == MAX_DEPTH;
+        steps.at_max_depth = depth == MAX_DEPTH;
         for to in &front {
-            let goes = steps.gone.get(to).copied().unwrap_or(false);
-            for edge in (links.into)(to, goes) {
-                let carried = edge_types::carries(&edge.by, goes);
-                if edge_types::followed(&edge.by, goes) && steps.meets(&edge.from, carried) {
+            let goes = steps.deleted.get(to).copied().unwrap_or(false);
+            for edge in (links.edges_into)(to, goes) {
+                let carried = edge_types::deletes_dependent(&edge.by, goes);
+                if edge_types::is_followed(&edge.by, goes) && steps.visit(&edge.from, carried) {
                     steps.walk.edges.insert(edge);
                 }
             }
             for service in (links.selecting)(to) {
-                if steps.meets(&service, false) {
+                if steps.visit(&service, false) {
                     steps.walk.selecting.insert(service);
                 }
             }
@@ -89,28 +89,28 @@ pub(crate) fn walk(
 }
 
 /// The state of a walk in progress.
-struct Steps<'c> {
+struct Walker<'c> {
     changed: &'c BTreeSet<&'c ResourceId>,
     walk: Walk,
-    gone: BTreeMap<ResourceId, bool>,
+    deleted: BTreeMap<ResourceId, bool>,
     next: BTreeSet<ResourceId>,
     dependents: usize,
-    last: bool,
+    at_max_depth: bool,
 }
 
-impl<'c> Steps<'c> {
+impl<'c> Walker<'c> {
     fn new(changed: &'c BTreeSet<&'c ResourceId>, starts: &BTreeMap<ResourceId, bool>) -> Self {
         let (walk, gone, next) = (Walk::default(), starts.clone(), BTreeSet::new());
-        Self { changed, walk, gone, next, dependents: 0, last: false }
+        Self { changed, walk, deleted: gone, next, dependents: 0, at_max_depth: false }
     }
 
     /// Visits a dependent. `carried` is true if a deletion cascades to it. Returns whether to keep
     /// the edge that led here.
-    fn meets(&mut self, from: &ResourceId, carried: bool) -> bool {
-        let known = self.gone.get(from).copied();
+    fn visit(&mut self, from: &ResourceId, carried: bool) -> bool {
+        let known = self.deleted.get(from).copied();
         // Revisit an object that turns out to be deleted, since that affects more dependents.
         let worth = known.is_none_or(|known| carried && !known);
-        if worth && self.last {
+        if worth && self.at_max_depth {
             // Keep the edge, so that a walk over the stored plan hits the same limit.
             self.walk.truncated = true;
             return true;
@@ -123,7 +123,7 @@ impl<'c> Steps<'c> {
             self.dependents += 1;
         }
         if worth {
-            self.gone.insert(from.clone(), carried);
+            self.deleted.insert(from.clone(), carried);
             self.next.insert(from.clone());
         }
         self.walk.reached.insert(from.clone());
@@ -151,7 +151,11 @@ fn by_workload(facts: &Facts) -> BTreeMap<&ResourceId, BTreeSet<usize>> {
     index
 }
 
-fn walk_facts(cases: &[Case<'_>], starts: &BTreeMap<ResourceId, bool>, facts: &Facts) -> Walk {
+fn walk_facts(
+    cases: &[ChangeView<'_>],
+    starts: &BTreeMap<ResourceId, bool>,
+    facts: &Facts,
+) -> Walk {
     walk_from(&cases.iter().map(|case| &case.id).collect(), starts, facts)
 }
 
@@ -172,11 +176,11 @@ fn walk_from(
         found.flat_map(|selection| selection.services.iter().cloned()).collect()
     };
     let into = |to: &ResourceId, _| edges.get(to).cloned().unwrap_or_default();
-    walk(starts, changed, &Links { into: &into, selecting: &selecting })
+    walk(starts, changed, &GraphQueries { edges_into: &into, selecting: &selecting })
 }
 
 /// The edges that lead from a plan's changes to their dependents, computed from its effect alone.
-pub fn followed(effect: &Effect) -> BTreeSet<Edge> {
+pub fn followed_edges(effect: &Effect) -> BTreeSet<Edge> {
     let worse = effect.changes.iter().filter(|change| change.class >= Class::Disruptive);
     let goes = |change: &Change| change.actions.contains(&Step::Delete);
     let starts = worse.map(|change| (change.id.clone(), goes(change))).collect();
@@ -185,18 +189,18 @@ pub fn followed(effect: &Effect) -> BTreeSet<Edge> {
 }
 
 /// The object before and after a change.
-fn present<'a>(case: &Case<'a>) -> [&'a Value; 2] {
+fn both_sides<'a>(case: &ChangeView<'a>) -> [&'a Value; 2] {
     [case.before, case.after]
 }
 
 /// Computes the impact from the plan document alone. `judgements` must be in the order of `cases`.
 pub fn impact(
-    cases: &[Case<'_>],
+    cases: &[ChangeView<'_>],
     judgements: &[Assessment],
     facts: &Facts,
     unresolved: &BTreeSet<String>,
 ) -> Impact {
-    let starts = starts(cases, judgements);
+    let starts = starting_points(cases, judgements);
     let walk = walk_facts(cases, &starts, facts);
     let changed: BTreeSet<&ResourceId> = cases.iter().map(|case| &case.id).collect();
     let dependents = walk.reached.iter().filter(|id| !changed.contains(id)).cloned();
@@ -242,7 +246,7 @@ pub fn impact(
         // A manifest in a folder may get its namespace at build or apply time.
         .filter(|id| object::is_cluster_scoped(&id.group, &id.kind) != Some(false));
     impact.cluster_scoped = cluster.map(|id| (*id).clone()).collect();
-    impact.stateful = stateful(cases, &changed, &walk.reached, facts).into_iter().collect();
+    impact.stateful = stateful_objects(cases, &changed, &walk.reached, facts).into_iter().collect();
     impact
 }
 
@@ -256,21 +260,24 @@ const CLASSES: [Class; 6] = [
 ];
 
 /// The changes to walk from, each with whether it deletes its object.
-fn starts(cases: &[Case<'_>], judgements: &[Assessment]) -> BTreeMap<ResourceId, bool> {
+fn starting_points(
+    cases: &[ChangeView<'_>],
+    judgements: &[Assessment],
+) -> BTreeMap<ResourceId, bool> {
     let judged = cases.iter().zip(judgements);
     let worse = judged.filter(|(_, judgement)| judgement.class >= Class::Disruptive);
-    worse.map(|(case, _)| (case.id.clone(), goes(case))).collect()
+    worse.map(|(case, _)| (case.id.clone(), deletes_object(case))).collect()
 }
 
-fn stateful(
-    cases: &[Case<'_>],
+fn stateful_objects(
+    cases: &[ChangeView<'_>],
     changed: &BTreeSet<&ResourceId>,
     reached: &BTreeSet<ResourceId>,
     facts: &Facts,
 ) -> BTreeSet<ResourceId> {
     let own = cases
         .iter()
-        .filter(|case| present(case).iter().any(|v| !v.is_null() && is_stateful(&case.id, v)));
+        .filter(|case| both_sides(case).iter().any(|v| !v.is_null() && is_stateful(&case.id, v)));
     let declared: BTreeSet<&ResourceId> =
         facts.declared.iter().filter(|fact| fact.stateful).map(|fact| &fact.workload).collect();
     let reached = reached.iter().filter(|id| !changed.contains(id));
@@ -280,7 +287,7 @@ fn stateful(
 
 /// Summary counts of a blast radius, for display and tests. Never stored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Figures {
+pub struct RadiusStats {
     /// Objects reached and not changed.
     pub dependents: u64,
     /// Workloads changed or reached.
@@ -293,9 +300,13 @@ pub struct Figures {
 
 /// Counts what the given changes reach, regardless of class. `facts` must cover them: a plan's
 /// facts cover disruptive or worse changes, and those from `extract_all` cover every change.
-pub fn figures(cases: &[Case<'_>], of: &BTreeSet<ResourceId>, facts: &Facts) -> Figures {
-    let chosen: Vec<&Case<'_>> = cases.iter().filter(|case| of.contains(&case.id)).collect();
-    let starts = chosen.iter().map(|case| (case.id.clone(), goes(case))).collect();
+pub fn radius_stats(
+    cases: &[ChangeView<'_>],
+    of: &BTreeSet<ResourceId>,
+    facts: &Facts,
+) -> RadiusStats {
+    let chosen: Vec<&ChangeView<'_>> = cases.iter().filter(|case| of.contains(&case.id)).collect();
+    let starts = chosen.iter().map(|case| (case.id.clone(), deletes_object(case))).collect();
     let walk = walk_facts(cases, &starts, facts);
     let changed: BTreeSet<&ResourceId> = cases.iter().map(|case| &case.id).collect();
     let ids: BTreeSet<&ResourceId> = walk.reached.iter().chain(starts.keys()).collect();
@@ -307,18 +318,18 @@ pub fn figures(cases: &[Case<'_>], of: &BTreeSet<ResourceId>, facts: &Facts) -> 
     let own: BTreeMap<&ResourceId, u64> = cases
         .iter()
         .map(|case| {
-            let [before, after] = present(case).map(|object| size(&case.id, object));
+            let [before, after] = both_sides(case).map(|object| declared_pods(&case.id, object));
             (&case.id, before.max(after))
         })
         .collect();
-    let workloads = ids.iter().filter(|id| Workload::is(id));
+    let workloads = ids.iter().filter(|id| Workload::is_workload(id));
     let replicas = workloads.clone().map(|id| {
         let written = own.get(id).copied().unwrap_or(0);
         written.max(declared.get(id).copied().unwrap_or(0))
     });
     let count = |n: usize| u64::try_from(n).unwrap_or(u64::MAX);
-    let stateful = stateful(cases, &changed, &walk.reached, facts);
-    Figures {
+    let stateful = stateful_objects(cases, &changed, &walk.reached, facts);
+    RadiusStats {
         dependents: count(walk.reached.iter().filter(|id| !changed.contains(id)).count()),
         workloads: count(workloads.count()),
         replicas: replicas.fold(0, u64::saturating_add),

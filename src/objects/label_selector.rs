@@ -21,10 +21,13 @@ pub(crate) fn map_matches(selector: &Value, labels: Labels<'_>) -> bool {
 pub(crate) fn matches(selector: &Value, labels: Labels<'_>) -> bool {
     let equal = members(selector, "/matchLabels")
         .all(|(key, value)| value_of(labels, key) == value.as_str());
-    equal && list(selector, "/matchExpressions").iter().all(|wanted| expression(wanted, labels))
+    equal
+        && list(selector, "/matchExpressions")
+            .iter()
+            .all(|wanted| expression_matches(wanted, labels))
 }
 
-fn expression(wanted: &Value, labels: Labels<'_>) -> bool {
+fn expression_matches(wanted: &Value, labels: Labels<'_>) -> bool {
     let held = value_of(labels, text(wanted, "/key"));
     let among = |held: &str| list(wanted, "/values").iter().any(|v| v.as_str() == Some(held));
     match text(wanted, "/operator") {
@@ -37,7 +40,7 @@ fn expression(wanted: &Value, labels: Labels<'_>) -> bool {
 }
 
 /// One label that every match must have, if there is one. Used for index lookups.
-pub(crate) fn required(selector: &Value) -> Option<(&str, &str)> {
+pub(crate) fn required_label(selector: &Value) -> Option<(&str, &str)> {
     if let Some((key, value)) = members(selector, "/matchLabels").next() {
         return value.as_str().map(|value| (key, value));
     }
@@ -50,6 +53,6 @@ pub(crate) fn required(selector: &Value) -> Option<(&str, &str)> {
 }
 
 /// Like [`required_label`], for a plain map selector.
-pub(crate) fn map_required(selector: &Value) -> Option<(&str, &str)> {
+pub(crate) fn map_required_label(selector: &Value) -> Option<(&str, &str)> {
     members(selector, "").find_map(|(key, value)| Some((key, value.as_str()?)))
 }

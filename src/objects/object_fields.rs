@@ -10,7 +10,7 @@ use crate::document::stack::STACK_GROUP;
 use crate::targets::cloudformation::resource_types;
 use crate::targets::opentofu::resource_types as module_types;
 
-pub(crate) use crate::document::json::{is_on, list, members, number, text, yes};
+pub(crate) use crate::document::json::{is_on, is_true_at, list, members, number, text};
 
 /// The labels of an object, or of a pod template.
 pub(crate) fn labels(object: &Value) -> Option<&Map<String, Value>> {
@@ -32,7 +32,7 @@ pub(crate) fn label<'a>(object: &'a Value, key: &str) -> &'a str {
 
 /// The owner that controls an object.
 pub(crate) fn controller(object: &Value) -> Option<&Value> {
-    list(object, "/metadata/ownerReferences").iter().find(|owner| yes(owner, "/controller"))
+    list(object, "/metadata/ownerReferences").iter().find(|owner| is_true_at(owner, "/controller"))
 }
 
 /// The group of an `apiVersion`: empty for the core API.
@@ -65,7 +65,7 @@ pub(crate) enum Workload {
 }
 
 impl Workload {
-    pub(crate) fn of(group: &str, kind: &str) -> Option<Self> {
+    pub(crate) fn from_kind(group: &str, kind: &str) -> Option<Self> {
         Some(match (group, kind) {
             ("apps", "Deployment") => Self::Deployment,
             ("apps", "StatefulSet") => Self::StatefulSet,
@@ -79,12 +79,12 @@ impl Workload {
         })
     }
 
-    pub(crate) fn is(id: &ResourceId) -> bool {
-        Self::of(&id.group, &id.kind).is_some()
+    pub(crate) fn is_workload(id: &ResourceId) -> bool {
+        Self::from_kind(&id.group, &id.kind).is_some()
     }
 
     /// The pointer to its pod template. A Pod is its own template.
-    pub(crate) fn template(self) -> &'static str {
+    pub(crate) fn template_pointer(self) -> &'static str {
         match self {
             Self::Pod => "",
             Self::CronJob => "/spec/jobTemplate/spec/template",
@@ -98,7 +98,7 @@ impl Workload {
     }
 
     /// The number of pods that the spec declares, not the number that are running.
-    pub(crate) fn size(self, object: &Value) -> u64 {
+    pub(crate) fn declared_pods(self, object: &Value) -> u64 {
         let declared = |pointer: &str| {
             let n = number(object, pointer).unwrap_or(1);
             u64::try_from(n).unwrap_or(0)
@@ -116,9 +116,9 @@ impl Workload {
 }
 
 /// The declared number of pods of a workload, or 0 if it does not exist.
-pub(crate) fn size(id: &ResourceId, object: &Value) -> u64 {
-    match Workload::of(&id.group, &id.kind) {
-        Some(workload) if !object.is_null() => workload.size(object),
+pub(crate) fn declared_pods(id: &ResourceId, object: &Value) -> u64 {
+    match Workload::from_kind(&id.group, &id.kind) {
+        Some(workload) if !object.is_null() => workload.declared_pods(object),
         Some(_) | None => 0,
     }
 }
@@ -126,8 +126,8 @@ pub(crate) fn size(id: &ResourceId, object: &Value) -> u64 {
 /// The pod template of an object. Kinds that are not built in count if they have one in the usual
 /// place.
 pub(crate) fn template<'a>(group: &str, kind: &str, object: &'a Value) -> Option<&'a Value> {
-    let template = match Workload::of(group, kind) {
-        Some(workload) => at(object, workload.template()),
+    let template = match Workload::from_kind(group, kind) {
+        Some(workload) => at(object, workload.template_pointer()),
         None => at(object, "/spec/template"),
     };
     template.filter(|template| !list(template, "/spec/containers").is_empty())
@@ -159,7 +159,12 @@ pub(crate) fn is_stateful(id: &ResourceId, object: &Value) -> bool {
 }
 
 /// Resolves a count or a percentage of `n`, rounding `up` or down. Uses `default` if absent.
-pub(crate) fn share(value: Option<&Value>, default: &str, n: i64, up: bool) -> i64 {
+pub(crate) fn resolve_int_or_percent(
+    value: Option<&Value>,
+    default: &str,
+    n: i64,
+    up: bool,
+) -> i64 {
     let percent = |text: &str| -> Option<i64> {
         let part: i64 = text.strip_suffix('%')?.parse().ok()?;
         let whole = part.saturating_mul(n);
@@ -190,7 +195,7 @@ pub(crate) fn claim_templates(set: &Value) -> impl Iterator<Item = &str> {
 }
 
 /// Whether an annotation of a known reloader requests a restart when configuration changes.
-pub(crate) fn reloads(object: &Value) -> bool {
+pub(crate) fn has_reload_annotation(object: &Value) -> bool {
     const PREFIXES: [&str; 5] = [
         "reloader.stakater.com/",
         "configmap.reloader.stakater.com/",

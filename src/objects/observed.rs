@@ -42,7 +42,7 @@ pub struct ObservedChange {
 
 impl ObservedChange {
     /// Creates a change with no further details. Equal `before` and `after` share one allocation.
-    pub(crate) fn plain(
+    pub(crate) fn new(
         operation: &Label,
         resource: ResourceRef,
         (before, after): (impl Into<Arc<Value>>, Value),
@@ -67,7 +67,7 @@ impl ObservedChange {
 
 /// Objects related to the changes.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Surroundings {
+pub struct RelatedObjects {
     /// The live objects that were read. For a changed object, the change takes precedence.
     pub objects: BTreeMap<ResourceId, Value>,
     /// Descriptions of required reads that were denied.
@@ -94,7 +94,7 @@ pub trait UnparsedObjects: fmt::Debug + Send {
     /// Whether parsing all objects is faster than searching them.
     fn is_small(&self) -> bool;
     /// Parses the objects in these lists.
-    fn lists(&mut self, lists: &BTreeSet<ResourceList>) -> BTreeMap<ResourceId, Value>;
+    fn take_lists(&mut self, lists: &BTreeSet<ResourceList>) -> BTreeMap<ResourceId, Value>;
     /// Parses all remaining objects.
-    fn everything(&mut self) -> BTreeMap<ResourceId, Value>;
+    fn take_remaining(&mut self) -> BTreeMap<ResourceId, Value>;
 }

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use serde_json::Value;
 use thiserror::Error;
 
-use super::assessment::Case;
-use super::class::Difference;
+use super::assessment::ChangeView;
+use super::class::ObjectDiff;
 use super::observed::ObservedChange;
-use super::waves::{Item, OrderError};
+use super::waves::{OrderError, WaveItem};
 use crate::document::effect::{Preview, Step};
 use crate::document::ids::{Label, Pointer, ResourceId};
 use crate::document::operation::{Operation, Propagation, ResourceRef};
@@ -65,9 +65,9 @@ pub enum DeriveError {
 /// One change with the fields derived from its operation.
 #[derive(Debug)]
 pub struct ValidatedChange<'s> {
-    pub(crate) seen: &'s ObservedChange,
+    pub(crate) observed: &'s ObservedChange,
     /// The diff between `before` and `after`.
-    pub(crate) difference: Arc<Difference<'s>>,
+    pub(crate) difference: Arc<ObjectDiff<'s>>,
     pub(crate) id: ResourceId,
     pub(crate) actions: Vec<Step>,
     pub(crate) preview: Preview,
@@ -85,21 +85,21 @@ pub struct ValidatedChange<'s> {
 
 impl<'s> ValidatedChange<'s> {
     /// Puts all changes in one wave, for a tool that orders them itself.
-    pub(crate) fn at_once(changes: &[Self]) -> Vec<Vec<ResourceId>> {
+    pub(crate) fn single_wave(changes: &[Self]) -> Vec<Vec<ResourceId>> {
         let acts = changes.iter().filter(|one| !one.actions.is_empty());
         let wave: Vec<ResourceId> = acts.map(|one| one.id.clone()).collect();
         if wave.is_empty() { Vec::new() } else { vec![wave] }
     }
 
     /// Creates a change that matches its operation and has no further derived fields.
-    pub(crate) fn plain(
+    pub(crate) fn new(
         operation: &Operation,
         seen: &'s ObservedChange,
-        difference: Arc<Difference<'s>>,
+        difference: Arc<ObjectDiff<'s>>,
         actions: Vec<Step>,
     ) -> Self {
         Self {
-            seen,
+            observed: seen,
             difference,
             id: seen.resource.id(),
             actions,
@@ -114,25 +114,25 @@ impl<'s> ValidatedChange<'s> {
     }
 
     /// The input for classification.
-    pub(crate) fn case(&self) -> Case<'_> {
-        Case {
+    pub(crate) fn view(&self) -> ChangeView<'_> {
+        ChangeView {
             id: self.id.clone(),
-            resource: &self.seen.resource,
+            resource: &self.observed.resource,
             actions: &self.actions,
             preview: &self.preview,
-            before: &self.seen.before,
-            after: &self.seen.after,
+            before: &self.observed.before,
+            after: &self.observed.after,
             difference: Arc::clone(&self.difference),
-            unknown: &self.seen.unknown,
-            uid: self.seen.guard.get("uid").map_or("", String::as_str),
+            unknown: &self.observed.unknown,
+            uid: self.observed.guard.get("uid").map_or("", String::as_str),
             propagation: self.propagation,
         }
     }
 
     /// The input for ordering.
-    pub(crate) fn item(&self) -> Item<'_> {
-        Item {
-            operation: &self.seen.operation,
+    pub(crate) fn wave_item(&self) -> WaveItem<'_> {
+        WaveItem {
+            operation: &self.observed.operation,
             id: &self.id,
             depends_on: &self.needs,
             deletes: self.actions == [Step::Delete],
@@ -143,14 +143,14 @@ impl<'s> ValidatedChange<'s> {
 
 /// Pairs each change with its operation and calls `validate` on the pair. `default` is the
 /// namespace for objects without one.
-pub(crate) fn pairs<'s>(
+pub(crate) fn validate_pairs<'s>(
     proposal: &Proposal,
     changes: &'s [ObservedChange],
     default: Option<&Label>,
     mut validate: impl FnMut(
         &Operation,
         &'s ObservedChange,
-        Arc<Difference<'s>>,
+        Arc<ObjectDiff<'s>>,
     ) -> Result<ValidatedChange<'s>, DeriveError>,
 ) -> Result<Vec<ValidatedChange<'s>>, DeriveError> {
     let mut operations: BTreeMap<&Label, &Operation> = BTreeMap::new();
@@ -161,13 +161,13 @@ pub(crate) fn pairs<'s>(
     }
     let mut validated = Vec::with_capacity(changes.len());
     let mut ids = BTreeSet::new();
-    let differences = parallel::each(changes, |seen| {
-        Difference::between(&seen.resource, &seen.before, &seen.after)
+    let differences = parallel::map(changes, |seen| {
+        ObjectDiff::between(&seen.resource, &seen.before, &seen.after)
     });
     for (seen, difference) in changes.iter().zip(differences) {
         let unpaired = || DeriveError::Pairing(seen.operation.clone());
         let operation = operations.remove(&seen.operation).ok_or_else(unpaired)?;
-        same_object(operation, seen, default)?;
+        ensure_same_object(operation, seen, default)?;
         let one = validate(operation, seen, Arc::new(difference))?;
         if !ids.insert(one.id.clone()) {
             return Err(unpaired());
@@ -181,29 +181,32 @@ pub(crate) fn pairs<'s>(
 }
 
 /// Checks that the change, its object body and its operation all refer to the same object.
-fn same_object(
+fn ensure_same_object(
     operation: &Operation,
     seen: &ObservedChange,
     default: Option<&Label>,
 ) -> Result<(), DeriveError> {
     let object = if seen.after.is_null() { &seen.before } else { &seen.after };
     let is_it = |named: &ResourceRef| object::is_same(named, &seen.resource, default);
-    let named = ResourceRef::of(object).filter(is_it);
+    let named = ResourceRef::from_object(object).filter(is_it);
     if named.is_none_or(|named| named.api_version != seen.resource.api_version) {
-        return Err(wrong(operation, "`resource` does not name the object that changes"));
+        return Err(mismatch_error(operation, "`resource` does not name the object that changes"));
     }
     match operation.action.resource().as_ref().is_some_and(is_it) {
         true => Ok(()),
-        false => Err(wrong(operation, "the change and the operation refer to different objects")),
+        false => Err(mismatch_error(
+            operation,
+            "the change and the operation refer to different objects",
+        )),
     }
 }
 
-pub(crate) fn wrong(operation: &Operation, message: &str) -> DeriveError {
+pub(crate) fn mismatch_error(operation: &Operation, message: &str) -> DeriveError {
     DeriveError::Result { operation: operation.id.clone(), message: message.to_owned() }
 }
 
 /// Derives the steps of a change from the object before and after it.
-pub(crate) fn steps(before: &Value, after: &Value, replaces: bool) -> Vec<Step> {
+pub(crate) fn derive_steps(before: &Value, after: &Value, replaces: bool) -> Vec<Step> {
     match (before, after) {
         (before, after) if before == after && !replaces => vec![],
         (Value::Null, _) => vec![Step::Create],

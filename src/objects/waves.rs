@@ -25,7 +25,7 @@ pub enum OrderError {
 
 /// The fields of a change that determine its order.
 #[derive(Clone, Debug)]
-pub struct Item<'a> {
+pub struct WaveItem<'a> {
     /// The operation that asks for it.
     pub operation: &'a Label,
     /// The object.
@@ -75,7 +75,7 @@ const LATE: [&str; 7] = [
 ];
 
 /// Ranks a change: creations and updates in kind order, then deletions in reverse kind order.
-fn rank(item: &Item<'_>) -> usize {
+fn rank(item: &WaveItem<'_>) -> usize {
     let kind = item.id.kind.as_str();
     let late = || LATE.iter().position(|known| *known == kind).map(|at| EARLY.len() + 1 + at);
     let place = EARLY.iter().position(|known| *known == kind).or_else(late).unwrap_or(EARLY.len());
@@ -87,8 +87,8 @@ fn rank(item: &Item<'_>) -> usize {
 ///
 /// # Errors
 /// [`OrderError`].
-pub fn waves(items: &[Item<'_>]) -> Result<Vec<Vec<ResourceId>>, OrderError> {
-    let by_operation: BTreeMap<&Label, &Item<'_>> =
+pub fn waves(items: &[WaveItem<'_>]) -> Result<Vec<Vec<ResourceId>>, OrderError> {
+    let by_operation: BTreeMap<&Label, &WaveItem<'_>> =
         items.iter().map(|item| (item.operation, item)).collect();
     let mut waiting: BTreeMap<&Label, usize> = BTreeMap::new();
     let mut unlocks: BTreeMap<&Label, Vec<&Label>> = BTreeMap::new();
@@ -104,7 +104,7 @@ pub fn waves(items: &[Item<'_>]) -> Result<Vec<Vec<ResourceId>>, OrderError> {
         }
     }
     let mut ready: BTreeMap<usize, BTreeSet<(&ResourceId, &Label)>> = BTreeMap::new();
-    let free = |item: &&Item<'_>| item.depends_on.is_empty();
+    let free = |item: &&WaveItem<'_>| item.depends_on.is_empty();
     for item in items.iter().filter(free) {
         ready.entry(rank(item)).or_default().insert((item.id, item.operation));
     }
@@ -147,9 +147,9 @@ mod tests {
                 (op.parse().unwrap(), id.parse().unwrap(), needs, *deletes)
             })
             .collect();
-        let items: Vec<Item<'_>> = labels
+        let items: Vec<WaveItem<'_>> = labels
             .iter()
-            .map(|(operation, id, depends_on, deletes)| Item {
+            .map(|(operation, id, depends_on, deletes)| WaveItem {
                 operation,
                 id,
                 depends_on,

@@ -24,17 +24,17 @@ pub enum PlanError {
 /// # Errors
 /// [`PlanError`].
 pub fn plan(proposal: Proposal, target: &dyn Preview) -> Result<Plan, PlanError> {
-    plan_of(target.observe(proposal)?, target)
+    plan_from_observed(target.observe(proposal)?, target)
 }
 
 /// Derives the plan from an observation of a target.
 ///
 /// # Errors
 /// [`PlanError`].
-pub fn plan_of(observed: Observed, target: &dyn Preview) -> Result<Plan, PlanError> {
-    if !target.has_lists() {
+pub fn plan_from_observed(observed: Observed, target: &dyn Preview) -> Result<Plan, PlanError> {
+    if !target.can_list_related() {
         return Ok(Plan::make(observed)?);
     }
     let known = Arc::new(observed.changes.iter().map(|change| change.resource.id()).collect());
-    Ok(Plan::make_around(observed, |wanted| target.lists(wanted, &known))?)
+    Ok(Plan::make_with_related(observed, |wanted| target.list_related(wanted, &known))?)
 }

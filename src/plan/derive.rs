@@ -11,11 +11,11 @@ use crate::document::ids::ResourceId;
 use crate::document::proposal::Proposal;
 use crate::document::root_module::RootModule;
 use crate::document::stack::Stack;
-use crate::objects::assessment::{Assessment, Case};
+use crate::objects::assessment::{Assessment, ChangeView};
 use crate::objects::blast_radius;
 use crate::objects::observed::ObservedChange;
 use crate::objects::validate::{DeriveError, ValidatedChange};
-use crate::target::{Basis, FileTexts, WrittenFile};
+use crate::target::{FileTexts, ModelInput, WrittenFile};
 use crate::targets;
 
 /// The inputs of a derivation other than the facts: the proposal and the observed members.
@@ -31,7 +31,7 @@ pub(super) struct ObservedPlan<'a> {
 }
 
 /// The facts about related objects that the rules need, and what could not be read.
-pub(super) struct Around {
+pub(super) struct RelatedFacts {
     pub(super) facts: Facts,
     pub(super) unresolved: BTreeSet<String>,
     pub(super) unread: Vec<UnreadFile>,
@@ -40,7 +40,7 @@ pub(super) struct Around {
 /// An effect, together with derived data that is not stored in the plan.
 pub(super) struct DerivedPlan {
     pub(super) effect: Effect,
-    pub(super) judgements: Vec<Assessment>,
+    pub(super) assessments: Vec<Assessment>,
     /// File paths in execution order. Each file is ordered by its earliest object.
     pub(super) order: Vec<String>,
 }
@@ -52,11 +52,11 @@ pub(super) struct DerivedPlan {
 /// [`DeriveError`].
 pub(super) fn derive(
     observed: ObservedPlan<'_>,
-    around: impl FnOnce(&[Case<'_>]) -> Result<Around, DeriveError>,
+    around: impl FnOnce(&[ChangeView<'_>]) -> Result<RelatedFacts, DeriveError>,
 ) -> Result<DerivedPlan, DeriveError> {
     let ObservedPlan { proposal, target, changes, files, stack, module, masking } = observed;
     let model = targets::model(&target);
-    let basis = Basis {
+    let basis = ModelInput {
         proposal,
         target: &target,
         stack: stack.as_ref(),
@@ -64,24 +64,24 @@ pub(super) fn derive(
         files: &files,
     };
     let validated = model.validate(basis, &changes)?;
-    let cases: Vec<Case<'_>> = validated.iter().map(ValidatedChange::case).collect();
-    let Around { facts, unresolved, unread } = around(&cases)?;
+    let cases: Vec<ChangeView<'_>> = validated.iter().map(ValidatedChange::view).collect();
+    let RelatedFacts { facts, unresolved, unread } = around(&cases)?;
     let (facts, mut judgements) = model.assess(basis, &cases, facts);
     if !unread.is_empty() {
         // Any unread file could affect the assessment.
-        judgements.iter_mut().for_each(Assessment::is_uncertain);
+        judgements.iter_mut().for_each(Assessment::mark_uncertain);
     }
     let impact = blast_radius::impact(&cases, &judgements, &facts, &unresolved);
     drop(cases);
     let written = model.files(&target, &validated, files)?;
     let waves = model.order(&validated)?;
     let ids: BTreeSet<&ResourceId> = validated.iter().map(|one| &one.id).collect();
-    let complete = validated.iter().all(|one| previewed(one, &ids))
+    let complete = validated.iter().all(|one| is_previewed(one, &ids))
         && impact.unresolved.is_empty()
         && !impact.truncated;
     let judged = validated.into_iter().zip(&judgements);
-    let changes = judged.map(|(one, judged)| change(one, judged)).collect();
-    let order = order(&waves, &written);
+    let changes = judged.map(|(one, judged)| build_change(one, judged)).collect();
+    let order = file_order(&waves, &written);
     // Folder targets never receive secrets, so they need no masking key.
     let masking = if target.folder().is_some() { String::new() } else { masking };
     let files = written.into_iter().map(|file| file.change).collect::<Vec<FileChange>>();
@@ -98,11 +98,11 @@ pub(super) fn derive(
         waves,
         complete,
     };
-    Ok(DerivedPlan { effect, judgements, order })
+    Ok(DerivedPlan { effect, assessments: judgements, order })
 }
 
 /// Whether the result of a change is known, or will be known before it is applied.
-fn previewed(one: &ValidatedChange<'_>, ids: &BTreeSet<&ResourceId>) -> bool {
+fn is_previewed(one: &ValidatedChange<'_>, ids: &BTreeSet<&ResourceId>) -> bool {
     match one.preview.state {
         PreviewState::Server | PreviewState::Local => true,
         PreviewState::Deferred => {
@@ -112,8 +112,8 @@ fn previewed(one: &ValidatedChange<'_>, ids: &BTreeSet<&ResourceId>) -> bool {
     }
 }
 
-fn change(one: ValidatedChange<'_>, judged: &Assessment) -> Change {
-    let seen = one.seen;
+fn build_change(one: ValidatedChange<'_>, judged: &Assessment) -> Change {
+    let seen = one.observed;
     Change {
         id: one.id,
         operation: seen.operation.clone(),
@@ -136,7 +136,7 @@ fn change(one: ValidatedChange<'_>, judged: &Assessment) -> Change {
     }
 }
 
-fn order(waves: &[Vec<ResourceId>], written: &[WrittenFile]) -> Vec<String> {
+fn file_order(waves: &[Vec<ResourceId>], written: &[WrittenFile]) -> Vec<String> {
     let ranks: BTreeMap<&ResourceId, usize> = waves
         .iter()
         .enumerate()

@@ -35,8 +35,8 @@ pub fn fields(before: &Value, after: &Value) -> Vec<FieldChange> {
 
 fn compare(path: &Pointer, before: &Value, after: &Value, found: &mut Vec<FieldChange>) {
     match (before, after) {
-        (Value::Object(old), Value::Object(new)) => members(path, old, new, found),
-        (Value::Array(old), Value::Array(new)) => items(path, old, new, found),
+        (Value::Object(old), Value::Object(new)) => compare_objects(path, old, new, found),
+        (Value::Array(old), Value::Array(new)) => compare_arrays(path, old, new, found),
         _ if before == after => {}
         _ => found.push(FieldChange {
             path: path.clone(),
@@ -46,7 +46,7 @@ fn compare(path: &Pointer, before: &Value, after: &Value, found: &mut Vec<FieldC
     }
 }
 
-fn members(
+fn compare_objects(
     path: &Pointer,
     old: &Map<String, Value>,
     new: &Map<String, Value>,
@@ -54,11 +54,16 @@ fn members(
 ) {
     let names: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
     for name in names {
-        pair(&path.join(name), old.get(name), new.get(name), found);
+        compare_optional(&path.join(name), old.get(name), new.get(name), found);
     }
 }
 
-fn pair(path: &Pointer, old: Option<&Value>, new: Option<&Value>, found: &mut Vec<FieldChange>) {
+fn compare_optional(
+    path: &Pointer,
+    old: Option<&Value>,
+    new: Option<&Value>,
+    found: &mut Vec<FieldChange>,
+) {
     match (old, new) {
         (Some(old), Some(new)) => compare(path, old, new, found),
         (None, None) => {}
@@ -70,17 +75,18 @@ fn pair(path: &Pointer, old: Option<&Value>, new: Option<&Value>, found: &mut Ve
     }
 }
 
-fn items(path: &Pointer, old: &[Value], new: &[Value], found: &mut Vec<FieldChange>) {
-    if let (Some(old_names), Some(new_names)) = (by_name(old), by_name(new))
+fn compare_arrays(path: &Pointer, old: &[Value], new: &[Value], found: &mut Vec<FieldChange>) {
+    if let (Some(old_names), Some(new_names)) = (index_by_name(old), index_by_name(new))
         && same_order(old, &new_names)
     {
         for (index, item) in new.iter().enumerate() {
-            let twin = name(item).and_then(|name| old_names.get(name)).and_then(|at| old.get(*at));
-            pair(&path.join(&index.to_string()), twin, Some(item), found);
+            let twin =
+                item_name(item).and_then(|name| old_names.get(name)).and_then(|at| old.get(*at));
+            compare_optional(&path.join(&index.to_string()), twin, Some(item), found);
         }
         for (index, item) in old.iter().enumerate() {
-            if name(item).is_some_and(|name| !new_names.contains_key(name)) {
-                pair(&path.join(&index.to_string()), Some(item), None, found);
+            if item_name(item).is_some_and(|name| !new_names.contains_key(name)) {
+                compare_optional(&path.join(&index.to_string()), Some(item), None, found);
             }
         }
     } else if old.len() == new.len() {
@@ -97,20 +103,23 @@ fn items(path: &Pointer, old: &[Value], new: &[Value], found: &mut Vec<FieldChan
 }
 
 /// The `name` of a list item, which is how Kubernetes tells most of them apart.
-pub fn name(item: &Value) -> Option<&str> {
+pub fn item_name(item: &Value) -> Option<&str> {
     item.get("name").and_then(Value::as_str)
 }
 
 /// Index by name; `None` if an item has no name or two share one.
-fn by_name(list: &[Value]) -> Option<BTreeMap<&str, usize>> {
-    let names: BTreeMap<_, _> =
-        list.iter().enumerate().map(|(at, item)| Some((name(item)?, at))).collect::<Option<_>>()?;
+fn index_by_name(list: &[Value]) -> Option<BTreeMap<&str, usize>> {
+    let names: BTreeMap<_, _> = list
+        .iter()
+        .enumerate()
+        .map(|(at, item)| Some((item_name(item)?, at)))
+        .collect::<Option<_>>()?;
     (!names.is_empty() && names.len() == list.len()).then_some(names)
 }
 
 /// Whether the items that stay keep their order.
 fn same_order(old: &[Value], new: &BTreeMap<&str, usize>) -> bool {
-    old.iter().filter_map(|item| new.get(name(item)?)).is_sorted()
+    old.iter().filter_map(|item| new.get(item_name(item)?)).is_sorted()
 }
 
 /// The kind of a line in a unified diff.
@@ -137,13 +146,13 @@ impl Side {
 
 /// One line of a hunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Line<'a> {
+pub struct HunkLine<'a> {
     /// Whether it is unchanged, removed or added.
     pub side: Side,
     /// The line, without its line feed. A carriage return is part of it.
     pub text: &'a str,
     /// Whether the text ends here without a line feed.
-    pub unended: bool,
+    pub missing_newline: bool,
 }
 
 /// A group of nearby changes with their context lines.
@@ -152,7 +161,7 @@ pub struct Hunk<'a> {
     /// `@@ -1,2 +1,3 @@`.
     pub header: String,
     /// The lines.
-    pub lines: Vec<Line<'a>>,
+    pub lines: Vec<HunkLine<'a>>,
 }
 
 /// The hunks that turn `before` into `after`, in order; none if they are equal. The work is
@@ -169,7 +178,7 @@ fn hunk<'a>(group: &[DiffOp], old: &[&'a str], new: &[&'a str]) -> Hunk<'a> {
     let mut add = |side, text: &[&'a str]| {
         lines.extend(text.iter().map(|line| {
             let ended = line.strip_suffix('\n');
-            Line { side, text: ended.unwrap_or(line), unended: ended.is_none() }
+            HunkLine { side, text: ended.unwrap_or(line), missing_newline: ended.is_none() }
         }));
     };
     for operation in group {
@@ -202,13 +211,13 @@ fn hunk<'a>(group: &[DiffOp], old: &[&'a str], new: &[&'a str]) -> Hunk<'a> {
 /// but plain characters is quoted as Git does, so that it stays one line.
 pub fn header(before: bool, after: bool, path: &str) -> [String; 2] {
     let side = |present: bool, letter: char| match present {
-        true => quoted(&format!("{letter}/{path}")),
+        true => quote_path(&format!("{letter}/{path}")),
         false => "/dev/null".to_owned(),
     };
     [format!("--- {}", side(before, 'a')), format!("+++ {}", side(after, 'b'))]
 }
 
-fn quoted(path: &str) -> String {
+fn quote_path(path: &str) -> String {
     let plain = |c: u8| (c.is_ascii_graphic() || c == b' ') && c != b'"' && c != b'\\';
     if path.bytes().all(plain) {
         return path.to_owned();
@@ -228,7 +237,7 @@ fn quoted(path: &str) -> String {
 /// The unified diff of one file, as `diff -u` writes it and `patch -p1` reads it; empty if the
 /// texts are equal. `None` is a file that does not exist. The texts are not sanitized: use `review`
 /// to show them to a person.
-pub fn text(before: Option<&str>, after: Option<&str>, path: &str) -> String {
+pub fn unified(before: Option<&str>, after: Option<&str>, path: &str) -> String {
     if before == after {
         return String::new();
     }
@@ -244,7 +253,7 @@ pub fn text(before: Option<&str>, after: Option<&str>, path: &str) -> String {
             out.push(line.side.sign());
             out.push_str(line.text);
             out.push('\n');
-            if line.unended {
+            if line.missing_newline {
                 out.push_str("\\ No newline at end of file\n");
             }
         }

@@ -10,7 +10,7 @@ mod recheck;
 pub mod schema;
 mod sealed_plan;
 
-pub use build::{PlanError, plan, plan_of};
-pub use drift::{differences, differences_from_older, unread};
-pub use recheck::{Watch, Worse, worse_as};
+pub use build::{PlanError, plan, plan_from_observed};
+pub use drift::{differences, differences_from_older, newly_unreadable};
+pub use recheck::{RiskIncrease, RiskMonitor, risk_increase_for};
 pub use sealed_plan::{MakeError, OpenError, Plan};

@@ -13,12 +13,12 @@ use crate::document::plan::{PlanDocument, RULES};
 use crate::objects::assessment::Assessment;
 
 /// The oldest supported version.
-const FIRST: u64 = 1;
+const OLDEST_SUPPORTED: u64 = 1;
 
 /// Whether a document has an older but still supported version.
 pub(super) fn is_older(document: &Value) -> bool {
     let rules = document.get("rules").and_then(Value::as_u64);
-    rules.is_some_and(|rules| (FIRST..u64::from(RULES)).contains(&rules))
+    rules.is_some_and(|rules| (OLDEST_SUPPORTED..u64::from(RULES)).contains(&rules))
 }
 
 /// Adds the members that a document's version did not have.
@@ -33,7 +33,7 @@ pub(super) fn upgrade(document: &mut Value) {
 ///
 /// # Errors
 /// [`CanonicalError`].
-pub(super) fn bytes(document: &PlanDocument) -> Result<Vec<u8>, CanonicalError> {
+pub(super) fn to_original_bytes(document: &PlanDocument) -> Result<Vec<u8>, CanonicalError> {
     let mut value = serde_json::to_value(document).map_err(CanonicalError::Shape)?;
     if let Some(Value::Object(effect)) = value.get_mut("effect") {
         effect.remove("unread");
@@ -58,7 +58,7 @@ pub(super) fn reconcile(
     for ((signed, derived), judgement) in
         signed.changes.iter_mut().zip(&mut derived.changes).zip(judgements)
     {
-        worse(signed, derived);
+        merge_risk(signed, derived);
         judgement.class = signed.class;
         judgement.certainty = signed.certainty;
         judgement.flags.clone_from(&signed.flags);
@@ -68,7 +68,7 @@ pub(super) fn reconcile(
         signed.facts.edges.drain(..).chain(derived.facts.edges.drain(..)).collect();
     signed.facts.edges = edges.into_iter().collect();
     derived.facts.edges.clone_from(&signed.facts.edges);
-    impact(&mut signed.impact, &derived.impact);
+    merge_impact(&mut signed.impact, &derived.impact);
     signed.impact.by_class.values_mut().for_each(|count| *count = 0);
     for change in &signed.changes {
         *signed.impact.by_class.entry(change.class).or_default() += 1;
@@ -84,7 +84,7 @@ pub(super) fn reconcile(
     }
 }
 
-fn worse(signed: &mut Change, derived: &mut Change) {
+fn merge_risk(signed: &mut Change, derived: &mut Change) {
     match derived.class.cmp(&signed.class) {
         std::cmp::Ordering::Greater => {
             (signed.class, signed.certainty) = (derived.class, derived.certainty);
@@ -103,7 +103,7 @@ fn worse(signed: &mut Change, derived: &mut Change) {
 }
 
 /// Extends the signed impact to the union of both.
-fn impact(signed: &mut Impact, derived: &Impact) {
+fn merge_impact(signed: &mut Impact, derived: &Impact) {
     fn union<T: Clone + Ord>(signed: &mut Vec<T>, derived: &[T]) {
         let both: BTreeSet<T> = signed.drain(..).chain(derived.iter().cloned()).collect();
         signed.extend(both);

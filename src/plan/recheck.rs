@@ -13,24 +13,24 @@ use crate::document::ids::ResourceId;
 use crate::document::operation::Propagation;
 use crate::document::plan::PlanDocument;
 use crate::manifest::object;
-use crate::objects::assessment::Case;
-use crate::objects::class::{self, Difference};
-use crate::objects::observed::{ObservedChange, ResourceList, Surroundings};
+use crate::objects::assessment::ChangeView;
+use crate::objects::class::{self, ObjectDiff};
+use crate::objects::observed::{ObservedChange, RelatedObjects, ResourceList};
 use crate::objects::validate::{DeriveError, ValidatedChange};
 use crate::objects::{blast_radius, facts};
-use crate::target::{Basis, FileTexts, ObserveError, Preview};
+use crate::target::{FileTexts, ModelInput, ObserveError, Preview};
 use crate::targets;
 
 /// How a plan's risk has increased since planning.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Worse {
+pub struct RiskIncrease {
     /// Descriptions of known increases: a higher class, new security flags, or new dependents.
     pub known: Vec<String>,
     /// Lists that can no longer be read, each with the reason.
     pub unread: Vec<String>,
 }
 
-impl Worse {
+impl RiskIncrease {
     /// All findings as text; empty if the risk has not increased.
     pub fn lines(self) -> Vec<String> {
         let Self { mut known, unread } = self;
@@ -41,82 +41,93 @@ impl Worse {
 
 /// Repeatedly rechecks a plan's related objects.
 #[derive(Debug)]
-pub struct Watch<'p> {
+pub struct RiskMonitor<'p> {
     plan: &'p Plan,
-    seen: Vec<ObservedChange>,
+    observed: Vec<ObservedChange>,
     /// The objects that the plan changes, for which the plan's own data is used.
     known: Arc<BTreeSet<ResourceId>>,
     /// What the last check read, if it found no increase. While these lists are unchanged, the
     /// result is the same.
-    good: RefCell<Option<Read>>,
+    last_passed: RefCell<Option<ListSnapshot>>,
 }
 
 /// A set of lists and their contents.
 #[derive(Debug)]
-struct Read {
+struct ListSnapshot {
     lists: BTreeSet<ResourceList>,
-    held: Surroundings,
+    contents: RelatedObjects,
 }
 
 impl Plan {
     /// Creates a monitor for repeated checks of this plan.
-    pub fn watch(&self) -> Watch<'_> {
+    pub fn risk_monitor(&self) -> RiskMonitor<'_> {
         let known = self.document().effect.changes.iter().map(|change| change.id.clone());
         let known = Arc::new(known.collect());
-        Watch { plan: self, seen: self.seen(), known, good: RefCell::default() }
+        RiskMonitor {
+            plan: self,
+            observed: self.observed_changes(),
+            known,
+            last_passed: RefCell::default(),
+        }
     }
 
     /// Checks once whether the risk has increased; see [`RiskMonitor::risk_increase_now`].
     ///
     /// # Errors
     /// [`DeriveError`] if the risk cannot be assessed.
-    pub fn worse_by_now(&self, target: &dyn Preview) -> Result<Worse, DeriveError> {
-        self.watch().worse_by_now(target)
+    pub fn risk_increase_now(&self, target: &dyn Preview) -> Result<RiskIncrease, DeriveError> {
+        self.risk_monitor().risk_increase_now(target)
     }
 }
 
-impl Watch<'_> {
+impl RiskMonitor<'_> {
     /// Reports new effects that the changes would have now, and what can no longer be read. Always
     /// empty for targets without lists of related objects, such as folders.
     ///
     /// # Errors
     /// [`DeriveError`] if the risk cannot be assessed.
-    pub fn worse_by_now(&self, target: &dyn Preview) -> Result<Worse, DeriveError> {
-        if !target.has_lists() || self.is_as_good(target) {
-            return Ok(Worse::default());
+    pub fn risk_increase_now(&self, target: &dyn Preview) -> Result<RiskIncrease, DeriveError> {
+        if !target.can_list_related() || self.is_unchanged(target) {
+            return Ok(RiskIncrease::default());
         }
         let lists = RefCell::new(BTreeSet::new());
         let look = |wanted: &BTreeSet<ResourceList>| {
             lists.borrow_mut().extend(wanted.iter().cloned());
-            target.lists(wanted, &self.known)
+            target.list_related(wanted, &self.known)
         };
-        let (worse, held) = self.judged(look)?;
-        let good = worse == Worse::default();
-        *self.good.borrow_mut() = good.then(|| Read { lists: lists.take(), held });
+        let (worse, held) = self.assess(look)?;
+        let good = worse == RiskIncrease::default();
+        *self.last_passed.borrow_mut() =
+            good.then(|| ListSnapshot { lists: lists.take(), contents: held });
         Ok(worse)
     }
 
     /// Whether the last check passed and the lists it read are unchanged.
-    fn is_as_good(&self, target: &dyn Preview) -> bool {
-        let good = self.good.borrow();
-        let Some(Read { lists, held }) = &*good else { return false };
+    fn is_unchanged(&self, target: &dyn Preview) -> bool {
+        let good = self.last_passed.borrow();
+        let Some(ListSnapshot { lists, contents: held }) = &*good else { return false };
         // On an error, fall back to the full check, which reports it.
-        let now = target.lists(lists, &self.known);
+        let now = target.list_related(lists, &self.known);
         now.is_ok_and(|now| now == *held)
     }
 
     /// Assesses the risk with the objects that `look` reads, and also returns those objects.
-    fn judged(
+    fn assess(
         &self,
-        look: impl FnMut(&BTreeSet<ResourceList>) -> Result<Surroundings, ObserveError>,
-    ) -> Result<(Worse, Surroundings), DeriveError> {
+        look: impl FnMut(&BTreeSet<ResourceList>) -> Result<RelatedObjects, ObserveError>,
+    ) -> Result<(RiskIncrease, RelatedObjects), DeriveError> {
         let PlanDocument { proposal, effect, .. } = self.plan.document();
         let files = FileTexts::Before(BTreeMap::new());
-        let basis =
-            Basis { proposal, target: &effect.target, stack: None, module: None, files: &files };
-        let validated = targets::model(&effect.target).validate(basis, &self.seen)?;
-        let cases: Vec<Case<'_>> = validated.iter().map(ValidatedChange::case).collect();
-        let found = facts::surround(&cases, look);
+        let basis = ModelInput {
+            proposal,
+            target: &effect.target,
+            stack: None,
+            module: None,
+            files: &files,
+        };
+        let validated = targets::model(&effect.target).validate(basis, &self.observed)?;
+        let cases: Vec<ChangeView<'_>> = validated.iter().map(ValidatedChange::view).collect();
+        let found = facts::fetch_related(&cases, look);
         let (found, now) = found.map_err(|error| DeriveError::Surroundings(Box::new(error)))?;
         let judgements = class::classify(&cases, &now);
         let impact = blast_radius::impact(&cases, &judgements, &now, &found.unresolved);
@@ -124,11 +135,12 @@ impl Watch<'_> {
         for (change, judgement) in effect.changes.iter().zip(&judgements) {
             for flag in judgement.flags.difference(&change.flags) {
                 let word = serde_json::to_value(flag).unwrap_or_default();
-                let (id, word) = (object::words(&change.id), word.as_str().unwrap_or_default());
+                let (id, word) =
+                    (object::display_id(&change.id), word.as_str().unwrap_or_default());
                 worse.push(format!("{id}: its flags have {word} now, and had not when planned"));
             }
             if judgement.class > change.class {
-                let id = object::words(&change.id);
+                let id = object::display_id(&change.id);
                 let (now, then) = (judgement.class, change.class);
                 worse.push(format!("{id}: its class is {now} now, and was {then} when planned"));
             }
@@ -136,28 +148,28 @@ impl Watch<'_> {
         let told = &effect.impact;
         let new = impact.dependents.iter().filter(|id| !told.dependents.contains(id));
         worse.extend(new.map(|id| {
-            format!("it now also affects {}, which the plan does not list", object::words(id))
+            format!("it now also affects {}, which the plan does not list", object::display_id(id))
         }));
         if impact.truncated && !told.truncated {
             worse.push("its blast radius is larger than what is listed".to_owned());
         }
-        let unread = drift::unread_now(effect, &impact.unresolved).cloned().collect();
-        Ok((Worse { known: worse, unread }, found))
+        let unread = drift::newly_failed_reads(effect, &impact.unresolved).cloned().collect();
+        Ok((RiskIncrease { known: worse, unread }, found))
     }
 }
 
 /// For a change that could not be previewed at planning time, describes any new security flags and
 /// higher class it would have if its object became `after`.
-pub fn worse_as(change: &Change, facts: &Facts, after: &Value) -> Vec<String> {
+pub fn risk_increase_for(change: &Change, facts: &Facts, after: &Value) -> Vec<String> {
     let judged = |after: &Value| {
-        let case = Case {
+        let case = ChangeView {
             id: change.id.clone(),
             resource: &change.resource,
             actions: &change.actions,
             preview: &change.preview,
             before: &change.before,
             after,
-            difference: Difference::between(&change.resource, &change.before, after).into(),
+            difference: ObjectDiff::between(&change.resource, &change.before, after).into(),
             unknown: &change.unknown,
             uid: change.guard.get("uid").map_or("", String::as_str),
             // Such a change only deletes as part of a replacement.

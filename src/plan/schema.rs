@@ -17,8 +17,8 @@ pub fn mismatches(plan: &PlanDocument) -> Vec<(ResourceId, Problem)> {
     let found = changes.flat_map(|change| {
         let all = schema::introduced(&change.before, &change.after);
         all.into_iter().map(|Mismatch { pointer, message, hint }| {
-            let message = format!("{message}, in {}", object::words(&change.id));
-            (change.id.clone(), Problem::new(message).within(pointer).hint(hint))
+            let message = format!("{message}, in {}", object::display_id(&change.id));
+            (change.id.clone(), Problem::new(message).at_pointer(pointer).hint(hint))
         })
     });
     found.collect()

@@ -7,16 +7,16 @@ use std::sync::Arc;
 use serde_json::Value;
 use thiserror::Error;
 
-use super::derive::{self, Around, DerivedPlan, ObservedPlan};
+use super::derive::{self, DerivedPlan, ObservedPlan, RelatedFacts};
 use super::older_rules;
 use crate::document::canonical::{self, CanonicalError};
 use crate::document::effect::{Change, Effect, Facts, FileChange};
 use crate::document::ids::{Digest, Pointer};
 use crate::document::plan::{ApiVersion, PlanDocument, PlanKind, RULES};
 use crate::document::proposal::Proposal;
-use crate::objects::assessment::{Assessment, Case};
+use crate::objects::assessment::{Assessment, ChangeView};
 use crate::objects::facts;
-use crate::objects::observed::{ObservedChange, ResourceList, Surroundings};
+use crate::objects::observed::{ObservedChange, RelatedObjects, ResourceList};
 use crate::objects::validate::DeriveError;
 use crate::target::{FileTexts, ObserveError, Observed};
 
@@ -33,7 +33,7 @@ pub enum MakeError {
 
 impl MakeError {
     /// If the input has a part that only resolves at apply time, suggests what to write instead.
-    pub fn instead(&self) -> Option<&'static str> {
+    pub fn suggestion(&self) -> Option<&'static str> {
         match self {
             Self::Derive(DeriveError::Unpinned { instead, .. }) => Some(instead),
             Self::Derive(_) | Self::Canonical(_) => None,
@@ -72,7 +72,7 @@ pub struct Plan {
     bytes: Vec<u8>,
     digest: Digest,
     document: PlanDocument,
-    judgements: Vec<Assessment>,
+    assessments: Vec<Assessment>,
     order: Vec<String>,
 }
 
@@ -83,16 +83,16 @@ impl Plan {
     /// # Errors
     /// [`MakeError`].
     pub fn make(mut observed: Observed) -> Result<Self, MakeError> {
-        let surroundings = std::mem::take(&mut observed.surroundings);
+        let surroundings = std::mem::take(&mut observed.other_objects);
         let related = observed.related.take();
         let derives = observed.stack.is_some() || observed.module.is_some();
         Self::seal(observed, |cases| {
             let (surroundings, facts) = match (derives, related) {
                 (true, _) => (surroundings, Facts::default()),
-                (false, related) => facts::surround_in_folder(cases, surroundings, related),
+                (false, related) => facts::fetch_related_in_folder(cases, surroundings, related),
             };
-            let Surroundings { unresolved, unread_files, .. } = surroundings;
-            Ok(Around { facts, unresolved, unread: unread_files })
+            let RelatedObjects { unresolved, unread_files, .. } = surroundings;
+            Ok(RelatedFacts { facts, unresolved, unread: unread_files })
         })
     }
 
@@ -101,22 +101,22 @@ impl Plan {
     ///
     /// # Errors
     /// [`MakeError`].
-    pub fn make_around(
+    pub fn make_with_related(
         observed: Observed,
-        look: impl FnMut(&BTreeSet<ResourceList>) -> Result<Surroundings, ObserveError>,
+        look: impl FnMut(&BTreeSet<ResourceList>) -> Result<RelatedObjects, ObserveError>,
     ) -> Result<Self, MakeError> {
         Self::seal(observed, |cases| {
-            let found = facts::surround(cases, look);
+            let found = facts::fetch_related(cases, look);
             let (surroundings, facts) =
                 found.map_err(|error| DeriveError::Surroundings(Box::new(error)))?;
             let unresolved = surroundings.unresolved;
-            Ok(Around { facts, unresolved, unread: Vec::new() })
+            Ok(RelatedFacts { facts, unresolved, unread: Vec::new() })
         })
     }
 
     fn seal(
         observed: Observed,
-        around: impl FnOnce(&[Case<'_>]) -> Result<Around, DeriveError>,
+        around: impl FnOnce(&[ChangeView<'_>]) -> Result<RelatedFacts, DeriveError>,
     ) -> Result<Self, MakeError> {
         let Observed {
             proposal, target, mut changes, files, edited, stack, module, masking, ..
@@ -129,12 +129,12 @@ impl Plan {
         let basis =
             ObservedPlan { proposal: &proposal, target, changes, files, stack, module, masking };
         let derived = derive::derive(basis, around)?;
-        let DerivedPlan { effect, judgements, order } = derived;
+        let DerivedPlan { effect, assessments: judgements, order } = derived;
         let (api_version, kind) = (ApiVersion::V1, PlanKind::Plan);
         let document = PlanDocument { api_version, kind, rules: RULES, proposal, effect };
         let bytes = canonical::to_bytes(&document)?;
         let digest = Digest::of(&bytes);
-        Ok(Self { bytes, digest, document, judgements, order })
+        Ok(Self { bytes, digest, document, assessments: judgements, order })
     }
 
     /// Opens a plan, checking that its bytes are canonical and that deriving it again gives the
@@ -144,18 +144,18 @@ impl Plan {
     /// # Errors
     /// [`OpenError`], which names the first invalid member.
     pub fn open(bytes: Vec<u8>) -> Result<Self, OpenError> {
-        let mut document = read(&bytes)?;
+        let mut document = parse_document(&bytes)?;
         let older = document.rules < RULES;
         let edits = !older && document.proposal.edit().is_some();
         let whole = (older || edits).then(|| document.effect.files.clone());
-        let Held { facts, objects, texts } = Held::out_of(&mut document.effect);
+        let LargeFields { facts, objects, texts } = LargeFields::take(&mut document.effect);
         let Effect { target, changes, files, unread, stack, module, impact, masking, .. } =
             &document.effect;
         let before = || files.iter().map(|file| file.path.clone()).zip(texts).collect();
         let basis = ObservedPlan {
             proposal: &document.proposal,
             target: target.clone(),
-            changes: changes.iter().zip(objects).map(stored).collect(),
+            changes: changes.iter().zip(objects).map(to_observed_change).collect(),
             files: match whole {
                 Some(files) if edits => FileTexts::Edited(files),
                 Some(files) => FileTexts::Signed(files),
@@ -168,18 +168,18 @@ impl Plan {
         let unresolved = impact.unresolved.iter().cloned().collect();
         let facts = facts.unwrap_or_default();
         let unread = unread.clone();
-        let derived = derive::derive(basis, |_| Ok(Around { facts, unresolved, unread }))?;
-        let DerivedPlan { mut effect, mut judgements, order } = derived;
-        let held = Held::out_of(&mut effect);
+        let derived = derive::derive(basis, |_| Ok(RelatedFacts { facts, unresolved, unread }))?;
+        let DerivedPlan { mut effect, assessments: mut judgements, order } = derived;
+        let held = LargeFields::take(&mut effect);
         if older {
             older_rules::reconcile(&mut document.effect, &mut effect, &mut judgements)?;
         }
         if effect != document.effect {
             return Err(OpenError::DerivedPlan { at: first_difference(&effect, &document.effect) });
         }
-        held.back_into(&mut document.effect);
+        held.restore(&mut document.effect);
         let digest = Digest::of(&bytes);
-        Ok(Self { bytes, digest, document, judgements, order })
+        Ok(Self { bytes, digest, document, assessments: judgements, order })
     }
 
     /// The canonical bytes: `plan.json`.
@@ -198,7 +198,7 @@ impl Plan {
     }
 
     /// Whether older rules made it, so that its document may show a higher risk than its bytes.
-    pub fn is_of_older_rules(&self) -> bool {
+    pub fn uses_older_rules(&self) -> bool {
         self.document.rules < RULES
     }
 
@@ -208,14 +208,19 @@ impl Plan {
     }
 
     /// Why each change has its class, in the order of `effect.changes`.
-    pub fn judgements(&self) -> &[Assessment] {
-        &self.judgements
+    pub fn assessments(&self) -> &[Assessment] {
+        &self.assessments
     }
 
     /// The observed members of every change, in the order of `effect.changes`.
-    pub(super) fn seen(&self) -> Vec<ObservedChange> {
+    pub(super) fn observed_changes(&self) -> Vec<ObservedChange> {
         let both = |change: &Change| (Arc::clone(&change.before), Arc::clone(&change.after));
-        self.document.effect.changes.iter().map(|change| stored((change, both(change)))).collect()
+        self.document
+            .effect
+            .changes
+            .iter()
+            .map(|change| to_observed_change((change, both(change))))
+            .collect()
     }
 
     /// Whether nothing would be changed.
@@ -236,7 +241,7 @@ impl Plan {
 }
 
 /// Parses a plan document, requiring canonical bytes.
-fn read(bytes: &[u8]) -> Result<PlanDocument, OpenError> {
+fn parse_document(bytes: &[u8]) -> Result<PlanDocument, OpenError> {
     let mut value = canonical::parse_strict(bytes)?;
     let older = older_rules::is_older(&value);
     let known = |rules: &&Value| older || rules.as_u64() == Some(u64::from(RULES));
@@ -253,7 +258,7 @@ fn read(bytes: &[u8]) -> Result<PlanDocument, OpenError> {
     let shaped = serde_json::from_value(value).map_err(CanonicalError::Shape);
     let written = shaped.and_then(|document: PlanDocument| {
         let again = match older {
-            true => older_rules::bytes(&document)?,
+            true => older_rules::to_original_bytes(&document)?,
             false => canonical::to_bytes(&document)?,
         };
         if again == bytes { Ok(document) } else { Err(CanonicalError::Bytes { at: 0 }) }
@@ -265,7 +270,9 @@ fn read(bytes: &[u8]) -> Result<PlanDocument, OpenError> {
     })
 }
 
-fn stored((change, (before, after)): (&Change, (Arc<Value>, Arc<Value>))) -> ObservedChange {
+fn to_observed_change(
+    (change, (before, after)): (&Change, (Arc<Value>, Arc<Value>)),
+) -> ObservedChange {
     ObservedChange {
         operation: change.operation.clone(),
         resource: change.resource.clone(),
@@ -283,7 +290,7 @@ fn stored((change, (before, after)): (&Change, (Arc<Value>, Arc<Value>))) -> Obs
 
 /// Large members that a derivation passes through unchanged. They are moved out of an effect to
 /// avoid copying and comparing them.
-struct Held {
+struct LargeFields {
     /// `None` where they are derived, as for a stack.
     facts: Option<Facts>,
     /// `before` and `after` of each change.
@@ -292,8 +299,8 @@ struct Held {
     texts: Vec<Option<String>>,
 }
 
-impl Held {
-    fn out_of(effect: &mut Effect) -> Self {
+impl LargeFields {
+    fn take(effect: &mut Effect) -> Self {
         let both = |change: &mut Change| {
             (std::mem::take(&mut change.before), std::mem::take(&mut change.after))
         };
@@ -304,7 +311,7 @@ impl Held {
         }
     }
 
-    fn back_into(self, effect: &mut Effect) {
+    fn restore(self, effect: &mut Effect) {
         let Self { facts, objects, texts } = self;
         if let Some(facts) = facts {
             effect.facts = facts;
@@ -321,11 +328,11 @@ impl Held {
 /// The first member in which two documents differ, from `/effect` down.
 pub(super) fn first_difference(a: &Effect, b: &Effect) -> Pointer {
     let plain = |effect: &Effect| serde_json::to_value(effect).unwrap_or_default();
-    differing(&plain(a), &plain(b), &Pointer::default().join("effect"))
+    find_difference(&plain(a), &plain(b), &Pointer::default().join("effect"))
 }
 
 /// The deepest pointer to the first difference between two values, in document order.
-pub(super) fn differing(a: &Value, b: &Value, at: &Pointer) -> Pointer {
+pub(super) fn find_difference(a: &Value, b: &Value, at: &Pointer) -> Pointer {
     match (a, b) {
         (Value::Object(a), Value::Object(b)) => {
             let names = a.keys().chain(b.keys().filter(|name| !a.contains_key(*name)));
@@ -333,12 +340,12 @@ pub(super) fn differing(a: &Value, b: &Value, at: &Pointer) -> Pointer {
             let Some(name) = name else { return at.clone() };
             let null = Value::Null;
             let (a, b) = (a.get(name).unwrap_or(&null), b.get(name).unwrap_or(&null));
-            differing(a, b, &at.join(name))
+            find_difference(a, b, &at.join(name))
         }
         (Value::Array(a), Value::Array(b)) => {
             let index = a.iter().zip(b).position(|(a, b)| a != b);
             match index.and_then(|index| Some((index, a.get(index)?, b.get(index)?))) {
-                Some((index, a, b)) => differing(a, b, &at.join(&index.to_string())),
+                Some((index, a, b)) => find_difference(a, b, &at.join(&index.to_string())),
                 None => at.join(&a.len().min(b.len()).to_string()),
             }
         }

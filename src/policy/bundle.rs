@@ -11,19 +11,19 @@ use super::{ENGINE_NAME, ENGINE_VERSION, builtin};
 use crate::config::PolicyInput;
 use crate::document::canonical::{self, CanonicalError};
 use crate::document::ids::Digest;
-use crate::files::line_endings::with_lf;
+use crate::files::line_endings::crlf_to_lf;
 use crate::files::{FileError, Folder};
 use crate::manifest::diagnostic::Problem;
 use crate::manifest::{self, Limits, text};
 
 /// Maximum size of a Rego file; this is the engine's own limit.
-const MOST_RULES: u64 = 1 << 20;
+const MAX_REGO_BYTES: u64 = 1 << 20;
 /// Maximum size of a data file.
-const MOST_DATA: u64 = 16 << 20;
+const MAX_DATA_BYTES: u64 = 16 << 20;
 /// Maximum number of files across all bundles.
-const MOST_FILES: usize = 10_000;
+const MAX_FILES: usize = 10_000;
 /// Maximum folder depth in a bundle.
-const MOST_DEPTH: usize = 16;
+const MAX_DEPTH: usize = 16;
 
 /// Why the policies could not be loaded.
 #[derive(Debug, Error)]
@@ -38,7 +38,7 @@ pub enum BundleError {
     },
     /// A file is neither rules nor data.
     #[error("{file} is neither .rego nor .json nor .yaml, so nothing would read it")]
-    Stray {
+    UnsupportedFile {
         /// `bundle/path`.
         file: String,
     },
@@ -55,15 +55,13 @@ pub enum BundleError {
     #[error("{0:?} cannot name a bundle: it is empty, reserved, or used twice")]
     Name(String),
     /// Too many files, or folders too deep.
-    #[error(
-        "bundle {bundle} has more than {MOST_FILES} files, or folders deeper than {MOST_DEPTH}"
-    )]
-    TooMuch {
+    #[error("bundle {bundle} has more than {MAX_FILES} files, or folders deeper than {MAX_DEPTH}")]
+    TooLarge {
         /// The bundle.
         bundle: String,
     },
     /// Files have invalid content.
-    #[error("{}", super::evaluate::listed(.0))]
+    #[error("{}", super::evaluate::summarize_problems(.0))]
     Content(Vec<Problem>),
     /// The digest could not be computed.
     #[error("the policies have no digest")]
@@ -72,7 +70,7 @@ pub enum BundleError {
 
 /// How the engine uses a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role {
+pub enum FileRole {
     /// Rules.
     Rules,
     /// Tests (`*_test.rego`), never loaded when a plan is evaluated.
@@ -96,7 +94,7 @@ pub struct BundleFolder {
 
 impl BundleFolder {
     /// A bundle whose rules take the plan as `input`.
-    pub fn of_plans(name: impl Into<String>, folder: Folder) -> Self {
+    pub fn for_plans(name: impl Into<String>, folder: Folder) -> Self {
         Self { name: name.into(), folder, input: PolicyInput::Plan, namespaces: Vec::new() }
     }
 }
@@ -111,7 +109,7 @@ pub struct BundleFile {
     /// Path within the bundle, `/`-separated.
     pub path: String,
     /// Rules, tests or data.
-    pub role: Role,
+    pub role: FileRole,
     /// Its text.
     pub text: String,
 }
@@ -153,7 +151,7 @@ impl Bundle {
                 return Err(BundleError::Name(name.clone()));
             }
             let before = files.len();
-            read(bundle, &bundle.folder, "", &mut files)?;
+            read_folder(bundle, &bundle.folder, "", &mut files)?;
             if files.len() == before {
                 return Err(BundleError::Empty { bundle: name.clone() });
             }
@@ -215,17 +213,17 @@ fn builtin_files() -> impl Iterator<Item = BundleFile> {
     })
 }
 
-fn role(path: &str) -> Option<Role> {
+fn role(path: &str) -> Option<FileRole> {
     let name = path.rsplit('/').next().unwrap_or(path);
     match name.rsplit_once('.') {
-        Some((stem, "rego")) if stem.ends_with("_test") => Some(Role::Tests),
-        Some((_, "rego")) => Some(Role::Rules),
-        Some((_, "json" | "yaml" | "yml")) => Some(Role::Data),
+        Some((stem, "rego")) if stem.ends_with("_test") => Some(FileRole::Tests),
+        Some((_, "rego")) => Some(FileRole::Rules),
+        Some((_, "json" | "yaml" | "yml")) => Some(FileRole::Data),
         Some(_) | None => None,
     }
 }
 
-fn read(
+fn read_folder(
     of: &BundleFolder,
     folder: &Folder,
     prefix: &str,
@@ -233,8 +231,8 @@ fn read(
 ) -> Result<(), BundleError> {
     let bundle = &of.name;
     let failed = |source| BundleError::File { bundle: bundle.to_owned(), source };
-    if prefix.matches('/').count() > MOST_DEPTH {
-        return Err(BundleError::TooMuch { bundle: bundle.to_owned() });
+    if prefix.matches('/').count() > MAX_DEPTH {
+        return Err(BundleError::TooLarge { bundle: bundle.to_owned() });
     }
     for entry in folder.entries().map_err(failed)? {
         if entry.name.starts_with('.') {
@@ -243,7 +241,7 @@ fn read(
         let path = format!("{prefix}{}", entry.name);
         if entry.folder {
             let inner = folder.folder(&entry.name).map_err(failed)?;
-            read(of, &inner, &format!("{path}/"), files)?;
+            read_folder(of, &inner, &format!("{path}/"), files)?;
             continue;
         }
         let Some(role) = role(&path) else {
@@ -251,20 +249,20 @@ fn read(
             if of.input != PolicyInput::Plan {
                 continue;
             }
-            return Err(BundleError::Stray { file: format!("{bundle}/{path}") });
+            return Err(BundleError::UnsupportedFile { file: format!("{bundle}/{path}") });
         };
-        if files.len() >= MOST_FILES {
-            return Err(BundleError::TooMuch { bundle: bundle.to_owned() });
+        if files.len() >= MAX_FILES {
+            return Err(BundleError::TooLarge { bundle: bundle.to_owned() });
         }
         let most = match role {
-            Role::Rules | Role::Tests => MOST_RULES,
-            Role::Data => MOST_DATA,
+            FileRole::Rules | FileRole::Tests => MAX_REGO_BYTES,
+            FileRole::Data => MAX_DATA_BYTES,
         };
         // Normalize line endings, so that the digest is the same in every checkout.
-        let bytes = with_lf(folder.read(&entry.name, most).map_err(failed)?);
+        let bytes = crlf_to_lf(folder.read(&entry.name, most).map_err(failed)?);
         let text = text::decode(&bytes).map_err(|problem| {
             let file = format!("{bundle}/{path}");
-            let wrong = Problem::of_line(file, problem.line, problem.message);
+            let wrong = Problem::in_file(file, problem.line, problem.message);
             BundleError::Content(vec![wrong.hint(problem.hint)])
         })?;
         let text = text.content().to_owned();
@@ -311,13 +309,13 @@ fn digest(
 fn data_files(files: &[BundleFile], input: PolicyInput) -> Result<Vec<DataFile>, Vec<Problem>> {
     let mut found = Vec::new();
     let mut problems = Vec::new();
-    for file in files.iter().filter(|file| file.role == Role::Data && file.input == input) {
+    for file in files.iter().filter(|file| file.role == FileRole::Data && file.input == input) {
         match parse(file) {
             Ok(None) => {}
             Ok(Some(value)) => found.push(DataFile {
                 file: file.name(),
                 builtin: file.bundle == builtin::NAME,
-                value: data::rooted(&file.path, value),
+                value: data::nest_under_folders(&file.path, value),
             }),
             Err(problem) => problems.push(problem),
         }
@@ -329,7 +327,7 @@ fn data_files(files: &[BundleFile], input: PolicyInput) -> Result<Vec<DataFile>,
 /// and multi-document files.
 fn parse(file: &BundleFile) -> Result<Option<Value>, Problem> {
     let may_be_sample = file.input != PolicyInput::Plan;
-    let wrong = |line, message: String| Problem::of_line(file.name(), line, message);
+    let wrong = |line, message: String| Problem::in_file(file.name(), line, message);
     let value = if file.path.ends_with(".json") {
         canonical::parse_strict(file.text.as_bytes()).map_err(|error| match error {
             CanonicalError::Json(error) => {
@@ -345,8 +343,8 @@ fn parse(file: &BundleFile) -> Result<Option<Value>, Problem> {
         })?
     } else {
         let limits = Limits { max_bytes: file.text.len().max(1 << 20), ..Limits::default() };
-        let reading = manifest::read::reading(&file.text, &limits);
-        let documents = reading.complete().map_err(|problems| {
+        let reading = manifest::read::parse_strict(&file.text, &limits);
+        let documents = reading.into_result().map_err(|problems| {
             let first = problems.into_iter().next();
             let first = first.unwrap_or_else(|| Problem::new("not YAML"));
             wrong(first.line, first.message).hint(first.hint)

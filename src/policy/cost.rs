@@ -32,7 +32,7 @@ pub struct Cost {
     /// Total resource usage, priced or not.
     pub units: Vec<Quantity>,
     /// Kinds whose usage cannot be determined from the plan.
-    pub uncounted: BTreeSet<Uncounted>,
+    pub uncounted: BTreeSet<UnknownCost>,
 }
 
 /// The cost of one changed object.
@@ -66,7 +66,7 @@ pub struct Quantity {
 /// A kind of object whose cost cannot be determined from the plan.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct Uncounted {
+pub struct UnknownCost {
     /// The kind.
     pub kind: String,
     /// Why the cost is unknown.
@@ -74,8 +74,9 @@ pub struct Uncounted {
 }
 
 /// Parses the result of the cost rule.
-pub(super) fn read(value: &Value) -> Result<Cost, Problem> {
-    let text = value.to_json_str().map_err(engine::problem)?;
-    serde_json::from_str(&text)
-        .map_err(|error| Problem::of_line(FILE, 1, format!("{RULE} has an unexpected format: {error}")))
+pub(super) fn parse_report(value: &Value) -> Result<Cost, Problem> {
+    let text = value.to_json_str().map_err(engine::to_diagnostic)?;
+    serde_json::from_str(&text).map_err(|error| {
+        Problem::in_file(FILE, 1, format!("{RULE} has an unexpected format: {error}"))
+    })
 }

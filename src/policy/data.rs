@@ -22,7 +22,7 @@ pub(super) struct DataFile {
 }
 
 /// Wraps `value` in one object for each folder of `path`, as OPA roots the data of a folder.
-pub(super) fn rooted(path: &str, value: Value) -> Value {
+pub(super) fn nest_under_folders(path: &str, value: Value) -> Value {
     let folders = path.split('/').rev().skip(1);
     folders.fold(value, |inner, folder| Value::Object(Map::from_iter([(folder.to_owned(), inner)])))
 }
@@ -45,7 +45,7 @@ pub(super) fn merge(files: &[DataFile]) -> Result<Value, Vec<Problem>> {
         }
         let at = &mut Vec::new();
         if let Value::Object(members) = value {
-            join(&mut whole, members, file, at, &mut problems);
+            deep_merge(&mut whole, members, file, at, &mut problems);
         }
     }
     if let Some(Value::Object(settings)) = whole.get_mut(SETTINGS) {
@@ -63,12 +63,12 @@ fn override_settings(
 ) {
     let Value::Object(set) = set else {
         let message = format!("`{SETTINGS}` must be an object of settings by name");
-        problems.push(Problem::of_line(&file.file, 0, message));
+        problems.push(Problem::in_file(&file.file, 0, message));
         return;
     };
     for (name, value) in set {
         let Some(default) = known.get(&name) else {
-            let near = nearest(&name, known.keys().map(String::as_str));
+            let near = closest_name(&name, known.keys().map(String::as_str));
             let hint = match near {
                 Some(near) => format!("did you mean `{near}`?"),
                 None => "`settings` belongs to the built-in bundle; put data of your own rules \
@@ -76,23 +76,23 @@ fn override_settings(
                     .to_owned(),
             };
             let message = format!("there is no setting `{name}`");
-            problems.push(Problem::of_line(&file.file, 0, message).hint(hint));
+            problems.push(Problem::in_file(&file.file, 0, message).hint(hint));
             continue;
         };
-        if let Some(wanted) = wanted(default, &value) {
+        if let Some(wanted) = type_mismatch(default, &value) {
             let message = format!("setting `{name}` must be {wanted}");
-            problems.push(Problem::of_line(&file.file, 0, message));
+            problems.push(Problem::in_file(&file.file, 0, message));
             continue;
         }
         if overridden.insert(name.clone(), value).is_some() {
             let message = format!("setting `{name}` is set by more than one file");
-            problems.push(Problem::of_line(&file.file, 0, message).hint("keep one of them"));
+            problems.push(Problem::in_file(&file.file, 0, message).hint("keep one of them"));
         }
     }
 }
 
 /// Describes the expected type if `value` does not match the type of `default`.
-fn wanted(default: &Value, value: &Value) -> Option<&'static str> {
+fn type_mismatch(default: &Value, value: &Value) -> Option<&'static str> {
     let texts = |list: &[Value]| list.iter().all(Value::is_string);
     let (right, name) = match default {
         Value::Null => (value.is_null(), "null"),
@@ -107,7 +107,7 @@ fn wanted(default: &Value, value: &Value) -> Option<&'static str> {
 }
 
 /// Merges recursively. Setting a path twice is an error, even to the same value.
-fn join(
+fn deep_merge(
     into: &mut Map<String, Value>,
     members: Map<String, Value>,
     file: &DataFile,
@@ -120,11 +120,13 @@ fn join(
             (None, value) => {
                 into.insert(name, value);
             }
-            (Some(Value::Object(old)), Value::Object(new)) => join(old, new, file, at, problems),
+            (Some(Value::Object(old)), Value::Object(new)) => {
+                deep_merge(old, new, file, at, problems)
+            }
             (Some(_), _) => {
                 let message = format!("data.{} is set by another file too", at.join("."));
                 let hint = "set each value in only one file";
-                problems.push(Problem::of_line(&file.file, 0, message).hint(hint));
+                problems.push(Problem::in_file(&file.file, 0, message).hint(hint));
             }
         }
         at.pop();
@@ -132,7 +134,10 @@ fn join(
 }
 
 /// The closest known name, if `name` is a plausible typo of it.
-pub(super) fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+pub(super) fn closest_name<'a>(
+    name: &str,
+    known: impl Iterator<Item = &'a str>,
+) -> Option<&'a str> {
     known
         .map(|known| (strsim::damerau_levenshtein(name, known), known))
         .filter(|(distance, _)| *distance <= 1 + name.chars().count() / 4)

@@ -11,8 +11,8 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions};
 use thiserror::Error;
 
-use super::bundle::{Bundle, Role};
-use super::protocol::{Answer, ModuleFile, Request, RuleSet, Task};
+use super::bundle::{Bundle, FileRole};
+use super::protocol::{ModuleFile, Request, RuleSet, Task, WorkerResponse};
 use super::verdict::Verdict;
 use super::{builtin, worker};
 use crate::config::PolicyInput;
@@ -23,12 +23,12 @@ use crate::manifest::diagnostic::Problem;
 use crate::plan::Plan;
 
 /// Maximum size of a worker's response.
-const MOST_ANSWER: u64 = 256 << 20;
+const MAX_RESPONSE_BYTES: u64 = 256 << 20;
 /// How much of a worker's stderr is quoted in errors.
-const MOST_SAID: u64 = 4 << 10;
+const MAX_STDERR_BYTES: u64 = 4 << 10;
 /// How many [`POLL_INTERVAL`]s a worker has to exit after responding.
-const FAREWELL: u32 = 200;
-const PAUSE: Duration = Duration::from_millis(10);
+const MAX_EXIT_POLLS: u32 = 200;
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Resource limits of a worker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,7 +52,7 @@ impl Default for WorkerLimits {
 #[derive(Debug, Error)]
 pub enum PolicyError {
     /// The policies are invalid, or failed on this plan.
-    #[error("{}", listed(.0))]
+    #[error("{}", summarize_problems(.0))]
     Refused(Vec<Problem>),
     /// There is no test to run.
     #[error("the policies have no tests: no rule named test_… in a file that ends in _test.rego")]
@@ -70,18 +70,18 @@ pub enum PolicyError {
     },
     /// The worker timed out and was killed.
     #[error("the policies did not decide within {seconds} s, and were stopped")]
-    Time {
+    Timeout {
         /// The limit.
         seconds: u64,
     },
     /// The worker exceeded its CPU time limit.
     #[error("the policies used more than {seconds} s of processor time, and were stopped")]
-    Processor {
+    CpuLimit {
         /// The limit.
         seconds: u64,
     },
     /// The worker was killed by a signal.
-    #[error("the policy worker was ended by signal {signal}{}", quoted(.said))]
+    #[error("the policy worker was ended by signal {signal}{}", stderr_suffix(.said))]
     Signal {
         /// The signal.
         signal: i32,
@@ -89,7 +89,7 @@ pub enum PolicyError {
         said: String,
     },
     /// The worker exited with a non-zero code.
-    #[error("the policy worker ended with code {code}{}", quoted(.said))]
+    #[error("the policy worker ended with code {code}{}", stderr_suffix(.said))]
     Code {
         /// The code.
         code: i32,
@@ -97,14 +97,14 @@ pub enum PolicyError {
         said: String,
     },
     /// The response exceeds the size limit.
-    #[error("the policies answered more than {MOST_ANSWER} bytes")]
+    #[error("the policies answered more than {MAX_RESPONSE_BYTES} bytes")]
     TooLarge,
     /// The worker exited successfully without a response.
     #[error("the policy worker returned no response")]
-    Silent,
+    EmptyResponse,
     /// The response could not be parsed.
     #[error("the policy worker gave an answer that cannot be read")]
-    Garbage(#[source] serde_json::Error),
+    InvalidResponse(#[source] serde_json::Error),
     /// The response is for a different task.
     #[error("the policy worker returned the wrong kind of response")]
     Mismatch,
@@ -114,7 +114,7 @@ pub enum PolicyError {
 }
 
 /// The first problem, and how many more there are.
-pub(super) fn listed(problems: &[Problem]) -> String {
+pub(super) fn summarize_problems(problems: &[Problem]) -> String {
     match problems {
         [] => "the policies cannot be used".to_owned(),
         [only] => only.to_string(),
@@ -122,7 +122,7 @@ pub(super) fn listed(problems: &[Problem]) -> String {
     }
 }
 
-fn quoted(said: &str) -> String {
+fn stderr_suffix(said: &str) -> String {
     if said.is_empty() { String::new() } else { format!(": {said:?}") }
 }
 
@@ -134,13 +134,13 @@ impl PolicyError {
             Self::NoTests
             | Self::Document(_)
             | Self::Start { .. }
-            | Self::Time { .. }
-            | Self::Processor { .. }
+            | Self::Timeout { .. }
+            | Self::CpuLimit { .. }
             | Self::Signal { .. }
             | Self::Code { .. }
             | Self::TooLarge
-            | Self::Silent
-            | Self::Garbage(_)
+            | Self::EmptyResponse
+            | Self::InvalidResponse(_)
             | Self::Mismatch
             | Self::Pipe(_) => &[],
         }
@@ -152,19 +152,19 @@ impl PolicyError {
 ///
 /// # Errors
 /// [`PolicyError`]: there is no verdict.
-pub fn judge_plan(
+pub fn evaluate_plan(
     program: &Path,
     bundle: &Bundle,
     plan: &Plan,
     limits: WorkerLimits,
 ) -> Result<Verdict, PolicyError> {
-    let signed = judge(program, bundle, plan.bytes(), limits)?;
-    if !plan.is_of_older_rules() {
+    let signed = evaluate_bytes(program, bundle, plan.bytes(), limits)?;
+    if !plan.uses_older_rules() {
         return Ok(signed);
     }
     let now = PlanDocument { rules: RULES, ..plan.document().clone() };
     let bytes = canonical::to_bytes(&now).map_err(PolicyError::Document)?;
-    Ok(signed.and(judge(program, bundle, &bytes, limits)?))
+    Ok(signed.merge(evaluate_bytes(program, bundle, &bytes, limits)?))
 }
 
 /// Evaluates `bundle` in a worker process. `program` is the Countersign executable. `plan` holds
@@ -172,14 +172,14 @@ pub fn judge_plan(
 ///
 /// # Errors
 /// [`PolicyError`]: there is no verdict.
-pub fn judge(
+pub fn evaluate_bytes(
     program: &Path,
     bundle: &Bundle,
     plan: &[u8],
     limits: WorkerLimits,
 ) -> Result<Verdict, PolicyError> {
-    match ask(program, &request(bundle, Task::Judge), plan, limits)? {
-        Answer::Judged(judged) => Ok(Verdict {
+    match run_worker(program, &build_request(bundle, Task::Judge), plan, limits)? {
+        WorkerResponse::Judged(judged) => Ok(Verdict {
             plan: Digest::of(plan),
             policy: bundle.digest(),
             deny: judged.deny,
@@ -188,12 +188,12 @@ pub fn judge(
             rules: judged.rules,
             cost: judged.cost,
         }),
-        Answer::Refused(problems) => Err(PolicyError::Refused(problems)),
-        Answer::Tested(_) => Err(PolicyError::Mismatch),
+        WorkerResponse::Refused(problems) => Err(PolicyError::Refused(problems)),
+        WorkerResponse::Tested(_) => Err(PolicyError::Mismatch),
     }
 }
 
-pub(super) fn request(bundle: &Bundle, task: Task) -> Request {
+pub(super) fn build_request(bundle: &Bundle, task: Task) -> Request {
     let sets = PolicyInput::ALL.map(|input| RuleSet {
         input,
         modules: modules(bundle, input, task),
@@ -207,11 +207,11 @@ fn modules(bundle: &Bundle, input: PolicyInput, task: Task) -> Vec<ModuleFile> {
     let files = bundle.files().iter().filter(|file| file.input == input);
     let modules = files.filter_map(|file| {
         let tests = match file.role {
-            Role::Rules => false,
+            FileRole::Rules => false,
             // Conftest tests may call functions that only `conftest verify` provides.
-            Role::Tests if input != PolicyInput::Plan && task == Task::Judge => return None,
-            Role::Tests => true,
-            Role::Data => return None,
+            FileRole::Tests if input != PolicyInput::Plan && task == Task::Judge => return None,
+            FileRole::Tests => true,
+            FileRole::Data => return None,
         };
         Some(ModuleFile {
             file: file.name(),
@@ -226,15 +226,15 @@ fn modules(bundle: &Bundle, input: PolicyInput, task: Task) -> Vec<ModuleFile> {
 }
 
 /// Spawns a worker, sends one request and returns its response.
-pub(super) fn ask(
+pub(super) fn run_worker(
     program: &Path,
     request: &Request,
     plan: &[u8],
     limits: WorkerLimits,
-) -> Result<Answer, PolicyError> {
+) -> Result<WorkerResponse, PolicyError> {
     let plan_bytes = u64::try_from(plan.len()).unwrap_or(u64::MAX);
     let request = Request { plan_bytes, ..request.clone() };
-    let head = serde_json::to_vec(&request).map_err(PolicyError::Garbage)?;
+    let head = serde_json::to_vec(&request).map_err(PolicyError::InvalidResponse)?;
     let length = u64::try_from(head.len()).unwrap_or(u64::MAX).to_be_bytes();
     let start = |source| PolicyError::Start { program: program.to_owned(), source };
     let mut child = Command::new(program)
@@ -264,21 +264,23 @@ pub(super) fn ask(
         });
         scope.spawn(move || {
             // The result is not needed after a timeout.
-            let _late = sender.send(stdout.map_or(Ok(Vec::new()), |from| read(from, MOST_ANSWER)));
+            let _late = sender
+                .send(stdout.map_or(Ok(Vec::new()), |from| read_limited(from, MAX_RESPONSE_BYTES)));
         });
         let said = scope.spawn(move || {
             let Some(mut stderr) = stderr else { return String::new() };
-            let said = read(&mut stderr, MOST_SAID).unwrap_or_default();
+            let said = read_limited(&mut stderr, MAX_STDERR_BYTES).unwrap_or_default();
             // Keep draining: the engine writes warnings here and would die on a closed pipe.
             let _dropped = std::io::copy(&mut stderr, &mut std::io::sink());
             String::from_utf8_lossy(&said).trim().to_owned()
         });
         let answer = receiver.recv_timeout(Duration::from_secs(limits.wall_seconds));
-        let too_large = |bytes: &Vec<u8>| u64::try_from(bytes.len()).is_ok_and(|l| l > MOST_ANSWER);
+        let too_large =
+            |bytes: &Vec<u8>| u64::try_from(bytes.len()).is_ok_and(|l| l > MAX_RESPONSE_BYTES);
         let failed = match &answer {
             Ok(Ok(bytes)) if too_large(bytes) => Some(PolicyError::TooLarge),
-            Ok(_) if exits(&child) => None,
-            Ok(_) | Err(_) => Some(PolicyError::Time { seconds: limits.wall_seconds }),
+            Ok(_) if wait_for_exit(&child) => None,
+            Ok(_) | Err(_) => Some(PolicyError::Timeout { seconds: limits.wall_seconds }),
         };
         kill(&child);
         let status = child.wait().map_err(PolicyError::Pipe)?;
@@ -289,22 +291,26 @@ pub(super) fn ask(
         let bytes = match answer {
             Ok(Ok(bytes)) => bytes,
             Ok(Err(error)) => return Err(PolicyError::Pipe(error)),
-            Err(_) => return Err(PolicyError::Time { seconds: limits.wall_seconds }),
+            Err(_) => return Err(PolicyError::Timeout { seconds: limits.wall_seconds }),
         };
-        ended(status, said, limits)?;
+        check_exit_status(status, said, limits)?;
         if bytes.is_empty() {
-            return Err(PolicyError::Silent);
+            return Err(PolicyError::EmptyResponse);
         }
-        serde_json::from_slice(&bytes).map_err(PolicyError::Garbage)
+        serde_json::from_slice(&bytes).map_err(PolicyError::InvalidResponse)
     })
 }
 
-fn ended(status: ExitStatus, said: String, limits: WorkerLimits) -> Result<(), PolicyError> {
+fn check_exit_status(
+    status: ExitStatus,
+    said: String,
+    limits: WorkerLimits,
+) -> Result<(), PolicyError> {
     match (status.code(), status.signal()) {
         (Some(0), _) => Ok(()),
         (Some(code), _) => Err(PolicyError::Code { code, said }),
         (None, Some(signal)) if signal == Signal::XCPU.as_raw() => {
-            Err(PolicyError::Processor { seconds: limits.cpu_seconds })
+            Err(PolicyError::CpuLimit { seconds: limits.cpu_seconds })
         }
         (None, signal) => Err(PolicyError::Signal { signal: signal.unwrap_or_default(), said }),
     }
@@ -312,13 +318,13 @@ fn ended(status: ExitStatus, said: String, limits: WorkerLimits) -> Result<(), P
 
 /// Waits briefly for the worker to exit, and returns whether it did. Does not reap it, so its PID
 /// cannot be reused before its process group is killed.
-fn exits(child: &Child) -> bool {
+fn wait_for_exit(child: &Child) -> bool {
     let Some(pid) = pid(child) else { return false };
     let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
-    for _ in 0..FAREWELL {
+    for _ in 0..MAX_EXIT_POLLS {
         match rustix::process::waitid(WaitId::Pid(pid), options) {
             Ok(Some(_)) => return true,
-            Ok(None) => std::thread::sleep(PAUSE),
+            Ok(None) => std::thread::sleep(POLL_INTERVAL),
             Err(_) => return false,
         }
     }
@@ -337,7 +343,7 @@ fn pid(child: &Child) -> Option<Pid> {
     i32::try_from(child.id()).ok().and_then(Pid::from_raw)
 }
 
-fn read(from: impl Read, most: u64) -> std::io::Result<Vec<u8>> {
+fn read_limited(from: impl Read, most: u64) -> std::io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     from.take(most.saturating_add(1)).read_to_end(&mut bytes)?;
     Ok(bytes)

@@ -5,44 +5,44 @@ use std::collections::BTreeSet;
 
 use regorus::Value;
 
-use super::aggregate::{self, raise, wrong};
-use super::lint::{Catalogue, Entry, Kind};
-use super::protocol::Judged;
+use super::aggregate::{self, invalid_result, parse_requirement};
+use super::lint::{Catalogue, Entrypoint, EntrypointKind};
+use super::protocol::PolicyResults;
 use super::verdict::Finding;
 use crate::manifest::diagnostic::Problem;
 
 /// Parses the generated rule's result for the object of `change`.
-pub(super) fn read(
+pub(super) fn parse_findings(
     catalogue: &Catalogue,
     result: &Value,
     change: &str,
-) -> Result<Judged, Vec<Problem>> {
-    let mut judged = Judged::default();
+) -> Result<PolicyResults, Vec<Problem>> {
+    let mut judged = PolicyResults::default();
     let mut problems = Vec::new();
-    let answers = aggregate::answers(catalogue, result)?;
+    let answers = aggregate::entrypoint_values(catalogue, result)?;
     let excepted = exceptions(&answers, &mut problems);
     for (entry, list) in answers {
-        if entry.kind == Kind::Exception {
+        if entry.kind == EntrypointKind::Exception {
             continue;
         }
         // A list-valued rule can be undefined for this object.
         let Some(value) = list.first() else { continue };
         let Some(elements) = elements(value) else {
-            problems.push(wrong(entry, "", "it is neither a set nor a list".to_owned()));
+            problems.push(invalid_result(entry, "", "it is neither a set nor a list".to_owned()));
             continue;
         };
         let exempt = excepted.contains(&(entry.package.as_str(), suffix(&entry.name)));
         for element in elements {
-            if entry.kind == Kind::RequireApproval {
-                match raise(entry, element, change) {
+            if entry.kind == EntrypointKind::RequireApproval {
+                match parse_requirement(entry, element, change) {
                     Ok(raise) => judged.require_approval.push(raise),
                     Err(problem) => problems.push(problem),
                 }
                 continue;
             }
             match finding(entry, element, change) {
-                Ok(finding) if exempt => judged.warn.push(excused(finding)),
-                Ok(finding) if entry.kind == Kind::Deny => judged.deny.push(finding),
+                Ok(finding) if exempt => judged.warn.push(mark_exempt(finding)),
+                Ok(finding) if entry.kind == EntrypointKind::Deny => judged.deny.push(finding),
                 Ok(finding) => judged.warn.push(finding),
                 Err(problem) => problems.push(problem),
             }
@@ -66,18 +66,21 @@ fn elements(value: &Value) -> Option<Vec<&Value>> {
 
 /// The package and name of every rule that this object is exempt from.
 fn exceptions<'a>(
-    answers: &[(&'a Entry, Vec<&'a Value>)],
+    answers: &[(&'a Entrypoint, Vec<&'a Value>)],
     problems: &mut Vec<Problem>,
 ) -> BTreeSet<(&'a str, &'a str)> {
     let mut found = BTreeSet::new();
-    for (entry, list) in answers.iter().filter(|(entry, _)| entry.kind == Kind::Exception) {
+    for (entry, list) in answers.iter().filter(|(entry, _)| entry.kind == EntrypointKind::Exception)
+    {
         for lists in list.iter().copied().filter_map(elements).flatten() {
             let names: Option<Vec<&str>> = elements(lists).and_then(|names| {
                 names.into_iter().map(|name| name.as_string().ok().map(|name| &**name)).collect()
             });
             match names {
                 Some(names) => found.extend(names.into_iter().map(|name| (&*entry.package, name))),
-                None => problems.push(wrong(entry, "", "it is not a list of names".to_owned())),
+                None => {
+                    problems.push(invalid_result(entry, "", "it is not a list of names".to_owned()))
+                }
             }
         }
     }
@@ -93,7 +96,7 @@ fn suffix(name: &str) -> &str {
     prefixes.iter().fold(name, |name, prefix| name.strip_prefix(prefix).unwrap_or(name))
 }
 
-fn finding(entry: &Entry, element: &Value, change: &str) -> Result<Finding, Problem> {
+fn finding(entry: &Entrypoint, element: &Value, change: &str) -> Result<Finding, Problem> {
     let message = match element {
         Value::String(text) => Some(&**text),
         Value::Object(members) => {
@@ -106,12 +109,16 @@ fn finding(entry: &Entry, element: &Value, change: &str) -> Result<Finding, Prob
         | Value::Array(_)
         | Value::Set(_)
         | Value::Undefined => {
-            return Err(wrong(entry, "", "it is neither a string nor an object".to_owned()));
+            return Err(invalid_result(
+                entry,
+                "",
+                "it is neither a string nor an object".to_owned(),
+            ));
         }
     };
     let message = message.filter(|message| !message.trim().is_empty());
     let Some(message) = message else {
-        return Err(wrong(entry, "", "its `msg` is missing or not a string".to_owned()));
+        return Err(invalid_result(entry, "", "its `msg` is missing or not a string".to_owned()));
     };
     // Use the definition that contains the message, or else the first.
     let said = entry.definitions.iter().find(|definition| definition.source.contains(message));
@@ -126,7 +133,7 @@ fn finding(entry: &Entry, element: &Value, change: &str) -> Result<Finding, Prob
 }
 
 /// Marks a finding as exempt. It is still shown, but does not deny the plan.
-fn excused(finding: Finding) -> Finding {
+fn mark_exempt(finding: Finding) -> Finding {
     let message = format!("waived by an exception: {}", finding.message);
     Finding { message, ..finding }
 }

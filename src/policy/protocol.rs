@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::cost::Cost;
 use super::data::DataFile;
 use super::test::TestResult;
-use super::verdict::{Finding, Raise};
+use super::verdict::{ApprovalRequirement, Finding};
 use crate::config::PolicyInput;
 use crate::manifest::diagnostic::Problem;
 
@@ -65,9 +65,9 @@ pub(super) struct Request {
 /// The worker's response.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) enum Answer {
+pub(super) enum WorkerResponse {
     /// The plan was evaluated.
-    Judged(Box<Judged>),
+    Judged(Box<PolicyResults>),
     /// The tests ran.
     Tested(Vec<TestResult>),
     /// The policies are invalid, or failed on this plan.
@@ -77,20 +77,20 @@ pub(super) enum Answer {
 /// The results of evaluating the policies.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(super) struct Judged {
+pub(super) struct PolicyResults {
     /// Sorted.
     pub(super) deny: Vec<Finding>,
     /// Sorted.
     pub(super) warn: Vec<Finding>,
     /// Sorted.
-    pub(super) require_approval: Vec<Raise>,
+    pub(super) require_approval: Vec<ApprovalRequirement>,
     /// The number of rules evaluated.
     pub(super) rules: u32,
     /// The plan's cost, if the built-in rules are enabled.
     pub(super) cost: Option<Cost>,
 }
 
-impl Judged {
+impl PolicyResults {
     /// Adds the results for another rule set or object.
     pub(super) fn append(&mut self, other: Self) {
         let Self { deny, warn, require_approval, rules, cost } = other;

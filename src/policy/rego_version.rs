@@ -4,8 +4,8 @@ use std::iter::Peekable;
 use std::str::Chars;
 
 /// Whether a file uses `if` or `contains` as a keyword without the import that Rego v0 needs.
-pub(super) fn speaks_v1(text: &str) -> bool {
-    let bare = bare(text);
+pub(super) fn uses_v1_keywords(text: &str) -> bool {
+    let bare = strip_comments_and_strings(text);
     let mut words = bare.split_whitespace().peekable();
     let mut speaks = false;
     while let Some(word) = words.next() {
@@ -19,7 +19,7 @@ pub(super) fn speaks_v1(text: &str) -> bool {
 }
 
 /// Removes comments and string literals.
-fn bare(text: &str) -> String {
+fn strip_comments_and_strings(text: &str) -> String {
     let mut out = String::new();
     let mut rest = text.chars().peekable();
     while let Some(character) = rest.next() {
@@ -27,7 +27,7 @@ fn bare(text: &str) -> String {
             '#' => while rest.next_if(|c| *c != '\n').is_some() {},
             '"' | '`' => {
                 out.push('_');
-                skip(&mut rest, character);
+                skip_string(&mut rest, character);
             }
             '(' => out.push_str(" ( "),
             other => out.push(other),
@@ -36,7 +36,7 @@ fn bare(text: &str) -> String {
     out
 }
 
-fn skip(rest: &mut Peekable<Chars<'_>>, quote: char) {
+fn skip_string(rest: &mut Peekable<Chars<'_>>, quote: char) {
     while let Some(character) = rest.next() {
         if character == quote {
             return;
@@ -49,12 +49,12 @@ fn skip(rest: &mut Peekable<Chars<'_>>, quote: char) {
 
 #[cfg(test)]
 mod tests {
-    use super::speaks_v1;
+    use super::uses_v1_keywords;
 
     #[test]
     fn words_count_outside_of_texts_and_comments_only() {
         for v1 in ["a contains 1 if true", "a if { true }", "a if\n  b", "x := `if`\na if b"] {
-            assert!(speaks_v1(v1), "{v1}");
+            assert!(uses_v1_keywords(v1), "{v1}");
         }
         for v0 in [
             "a { contains(\"if b\", \"c\") }",
@@ -64,7 +64,7 @@ mod tests {
             "import future.keywords.if\na if { true }",
             "a { notif }",
         ] {
-            assert!(!speaks_v1(v0), "{v0}");
+            assert!(!uses_v1_keywords(v0), "{v0}");
         }
     }
 }

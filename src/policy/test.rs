@@ -10,7 +10,7 @@ use super::bundle::Bundle;
 use super::engine;
 use super::evaluate::{self, PolicyError, WorkerLimits};
 use super::lint::{self, TestCase};
-use super::protocol::{Answer, Request, RuleSet, Task};
+use super::protocol::{Request, RuleSet, Task, WorkerResponse};
 use super::{builtin, data, unread_data};
 use crate::manifest::diagnostic::Problem;
 
@@ -76,18 +76,18 @@ pub fn run_tests(
     bundle: &Bundle,
     limits: WorkerLimits,
 ) -> Result<TestReport, PolicyError> {
-    let mut request = evaluate::request(bundle, Task::Test);
+    let mut request = evaluate::build_request(bundle, Task::Test);
     let only_builtin = bundle.files().iter().all(|file| file.bundle == builtin::NAME);
     for set in &mut request.sets {
         for module in &mut set.modules {
             module.run = only_builtin || !module.builtin;
         }
     }
-    match evaluate::ask(program, &request, &[], limits)? {
-        Answer::Tested(tests) if tests.is_empty() => Err(PolicyError::NoTests),
-        Answer::Tested(tests) => Ok(TestReport { tests }),
-        Answer::Refused(problems) => Err(PolicyError::Refused(problems)),
-        Answer::Judged(_) => Err(PolicyError::Mismatch),
+    match evaluate::run_worker(program, &request, &[], limits)? {
+        WorkerResponse::Tested(tests) if tests.is_empty() => Err(PolicyError::NoTests),
+        WorkerResponse::Tested(tests) => Ok(TestReport { tests }),
+        WorkerResponse::Refused(problems) => Err(PolicyError::Refused(problems)),
+        WorkerResponse::Judged(_) => Err(PolicyError::Mismatch),
     }
 }
 
@@ -99,12 +99,12 @@ pub(super) fn run(request: &Request, limit: Duration) -> Result<Vec<TestResult>,
 
 fn run_set(set: &RuleSet, limit: Duration) -> Result<Vec<TestResult>, Vec<Problem>> {
     let merged = data::merge(&set.data)?;
-    let mut engine = engine::bare(limit).map_err(|problem| vec![problem])?;
+    let mut engine = engine::new_engine(limit).map_err(|problem| vec![problem])?;
     let catalogue = lint::check(&mut engine, set, &merged)?;
-    unread_data::look(&set.data, &set.modules)?;
+    unread_data::check(&set.data, &set.modules)?;
     engine::add_data(&mut engine, &merged)?;
     let mut results = Vec::new();
-    for TestCase { name, file, line, unfit, todo } in catalogue.tests {
+    for TestCase { name, file, line, invalid_reason: unfit, todo } in catalogue.tests {
         let outcome = match (todo, unfit) {
             (true, _) => Outcome::Skipped,
             (false, "") => match engine.eval_rule(format!("data.{name}")) {
@@ -118,7 +118,7 @@ fn run_set(set: &RuleSet, limit: Duration) -> Result<Vec<TestResult>, Vec<Proble
                     | Value::Set(_)
                     | Value::Object(_),
                 ) => Outcome::Error("it is neither true nor false".to_owned()),
-                Err(error) => Outcome::Error(engine::problem(error).to_string()),
+                Err(error) => Outcome::Error(engine::to_diagnostic(error).to_string()),
             },
             (false, unfit) => Outcome::Error(unfit.to_owned()),
         };

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::data::{DataFile, SETTINGS, nearest};
+use super::data::{DataFile, SETTINGS, closest_name};
 use super::protocol::ModuleFile;
 use super::verdict::Finding;
 use crate::manifest::diagnostic::Problem;
@@ -12,7 +12,7 @@ const RULE: &str = "data.unread";
 
 /// Reports an error for each setting outside `settings`, and a warning for any other unused
 /// member. A member counts as used if its name appears anywhere in a user's Rego file.
-pub(super) fn look(
+pub(super) fn check(
     files: &[DataFile],
     modules: &[ModuleFile],
 ) -> Result<Vec<Finding>, Vec<Problem>> {
@@ -29,11 +29,11 @@ pub(super) fn look(
         for (name, value) in members.filter(|(name, _)| *name != SETTINGS && !is_read(name)) {
             let misplaced = names(name, value).into_iter().find_map(|name| {
                 let plain = name.replace('-', "_").to_lowercase();
-                nearest(&plain, known.iter().copied()).map(|known| (name, known))
+                closest_name(&plain, known.iter().copied()).map(|known| (name, known))
             });
             match misplaced {
                 Some((name, known)) => problems.push(
-                    Problem::of_line(&file.file, 0, format!("`{name}` is misplaced, so nothing reads it"))
+                    Problem::in_file(&file.file, 0, format!("`{name}` is misplaced, so nothing reads it"))
                         .hint(format!(
                             "to set the limit of the built-in rules, write {{\"{SETTINGS}\": {{\"{known}\": …}}}}"
                         )),

@@ -26,7 +26,7 @@ pub struct Finding {
 /// One `require_approval`: raises the quorum.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct Raise {
+pub struct ApprovalRequirement {
     /// The role.
     pub role: Label,
     /// How many people with that role must approve; at least one.
@@ -48,7 +48,7 @@ pub struct Verdict {
     /// Warnings, sorted.
     pub warn: Vec<Finding>,
     /// Additional approval requirements, sorted.
-    pub require_approval: Vec<Raise>,
+    pub require_approval: Vec<ApprovalRequirement>,
     /// The number of rules evaluated.
     pub rules: u32,
     /// The plan's cost, if the built-in rules are enabled.
@@ -64,7 +64,7 @@ impl Verdict {
 
     /// Merges in the findings of another verdict on the same plan.
     #[must_use]
-    pub(super) fn and(mut self, other: Self) -> Self {
+    pub(super) fn merge(mut self, other: Self) -> Self {
         fn union<T: Ord>(mine: &mut Vec<T>, theirs: Vec<T>) {
             let all: BTreeSet<T> = mine.drain(..).chain(theirs).collect();
             mine.extend(all);

@@ -9,7 +9,7 @@ use std::time::Duration;
 use regorus::Value;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use super::protocol::{Answer, Judged, Request, RuleSet, Task};
+use super::protocol::{PolicyResults, Request, RuleSet, Task, WorkerResponse};
 use super::{aggregate, cost, data, engine, lint, objects, test, unread_data};
 use crate::config::PolicyInput;
 use crate::manifest::diagnostic::Problem;
@@ -19,13 +19,13 @@ use crate::manifest::diagnostic::Problem;
 pub const COMMAND: &str = "__policy-worker";
 
 /// Maximum size of the JSON part of a request.
-const MOST_REQUEST: u64 = 512 << 20;
+const MAX_REQUEST_BYTES: u64 = 512 << 20;
 
 /// Handles one request. Succeeds only if the complete response was written to `stdout`.
 ///
 /// The resource limits apply to the whole process, so the caller must exit afterwards.
 pub fn serve(arguments: &[String], stdin: &mut dyn Read, stdout: &mut dyn Write) -> ExitCode {
-    match answer(arguments, stdin) {
+    match handle_request(arguments, stdin) {
         Ok(answer) => match serde_json::to_writer(&mut *stdout, &answer) {
             Ok(()) if stdout.flush().is_ok() => ExitCode::SUCCESS,
             Ok(()) | Err(_) => ExitCode::FAILURE,
@@ -38,16 +38,17 @@ pub fn serve(arguments: &[String], stdin: &mut dyn Read, stdout: &mut dyn Write)
     }
 }
 
-fn answer(arguments: &[String], stdin: &mut dyn Read) -> Result<Answer, String> {
+fn handle_request(arguments: &[String], stdin: &mut dyn Read) -> Result<WorkerResponse, String> {
     let number = |index: usize| arguments.get(index).and_then(|text| text.parse::<u64>().ok());
     let (Some(cpu_seconds), Some(memory), None) = (number(0), number(1), arguments.get(2)) else {
         return Err(format!("{COMMAND} is called by countersign itself"));
     };
-    bind(cpu_seconds, memory).map_err(|error| format!("the limits cannot be set: {error}"))?;
+    set_resource_limits(cpu_seconds, memory)
+        .map_err(|error| format!("the limits cannot be set: {error}"))?;
     let mut length = [0; 8];
     stdin.read_exact(&mut length).map_err(|_| "no request".to_owned())?;
     let length = u64::from_be_bytes(length);
-    if length > MOST_REQUEST {
+    if length > MAX_REQUEST_BYTES {
         return Err("the request is too large".to_owned());
     }
     let mut head = Vec::new();
@@ -65,79 +66,92 @@ fn answer(arguments: &[String], stdin: &mut dyn Read) -> Result<Answer, String> 
     // Just below the hard limit, so that a runaway loop fails with a source location.
     let limit = Duration::from_secs(cpu_seconds);
     Ok(match request.task {
-        Task::Judge => match judge(&request, plan, limit) {
-            Ok(judged) => Answer::Judged(Box::new(judged)),
-            Err(problems) => Answer::Refused(problems),
+        Task::Judge => match evaluate_request(&request, plan, limit) {
+            Ok(judged) => WorkerResponse::Judged(Box::new(judged)),
+            Err(problems) => WorkerResponse::Refused(problems),
         },
         Task::Test => match test::run(&request, limit) {
-            Ok(results) => Answer::Tested(results),
-            Err(problems) => Answer::Refused(problems),
+            Ok(results) => WorkerResponse::Tested(results),
+            Err(problems) => WorkerResponse::Refused(problems),
         },
     })
 }
 
-fn judge(request: &Request, plan: Vec<u8>, limit: Duration) -> Result<Judged, Vec<Problem>> {
+fn evaluate_request(
+    request: &Request,
+    plan: Vec<u8>,
+    limit: Duration,
+) -> Result<PolicyResults, Vec<Problem>> {
     let text = std::str::from_utf8(&plan).map_err(|error| not_json(&error))?;
     let input = Value::from_json_str(text).map_err(|error| not_json(&error))?;
     drop(plan);
-    let mut judged = Judged::default();
+    let mut judged = PolicyResults::default();
     for set in &request.sets {
-        judged.append(ask(set, &input, limit)?);
+        judged.append(evaluate_rule_set(set, &input, limit)?);
     }
     judged.sort();
     Ok(judged)
 }
 
 /// Evaluates one rule set against the plan.
-fn ask(set: &RuleSet, plan: &Value, limit: Duration) -> Result<Judged, Vec<Problem>> {
+fn evaluate_rule_set(
+    set: &RuleSet,
+    plan: &Value,
+    limit: Duration,
+) -> Result<PolicyResults, Vec<Problem>> {
     let one = |problem: Problem| vec![problem];
     let merged = data::merge(&set.data)?;
     // Test files are linted, to catch misplaced rules, but not loaded for evaluation.
-    let mut checked = engine::bare(limit).map_err(one)?;
+    let mut checked = engine::new_engine(limit).map_err(one)?;
     let catalogue = lint::check(&mut checked, set, &merged)?;
     drop(checked);
-    let unread = unread_data::look(&set.data, &set.modules)?;
-    let mut engine = engine::bare(limit).map_err(one)?;
+    let unread = unread_data::check(&set.data, &set.modules)?;
+    let mut engine = engine::new_engine(limit).map_err(one)?;
     for module in set.modules.iter().filter(|module| !module.tests) {
         engine::add_module(&mut engine, &module.file, &module.text).map_err(one)?;
     }
     let costs = set.modules.iter().any(|module| module.builtin && module.file == cost::FILE);
     let generated =
-        engine.add_policy("countersign".to_owned(), aggregate::module(&catalogue, costs));
-    generated.map_err(|error| one(engine::problem(error)))?;
+        engine.add_policy("countersign".to_owned(), aggregate::generate_module(&catalogue, costs));
+    generated.map_err(|error| one(engine::to_diagnostic(error)))?;
     engine::add_data(&mut engine, &merged)?;
 
     let mut eval = |input: &Value| {
         engine.set_input(input.clone());
         let result = engine.eval_rule(aggregate::RULE.to_owned());
-        result.map_err(|error| one(engine::problem(error)))
+        result.map_err(|error| one(engine::to_diagnostic(error)))
     };
     let changes = changes(plan);
     let mut judged = match set.input {
         PolicyInput::Plan => {
             let ids: BTreeSet<&str> = changes.iter().map(|(id, _)| *id).collect();
             let result = eval(plan)?;
-            let judged = aggregate::read(&catalogue, &result, &ids)?;
-            Judged { cost: aggregate::cost(&catalogue, &result).map_err(one)?, ..judged }
+            let judged = aggregate::parse_findings(&catalogue, &result, &ids)?;
+            PolicyResults {
+                cost: aggregate::parse_cost(&catalogue, &result).map_err(one)?,
+                ..judged
+            }
         }
         PolicyInput::TerraformPlan => {
             let document = get(plan, "effect").and_then(|effect| get(effect, "module"));
             let document = document.and_then(|module| get(module, "document"));
-            let judged = Judged { rules: catalogue.rules(), ..Judged::default() };
+            let judged =
+                PolicyResults { rules: catalogue.rule_count(), ..PolicyResults::default() };
             match document {
                 Some(document) => {
-                    let found = objects::read(&catalogue, &eval(document)?, "")?;
-                    Judged { rules: judged.rules, ..found }
+                    let found = objects::parse_findings(&catalogue, &eval(document)?, "")?;
+                    PolicyResults { rules: judged.rules, ..found }
                 }
                 // The plan is for another kind of target.
                 None => judged,
             }
         }
         PolicyInput::Object => {
-            let mut judged = Judged { rules: catalogue.rules(), ..Judged::default() };
+            let mut judged =
+                PolicyResults { rules: catalogue.rule_count(), ..PolicyResults::default() };
             for (id, object) in changes {
                 if matches!(object, Value::Object(_)) {
-                    judged.append(objects::read(&catalogue, &eval(object)?, id)?);
+                    judged.append(objects::parse_findings(&catalogue, &eval(object)?, id)?);
                 }
             }
             judged
@@ -168,7 +182,7 @@ fn get<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
 }
 
 /// Sets this process's resource limits. Called before any input is read.
-fn bind(cpu_seconds: u64, memory: u64) -> rustix::io::Result<()> {
+fn set_resource_limits(cpu_seconds: u64, memory: u64) -> rustix::io::Result<()> {
     // An address space limit is unusable on macOS, so limit the data segment there.
     let space = if cfg!(target_os = "macos") { Resource::Data } else { Resource::As };
     let limits = [

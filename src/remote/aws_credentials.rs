@@ -16,13 +16,13 @@ use aws_sdk_cloudformation::config::{Credentials, ProvideCredentials, SharedCred
 use object_store::CredentialProvider;
 use object_store::aws::AwsCredential;
 use thiserror::Error;
-use tokio::sync::Mutex as Turn;
+use tokio::sync::Mutex as AsyncMutex;
 
-use super::runtime::Worker;
+use super::runtime::RequestRuntime;
 use crate::clock::Instant;
 
 /// Credentials are refreshed this many seconds before they expire.
-const EARLY: i64 = 300;
+const REFRESH_MARGIN_SECONDS: i64 = 300;
 
 /// No provider returned credentials. Provider output is omitted because it may contain secrets.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -31,7 +31,7 @@ const EARLY: i64 = 300;
     .profile.as_ref().map(|name| format!(" for profile {name:?}")).unwrap_or_default(),
     .profile.as_ref().map(|name| format!(" --profile {name}")).unwrap_or_default()
 )]
-pub struct NoKeys {
+pub struct CredentialsNotFound {
     /// The configured profile.
     profile: Option<String>,
     /// The SDK's error message.
@@ -45,16 +45,16 @@ pub fn region(profile: Option<&str>) -> Option<String> {
         named = named.profile_name(name);
     }
     let named = named.build();
-    let found = Worker::start().ok()?.run(async move { named.region().await });
+    let found = RequestRuntime::start().ok()?.run(async move { named.region().await });
     found.flatten().map(|region| region.to_string())
 }
 
 /// Returns a provider and its initial credentials: from `profile` alone if given, otherwise from
 /// the default chain.
-pub(crate) async fn found(
+pub(crate) async fn load_credentials(
     profile: Option<&str>,
     region: &str,
-) -> Result<(SharedCredentialsProvider, Credentials), NoKeys> {
+) -> Result<(SharedCredentialsProvider, Credentials), CredentialsNotFound> {
     let config = ProviderConfig::without_region()
         .with_region(Some(Region::new(region.to_owned())))
         .with_behavior_version(Some(BehaviorVersion::v2026_12_14()));
@@ -71,87 +71,92 @@ pub(crate) async fn found(
     };
     match provider.provide_credentials().await {
         Ok(keys) => Ok((provider, keys)),
-        Err(error) => Err(NoKeys { profile: profile.map(str::to_owned), why: error.to_string() }),
+        Err(error) => {
+            Err(CredentialsNotFound { profile: profile.map(str::to_owned), why: error.to_string() })
+        }
     }
 }
 
 /// Credentials for bucket requests, refreshed for as long as the process runs.
-pub(crate) struct Keys(Arc<Shared>);
+pub(crate) struct RefreshingCredentials(Arc<CredentialCache>);
 
-struct Shared {
+struct CredentialCache {
     profile: Option<String>,
     region: String,
-    kept: Mutex<Kept>,
+    cached: Mutex<CachedCredentials>,
     /// Held during a refresh.
-    turn: Turn<()>,
+    refresh_lock: AsyncMutex<()>,
 }
 
 #[derive(Clone)]
-struct Kept {
+struct CachedCredentials {
     keys: Arc<AwsCredential>,
     /// Unix time in seconds; `i64::MAX` if they never expire.
-    until: i64,
+    expires_at: i64,
 }
 
-impl Keys {
+impl RefreshingCredentials {
     /// Loads credentials from a profile, or from the default chain.
     ///
     /// # Errors
     /// [`CredentialsNotFound`].
-    pub(crate) async fn find(profile: Option<String>, region: String) -> Result<Self, NoKeys> {
-        let (_, keys) = found(profile.as_deref(), &region).await?;
-        let (kept, turn) = (Mutex::new(Kept::of(&keys)), Turn::new(()));
-        Ok(Self(Arc::new(Shared { profile, region, kept, turn })))
+    pub(crate) async fn load(
+        profile: Option<String>,
+        region: String,
+    ) -> Result<Self, CredentialsNotFound> {
+        let (_, keys) = load_credentials(profile.as_deref(), &region).await?;
+        let (kept, turn) = (Mutex::new(CachedCredentials::from_sdk(&keys)), AsyncMutex::new(()));
+        Ok(Self(Arc::new(CredentialCache { profile, region, cached: kept, refresh_lock: turn })))
     }
 }
 
-impl Shared {
-    fn kept(&self) -> Kept {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner).clone()
+impl CredentialCache {
+    fn cached(&self) -> CachedCredentials {
+        self.cached.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Fetches new credentials, unless another task already has.
-    async fn renewed(&self) -> Result<Arc<AwsCredential>, NoKeys> {
-        let _turn = self.turn.lock().await;
-        let kept = self.kept();
-        if kept.lasts(EARLY) {
+    async fn refresh(&self) -> Result<Arc<AwsCredential>, CredentialsNotFound> {
+        let _turn = self.refresh_lock.lock().await;
+        let kept = self.cached();
+        if kept.is_valid_for(REFRESH_MARGIN_SECONDS) {
             return Ok(kept.keys);
         }
-        let (_, keys) = found(self.profile.as_deref(), &self.region).await?;
-        let found = Kept::of(&keys);
-        *self.kept.lock().unwrap_or_else(PoisonError::into_inner) = found.clone();
+        let (_, keys) = load_credentials(self.profile.as_deref(), &self.region).await?;
+        let found = CachedCredentials::from_sdk(&keys);
+        *self.cached.lock().unwrap_or_else(PoisonError::into_inner) = found.clone();
         Ok(found.keys)
     }
 }
 
 #[async_trait]
-impl CredentialProvider for Keys {
+impl CredentialProvider for RefreshingCredentials {
     type Credential = AwsCredential;
 
     async fn get_credential(&self) -> object_store::Result<Arc<AwsCredential>> {
-        let kept = self.0.kept();
-        if kept.lasts(EARLY) {
+        let kept = self.0.cached();
+        if kept.is_valid_for(REFRESH_MARGIN_SECONDS) {
             return Ok(kept.keys);
         }
         // Spawned so that the refresh survives a cancelled request and benefits the next one.
         let shared = Arc::clone(&self.0);
-        let renew = || tokio::spawn(async move { shared.renewed().await });
-        if kept.lasts(0) {
-            if self.0.turn.try_lock().is_ok() {
+        let renew = || tokio::spawn(async move { shared.refresh().await });
+        if kept.is_valid_for(0) {
+            if self.0.refresh_lock.try_lock().is_ok() {
                 drop(renew());
             }
             return Ok(kept.keys);
         }
-        renew().await.map_err(unsigned)?.map_err(unsigned)
+        renew().await.map_err(to_store_error)?.map_err(to_store_error)
     }
 }
 
-fn unsigned(error: impl std::error::Error + Send + Sync + 'static) -> object_store::Error {
+fn to_store_error(error: impl std::error::Error + Send + Sync + 'static) -> object_store::Error {
     object_store::Error::Generic { store: "S3", source: Box::new(error) }
 }
 
-impl Kept {
-    fn of(found: &Credentials) -> Self {
+impl CachedCredentials {
+    fn from_sdk(found: &Credentials) -> Self {
         let keys = AwsCredential {
             key_id: found.access_key_id().to_owned(),
             secret_key: found.secret_access_key().to_owned(),
@@ -159,16 +164,16 @@ impl Kept {
         };
         let end = found.expiry().and_then(|end| end.duration_since(UNIX_EPOCH).ok());
         let until = end.and_then(|end| i64::try_from(end.as_secs()).ok()).unwrap_or(i64::MAX);
-        Self { keys: Arc::new(keys), until }
+        Self { keys: Arc::new(keys), expires_at: until }
     }
 
     /// Whether they remain valid for `seconds` more.
-    fn lasts(&self, seconds: i64) -> bool {
-        Instant::now().unix_seconds().saturating_add(seconds) < self.until
+    fn is_valid_for(&self, seconds: i64) -> bool {
+        Instant::now().unix_seconds().saturating_add(seconds) < self.expires_at
     }
 }
 
-impl fmt::Debug for Keys {
+impl fmt::Debug for RefreshingCredentials {
     /// Omits the credentials.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Keys").field("profile", &self.0.profile).finish_non_exhaustive()

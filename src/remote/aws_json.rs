@@ -9,9 +9,9 @@ use aws_sigv4::sign::v4::SigningParams;
 use serde_json::Value;
 
 /// Request timeout.
-const PATIENCE: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum size of a response.
-const MOST: usize = 16 << 20;
+const MAX_RESPONSE_BYTES: usize = 16 << 20;
 
 /// An operation of a service.
 #[derive(Clone, Copy, Debug)]
@@ -28,7 +28,7 @@ pub(crate) struct Operation {
 
 /// Where requests go and how they are signed.
 #[derive(Clone, Debug)]
-pub(crate) struct At {
+pub(crate) struct AwsEndpoint {
     pub(crate) credentials: SharedCredentialsProvider,
     pub(crate) region: String,
     /// Overrides the default AWS URL.
@@ -36,7 +36,11 @@ pub(crate) struct At {
 }
 
 /// Signs and sends a request. Returns the parsed response or an error message.
-pub(crate) async fn ask(operation: Operation, at: &At, body: &Value) -> Result<Value, String> {
+pub(crate) async fn send_request(
+    operation: Operation,
+    at: &AwsEndpoint,
+    body: &Value,
+) -> Result<Value, String> {
     let Operation { service, host, target, json } = operation;
     let suffix = if at.region.starts_with("cn-") { ".cn" } else { "" };
     let own = || format!("https://{host}.{}.amazonaws.com{suffix}/", at.region);
@@ -60,7 +64,7 @@ pub(crate) async fn ask(operation: Operation, at: &At, body: &Value) -> Result<V
     let signed = sign(signable, &parameters).map_err(|error| error.to_string())?;
     let (instructions, _) = signed.into_parts();
     let client = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none());
-    let client = client.timeout(PATIENCE).build().map_err(|error| error.to_string())?;
+    let client = client.timeout(REQUEST_TIMEOUT).build().map_err(|error| error.to_string())?;
     let mut request = client.post(&url).body(bytes.clone());
     let (added, _) = instructions.into_parts();
     for header in added {
@@ -69,14 +73,14 @@ pub(crate) async fn ask(operation: Operation, at: &At, body: &Value) -> Result<V
     for (name, value) in headers {
         request = request.header(name, value);
     }
-    let lost = |error: reqwest::Error| crate::error_chain::line(&error.without_url());
+    let lost = |error: reqwest::Error| crate::error_chain::to_line(&error.without_url());
     let mut response = request.send().await.map_err(lost)?;
     let status = response.status();
     let mut answer = Vec::new();
     while let Some(piece) = response.chunk().await.map_err(lost)? {
         answer.extend_from_slice(&piece);
-        if answer.len() > MOST {
-            return Err(format!("the answer has more than {} MiB", MOST >> 20));
+        if answer.len() > MAX_RESPONSE_BYTES {
+            return Err(format!("the answer has more than {} MiB", MAX_RESPONSE_BYTES >> 20));
         }
     }
     let parsed = serde_json::from_slice::<Value>(&answer).ok();

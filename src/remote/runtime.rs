@@ -10,13 +10,13 @@ use tokio::sync::Notify;
 
 /// Runs requests until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Worker {
+pub(crate) struct RequestRuntime {
     handle: Handle,
     stop: Arc<Notify>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Worker {
+impl RequestRuntime {
     /// Starts the thread.
     pub(crate) fn start() -> std::io::Result<Self> {
         let runtime = Builder::new_current_thread().enable_all().build()?;
@@ -46,13 +46,13 @@ impl Worker {
     }
 
     /// Starts a task without waiting for it. It is cancelled if the runtime stops first.
-    pub(crate) fn begin(&self, task: impl Future<Output = ()> + Send + 'static) {
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         // Detached: the task must report its own result.
         drop(self.handle.spawn(task));
     }
 }
 
-impl Drop for Worker {
+impl Drop for RequestRuntime {
     fn drop(&mut self) {
         self.stop.notify_one();
         let Some(thread) = self.thread.take() else { return };

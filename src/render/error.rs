@@ -17,7 +17,7 @@ pub enum RenderError {
     File(#[from] FileError),
     /// The folder has no `kustomization.yaml` or `Chart.yaml`.
     #[error("{0} has no {1}")]
-    Nothing(String, &'static str),
+    NoBuildFile(String, &'static str),
     /// A reference to something outside the repository.
     #[error("{file} refers to {entry}, and nothing is downloaded")]
     Remote {
@@ -59,10 +59,10 @@ pub enum RenderError {
     },
     /// The program timed out.
     #[error("{0} timed out after {1} s")]
-    Late(&'static str, u64),
+    Timeout(&'static str, u64),
     /// The output exceeds the size limit.
     #[error("{0} prints more than {1} bytes")]
-    PrintsTooMuch(&'static str, u64),
+    OutputTooLarge(&'static str, u64),
     /// The run was interrupted.
     #[error("interrupted")]
     Interrupted,
@@ -71,10 +71,10 @@ pub enum RenderError {
     Manifests(Problem),
     /// The output contains the same object twice.
     #[error("{0} is built twice")]
-    Twice(String),
+    DuplicateObject(String),
     /// Rendering the same files twice gave different results.
     #[error("{0} comes out differently each time it is built")]
-    Random(String),
+    Nondeterministic(String),
 }
 
 impl RenderError {
@@ -83,7 +83,9 @@ impl RenderError {
         match self {
             Self::Remote { .. } => "copy it into the repository, and refer to the copy",
             Self::Missing { .. } | Self::Link(_) => "commit it, or remove the entry",
-            Self::Nothing(..) => "`path` or `source` of the target names the folder that is built",
+            Self::NoBuildFile(..) => {
+                "`path` or `source` of the target names the folder that is built"
+            }
             Self::NoProgram(_) => "install it, or put it on the PATH",
             Self::Failed { said, .. } if said.contains("plugins disabled") => {
                 "plugins such as ksops are disabled; move files that need one to a folder outside the target"
@@ -91,21 +93,21 @@ impl RenderError {
             Self::Failed { .. } => {
                 "run it by hand in that folder; a chart needs its dependencies in `charts/`"
             }
-            Self::Random(_) => {
+            Self::Nondeterministic(_) => {
                 "set fixed values instead of generating them (passwords, certificates, timestamps)"
             }
             Self::Submodule(_) => "commit a copy of its files instead",
-            Self::PrintsTooMuch(..) => {
+            Self::OutputTooLarge(..) => {
                 "split the target, or raise `limits.max-tree-bytes` on the trusted side"
             }
             Self::Values(_) => "name a file of the project, or FILE#/POINTER",
             Self::Git(_)
             | Self::File(_)
             | Self::Program(..)
-            | Self::Late(..)
+            | Self::Timeout(..)
             | Self::Interrupted
             | Self::Manifests(_)
-            | Self::Twice(_) => "",
+            | Self::DuplicateObject(_) => "",
         }
     }
 }

@@ -16,14 +16,14 @@ pub use program::{Program, Runner};
 pub use snapshot::Snapshot;
 use sources::Sources;
 
-use crate::config::{HelmOptions, Rendering};
+use crate::config::{HelmOptions, RenderSettings};
 use crate::document::effect::Renderer;
 use crate::files::Scratch;
 use crate::git::EntryKind;
 
 /// What to render. Paths are relative to the repository root.
 #[derive(Clone, Debug)]
-pub struct Job {
+pub struct RenderJob {
     renderer: Renderer,
     folder: String,
     /// The project's path, prepended to paths from the configuration.
@@ -42,10 +42,10 @@ pub struct Manifests {
     pub sources: BTreeSet<String>,
 }
 
-impl Job {
+impl RenderJob {
     /// Creates the job for `target`. `prefix` is the project's path within the repository.
-    pub fn of(rendering: &Rendering<'_>, target: &str, prefix: &str) -> Self {
-        let Rendering { renderer, folder, helm, namespace } = rendering;
+    pub fn new(rendering: &RenderSettings<'_>, target: &str, prefix: &str) -> Self {
+        let RenderSettings { renderer, folder, helm, namespace } = rendering;
         let folder = format!("{prefix}{}", folder.prefix());
         Self {
             renderer: *renderer,
@@ -58,14 +58,14 @@ impl Job {
     }
 
     /// Whether the program would see identical input files in both snapshots.
-    pub fn is_same(&self, before: &Snapshot<'_>, after: &Snapshot<'_>) -> bool {
-        let (old, new) = (Sources::of(self, before), Sources::of(self, after));
-        !old.are_unclear() && !new.are_unclear() && old.listing(before) == new.listing(after)
+    pub fn has_same_sources(&self, before: &Snapshot<'_>, after: &Snapshot<'_>) -> bool {
+        let (old, new) = (Sources::collect(self, before), Sources::collect(self, after));
+        !old.is_incomplete() && !new.is_incomplete() && old.listing(before) == new.listing(after)
     }
 
     /// Whether the job's folder exists in the snapshot.
-    pub fn is_there(&self, snapshot: &Snapshot<'_>) -> bool {
-        snapshot.has(&self.folder)
+    pub fn exists_in(&self, snapshot: &Snapshot<'_>) -> bool {
+        snapshot.contains(&self.folder)
     }
 
     /// Copies the source files from `snapshot` to `scratch` and runs the program there.
@@ -78,19 +78,19 @@ impl Job {
         scratch: &Scratch,
         runner: &Runner<'_>,
     ) -> Result<Manifests, RenderError> {
-        let sources = Sources::of(self, snapshot);
-        if let Some(wrong) = sources.wrong {
+        let sources = Sources::collect(self, snapshot);
+        if let Some(wrong) = sources.error {
             return Err(wrong);
         }
         let mut files = snapshot.read(sources.listing(snapshot))?;
         let arguments = match self.renderer {
             Renderer::Kustomize => Vec::new(),
-            Renderer::Helm => sources::options(self, &sources.values, &mut files)?,
+            Renderer::Helm => sources::helm_arguments(self, &sources.values, &mut files)?,
         };
         for (path, (kind, bytes)) in &files {
             match kind {
-                EntryKind::Symlink => scratch.link(path, &String::from_utf8_lossy(bytes))?,
-                EntryKind::File | EntryKind::Executable => scratch.put(path, bytes)?,
+                EntryKind::Symlink => scratch.symlink(path, &String::from_utf8_lossy(bytes))?,
+                EntryKind::File | EntryKind::Executable => scratch.write(path, bytes)?,
                 EntryKind::Submodule => {}
             }
         }

@@ -22,7 +22,7 @@ pub(super) fn split(output: &[u8]) -> Result<BTreeMap<String, String>, RenderErr
         let named =
             object::list_items(&document.value).map_or(Some(&document.value), |all| all.first());
         let Some(named) = named else { continue };
-        let resource = ResourceRef::of(named).ok_or_else(|| {
+        let resource = ResourceRef::from_object(named).ok_or_else(|| {
             let problem = Problem::new("a document lacks `apiVersion`, `kind` or `metadata.name`");
             RenderError::Manifests(problem.at(document.line, 1))
         })?;
@@ -32,16 +32,16 @@ pub(super) fn split(output: &[u8]) -> Result<BTreeMap<String, String>, RenderErr
             let group = resource.api_version.split('/').next().unwrap_or_default();
             path = path.replace(".yaml", &format!(".{group}.yaml"));
         }
-        let written = text.get(document.span.clone()).map(tidy).unwrap_or_default();
+        let written = text.get(document.span.clone()).map(strip_header).unwrap_or_default();
         if files.insert(path, written).is_some() {
-            return Err(RenderError::Twice(object::words(&resource.id())));
+            return Err(RenderError::DuplicateObject(object::display_id(&resource.id())));
         }
     }
     Ok(files)
 }
 
 /// Strips the document marker and Helm's `# Source:` comment.
-fn tidy(document: &str) -> String {
+fn strip_header(document: &str) -> String {
     let noise = |line: &&str| {
         line.trim().is_empty() || line.trim_end() == "---" || line.starts_with("# Source: ")
     };

@@ -16,15 +16,15 @@ use crate::clock::Deadline;
 use crate::document::effect::Renderer;
 
 /// The time limit for one run.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// How often to check whether the process has exited.
-const PAUSE: Duration = Duration::from_millis(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// How long the process has to exit after reading its output stops.
-const TO_END: Duration = Duration::from_secs(1);
+const EXIT_GRACE_PERIOD: Duration = Duration::from_secs(1);
 /// How much error output is kept.
-const MOST_WORDS: u64 = 4 << 10;
+const MAX_STDERR_BYTES: u64 = 4 << 10;
 /// A proxy on the discard port, so that any download fails immediately.
-const NOWHERE: &str = "http://127.0.0.1:9";
+const DEAD_PROXY: &str = "http://127.0.0.1:9";
 
 /// The name and path of a renderer's executable.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub struct Runner<'a> {
     /// The user's environment. Only `PATH` is used.
     pub environment: &'a [(OsString, OsString)],
     /// The limit on a program's output.
-    pub most: u64,
+    pub max_output_bytes: u64,
     /// Whether the run was interrupted.
     pub interrupted: &'a (dyn Fn() -> bool + Sync),
 }
@@ -53,7 +53,7 @@ impl Runner<'_> {
         options: Vec<OsString>,
         root: &Path,
     ) -> Result<Vec<u8>, RenderError> {
-        let program = self.program(renderer)?;
+        let program = self.find_program(renderer)?;
         let mut arguments: Vec<OsString> = match (renderer, program.name) {
             (Renderer::Helm, _) => vec!["template".into()],
             (Renderer::Kustomize, "kustomize") => vec!["build".into()],
@@ -68,7 +68,7 @@ impl Runner<'_> {
         if renderer == Renderer::Helm {
             arguments.push("--include-crds".into());
         }
-        self.answer(&program, &arguments, root)
+        self.capture_output(&program, &arguments, root)
     }
 
     /// Returns the name and version of a renderer's program, for display.
@@ -76,14 +76,14 @@ impl Runner<'_> {
     /// # Errors
     /// [`RenderError`].
     pub fn version(&self, renderer: Renderer, root: &Path) -> Result<String, RenderError> {
-        let program = self.program(renderer)?;
+        let program = self.find_program(renderer)?;
         let arguments: &[&str] = match program.name {
             "kubectl" => &["version", "--client", "--output=json"],
             "helm" => &["version", "--short"],
             _ => &["version"],
         };
         let arguments: Vec<OsString> = arguments.iter().map(OsString::from).collect();
-        let said = self.answer(&program, &arguments, root)?;
+        let said = self.capture_output(&program, &arguments, root)?;
         let name = program.name;
         let text = String::from_utf8_lossy(&said).trim().to_owned();
         let of_kubectl = |text: &str| {
@@ -95,7 +95,7 @@ impl Runner<'_> {
         Ok(of_kubectl(&text).unwrap_or_else(|| format!("{name} {text}")))
     }
 
-    fn program(&self, renderer: Renderer) -> Result<Program, RenderError> {
+    fn find_program(&self, renderer: Renderer) -> Result<Program, RenderError> {
         let names: &[&'static str] = match renderer {
             Renderer::Kustomize => &["kubectl", "kustomize"],
             Renderer::Helm => &["helm"],
@@ -113,7 +113,7 @@ impl Runner<'_> {
 
     /// Runs the program and returns its output. It gets no `PATH`, and none of the user's home
     /// folder, credentials or plugins.
-    fn answer(
+    fn capture_output(
         &self,
         program: &Program,
         arguments: &[OsString],
@@ -127,13 +127,13 @@ impl Runner<'_> {
             command.env(home, root);
         }
         for proxy in ["HTTP_PROXY", "HTTPS_PROXY", "http_proxy", "https_proxy"] {
-            command.env(proxy, NOWHERE);
+            command.env(proxy, DEAD_PROXY);
         }
         command.process_group(0);
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().map_err(failed)?;
-        let output = reader(child.stdout.take(), self.most.saturating_add(1));
-        let words = reader(child.stderr.take(), MOST_WORDS);
+        let output = spawn_reader(child.stdout.take(), self.max_output_bytes.saturating_add(1));
+        let words = spawn_reader(child.stderr.take(), MAX_STDERR_BYTES);
         let ended = self.wait(&mut child, &output, name);
         if ended.is_err() {
             // Kill the whole process group, which may have exited already.
@@ -142,8 +142,8 @@ impl Runner<'_> {
         }
         let succeeded = ended?;
         let output = output.join().unwrap_or_default();
-        if u64::try_from(output.len()).unwrap_or(u64::MAX) > self.most {
-            return Err(RenderError::PrintsTooMuch(name, self.most));
+        if u64::try_from(output.len()).unwrap_or(u64::MAX) > self.max_output_bytes {
+            return Err(RenderError::OutputTooLarge(name, self.max_output_bytes));
         }
         if succeeded {
             return Ok(output);
@@ -163,7 +163,7 @@ impl Runner<'_> {
         output: &JoinHandle<Vec<u8>>,
         name: &'static str,
     ) -> Result<bool, RenderError> {
-        let deadline = Deadline::after(PATIENCE);
+        let deadline = Deadline::after(TIMEOUT);
         let mut end = None;
         loop {
             let ended = child.try_wait().map_err(|error| RenderError::Program(name, error))?;
@@ -173,22 +173,25 @@ impl Runner<'_> {
             if (self.interrupted)() {
                 return Err(RenderError::Interrupted);
             }
-            if deadline.left().is_none() {
-                return Err(RenderError::Late(name, PATIENCE.as_secs()));
+            if deadline.remaining().is_none() {
+                return Err(RenderError::Timeout(name, TIMEOUT.as_secs()));
             }
             // The process is either about to exit or has exceeded the output limit.
             if output.is_finished()
-                && end.get_or_insert_with(|| Deadline::after(TO_END)).left().is_none()
+                && end
+                    .get_or_insert_with(|| Deadline::after(EXIT_GRACE_PERIOD))
+                    .remaining()
+                    .is_none()
             {
-                return Err(RenderError::PrintsTooMuch(name, self.most));
+                return Err(RenderError::OutputTooLarge(name, self.max_output_bytes));
             }
-            std::thread::sleep(PAUSE);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 }
 
 /// Reads up to `most` bytes on a new thread.
-fn reader(pipe: Option<impl Read + Send + 'static>, most: u64) -> JoinHandle<Vec<u8>> {
+fn spawn_reader(pipe: Option<impl Read + Send + 'static>, most: u64) -> JoinHandle<Vec<u8>> {
     std::thread::spawn(move || {
         let mut bytes = Vec::new();
         if let Some(pipe) = pipe {

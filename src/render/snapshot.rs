@@ -9,7 +9,7 @@ use crate::manifest::kustomization::{is_within, resolve, split};
 use crate::manifest::object;
 
 /// The maximum number of symlinks followed to resolve one path.
-const MOST_LINKS: usize = 16;
+const MAX_SYMLINKS: usize = 16;
 
 /// The kind and Git object ID of each file, by path.
 pub(super) type Listing = BTreeMap<String, (EntryKind, ObjectId)>;
@@ -19,12 +19,12 @@ pub(super) type Listing = BTreeMap<String, (EntryKind, ObjectId)>;
 pub struct Snapshot<'r> {
     repository: &'r Repository,
     entries: BTreeMap<String, TreeEntry>,
-    known: BTreeMap<String, Vec<u8>>,
-    most: u64,
+    preloaded: BTreeMap<String, Vec<u8>>,
+    max_bytes: u64,
 }
 
 /// Whether a file is a Kustomization or a `Chart.yaml`.
-fn is_list(path: &str) -> bool {
+fn is_build_file(path: &str) -> bool {
     let name = split(path).1;
     object::is_kustomization_name(name) || name == "Chart.yaml"
 }
@@ -41,22 +41,22 @@ impl<'r> Snapshot<'r> {
     ) -> Result<Self, RenderError> {
         let entries: BTreeMap<String, TreeEntry> =
             repository.tree(tree, None)?.into_iter().map(|one| (one.path.clone(), one)).collect();
-        let at_once = |one: &&TreeEntry| one.kind == EntryKind::Symlink || is_list(&one.path);
+        let at_once = |one: &&TreeEntry| one.kind == EntryKind::Symlink || is_build_file(&one.path);
         let wanted: Vec<&TreeEntry> = entries.values().filter(at_once).collect();
         let ids: Vec<ObjectId> = wanted.iter().map(|one| one.id.clone()).collect();
         let bytes = repository.blobs(&ids, most)?.into_iter().map(Option::unwrap_or_default);
         let known = wanted.iter().map(|one| one.path.clone()).zip(bytes).collect();
-        Ok(Self { repository, entries, known, most })
+        Ok(Self { repository, entries, preloaded: known, max_bytes: most })
     }
 
     /// Whether a file exists at or under `path`. Does not follow symlinks.
-    pub(super) fn has(&self, path: &str) -> bool {
-        self.beneath(path).next().is_some()
+    pub(super) fn contains(&self, path: &str) -> bool {
+        self.entries_under(path).next().is_some()
     }
 
     /// The bytes of a Kustomization, a `Chart.yaml` or a link.
-    pub(super) fn known(&self, path: &str) -> Option<&[u8]> {
-        self.known.get(path).map(Vec::as_slice)
+    pub(super) fn preloaded(&self, path: &str) -> Option<&[u8]> {
+        self.preloaded.get(path).map(Vec::as_slice)
     }
 
     /// The kind of the entry at `path`.
@@ -65,7 +65,10 @@ impl<'r> Snapshot<'r> {
     }
 
     /// The entries at or under `path`.
-    pub(super) fn beneath<'s>(&'s self, path: &'s str) -> impl Iterator<Item = &'s TreeEntry> {
+    pub(super) fn entries_under<'s>(
+        &'s self,
+        path: &'s str,
+    ) -> impl Iterator<Item = &'s TreeEntry> {
         let from = self.entries.range(path.to_owned()..).map(|(_, entry)| entry);
         from.take_while(move |entry| entry.path.starts_with(path))
             .filter(move |entry| is_within(&entry.path, path))
@@ -75,19 +78,19 @@ impl<'r> Snapshot<'r> {
     ///
     /// # Errors
     /// [`RenderError::Link`] if a symlink is cyclic or points outside the repository.
-    pub(super) fn follow(
+    pub(super) fn resolve_symlinks(
         &self,
         path: &str,
         links: &mut BTreeSet<String>,
     ) -> Result<String, RenderError> {
         let mut path = path.to_owned();
-        for _ in 0..=MOST_LINKS {
+        for _ in 0..=MAX_SYMLINKS {
             let ends = path.match_indices('/').map(|(at, _)| at).chain([path.len()]);
             let link = ends
                 .filter_map(|end| path.split_at_checked(end))
                 .find(|(start, _)| self.kind(start) == Some(EntryKind::Symlink));
             let Some((link, rest)) = link else { return Ok(path) };
-            let to = self.known(link).map(String::from_utf8_lossy);
+            let to = self.preloaded(link).map(String::from_utf8_lossy);
             let to = to.and_then(|to| resolve(split(link).0, &to));
             links.insert(link.to_owned());
             path = format!("{}{rest}", to.ok_or_else(|| RenderError::Link(link.to_owned()))?);
@@ -99,10 +102,10 @@ impl<'r> Snapshot<'r> {
     ///
     /// # Errors
     /// [`RenderError`].
-    pub fn text(&self, path: &str) -> Result<Option<String>, RenderError> {
+    pub fn read_text(&self, path: &str) -> Result<Option<String>, RenderError> {
         let file = self.entries.get(path).filter(|one| one.kind.is_file());
         let ids: Vec<ObjectId> = file.map(|one| one.id.clone()).into_iter().collect();
-        let bytes = self.repository.blobs(&ids, self.most)?.pop().flatten();
+        let bytes = self.repository.blobs(&ids, self.max_bytes)?.pop().flatten();
         Ok(bytes.and_then(|bytes| String::from_utf8(bytes).ok()))
     }
 
@@ -112,7 +115,7 @@ impl<'r> Snapshot<'r> {
         listing: Listing,
     ) -> Result<BTreeMap<String, (EntryKind, Vec<u8>)>, RenderError> {
         let ids: Vec<ObjectId> = listing.values().map(|(_, id)| id.clone()).collect();
-        let blobs = self.repository.blobs(&ids, self.most)?.into_iter();
+        let blobs = self.repository.blobs(&ids, self.max_bytes)?.into_iter();
         let read = |((path, (kind, _)), bytes): ((String, (EntryKind, _)), Option<Vec<u8>>)| {
             (path, (kind, bytes.unwrap_or_default()))
         };

@@ -7,7 +7,7 @@ use std::ffi::OsString;
 use serde_json::Value;
 
 use super::snapshot::Listing;
-use super::{Job, RenderError, Snapshot};
+use super::{RenderError, RenderJob, Snapshot};
 use crate::document::effect::Renderer;
 use crate::git::EntryKind;
 use crate::manifest::kustomization::{first_document, is_within, patches, resolve, resources};
@@ -23,27 +23,29 @@ pub(super) struct Sources {
     /// Helm values files, in configuration order.
     pub(super) values: Vec<String>,
     /// The first problem that prevents rendering, such as a missing or remote source.
-    pub(super) wrong: Option<RenderError>,
+    pub(super) error: Option<RenderError>,
 }
 
 impl Sources {
     /// Collects the job's sources that are in the repository.
-    pub(super) fn of(job: &Job, snapshot: &Snapshot<'_>) -> Self {
+    pub(super) fn collect(job: &RenderJob, snapshot: &Snapshot<'_>) -> Self {
         let mut sources = Self::default();
         let added = match job.renderer {
             Renderer::Kustomize => sources.add_kustomizations(&job.folder, snapshot),
             Renderer::Helm => sources.add_chart(job, snapshot),
         };
-        sources.wrong = added.err();
+        sources.error = added.err();
         sources
     }
 
     /// Whether an error cut the search short, so that unlisted files may affect the output.
-    pub(super) fn are_unclear(&self) -> bool {
-        match &self.wrong {
+    pub(super) fn is_incomplete(&self) -> bool {
+        match &self.error {
             None
             | Some(
-                RenderError::Nothing(..) | RenderError::Missing { .. } | RenderError::Remote { .. },
+                RenderError::NoBuildFile(..)
+                | RenderError::Missing { .. }
+                | RenderError::Remote { .. },
             ) => false,
             Some(_) => true,
         }
@@ -51,12 +53,14 @@ impl Sources {
 
     /// Lists the files and symlinks without reading them.
     pub(super) fn listing(&self, snapshot: &Snapshot<'_>) -> Listing {
-        let beneath = self.paths.iter().flat_map(|path| snapshot.beneath(path));
-        let links = self.links.iter().flat_map(|path| snapshot.beneath(path));
+        let beneath = self.paths.iter().flat_map(|path| snapshot.entries_under(path));
+        let links = self.links.iter().flat_map(|path| snapshot.entries_under(path));
         // Symlinks that point outside the repository are omitted.
         let all = beneath.chain(links).filter(|one| match one.kind {
             EntryKind::File | EntryKind::Executable => true,
-            EntryKind::Symlink => snapshot.follow(&one.path, &mut BTreeSet::new()).is_ok(),
+            EntryKind::Symlink => {
+                snapshot.resolve_symlinks(&one.path, &mut BTreeSet::new()).is_ok()
+            }
             EntryKind::Submodule => false,
         });
         all.map(|one| (one.path.clone(), (one.kind, one.id.clone()))).collect()
@@ -64,13 +68,13 @@ impl Sources {
 
     /// Adds `path` and returns it with symlinks resolved; `None` if it does not exist.
     fn add(&mut self, path: &str, snapshot: &Snapshot<'_>) -> Result<Option<String>, RenderError> {
-        let real = snapshot.follow(path, &mut self.links)?;
+        let real = snapshot.resolve_symlinks(path, &mut self.links)?;
         let ends = real.match_indices('/').map(|(at, _)| at).chain([real.len()]);
         let mut above = ends.filter_map(|end| real.get(..end));
         if let Some(module) = above.find(|one| snapshot.kind(one) == Some(EntryKind::Submodule)) {
             return Err(RenderError::Submodule(module.to_owned()));
         }
-        if !snapshot.has(&real) {
+        if !snapshot.contains(&real) {
             return Ok(None);
         }
         if !self.paths.iter().any(|known| is_within(&real, known)) {
@@ -88,7 +92,7 @@ impl Sources {
     ) -> Result<(), RenderError> {
         let nothing = || {
             let folder = if folder.is_empty() { "the project" } else { folder };
-            RenderError::Nothing(folder.to_owned(), "kustomization.yaml")
+            RenderError::NoBuildFile(folder.to_owned(), "kustomization.yaml")
         };
         let real = self.add(folder, snapshot)?.ok_or_else(nothing)?;
         if self.kustomization(&real, snapshot)?.is_none() {
@@ -103,7 +107,7 @@ impl Sources {
             }
             let Some((file, bytes)) = self.kustomization(&folder, snapshot)? else { continue };
             let value = first_document(bytes).map_err(RenderError::Manifests)?.unwrap_or_default();
-            for entry in entries(&value) {
+            for entry in kustomization_entries(&value) {
                 // `NAME=FILE` names a key of a ConfigMap.
                 let path = entry.split_once('=').map_or(entry.as_str(), |(_, path)| path);
                 let path = resolve(&folder, path);
@@ -136,28 +140,28 @@ impl Sources {
             }
             let Some(real) = self.add(&path, snapshot)? else { continue };
             // A symlink may point to a file with a different name, which was not preloaded.
-            let bytes = snapshot.known(&real).ok_or_else(|| RenderError::Link(path.clone()))?;
+            let bytes = snapshot.preloaded(&real).ok_or_else(|| RenderError::Link(path.clone()))?;
             return Ok(Some((path, bytes)));
         }
         Ok(None)
     }
 
     /// Adds a chart, its values files and its `file://` dependencies.
-    fn add_chart(&mut self, job: &Job, snapshot: &Snapshot<'_>) -> Result<(), RenderError> {
+    fn add_chart(&mut self, job: &RenderJob, snapshot: &Snapshot<'_>) -> Result<(), RenderError> {
         for named in &job.helm.values {
             let missing = || RenderError::Values(named.clone());
             let file = value_file(job, named).ok_or_else(missing)?;
             let found = self.add(&file, snapshot)?.ok_or_else(missing)?;
             self.values.push(found);
         }
-        let nothing = || RenderError::Nothing(job.folder.clone(), "Chart.yaml");
+        let nothing = || RenderError::NoBuildFile(job.folder.clone(), "Chart.yaml");
         let mut open = VecDeque::from([self.add(&job.folder, snapshot)?.ok_or_else(nothing)?]);
         let mut seen = BTreeSet::new();
         while let Some(folder) = open.pop_front() {
             if !seen.insert(folder.clone()) {
                 continue;
             }
-            for one in snapshot.beneath(&folder) {
+            for one in snapshot.entries_under(&folder) {
                 match one.kind {
                     EntryKind::Submodule => return Err(RenderError::Submodule(one.path.clone())),
                     EntryKind::Symlink => {
@@ -168,7 +172,7 @@ impl Sources {
                 }
             }
             let chart = format!("{folder}/Chart.yaml");
-            let Some(bytes) = snapshot.known(chart.trim_start_matches('/')) else { continue };
+            let Some(bytes) = snapshot.preloaded(chart.trim_start_matches('/')) else { continue };
             let value = first_document(bytes).map_err(RenderError::Manifests)?.unwrap_or_default();
             let listed = value.get("dependencies").and_then(Value::as_array).into_iter().flatten();
             let beside =
@@ -183,7 +187,7 @@ impl Sources {
 
 /// Everything a Kustomization may load. Any entry can be a URL. Source: Kustomize,
 /// `api/types/kustomization.go` and `api/internal/loader/fileloader.go`.
-fn entries(value: &Value) -> Vec<String> {
+fn kustomization_entries(value: &Value) -> Vec<String> {
     let list = |value: &Value, name: &str| -> Vec<Value> {
         value.get(name).and_then(Value::as_array).cloned().unwrap_or_default()
     };
@@ -211,8 +215,8 @@ fn is_remote(entry: &str) -> bool {
 }
 
 /// Builds the arguments for `helm template` and adds the values files to `files`.
-pub(super) fn options(
-    job: &Job,
+pub(super) fn helm_arguments(
+    job: &RenderJob,
     paths: &[String],
     files: &mut BTreeMap<String, (EntryKind, Vec<u8>)>,
 ) -> Result<Vec<OsString>, RenderError> {
@@ -222,15 +226,17 @@ pub(super) fn options(
         let missing = || RenderError::Values(named.clone());
         let (_, bytes) = files.get(path).cloned().ok_or_else(missing)?;
         if pointer.is_empty() {
-            options.extend(put(number, bytes, files));
+            options.extend(add_values_file(number, bytes, files));
             continue;
         }
         match values_at(&bytes, pointer).ok_or_else(missing)? {
-            Value::String(text) => options.extend(put(number, text.into_bytes(), files)),
+            Value::String(text) => {
+                options.extend(add_values_file(number, text.into_bytes(), files))
+            }
             // Parameters of an Argo CD Application: `name` and `value`.
-            Value::Array(items) => options.extend(items.iter().flat_map(parameter).flatten()),
+            Value::Array(items) => options.extend(items.iter().flat_map(set_arguments).flatten()),
             value @ (Value::Null | Value::Bool(_) | Value::Number(_) | Value::Object(_)) => {
-                options.extend(put(number, value.to_string().into_bytes(), files))
+                options.extend(add_values_file(number, value.to_string().into_bytes(), files))
             }
         }
     }
@@ -246,13 +252,13 @@ pub(super) fn options(
 }
 
 /// The file path of a `values` entry.
-fn value_file(job: &Job, named: &str) -> Option<String> {
+fn value_file(job: &RenderJob, named: &str) -> Option<String> {
     let file = named.split_once('#').map_or(named, |(file, _)| file);
     resolve(job.prefix.trim_end_matches('/'), file)
 }
 
 /// Adds a values file to `files` and returns the Helm arguments that load it.
-fn put(
+fn add_values_file(
     number: usize,
     bytes: Vec<u8>,
     files: &mut BTreeMap<String, (EntryKind, Vec<u8>)>,
@@ -268,7 +274,7 @@ fn values_at(bytes: &[u8], pointer: &str) -> Option<Value> {
     documents.into_iter().find_map(|document| document.value.pointer(pointer).cloned())
 }
 
-fn parameter(item: &Value) -> Option<[String; 2]> {
+fn set_arguments(item: &Value) -> Option<[String; 2]> {
     let text = |name: &str| item.get(name).and_then(Value::as_str);
     let force = item.get("forceString").and_then(Value::as_bool).unwrap_or_default();
     let option = if force { "--set-string" } else { "--set" };

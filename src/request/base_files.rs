@@ -8,35 +8,44 @@ use crate::files::{Scratch, read_path};
 use crate::git::{EntryKind, ObjectId, TreeEntry};
 
 /// Maximum number of bytes read for each exported path.
-const MOST: u64 = 64 << 20;
+const MAX_BYTES: u64 = 64 << 20;
 
 /// Writes the trusted side of a commit into an empty folder.
 ///
 /// # Errors
 /// [`RequestError`].
-pub fn write_rules(tree: &WorkTree, commit: &ObjectId, to: &Scratch) -> Result<(), RequestError> {
+pub fn export_trusted_side(
+    tree: &WorkTree,
+    commit: &ObjectId,
+    to: &Scratch,
+) -> Result<(), RequestError> {
     for file in ["countersign.toml", "trust.json"] {
-        write(tree, commit, &format!("{}{file}", tree.prefix()), to)?;
+        export_path(tree, commit, &format!("{}{file}", tree.prefix()), to)?;
     }
     // Errors in the configuration are reported when it is loaded.
-    let text = read_path(&to.path().join("countersign.toml"), MOST).unwrap_or_default();
+    let text = read_path(&to.path().join("countersign.toml"), MAX_BYTES).unwrap_or_default();
     let config: Result<Config, ConfigError> = Config::parse(&String::from_utf8_lossy(&text));
     for bundle in config.map(|config| config.policy.bundles).unwrap_or_default() {
-        write(tree, commit, &format!("{}{}", tree.prefix(), bundle.path), to)?;
+        export_path(tree, commit, &format!("{}{}", tree.prefix(), bundle.path), to)?;
     }
     Ok(())
 }
 
 /// Exports the files that a commit has at or under a path.
-fn write(tree: &WorkTree, commit: &ObjectId, path: &str, to: &Scratch) -> Result<(), RequestError> {
+fn export_path(
+    tree: &WorkTree,
+    commit: &ObjectId,
+    path: &str,
+    to: &Scratch,
+) -> Result<(), RequestError> {
     let repository = tree.repository();
     let entries = repository.tree(commit, Some(path))?;
     let plain = |entry: &TreeEntry| matches!(entry.kind, EntryKind::File | EntryKind::Executable);
     let entries: Vec<TreeEntry> = entries.into_iter().filter(plain).collect();
     let ids: Vec<ObjectId> = entries.iter().map(|entry| entry.id.clone()).collect();
-    for (entry, bytes) in entries.iter().zip(repository.blobs(&ids, MOST)?) {
+    for (entry, bytes) in entries.iter().zip(repository.blobs(&ids, MAX_BYTES)?) {
         let bytes = bytes.ok_or_else(|| RequestError::NoBase(entry.id.to_string()))?;
-        to.put(entry.path.strip_prefix(tree.prefix()).unwrap_or(&entry.path), &bytes)?;
+        to.write(entry.path.strip_prefix(tree.prefix()).unwrap_or(&entry.path), &bytes)?;
     }
     Ok(())
 }

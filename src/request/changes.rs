@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::edits::{WorkTree, plain};
+use super::edits::{WorkTree, ensure_content_change};
 use super::error::RequestError;
 use super::owner::{Owner, owners};
 use crate::config::{Config, Target, TargetPath};
 use crate::document::edited_file;
 use crate::document::ids::Label;
-use crate::git::{Difference, Entry, EntryKind, Merged, ObjectId, Repository};
+use crate::git::{Difference, Entry, EntryKind, MergeOutcome, ObjectId, Repository};
 use crate::manifest::read::{self, Document};
 use crate::manifest::{Limits, object};
 
@@ -18,7 +18,7 @@ const WORKFLOW_FOLDERS: [&str; 2] = [".github/", ".gitlab/"];
 const WORKFLOWS: [&str; 2] = [".gitlab-ci.yml", "ci/countersign"];
 const ATTRIBUTES: &str = ".gitattributes";
 /// Maximum total size of the files in a pull request that only fixes rules.
-const MOST: u64 = 64 << 20;
+const MAX_RULES_SIZE: u64 = 64 << 20;
 
 /// A target's file that a pull request changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,12 +30,12 @@ pub struct ChangedFile {
     /// Its bytes once the pull request is merged.
     pub after: Option<Vec<u8>>,
     /// Why no plan can cover this change, if it is more than a text edit of a regular file.
-    pub beyond_text: Option<String>,
+    pub unplannable_reason: Option<String>,
 }
 
 /// The changes in a pull request that concern targets and plans.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Request {
+pub struct PullRequestChanges {
     /// Files of targets, sorted by path.
     pub files: Vec<ChangedFile>,
     /// Changes to the manifests of rendered targets, by environment and target.
@@ -50,20 +50,20 @@ pub struct Request {
 
 /// What the base commit is compared with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Compared {
+pub enum CompareWith {
     /// The result of merging HEAD into it.
     Merge,
     /// HEAD itself, for a commit that was pushed.
     Checkout,
 }
 
-impl Request {
+impl PullRequestChanges {
     /// The commit that is checked out in the folder of the trusted side.
     ///
     /// # Errors
     /// [`RequestError`].
     pub fn base(tree: &WorkTree, trusted: &Path) -> Result<ObjectId, RequestError> {
-        let surroundings = tree.repository().surroundings().clone();
+        let surroundings = tree.repository().environment().clone();
         Repository::open(trusted, surroundings)?.head()?.ok_or(RequestError::Unborn)
     }
 
@@ -74,49 +74,55 @@ impl Request {
     /// [`RequestError`].
     pub fn find(
         tree: &WorkTree,
-        (base, with): (&ObjectId, Compared),
+        (base, with): (&ObjectId, CompareWith),
         config: &Config,
     ) -> Result<Self, RequestError> {
         let repository = tree.repository();
         if !repository.contains(base)? {
             return Err(RequestError::NoBase(base.to_string()));
         }
-        let merged = merged(repository, base, with)?;
+        let merged = merge_result(repository, base, with)?;
         let mut request = Self { merged: Some(merged.clone()), ..Self::default() };
         let (mut changed, mut others) = (Vec::new(), Vec::new());
         for difference in repository.differences(base, &merged)? {
             let whole = difference.path.clone();
-            let is_rule = tells_git_or_a_pipeline(&whole);
+            let is_rule = is_git_or_ci_config(&whole);
             if is_rule {
                 request.rules.push(whole.clone());
             }
             let Some(path) = whole.strip_prefix(tree.prefix()) else { continue };
-            if let Some(plan) = plan_of(path) {
+            if let Some(plan) = plan_name(path) {
                 if difference.after.is_some() {
                     request.plans.insert(plan.to_owned());
                 }
-            } else if decides(path, config) && !is_rule {
+            } else if is_trusted_side_file(path, config) && !is_rule {
                 request.rules.push(whole.clone());
             }
             let owners = owners(config, path);
-            let only_rule = is_only_rule(&whole, &owners) && plain(path, &difference).is_ok();
+            let only_rule =
+                is_only_rule(&whole, &owners) && ensure_content_change(path, &difference).is_ok();
             if !only_rule && !owners.is_empty() {
                 changed.push((path.to_owned(), difference));
             } else if let Some(entry) = difference.after {
                 others.push((path.to_owned(), entry));
             }
         }
-        request.files = files(repository, changed, config)?;
-        for (path, because) in elsewhere(others, repository, config)? {
+        request.files = read_changed_files(repository, changed, config)?;
+        for (path, because) in deployable_outside_targets(others, repository, config)? {
             let beyond_text = Some(because);
-            request.files.push(ChangedFile { path, before: None, after: None, beyond_text });
+            request.files.push(ChangedFile {
+                path,
+                before: None,
+                after: None,
+                unplannable_reason: beyond_text,
+            });
         }
         request.files.sort_by(|a, b| a.path.cmp(&b.path));
         Ok(request)
     }
 }
 
-fn tells_git_or_a_pipeline(path: &str) -> bool {
+fn is_git_or_ci_config(path: &str) -> bool {
     WORKFLOWS.contains(&path)
         || WORKFLOW_FOLDERS.iter().any(|folder| path.starts_with(folder))
         || is_attributes(path)
@@ -126,7 +132,7 @@ fn tells_git_or_a_pipeline(path: &str) -> bool {
 /// `.gitattributes`, or CI configuration in a target that spans the whole project.
 pub(super) fn is_only_rule(path: &str, owners: &[Owner<'_>]) -> bool {
     let of_project = || owners.iter().all(|owner| owner.folder.is_project());
-    is_attributes(path) || (tells_git_or_a_pipeline(path) && of_project())
+    is_attributes(path) || (is_git_or_ci_config(path) && of_project())
 }
 
 /// Whether this is a `.gitattributes` file, in any folder.
@@ -138,46 +144,51 @@ fn is_attributes(path: &str) -> bool {
 ///
 /// # Errors
 /// [`RequestError`].
-pub fn mended_rules(tree: &WorkTree, base: &ObjectId) -> Result<Option<ObjectId>, RequestError> {
+pub fn rules_only_merge(
+    tree: &WorkTree,
+    base: &ObjectId,
+) -> Result<Option<ObjectId>, RequestError> {
     let repository = tree.repository();
-    let merged = merged(repository, base, Compared::Merge)?;
+    let merged = merge_result(repository, base, CompareWith::Merge)?;
     let differences = repository.differences(base, &merged)?;
     let changes_any = !differences.is_empty();
     let mut rules = Vec::new();
     for difference in differences {
         let Some(path) = difference.path.strip_prefix(tree.prefix()) else { return Ok(None) };
         let settings = matches!(path, "countersign.toml" | "trust.json");
-        if !(settings || path.starts_with("policies/")) || plain(path, &difference).is_err() {
+        if !(settings || path.starts_with("policies/"))
+            || ensure_content_change(path, &difference).is_err()
+        {
             return Ok(None);
         }
         rules.extend(difference.after.map(|entry| (path.to_owned(), entry)));
     }
-    let fixes = changes_any && manifests(rules, repository, MOST)?.is_empty();
+    let fixes = changes_any && find_manifests(rules, repository, MAX_RULES_SIZE)?.is_empty();
     Ok(fixes.then_some(merged))
 }
 
 /// The tree or commit to compare `base` with.
-fn merged(
+fn merge_result(
     repository: &Repository,
     base: &ObjectId,
-    with: Compared,
+    with: CompareWith,
 ) -> Result<ObjectId, RequestError> {
     let head = repository.head()?.ok_or(RequestError::Unborn)?;
-    if with == Compared::Checkout || repository.is_ancestor(base, &head)? {
+    if with == CompareWith::Checkout || repository.is_ancestor(base, &head)? {
         return Ok(head);
     }
     if repository.merge_base(base, &head)?.is_none() {
         return Err(RequestError::Unrelated(base.to_string()));
     }
     match repository.merge(base, &head)? {
-        Merged::Tree(tree) => Ok(tree),
-        Merged::Conflicts(paths) => Err(RequestError::Conflicts(paths)),
+        MergeOutcome::Tree(tree) => Ok(tree),
+        MergeOutcome::Conflicts(paths) => Err(RequestError::Conflicts(paths)),
     }
 }
 
 /// Files outside every target that could still be deployed, each with the reason: they replace a
 /// target's folder, or are manifests in a project that is deployed as a whole.
-fn elsewhere(
+fn deployable_outside_targets(
     others: Vec<(String, Entry)>,
     repository: &Repository,
     config: &Config,
@@ -191,7 +202,7 @@ fn elsewhere(
             let (folder, path) = (folder.as_str().to_lowercase(), path.to_lowercase());
             folder == path || folder.starts_with(&format!("{path}/"))
         });
-        let kind = entry.kind.words();
+        let kind = entry.kind.description();
         if let Some(folder) = taken {
             let because = format!("{folder} is the folder of a target, and {path} is {kind}");
             found.push((path, because));
@@ -205,13 +216,13 @@ fn elsewhere(
     let most = u64::try_from(config.limits.max_tree_bytes).unwrap_or(u64::MAX);
     let because =
         "it is a manifest, and a target is the whole project: a deployment tool may read it";
-    let manifests = manifests(plain, repository, most)?;
+    let manifests = find_manifests(plain, repository, most)?;
     found.extend(manifests.into_iter().map(|path| (path, because.to_owned())));
     Ok(found)
 }
 
 /// The files that a deployment tool could treat as manifests.
-fn manifests(
+fn find_manifests(
     files: Vec<(String, Entry)>,
     repository: &Repository,
     most: u64,
@@ -221,20 +232,20 @@ fn manifests(
         named.filter_map(|(path, entry)| Some((path, entry.id?))).unzip();
     let texts = repository.blobs(&ids, most)?;
     let found = paths.into_iter().zip(texts);
-    let found = found.filter(|(_, text)| text.as_deref().is_none_or(has_objects));
+    let found = found.filter(|(_, text)| text.as_deref().is_none_or(may_contain_objects));
     Ok(found.map(|(path, _)| path).collect())
 }
 
 /// The fields by which `kubectl` recognizes an object.
 #[derive(serde::Deserialize)]
-struct Head {
+struct ManifestHeader {
     #[serde(rename = "apiVersion")]
     version: Option<String>,
     kind: Option<String>,
     items: Option<serde::de::IgnoredAny>,
 }
 
-impl Head {
+impl ManifestHeader {
     /// A plan has a version and a kind, too, but no items.
     fn is_object(&self) -> bool {
         let version = self.version.as_deref().unwrap_or_default();
@@ -244,9 +255,9 @@ impl Head {
 }
 
 /// Whether a text contains objects. True if it cannot be parsed.
-fn has_objects(text: &[u8]) -> bool {
+fn may_contain_objects(text: &[u8]) -> bool {
     // Fast path for large plans.
-    if let Ok(head) = serde_json::from_slice::<Head>(text) {
+    if let Ok(head) = serde_json::from_slice::<ManifestHeader>(text) {
         return head.is_object();
     }
     let documents =
@@ -254,24 +265,24 @@ fn has_objects(text: &[u8]) -> bool {
     let Some(Ok(documents)) = documents else { return true };
     documents.into_iter().any(|Document { value, .. }| {
         value.is_object()
-            && serde_json::from_value(value).map_or(true, |head: Head| head.is_object())
+            && serde_json::from_value(value).map_or(true, |head: ManifestHeader| head.is_object())
     })
 }
 
 /// The plan whose `plan.json` this is.
-fn plan_of(path: &str) -> Option<&str> {
+fn plan_name(path: &str) -> Option<&str> {
     let name = path.strip_prefix("plans/")?.strip_suffix("/plan.json")?;
     (!name.contains('/')).then_some(name)
 }
 
 /// Whether a project file is part of the trusted side.
-fn decides(path: &str, config: &Config) -> bool {
+fn is_trusted_side_file(path: &str, config: &Config) -> bool {
     let Ok(path) = TargetPath::try_from(path.to_owned()) else { return false };
     let reserved = path.reserved().is_some_and(|name| name != "plans");
-    reserved || config.policy.folders().any(|bundle| path.within(bundle).is_some())
+    reserved || config.policy.folders().any(|bundle| path.relative_to(bundle).is_some())
 }
 
-fn files(
+fn read_changed_files(
     repository: &Repository,
     changed: Vec<(String, Difference)>,
     config: &Config,
@@ -280,11 +291,17 @@ fn files(
     let mut found: Vec<ChangedFile> = Vec::new();
     let mut ids: Vec<ObjectId> = Vec::new();
     for (path, difference) in &changed {
-        let beyond_text = plain(path, difference).err().map(|error| error.to_string());
+        let beyond_text =
+            ensure_content_change(path, difference).err().map(|error| error.to_string());
         if beyond_text.is_none() {
             ids.extend(id(&difference.before).into_iter().chain(id(&difference.after)));
         }
-        found.push(ChangedFile { path: path.clone(), before: None, after: None, beyond_text });
+        found.push(ChangedFile {
+            path: path.clone(),
+            before: None,
+            after: None,
+            unplannable_reason: beyond_text,
+        });
     }
     let most = u64::try_from(config.limits.max_tree_bytes).unwrap_or(u64::MAX);
     let mut blobs = repository.blobs(&ids, most)?.into_iter();
@@ -294,7 +311,7 @@ fn files(
         bytes.map(Some).ok_or_else(|| RequestError::NoBase(id.to_string()))
     };
     for (file, (_, difference)) in found.iter_mut().zip(&changed) {
-        if file.beyond_text.is_none() {
+        if file.unplannable_reason.is_none() {
             file.before = blob(&difference.before)?;
             file.after = blob(&difference.after)?;
         }

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::changes::{ChangedFile, Request};
+use super::changes::{ChangedFile, PullRequestChanges};
 use super::objects::object_proposal;
 use super::owner::owners;
-use super::proposal::Names;
+use super::proposal::ProposalMetadata;
 use crate::config::Config;
 use crate::document::edited_file::{self, GROUP};
 use crate::document::effect::FileChange;
@@ -21,7 +21,7 @@ use crate::targets::directory::model::edited_objects;
 /// A changed file that a plan covers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Covered {
+pub struct CoveredFile {
     /// Relative to the project.
     pub path: String,
     /// Name of the plan; `None` if the trusted configuration exempts the file.
@@ -31,7 +31,7 @@ pub struct Covered {
 /// A changed file that nothing covers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Uncovered {
+pub struct UncoveredFile {
     /// Relative to the project.
     pub path: String,
     /// Why it is not covered.
@@ -47,9 +47,9 @@ pub struct Uncovered {
 #[serde(rename_all = "camelCase")]
 pub struct Coverage {
     /// Files that match an approved plan or are exempt.
-    pub covered: Vec<Covered>,
+    pub covered: Vec<CoveredFile>,
     /// All other changed files.
-    pub uncovered: Vec<Uncovered>,
+    pub uncovered: Vec<UncoveredFile>,
 }
 
 /// A plan in the pull request that may cover changed files.
@@ -67,7 +67,11 @@ struct Candidate<'p> {
 
 impl Coverage {
     /// Compares a pull request's changed files with its plans, given as (name, plan, approved).
-    pub fn of(request: &Request, config: &Config, plans: &[(String, &Plan, bool)]) -> Self {
+    pub fn compute(
+        request: &PullRequestChanges,
+        config: &Config,
+        plans: &[(String, &Plan, bool)],
+    ) -> Self {
         let of_built = |plan: &Plan| {
             let Proposal { environment, target, .. } = &plan.document().proposal;
             Some((environment.clone(), target.clone())).filter(|of| request.built.contains_key(of))
@@ -96,7 +100,7 @@ impl Coverage {
         let named = |file: &ChangedFile| match built {
             None => file.path.clone(),
             Some((environment, target)) => {
-                format!("{} built for {environment}/{target}", object_of(file))
+                format!("{} built for {environment}/{target}", describe_object(file))
             }
         };
         let changed: BTreeMap<&str, &ChangedFile> =
@@ -116,7 +120,7 @@ impl Coverage {
                 let because = format!(
                     "plan {name} edits it, and the request does not; delete the plan, or plan again"
                 );
-                self.uncovered.push(Uncovered {
+                self.uncovered.push(UncoveredFile {
                     path,
                     because,
                     plan: Some(plan.document().proposal.name.to_string()),
@@ -126,16 +130,16 @@ impl Coverage {
         }
         for file in files {
             if is_exempt(file, built.is_some(), config) {
-                self.covered.push(Covered { path: named(file), plan: None });
+                self.covered.push(CoveredFile { path: named(file), plan: None });
                 continue;
             }
-            match covering(file, &candidates) {
+            match find_covering_plan(file, &candidates) {
                 Ok(plan) => {
                     let plan = Some(plan.to_owned());
-                    self.covered.push(Covered { path: named(file), plan });
+                    self.covered.push(CoveredFile { path: named(file), plan });
                 }
                 Err(uncovered) => {
-                    self.uncovered.push(Uncovered { path: named(file), ..uncovered });
+                    self.uncovered.push(UncoveredFile { path: named(file), ..uncovered });
                 }
             }
         }
@@ -152,7 +156,7 @@ fn candidate<'p>(
     let document = plan.document();
     let (environment, target) = (&document.proposal.environment, &document.proposal.target);
     let declared = config.target(environment, target).ok()?;
-    let built = declared.rendering().is_some();
+    let built = declared.render_settings().is_some();
     if declared.folder().is_none() && !built {
         return None;
     }
@@ -165,8 +169,8 @@ fn candidate<'p>(
         let edited: Vec<&&ChangedFile> =
             changed.values().filter(|one| of_target(&one.path)).collect();
         let files: BTreeSet<String> = edited.iter().map(|one| one.path.clone()).collect();
-        let edits: Option<Vec<FileChange>> = edited.iter().map(|one| masked(one)).collect();
-        let names = Names::of(&document.proposal);
+        let edits: Option<Vec<FileChange>> = edited.iter().map(|one| mask_file(one)).collect();
+        let names = ProposalMetadata::from_proposal(&document.proposal);
         let asked = edits.and_then(|edits| object_proposal(names, &edits, &config.limits).ok());
         let same = asked.is_some_and(|asked| asked.operations == document.proposal.operations);
         let differs = if same { None } else { files.first().cloned() };
@@ -177,14 +181,15 @@ fn candidate<'p>(
     let files: BTreeMap<String, &FileChange> =
         document.effect.files.iter().map(|file| (format!("{prefix}{}", file.path), file)).collect();
     let as_planned = |(path, planned): &(&String, &&FileChange)| {
-        changed.get(path.as_str()).is_some_and(|file| has_texts(file, planned)) && of_target(path)
+        changed.get(path.as_str()).is_some_and(|file| matches_plan(file, planned))
+            && of_target(path)
     };
     let differs = files.iter().find(|file| !as_planned(file)).map(|(path, _)| path.clone());
     let changes = document.effect.changes.iter().map(|change| &change.id);
     let beyond_objects: BTreeSet<&str> =
         changes.filter(|id| id.group == GROUP).map(|id| id.name.as_str()).collect();
     let contested = files.iter().filter(|(path, file)| {
-        beyond_objects.contains(edited_file::name(&file.path).as_str())
+        beyond_objects.contains(edited_file::encode_path(&file.path).as_str())
             && !built
             && owners(config, path).iter().any(|owner| owner.environment != environment)
     });
@@ -193,13 +198,16 @@ fn candidate<'p>(
 }
 
 /// The one approved plan that covers this change.
-fn covering<'p>(file: &ChangedFile, candidates: &[Candidate<'p>]) -> Result<&'p str, Uncovered> {
+fn find_covering_plan<'p>(
+    file: &ChangedFile,
+    candidates: &[Candidate<'p>],
+) -> Result<&'p str, UncoveredFile> {
     let path = &file.path;
     let refuse = |because: String, plan: Option<&str>, planned: bool| {
         let plan = plan.map(str::to_owned);
-        Err(Uncovered { path: path.clone(), because, plan, planned })
+        Err(UncoveredFile { path: path.clone(), because, plan, planned })
     };
-    if let Some(because) = &file.beyond_text {
+    if let Some(because) = &file.unplannable_reason {
         return refuse(because.clone(), None, false);
     }
     let about: Vec<&Candidate<'p>> =
@@ -228,14 +236,16 @@ fn covering<'p>(file: &ChangedFile, candidates: &[Candidate<'p>]) -> Result<&'p 
             };
             refuse(because, Some(plan.name), false)
         }
-        ([], None, None) => refuse("no plan in this pull request covers it".to_owned(), None, false),
+        ([], None, None) => {
+            refuse("no plan in this pull request covers it".to_owned(), None, false)
+        }
     }
 }
 
 /// Whether a file's old and new text both match the plan. The plan has placeholders for secret
 /// values, which must be the same on both sides.
-fn has_texts(file: &ChangedFile, planned: &FileChange) -> bool {
-    if file.beyond_text.is_some() {
+fn matches_plan(file: &ChangedFile, planned: &FileChange) -> bool {
+    if file.unplannable_reason.is_some() {
         return false;
     }
     if !secret_files::has_placeholders(planned) {
@@ -244,12 +254,12 @@ fn has_texts(file: &ChangedFile, planned: &FileChange) -> bool {
         };
         return is(&planned.before, &file.before) && is(&planned.after, &file.after);
     }
-    let masked = masked(file);
+    let masked = mask_file(file);
     masked.is_some_and(|edit| (&edit.before, &edit.after) == (&planned.before, &planned.after))
 }
 
 /// A file's old and new text, masked as in a plan; `None` if a plan could not hold them.
-fn masked(file: &ChangedFile) -> Option<FileChange> {
+fn mask_file(file: &ChangedFile) -> Option<FileChange> {
     fn text(bytes: &Option<Vec<u8>>) -> Result<Option<&str>, std::str::Utf8Error> {
         bytes.as_deref().map(std::str::from_utf8).transpose()
     }
@@ -259,23 +269,23 @@ fn masked(file: &ChangedFile) -> Option<FileChange> {
 }
 
 /// Describes the object in a rendered file.
-fn object_of(file: &ChangedFile) -> String {
+fn describe_object(file: &ChangedFile) -> String {
     let text = file.after.as_deref().or(file.before.as_deref()).unwrap_or_default();
     let first = kustomization::first_document(text).ok().flatten();
-    let resource = first.as_ref().and_then(ResourceRef::of);
-    resource.map_or_else(|| file.path.clone(), |resource| object::words(&resource.id()))
+    let resource = first.as_ref().and_then(ResourceRef::from_object);
+    resource.map_or_else(|| file.path.clone(), |resource| object::display_id(&resource.id()))
 }
 
 /// Whether the trusted configuration lets this file pass without a plan.
 fn is_exempt(file: &ChangedFile, is_built: bool, config: &Config) -> bool {
     let requests = &config.requests;
-    if !is_built && requests.exempt.takes(&file.path, false) {
+    if !is_built && requests.exempt.matches(&file.path, false) {
         return true;
     }
-    if !requests.exempt_class_none || file.beyond_text.is_some() {
+    if !requests.exempt_class_none || file.unplannable_reason.is_some() {
         return false;
     }
-    masked(file).is_some_and(|edit| changes_nothing(&edit))
+    mask_file(file).is_some_and(|edit| changes_nothing(&edit))
 }
 
 /// Whether an edit has class `none`, that is, changes only comments and whitespace.

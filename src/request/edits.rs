@@ -9,12 +9,14 @@ use super::owner::owners;
 use crate::config::Config;
 use crate::document::effect::FileChange;
 use crate::document::ids::Label;
-use crate::files::line_endings::with_lf;
+use crate::files::line_endings::crlf_to_lf;
 use crate::files::{self, FileError, Folder};
-use crate::git::{Difference, Entry, EntryKind, ObjectId, Repository, Surroundings, Within};
+use crate::git::{
+    Difference, Entry, EntryKind, GitEnvironment, ObjectId, Repository, WorkTreeLocation,
+};
 use crate::manifest::{object, secret_values};
 
-const LINE_ENDS: &str = "core.autocrlf";
+const AUTOCRLF: &str = "core.autocrlf";
 
 /// The edits to one target, sorted by path, with placeholders for secret values as in a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,9 +53,9 @@ impl WorkTree {
     ///
     /// # Errors
     /// [`RequestError`].
-    pub fn of(project: &Path, surroundings: &Surroundings) -> Result<Self, RequestError> {
-        let within = Within::of(project, surroundings)?;
-        let Within { top, prefix } =
+    pub fn discover(project: &Path, surroundings: &GitEnvironment) -> Result<Self, RequestError> {
+        let within = WorkTreeLocation::discover(project, surroundings)?;
+        let WorkTreeLocation { top, prefix } =
             within.ok_or_else(|| RequestError::NoCheckout(project.to_owned()))?;
         let repository = Repository::open(&top, surroundings.clone())?;
         Ok(Self { repository, project: project.to_owned(), top, prefix })
@@ -89,16 +91,16 @@ impl WorkTree {
     pub fn base(&self, base: Option<&str>) -> Result<ObjectId, RequestError> {
         let head = self.repository.head()?.ok_or(RequestError::Unborn)?;
         let Some(base) = base else { return Ok(head) };
-        let there = self.repository.named_commit(base)?;
-        let there = there.ok_or_else(|| RequestError::Unknown(base.to_owned()))?;
+        let there = self.repository.resolve_revision(base)?;
+        let there = there.ok_or_else(|| RequestError::UnknownRevision(base.to_owned()))?;
         let common = self.repository.merge_base(&head, &there)?;
         common.ok_or_else(|| RequestError::Unrelated(base.to_owned()))
     }
 
     /// Whether Git converts line endings.
-    fn converts(&self) -> Result<bool, RequestError> {
-        let settings = self.repository.settings(&[LINE_ENDS])?;
-        Ok(settings.get(LINE_ENDS).is_some_and(|value| value != "false"))
+    fn converts_line_endings(&self) -> Result<bool, RequestError> {
+        let settings = self.repository.config_values(&[AUTOCRLF])?;
+        Ok(settings.get(AUTOCRLF).is_some_and(|value| value != "false"))
     }
 
     /// The edits since a commit, by target. If several targets share a folder, a file goes to the
@@ -115,13 +117,15 @@ impl WorkTree {
         let beneath = Some(self.prefix.trim_end_matches('/')).filter(|path| !path.is_empty());
         let root = files::open_folder(&self.project)?;
         let (mut found, mut strays) = (Vec::new(), Vec::new());
-        for difference in self.repository.edits(base, beneath)? {
+        for difference in self.repository.work_tree_changes(base, beneath)? {
             let Some(path) = difference.path.strip_prefix(&self.prefix) else { continue };
-            if config.requests.exempt.takes(path, false) {
+            if config.requests.exempt.matches(path, false) {
                 continue;
             }
             let owners = owners(config, path);
-            if is_only_rule(&difference.path, &owners) && plain(path, &difference).is_ok() {
+            if is_only_rule(&difference.path, &owners)
+                && ensure_content_change(path, &difference).is_ok()
+            {
                 continue;
             }
             if owners.is_empty() && is_stray(path) {
@@ -129,19 +133,19 @@ impl WorkTree {
             }
             let owner = owners.into_iter().find(|one| wanted(one.environment, one.name));
             if let Some(owner) = owner {
-                plain(path, &difference)?;
+                ensure_content_change(path, &difference)?;
                 found.push((path.to_owned(), difference, owner));
             }
         }
         let before = |one: &Difference| one.before.as_ref().and_then(|entry| entry.id.clone());
         let ids: Vec<ObjectId> = found.iter().filter_map(|(_, one, _)| before(one)).collect();
         let most = config.limits.max_tree_bytes;
-        let mut blobs = self.repository.blobs(&ids, wide(most))?.into_iter();
-        let converts = self.converts()?;
+        let mut blobs = self.repository.blobs(&ids, saturating_u64(most))?.into_iter();
+        let converts = self.converts_line_endings()?;
         let mut targets: BTreeMap<(Label, Label), Vec<FileChange>> = BTreeMap::new();
         for (path, difference, owner) in found {
             let text = |bytes: Vec<u8>| {
-                String::from_utf8(bytes).map_err(|_| RequestError::NoText(path.clone()))
+                String::from_utf8(bytes).map_err(|_| RequestError::NotUtf8(path.clone()))
             };
             let before = match before(&difference) {
                 None => None,
@@ -150,13 +154,13 @@ impl WorkTree {
                     Some(text(blob.ok_or_else(|| RequestError::NoBase(id.to_string()))?)?)
                 }
             };
-            let live = read(&root, &path, wide(most))?;
+            let live = read_if_exists(&root, &path, saturating_u64(most))?;
             let mut after = live.map(text).transpose()?;
             let has_cr = before.as_ref().is_some_and(|text| text.contains('\r'));
             if converts && !has_cr {
                 // Git converts CRLF back to LF when it stores the file.
-                after =
-                    after.map(|text| String::from_utf8_lossy(&with_lf(text.into())).into_owned());
+                after = after
+                    .map(|text| String::from_utf8_lossy(&crlf_to_lf(text.into())).into_owned());
             }
             if before == after {
                 continue;
@@ -182,28 +186,31 @@ fn is_stray(path: &str) -> bool {
     object::is_manifest_name(name) && !own && path != "trust.json"
 }
 
-fn wide(most: usize) -> u64 {
+fn saturating_u64(most: usize) -> u64 {
     u64::try_from(most).unwrap_or(u64::MAX)
 }
 
-fn read(root: &Folder, path: &str, most: u64) -> Result<Option<Vec<u8>>, FileError> {
+fn read_if_exists(root: &Folder, path: &str, most: u64) -> Result<Option<Vec<u8>>, FileError> {
     let (above, name) = path.rsplit_once('/').unwrap_or(("", path));
-    match root.folder(above).and_then(|folder| folder.read_if_there(name, most)) {
+    match root.folder(above).and_then(|folder| folder.read_if_exists(name, most)) {
         Err(error) if error.is_absent() => Ok(None),
         read => read,
     }
 }
 
 /// Refuses changes that involve symlinks, submodules or file modes.
-pub(super) fn plain(path: &str, difference: &Difference) -> Result<(), RequestError> {
-    let refuse = |what: String| Err(RequestError::NoFile { path: path.to_owned(), what });
+pub(super) fn ensure_content_change(
+    path: &str,
+    difference: &Difference,
+) -> Result<(), RequestError> {
+    let refuse = |what: String| Err(RequestError::NotRegularFile { path: path.to_owned(), what });
     let kind = |side: &Option<Entry>| side.as_ref().map(|entry| entry.kind);
     match (kind(&difference.before), kind(&difference.after)) {
         (_, Some(kind @ (EntryKind::Symlink | EntryKind::Submodule))) => {
-            refuse(format!("becomes {}, or changes as one", kind.words()))
+            refuse(format!("becomes {}, or changes as one", kind.description()))
         }
         (Some(kind @ (EntryKind::Symlink | EntryKind::Submodule)), _) => {
-            refuse(format!("was {}", kind.words()))
+            refuse(format!("was {}", kind.description()))
         }
         (Some(EntryKind::File) | None, Some(EntryKind::Executable)) => {
             refuse("becomes executable".to_owned())

@@ -22,7 +22,7 @@ pub enum RequestError {
     Unborn,
     /// An unknown revision.
     #[error("{0:?} names no commit of this clone")]
-    Unknown(String),
+    UnknownRevision(String),
     /// Two commits have no merge base in this clone.
     #[error("{0} and what is checked out have no commit in common")]
     Unrelated(String),
@@ -46,7 +46,7 @@ pub enum RequestError {
     File(#[from] FileError),
     /// A change other than to the content of a regular file.
     #[error("{path} {what}; a plan can only change the text of regular files")]
-    NoFile {
+    NotRegularFile {
         /// Relative to the project.
         path: String,
         /// What is wrong: `becomes a symlink`.
@@ -54,7 +54,7 @@ pub enum RequestError {
     },
     /// A file is not valid UTF-8.
     #[error("{0} is not UTF-8 text, so a plan cannot contain it")]
-    NoText(String),
+    NotUtf8(String),
     /// Edits to a cluster's manifests that cannot be turned into operations.
     #[error("the edits cannot be planned for a cluster: {0}")]
     Objects(String),
@@ -78,7 +78,7 @@ impl RequestError {
             Self::Git(_) => "check that git works here: `git status`",
             Self::NoCheckout(_) => "name what to plan with `-f FILE`",
             Self::Unborn => "commit the manifests first, then edit them; or name a file with `-f`",
-            Self::Unknown(_) => "fetch it: `git fetch origin`",
+            Self::UnknownRevision(_) => "fetch it: `git fetch origin`",
             Self::Unrelated(_) | Self::NoBase(_) => {
                 "fetch the whole history: `git fetch --unshallow`, or `fetch-depth: 0` in a pipeline"
             }
@@ -91,7 +91,7 @@ impl RequestError {
             }
             Self::NoObject => "set `exempt-class-none` in `[requests]` to allow edits of comments",
             Self::File(_) => "",
-            Self::NoFile { .. } | Self::NoText(_) => {
+            Self::NotRegularFile { .. } | Self::NotUtf8(_) => {
                 "revert that change, or add the path to `exempt` in `[requests]`"
             }
             Self::Secrets { .. } => {

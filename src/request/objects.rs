@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::error::RequestError;
-use super::proposal::Names;
+use super::proposal::ProposalMetadata;
 use crate::config::Limits;
 use crate::document::edited_file;
 use crate::document::effect::FileChange;
@@ -18,7 +18,7 @@ use crate::targets::directory::model::edited_objects;
 /// # Errors
 /// [`RequestError`], including for an edit that changes something other than objects.
 pub fn object_proposal(
-    names: Names,
+    names: ProposalMetadata,
     edits: &[FileChange],
     limits: &Limits,
 ) -> Result<Proposal, RequestError> {
@@ -29,7 +29,7 @@ pub fn object_proposal(
             let message = format!("{path} has an edit of something that is not an object");
             return Err(RequestError::Objects(message));
         }
-        if holds_placeholder(&one.after) {
+        if contains_placeholder(&one.after) {
             let message = format!("Secret {} has values in clear text", one.resource.name);
             return Err(RequestError::Objects(message));
         }
@@ -55,11 +55,11 @@ pub fn object_proposal(
 /// # Errors
 /// [`RequestError::Objects`].
 pub fn operations_proposal(
-    names: Names,
+    names: ProposalMetadata,
     operations: Vec<Value>,
     limits: &Limits,
 ) -> Result<Proposal, RequestError> {
-    let Names { project, name, environment, target, planner, requested_by } = names;
+    let ProposalMetadata { project, name, environment, target, planner, requested_by } = names;
     let document = json!({
         "apiVersion": "countersign/v1", "kind": "Proposal", "name": name,
         "environment": environment, "target": target,
@@ -72,10 +72,10 @@ pub fn operations_proposal(
         name: None,
         environment: None,
         target: None,
-        only: None,
+        only_target: None,
         requested_by,
         stack: None,
-        places: false,
+        has_default_namespace: false,
         not_secret: Default::default(),
         wait: None,
         namespace: None,
@@ -84,10 +84,10 @@ pub fn operations_proposal(
     read.map(|read| read.proposal).map_err(|error| RequestError::Objects(error.to_string()))
 }
 
-fn holds_placeholder(value: &Value) -> bool {
+fn contains_placeholder(value: &Value) -> bool {
     match value {
-        Value::Array(items) => items.iter().any(holds_placeholder),
-        Value::Object(members) => members.values().any(holds_placeholder),
+        Value::Array(items) => items.iter().any(contains_placeholder),
+        Value::Object(members) => members.values().any(contains_placeholder),
         Value::String(_) => secret_values::is_placeholder(value),
         Value::Null | Value::Bool(_) | Value::Number(_) => false,
     }

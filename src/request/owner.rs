@@ -26,9 +26,9 @@ pub fn owners<'c>(config: &'c Config, path: &str) -> Vec<Owner<'c>> {
         for (name, target) in &inner.targets {
             let Some(folder) = target.folder() else { continue };
             let directory = target.as_directory();
-            let Some(inner) = beneath(&folder.prefix(), path) else { continue };
-            if directory.map_or_else(|| decides_nothing(path), |target| target.owns(&inner)) {
-                let holds = directory.is_none_or(|target| target.holds(&inner, false));
+            let Some(inner) = strip_prefix_ignore_case(&folder.prefix(), path) else { continue };
+            if directory.map_or_else(|| is_unreserved(path), |target| target.owns(&inner)) {
+                let holds = directory.is_none_or(|target| target.includes(&inner, false));
                 let rank = (holds, folder.prefix().len());
                 found.push((rank, Owner { environment, name, folder, path: inner }));
             }
@@ -39,13 +39,13 @@ pub fn owners<'c>(config: &'c Config, path: &str) -> Vec<Owner<'c>> {
     found.into_iter().map(|(_, owner)| owner).collect()
 }
 
-fn decides_nothing(path: &str) -> bool {
+fn is_unreserved(path: &str) -> bool {
     // A path that is not a valid target path cannot be a reserved one.
     TargetPath::try_from(path.to_owned()).map_or(true, |path| path.reserved().is_none())
 }
 
 /// Strips a folder prefix from a path. Ignores case, as some file systems do.
-fn beneath(prefix: &str, path: &str) -> Option<String> {
+fn strip_prefix_ignore_case(prefix: &str, path: &str) -> Option<String> {
     let start = path.get(..prefix.len())?;
     let rest = path.get(prefix.len()..)?;
     (start.to_lowercase() == prefix.to_lowercase() && !rest.is_empty()).then(|| rest.to_owned())

@@ -7,7 +7,7 @@ use crate::document::proposal::{Intent, Proposal};
 
 /// The name, target and originators of a proposal made from edits.
 #[derive(Clone, Debug)]
-pub struct Names {
+pub struct ProposalMetadata {
     /// The project.
     pub project: Label,
     /// The plan.
@@ -22,9 +22,9 @@ pub struct Names {
     pub requested_by: Option<Label>,
 }
 
-impl Names {
+impl ProposalMetadata {
     /// Copies these fields from a proposal.
-    pub fn of(proposal: &Proposal) -> Self {
+    pub fn from_proposal(proposal: &Proposal) -> Self {
         Self {
             project: proposal.project.clone(),
             name: proposal.name.clone(),
@@ -41,12 +41,12 @@ impl Names {
 ///
 /// # Errors
 /// None in practice: the fixed operation id is a valid label.
-pub fn proposal(
-    names: Names,
+pub fn edit_proposal(
+    names: ProposalMetadata,
     edits: &[FileChange],
     replace: Consent,
 ) -> Result<Proposal, IdentError> {
-    let Names { project, name, environment, target, planner, requested_by } = names;
+    let ProposalMetadata { project, name, environment, target, planner, requested_by } = names;
     let digest = |file: &FileChange| file.after.as_ref().map(|text| Digest::of(text.as_bytes()));
     let files = edits.iter().map(|file| (file.path.clone(), digest(file))).collect();
     let operation = Operation {

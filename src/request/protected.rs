@@ -8,13 +8,13 @@ use crate::config::Config;
 use crate::git::{ObjectId, RefName};
 
 /// Maximum size of the configuration, in bytes.
-const MOST: u64 = 1 << 20;
+const MAX_CONFIG_SIZE: u64 = 1 << 20;
 /// Maximum total size of the branch's plans, in bytes.
-const MOST_OF_PLANS: u64 = 1 << 30;
+const MAX_PLANS_SIZE: u64 = 1 << 30;
 /// Candidate refs for the protected branch. Local ones are used only if no remote one exists.
-const REMOTE: [&str; 3] =
+const REMOTE_REFS: [&str; 3] =
     ["refs/remotes/origin/HEAD", "refs/remotes/origin/main", "refs/remotes/origin/master"];
-const LOCAL: [&str; 2] = ["refs/heads/main", "refs/heads/master"];
+const LOCAL_REFS: [&str; 2] = ["refs/heads/main", "refs/heads/master"];
 
 /// The configuration on the protected branch; `None` if the clone has no such branch, or the file
 /// is missing or invalid.
@@ -22,9 +22,9 @@ const LOCAL: [&str; 2] = ["refs/heads/main", "refs/heads/master"];
 /// # Errors
 /// [`RequestError`].
 pub fn protected_config(tree: &WorkTree) -> Result<Option<Config>, RequestError> {
-    let Some(commit) = protected(tree)? else { return Ok(None) };
+    let Some(commit) = protected_tip(tree)? else { return Ok(None) };
     let path = format!("{}countersign.toml", tree.prefix());
-    let text = tree.repository().file(&commit, &path, MOST)?;
+    let text = tree.repository().file(&commit, &path, MAX_CONFIG_SIZE)?;
     let text = text.and_then(|text| String::from_utf8(text).ok());
     Ok(text.and_then(|text| Config::parse(&text).ok()))
 }
@@ -36,14 +36,14 @@ pub fn protected_config(tree: &WorkTree) -> Result<Option<Config>, RequestError>
 /// [`RequestError`].
 pub fn merged_plans(tree: &WorkTree) -> Result<BTreeMap<String, Vec<u8>>, RequestError> {
     let repository = tree.repository();
-    let (Some(commit), Some(head)) = (protected(tree)?, repository.head()?) else {
+    let (Some(commit), Some(head)) = (protected_tip(tree)?, repository.head()?) else {
         return Ok(BTreeMap::new());
     };
     if repository.is_ancestor(&head, &commit)? {
         return Ok(BTreeMap::new());
     }
-    let (names, ids): (Vec<String>, Vec<ObjectId>) = plans(tree, &commit)?.into_iter().unzip();
-    let texts = repository.blobs(&ids, MOST_OF_PLANS)?;
+    let (names, ids): (Vec<String>, Vec<ObjectId>) = plan_blobs(tree, &commit)?.into_iter().unzip();
+    let texts = repository.blobs(&ids, MAX_PLANS_SIZE)?;
     let found = names.into_iter().zip(texts);
     Ok(found.filter_map(|(name, text)| Some((name, text?))).collect())
 }
@@ -56,25 +56,28 @@ pub fn merged_plans(tree: &WorkTree) -> Result<BTreeMap<String, Vec<u8>>, Reques
 pub fn taken_names(tree: &WorkTree, base: Option<&str>) -> Result<BTreeSet<String>, RequestError> {
     let repository = tree.repository();
     let commit = match (base, repository.head_branch()?) {
-        (Some(base), _) => repository.named_commit(base)?,
+        (Some(base), _) => repository.resolve_revision(base)?,
         (None, Some(branch)) if is_protected(tree, &branch)? => None,
-        (None, _) => protected(tree)?,
+        (None, _) => protected_tip(tree)?,
     };
     let Some(commit) = commit else { return Ok(BTreeSet::new()) };
-    Ok(plans(tree, &commit)?.into_keys().collect())
+    Ok(plan_blobs(tree, &commit)?.into_keys().collect())
 }
 
 /// Whether a branch of the remote `origin` is the protected one.
 pub(super) fn is_protected(tree: &WorkTree, name: &RefName) -> Result<bool, RequestError> {
     let here = format!("refs/remotes/origin/{}", name.short());
-    Ok(match tree.repository().symbolic(REMOTE[0])? {
+    Ok(match tree.repository().symbolic_ref(REMOTE_REFS[0])? {
         Some(head) => head.as_str() == here,
-        None => REMOTE.contains(&here.as_str()),
+        None => REMOTE_REFS.contains(&here.as_str()),
     })
 }
 
 /// The `plan.json` of each plan of a commit, by the name of its folder.
-fn plans(tree: &WorkTree, commit: &ObjectId) -> Result<BTreeMap<String, ObjectId>, RequestError> {
+fn plan_blobs(
+    tree: &WorkTree,
+    commit: &ObjectId,
+) -> Result<BTreeMap<String, ObjectId>, RequestError> {
     let folder = format!("{}plans", tree.prefix());
     let entries = tree.repository().tree(commit, Some(&folder))?;
     let plan = |path: &str| -> Option<String> {
@@ -84,10 +87,10 @@ fn plans(tree: &WorkTree, commit: &ObjectId) -> Result<BTreeMap<String, ObjectId
     Ok(entries.into_iter().filter_map(|entry| Some((plan(&entry.path)?, entry.id))).collect())
 }
 
-fn protected(tree: &WorkTree) -> Result<Option<ObjectId>, RequestError> {
-    for names in [&REMOTE[..], &LOCAL] {
+fn protected_tip(tree: &WorkTree) -> Result<Option<ObjectId>, RequestError> {
+    for names in [&REMOTE_REFS[..], &LOCAL_REFS] {
         for name in names {
-            if let Some(commit) = tree.repository().named_commit(name)? {
+            if let Some(commit) = tree.repository().resolve_revision(name)? {
                 return Ok(Some(commit));
             }
         }

@@ -6,11 +6,12 @@ use super::error::RequestError;
 use super::protected::is_protected;
 use crate::files;
 use crate::git::{
-    Edit, NewCommit, ObjectId, Person, Pushed, RefName, RefUpdate, Remote, Repository, Staged,
+    CommitAuthor, Edit, IndexUpdate, NewCommit, ObjectId, RefName, RefPushStatus, RefUpdate,
+    Remote, Repository,
 };
 
 /// Maximum size of a file in a plan's folder, in bytes.
-const MOST: u64 = 1 << 30;
+const MAX_FILE_SIZE: u64 = 1 << 30;
 
 /// Where plan folders are pushed.
 #[derive(Clone, Debug)]
@@ -25,7 +26,7 @@ pub struct Destination {
 
 /// A commit that was pushed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Published {
+pub struct PublishedCommit {
     /// Its full id.
     pub commit: String,
     /// The branch's short name.
@@ -37,16 +38,16 @@ impl Destination {
     ///
     /// # Errors
     /// [`RequestError`], also if no branch is checked out.
-    pub fn of_checkout(tree: &WorkTree) -> Result<Self, RequestError> {
+    pub fn from_checkout(tree: &WorkTree) -> Result<Self, RequestError> {
         let repository = tree.repository();
         let branch = repository.head_branch()?.ok_or(RequestError::Detached)?;
         let parent = repository.head()?.ok_or(RequestError::Unborn)?;
-        const ALL: &str = "remote.pushdefault";
+        const PUSH_DEFAULT: &str = "remote.pushdefault";
         let of = |member: &str| format!("branch.{}.{member}", branch.short());
         let [remote, merge, push] = ["remote", "merge", "pushremote"].map(of);
-        let mut settings = repository.settings(&[&remote, &merge, &push, ALL])?;
+        let mut settings = repository.config_values(&[&remote, &merge, &push, PUSH_DEFAULT])?;
         let upstream = settings.remove(&remote).filter(|name| name != ".");
-        let elsewhere = settings.remove(&push).or_else(|| settings.remove(ALL));
+        let elsewhere = settings.remove(&push).or_else(|| settings.remove(PUSH_DEFAULT));
         let elsewhere = elsewhere.filter(|name| Some(name) != upstream.as_ref());
         // The upstream branch may have a different name. A branch created from the protected branch
         // has that as its upstream, but must not be pushed to it.
@@ -75,17 +76,17 @@ pub fn publish(
     names: &[String],
     to: &Destination,
     message: &str,
-) -> Result<Option<Published>, RequestError> {
+) -> Result<Option<PublishedCommit>, RequestError> {
     let repository = tree.repository();
     let top = files::open_folder(tree.top())?;
     let mut edits = Vec::new();
     for name in names {
         let folder = format!("{}plans/{name}", tree.prefix());
-        for difference in repository.edits(&to.parent, Some(&folder))? {
+        for difference in repository.work_tree_changes(&to.parent, Some(&folder))? {
             let path = difference.path;
             let (above, file) = path.rsplit_once('/').unwrap_or(("", &path));
             let live = match top.folder(above) {
-                Ok(folder) => folder.read_if_there(file, MOST)?,
+                Ok(folder) => folder.read_if_exists(file, MAX_FILE_SIZE)?,
                 Err(error) if error.is_absent() => None,
                 Err(error) => return Err(error.into()),
             };
@@ -103,7 +104,7 @@ pub fn publish(
     let new = NewCommit { parent: Some(&to.parent), edits: edits.clone(), author, message };
     let made = repository.commit(&new)?;
     let commit = match repository.signs_commits()? {
-        true => repository.signed(&made.commit, &new)?,
+        true => repository.sign_commit(&made.commit, &new)?,
         false => made.commit,
     };
     let expected = repository.remote_ref(&to.remote, &to.branch)?;
@@ -116,20 +117,27 @@ pub fn publish(
     let update = RefUpdate { name: to.branch.clone(), expected, new: commit.clone() };
     let refused = |why: String| RequestError::NotPushed(to.branch.short().to_owned(), why);
     let pushed = repository.push(&to.remote, &[update], false);
-    match pushed.map_err(|error| refused(crate::error_chain::line(&error)))?.pop() {
-        Some(Pushed::Taken) => {}
-        Some(Pushed::Moved) => return Err(RequestError::Moved(to.branch.short().to_owned())),
-        Some(Pushed::Refused(why) | Pushed::Contended(why)) => return Err(refused(why)),
-        Some(Pushed::Withheld) | None => return Err(refused("no reason given".to_owned())),
+    match pushed.map_err(|error| refused(crate::error_chain::to_line(&error)))?.pop() {
+        Some(RefPushStatus::Accepted) => {}
+        Some(RefPushStatus::Moved) => {
+            return Err(RequestError::Moved(to.branch.short().to_owned()));
+        }
+        Some(RefPushStatus::Refused(why) | RefPushStatus::Contended(why)) => {
+            return Err(refused(why));
+        }
+        Some(RefPushStatus::Aborted) | None => return Err(refused("no reason given".to_owned())),
     }
     if repository.head()?.as_ref() == Some(&to.parent) {
-        follow(repository, to, &commit, edits, made.blobs)?;
+        update_checkout(repository, to, &commit, edits, made.blobs)?;
     }
-    Ok(Some(Published { commit: commit.as_str().to_owned(), branch: to.branch.short().to_owned() }))
+    Ok(Some(PublishedCommit {
+        commit: commit.as_str().to_owned(),
+        branch: to.branch.short().to_owned(),
+    }))
 }
 
 /// Updates HEAD and the index to the pushed commit.
-fn follow(
+fn update_checkout(
     repository: &Repository,
     to: &Destination,
     commit: &ObjectId,
@@ -141,19 +149,20 @@ fn follow(
     let mut blobs = blobs.into_iter();
     let staged = edits.into_iter().map(|edit| match edit {
         Edit::Put { path, executable, .. } => {
-            Staged { path, blob: blobs.next().map(|id| (id, executable)) }
+            IndexUpdate { path, blob: blobs.next().map(|id| (id, executable)) }
         }
-        Edit::Remove { path } => Staged { path, blob: None },
+        Edit::Remove { path } => IndexUpdate { path, blob: None },
     });
     Ok(repository.stage(&staged.collect::<Vec<_>>())?)
 }
 
-fn author(repository: &Repository) -> Result<Person, RequestError> {
-    let mut settings = repository.settings(&["user.name", "user.email"])?;
+fn author(repository: &Repository) -> Result<CommitAuthor, RequestError> {
+    let mut settings = repository.config_values(&["user.name", "user.email"])?;
     Ok(match (settings.remove("user.name"), settings.remove("user.email")) {
-        (Some(name), Some(address)) => Person { name, address },
-        (Some(_), None) | (None, Some(_)) | (None, None) => {
-            Person { name: "countersign".to_owned(), address: "countersign@localhost".to_owned() }
-        }
+        (Some(name), Some(address)) => CommitAuthor { name, address },
+        (Some(_), None) | (None, Some(_)) | (None, None) => CommitAuthor {
+            name: "countersign".to_owned(),
+            address: "countersign@localhost".to_owned(),
+        },
     })
 }

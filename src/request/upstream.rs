@@ -8,11 +8,11 @@ use super::publish::Destination;
 use crate::git::{Depth, ObjectId, Refspec};
 
 /// The local ref that the remote branch is fetched into.
-const HERE: &str = "refs/countersign/upstream";
+const UPSTREAM_REF: &str = "refs/countersign/upstream";
 
 /// Plans that others changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct News {
+pub struct UpstreamChanges {
     /// The branch's short name.
     pub branch: String,
     /// The tip of the remote branch.
@@ -20,22 +20,22 @@ pub struct News {
     /// Names of the plans that changed there.
     pub plans: Vec<String>,
     /// Whether the checkout has no commits of its own and can be fast-forwarded.
-    pub follows: bool,
+    pub can_fast_forward: bool,
 }
 
 /// Queries the remote. Returns `None` if no plans changed there.
 ///
 /// # Errors
 /// [`RequestError`], also if there is no branch or no remote.
-pub fn news(tree: &WorkTree) -> Result<Option<News>, RequestError> {
+pub fn fetch_changes(tree: &WorkTree) -> Result<Option<UpstreamChanges>, RequestError> {
     let repository = tree.repository();
-    let Destination { remote, branch, parent } = Destination::of_checkout(tree)?;
+    let Destination { remote, branch, parent } = Destination::from_checkout(tree)?;
     let Some(commit) = repository.remote_ref(&remote, &branch)? else { return Ok(None) };
     if commit == parent {
         return Ok(None);
     }
     if !repository.contains(&commit)? {
-        let refs = [Refspec { from: branch.clone(), to: HERE.parse()? }];
+        let refs = [Refspec { from: branch.clone(), to: UPSTREAM_REF.parse()? }];
         repository.fetch(&remote, &refs, Depth::Missing)?;
     }
     if repository.is_ancestor(&commit, &parent)? {
@@ -53,13 +53,18 @@ pub fn news(tree: &WorkTree) -> Result<Option<News>, RequestError> {
         .collect();
     let branch = branch.short().to_owned();
     let plans: Vec<String> = plans.into_iter().collect();
-    Ok((!plans.is_empty()).then_some(News { branch, commit, plans, follows }))
+    Ok((!plans.is_empty()).then_some(UpstreamChanges {
+        branch,
+        commit,
+        plans,
+        can_fast_forward: follows,
+    }))
 }
 
 /// Fast-forwards the checkout to the remote branch.
 ///
 /// # Errors
 /// [`RequestError`] if a local edit would be overwritten. Nothing changes in that case.
-pub fn follow(tree: &WorkTree, news: &News) -> Result<(), RequestError> {
+pub fn fast_forward(tree: &WorkTree, news: &UpstreamChanges) -> Result<(), RequestError> {
     Ok(tree.repository().fast_forward(&news.commit)?)
 }

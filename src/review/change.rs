@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::field_change::{self, Field};
-use super::lost_comments::Losses;
+use super::field_change::{self, FieldView};
+use super::lost_comments::LostComments;
 use super::span::{Line, Span};
-use super::view_model::{Page, Quote, Said};
+use super::view_model::{FindingView, Page, Quote};
 use super::{Detail, change_notes, dependency_paths, labels};
 use crate::document::effect::{Certainty, Class, Flag};
 use crate::document::ids::{Label, ResourceId};
@@ -13,7 +13,7 @@ use crate::policy::verdict::Finding;
 
 /// One change, prepared for display.
 #[derive(Clone, Debug)]
-pub struct Item {
+pub struct ChangeItem {
     /// From 1, in the order shown.
     pub number: usize,
     /// Its index in the plan.
@@ -37,50 +37,50 @@ pub struct Item {
     /// Each rule that gives it a class, the worst first.
     pub reasons: Vec<Line>,
     /// Fields that change.
-    pub fields: Vec<Field>,
+    pub fields: Vec<FieldView>,
     /// Policy findings, denials first.
-    pub said: Vec<Said>,
+    pub said: Vec<FindingView>,
     /// Quoted untrusted text.
     pub quotes: Vec<Quote>,
     /// Unchanged objects that depend directly on this one.
-    pub reaches: Vec<ResourceId>,
+    pub dependents: Vec<ResourceId>,
     /// The number of comments lost from its document.
     pub comments_lost: u32,
     denied: bool,
 }
 
-impl Item {
+impl ChangeItem {
     /// Whether it keeps the plan from being applied.
-    pub fn is_open(&self) -> bool {
+    pub fn blocks_apply(&self) -> bool {
         self.denied || self.state.is_some_and(|state| state != "DEFERRED")
     }
 
     /// Whether it must be listed even in a large plan: it loses data, causes an outage, has a
     /// security flag or cannot be applied.
-    pub(super) fn is_grave(&self) -> bool {
-        self.class >= Class::Outage || !self.flags.is_empty() || self.is_open()
+    pub(super) fn is_critical(&self) -> bool {
+        self.class >= Class::Outage || !self.flags.is_empty() || self.blocks_apply()
     }
 
     /// A sort key that puts the most important changes first.
     pub(super) fn rank(&self) -> impl Ord + use<> {
         let flagged = !self.flags.is_empty();
-        std::cmp::Reverse((self.is_open(), self.class, flagged, self.certainty))
+        std::cmp::Reverse((self.blocks_apply(), self.class, flagged, self.certainty))
     }
 }
 
 /// Every change of a plan, the most dangerous first.
-pub(super) fn items(page: &Page<'_>, losses: &Losses, detail: Detail) -> Vec<Item> {
-    let Page { plan, judgements, verdict, .. } = *page;
-    let drawn = page.drawn();
+pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> Vec<ChangeItem> {
+    let Page { plan, assessments: judgements, verdict, .. } = *page;
+    let drawn = page.prerendered();
     let effect = &plan.effect;
-    let direct = dependency_paths::direct(effect);
-    let mut said: BTreeMap<&str, Vec<Said>> = BTreeMap::new();
+    let direct = dependency_paths::direct_dependents(effect);
+    let mut said: BTreeMap<&str, Vec<FindingView>> = BTreeMap::new();
     let mut denied: BTreeMap<&str, bool> = BTreeMap::new();
     if let Some(verdict) = verdict {
         let deny = verdict.deny.iter().map(|finding| ("DENY", finding));
         for (word, finding) in deny.chain(verdict.warn.iter().map(|finding| ("WARN", finding))) {
             let Finding { change, .. } = finding;
-            said.entry(change).or_default().push(Said::of(word, finding));
+            said.entry(change).or_default().push(FindingView::new(word, finding));
             *denied.entry(change).or_default() |= word == "DENY";
         }
     }
@@ -109,7 +109,7 @@ pub(super) fn items(page: &Page<'_>, losses: &Losses, detail: Detail) -> Vec<Ite
             let id = change.id.to_string();
             let reaches: Vec<_> = direct.get(&change.id).into_iter().flatten().copied().collect();
             let drawn = drawn.and_then(|drawn| drawn.fields.get(*index).cloned());
-            let (clause, also) = change_notes::clause(change, judgements.get(*index));
+            let (clause, also) = change_notes::headline(change, judgements.get(*index));
             let mut notes = change_notes::preview(change, &numbers);
             notes.extend(also);
             notes.extend(change_notes::object(change, in_tree, detail));
@@ -117,9 +117,9 @@ pub(super) fn items(page: &Page<'_>, losses: &Losses, detail: Detail) -> Vec<Ite
             let comments_lost = losses.objects.get(&change.id).copied().unwrap_or_default();
             if comments_lost > 0 {
                 let lost = labels::count(comments_lost.into(), "comment");
-                notes.push(vec![Span::words(format!("{lost} lost: the document is rewritten."))]);
+                notes.push(vec![Span::text(format!("{lost} lost: the document is rewritten."))]);
             }
-            Some(Item {
+            Some(ChangeItem {
                 number: at + 1,
                 index: *index,
                 id: change.id.clone(),
@@ -131,10 +131,10 @@ pub(super) fn items(page: &Page<'_>, losses: &Losses, detail: Detail) -> Vec<Ite
                 state: labels::preview(change.preview.state),
                 notes,
                 reasons: judgements.get(*index).map(change_notes::reasons).unwrap_or_default(),
-                fields: drawn.unwrap_or_else(|| field_change::changed(change)),
+                fields: drawn.unwrap_or_else(|| field_change::changed_fields(change)),
                 said: said.remove(id.as_str()).unwrap_or_default(),
                 quotes: change_notes::quotes(&given, change, detail),
-                reaches: reaches.into_iter().cloned().collect(),
+                dependents: reaches.into_iter().cloned().collect(),
                 comments_lost,
                 denied: denied.get(id.as_str()).is_some_and(|denied| *denied),
             })

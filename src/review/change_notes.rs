@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::span::{Line, Span, some};
+use super::span::{Line, Span, comma_list};
 use super::view_model::{Quote, quote};
 use super::{Detail, dependency_paths, labels};
 use crate::document::effect::{Because, Change, Effect, PreviewState, Step};
@@ -11,35 +11,35 @@ use crate::document::stack::STACK_GROUP;
 use crate::objects::assessment::{Assessment, Reason};
 
 /// Returns the first reason for the heading, and the others as "Also:" lines.
-pub(super) fn clause(change: &Change, judgement: Option<&Assessment>) -> (Line, Vec<Line>) {
+pub(super) fn headline(change: &Change, judgement: Option<&Assessment>) -> (Line, Vec<Line>) {
     let mut says: Vec<&str> = Vec::new();
     for reason in judgement.map(|judgement| judgement.reasons.as_slice()).unwrap_or_default() {
         if !reason.says.is_empty() && !says.contains(&reason.says.as_str()) {
             says.push(&reason.says);
         }
     }
-    let mut says = says.into_iter().map(Span::words);
+    let mut says = says.into_iter().map(Span::text);
     let mut line: Line =
-        says.next().or_else(|| size(change).map(Span::Words)).into_iter().collect();
+        says.next().or_else(|| describe_key_count(change).map(Span::Text)).into_iter().collect();
     match (labels::certainty(change.certainty), line.is_empty()) {
         (None, _) => {}
-        (Some(word), true) => line.push(Span::words(word)),
-        (Some(word), false) => line.push(Span::words(format!(" ({word})"))),
+        (Some(word), true) => line.push(Span::text(word)),
+        (Some(word), false) => line.push(Span::text(format!(" ({word})"))),
     }
-    (line, says.map(|piece| vec![Span::words("Also: "), piece, Span::words(".")]).collect())
+    (line, says.map(|piece| vec![Span::text("Also: "), piece, Span::text(".")]).collect())
 }
 
 /// One line for each rule that classified the change.
 pub(super) fn reasons(judgement: &Assessment) -> Vec<Line> {
     let told = |reason: &Reason| {
         let Reason { rule, class, certainty, path, says } = reason;
-        let mut line = vec![Span::words(format!("{} by rule {rule}", labels::class(*class)))];
-        line.extend(labels::certainty(*certainty).map(|word| Span::words(format!(", {word}"))));
+        let mut line = vec![Span::text(format!("{} by rule {rule}", labels::class(*class)))];
+        line.extend(labels::certainty(*certainty).map(|word| Span::text(format!(", {word}"))));
         if !path.as_str().is_empty() {
-            line.extend([Span::words(", at "), Span::name(path.to_string())]);
+            line.extend([Span::text(", at "), Span::name(path.to_string())]);
         }
         if !says.is_empty() {
-            line.extend([Span::words(": "), Span::words(says)]);
+            line.extend([Span::text(": "), Span::text(says)]);
         }
         line
     };
@@ -47,7 +47,7 @@ pub(super) fn reasons(judgement: &Assessment) -> Vec<Line> {
 }
 
 /// The number of keys in a new ConfigMap or Secret.
-fn size(change: &Change) -> Option<String> {
+fn describe_key_count(change: &Change) -> Option<String> {
     let keys =
         |name| change.after.get(name).and_then(|data| data.as_object()).map(|data| data.len());
     let holds = matches!(change.id.kind.as_str(), "ConfigMap" | "Secret");
@@ -57,8 +57,8 @@ fn size(change: &Change) -> Option<String> {
 
 /// Notes on a blocked, deferred or unavailable preview.
 pub(super) fn preview(change: &Change, numbers: &BTreeMap<&ResourceId, usize>) -> Vec<Line> {
-    if let Some(text) = awaits(change, numbers) {
-        return vec![vec![Span::Words(text)]];
+    if let Some(text) = describe_deferral(change, numbers) {
+        return vec![vec![Span::Text(text)]];
     }
     let because = Span::prose(change.preview.because.as_str());
     let told = match change.preview.state {
@@ -77,18 +77,18 @@ pub(super) fn preview(change: &Change, numbers: &BTreeMap<&ResourceId, usize>) -
         }
     };
     if change.preview.because.is_empty() {
-        return vec![vec![Span::words(format!("{told}."))]];
+        return vec![vec![Span::text(format!("{told}."))]];
     }
-    let mut line = vec![Span::words(format!("{told}: ")), because];
+    let mut line = vec![Span::text(format!("{told}: ")), because];
     let asks = change.preview.because.as_str().ends_with("lacks `replace: allowed`");
     if asks && change.id.group == STACK_GROUP {
-        line.push(Span::words("; `countersign plan --allow-replace` sets it"));
+        line.push(Span::text("; `countersign plan --allow-replace` sets it"));
     }
     vec![line]
 }
 
 /// Explains what a deferred preview waits for, if the cause is a known one.
-fn awaits(change: &Change, numbers: &BTreeMap<&ResourceId, usize>) -> Option<String> {
+fn describe_deferral(change: &Change, numbers: &BTreeMap<&ResourceId, usize>) -> Option<String> {
     if change.preview.state != PreviewState::Deferred {
         return None;
     }
@@ -107,7 +107,9 @@ fn awaits(change: &Change, numbers: &BTreeMap<&ResourceId, usize>) -> Option<Str
         | Because::Text(_) => return None,
     };
     let number = numbers.get(&by)?;
-    Some(format!("Shown as requested; what the target adds is known once [{number}] has created {what}."))
+    Some(format!(
+        "Shown as requested; what the target adds is known once [{number}] has created {what}."
+    ))
 }
 
 /// Notes on replacement, deletion, field ownership and server-generated fields.
@@ -130,41 +132,41 @@ pub(super) fn object(change: &Change, in_tree: bool, detail: Detail) -> Vec<Line
             }
             (false, false) => ("Cannot be changed in place: ", "."),
         };
-        let mut line = vec![Span::words(before)];
+        let mut line = vec![Span::text(before)];
         line.extend(pointers(&change.replace_paths, detail));
-        line.push(Span::words(behind));
+        line.push(Span::text(behind));
         notes.push(line);
     }
     let finalizers = change.before.pointer("/metadata/finalizers").and_then(|list| list.as_array());
     let finalizers: Vec<&str> =
         finalizers.into_iter().flatten().filter_map(|f| f.as_str()).collect();
     if !in_tree && change.actions.contains(&Step::Delete) && !finalizers.is_empty() {
-        let mut line = vec![Span::words("Deleted only when its finalizers are done: ")];
-        line.extend(some(&finalizers, detail, |finalizer| Span::name(*finalizer)));
-        line.push(Span::words("."));
+        let mut line = vec![Span::text("Deleted only when its finalizers are done: ")];
+        line.extend(comma_list(&finalizers, detail, |finalizer| Span::name(*finalizer)));
+        line.push(Span::text("."));
         notes.push(line);
     }
     if let Some(text) = labels::propagation(change).filter(|_| !in_tree) {
-        notes.push(vec![Span::words(text)]);
+        notes.push(vec![Span::text(text)]);
     }
     for forced in &change.force {
         notes.push(vec![
-            Span::words("Takes "),
+            Span::text("Takes "),
             Span::name(forced.path.to_string()),
-            Span::words(" over from "),
+            Span::text(" over from "),
             Span::name(&forced.manager),
-            Span::words("."),
+            Span::text("."),
         ]);
     }
     if !change.without_effect.is_empty() {
-        let mut line = vec![Span::words(
+        let mut line = vec![Span::text(
             "Left out of the operation, but stays because other field managers own it: ",
         )];
         line.extend(pointers(&change.without_effect, detail));
         notes.push(line);
     }
     if !change.unknown.is_empty() {
-        let mut line = vec![Span::words("Known only after apply: ")];
+        let mut line = vec![Span::text("Known only after apply: ")];
         line.extend(pointers(&change.unknown, detail));
         notes.push(line);
     }
@@ -179,28 +181,29 @@ pub(super) fn dependents(
     in_tree: bool,
     detail: Detail,
 ) -> Vec<Line> {
-    let along = if in_tree { BTreeSet::new() } else { dependency_paths::along(effect, change) };
+    let along =
+        if in_tree { BTreeSet::new() } else { dependency_paths::cascading_deletes(effect, change) };
     let (gone, used): (Vec<&ResourceId>, Vec<_>) =
         reaches.iter().copied().partition(|id| along.contains(id));
     let mut notes = Vec::new();
     if !gone.is_empty() {
-        let mut line = vec![Span::words("Also deletes ")];
-        line.extend(some(&gone, detail, |id| Span::Object((*id).clone())));
-        line.push(Span::words("."));
+        let mut line = vec![Span::text("Also deletes ")];
+        line.extend(comma_list(&gone, detail, |id| Span::Object((*id).clone())));
+        line.push(Span::text("."));
         notes.push(line);
     }
     if !used.is_empty() {
-        let mut line = vec![Span::words("Used by ")];
-        line.extend(some(&used, detail, |id| Span::Object((*id).clone())));
+        let mut line = vec![Span::text("Used by ")];
+        line.extend(comma_list(&used, detail, |id| Span::Object((*id).clone())));
         let verb = if used.len() == 1 { "does" } else { "do" };
-        line.push(Span::words(format!(", which {verb} not change.")));
+        line.push(Span::text(format!(", which {verb} not change.")));
         notes.push(line);
     }
     notes
 }
 
 fn pointers(paths: &[Pointer], detail: Detail) -> Line {
-    some(paths, detail, |path| Span::name(path.to_string()))
+    comma_list(paths, detail, |path| Span::name(path.to_string()))
 }
 
 /// Quotes the target's warnings and the reason given for the operation.

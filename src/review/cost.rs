@@ -1,10 +1,10 @@
 //! Summarizes a plan's monthly cost. Unpriced resources are listed but not added to the total.
 
-use super::span::{Line, NAMES, Span};
+use super::span::{Line, MAX_NAMES, Span};
 use crate::policy::cost::{Cost, Quantity};
 
 /// Smaller differences count as zero.
-const LEAST: f64 = 1e-9;
+const EPSILON: f64 = 1e-9;
 
 /// Describes the cost difference and what it excludes.
 pub(super) fn lines(cost: &Cost) -> Vec<Line> {
@@ -23,7 +23,7 @@ pub(super) fn lines(cost: &Cost) -> Vec<Line> {
     lines.extend(list(lead, &changed, |(unit, by)| quantity(unit, *by)));
     let uncounted: Vec<_> = cost.uncounted.iter().collect();
     lines.extend(list("Not in the cost: ", &uncounted, |one| {
-        vec![Span::name(&one.kind), Span::words(format!(" ({})", one.because))]
+        vec![Span::name(&one.kind), Span::text(format!(" ({})", one.because))]
     }));
     lines
 }
@@ -35,40 +35,42 @@ fn total(cost: &Cost, has_more: bool) -> Line {
         ends.fold((i64::MAX, i64::MIN), |(least, most), end| (least.min(end), most.max(end)));
     if (least, most) == (0, 0) {
         let known = if has_more { "no difference in what has a price" } else { "no difference" };
-        return vec![Span::words(format!("Cost: {known}."))];
+        return vec![Span::text(format!("Cost: {known}."))];
     }
-    let mut line = vec![Span::words("Cost: ")];
+    let mut line = vec![Span::text("Cost: ")];
     let money = |line: &mut Line, text: String| {
-        line.push(Span::words(text));
+        line.push(Span::text(text));
         if !cost.currency.is_empty() {
-            line.extend([Span::words(" "), Span::name(&cost.currency)]);
+            line.extend([Span::text(" "), Span::name(&cost.currency)]);
         }
     };
     match (least, most) {
-        (least, most) if least == most => money(&mut line, amount(least.abs())),
-        (0.., _) => money(&mut line, format!("{} to {}", amount(least), amount(most))),
-        (_, ..=0) => money(&mut line, format!("{} to {}", amount(-most), amount(-least))),
+        (least, most) if least == most => money(&mut line, format_money(least.abs())),
+        (0.., _) => money(&mut line, format!("{} to {}", format_money(least), format_money(most))),
+        (_, ..=0) => {
+            money(&mut line, format!("{} to {}", format_money(-most), format_money(-least)))
+        }
         _ => {
-            money(&mut line, format!("from {}", amount(-least)));
-            money(&mut line, format!(" less to {}", amount(most)));
+            money(&mut line, format!("from {}", format_money(-least)));
+            money(&mut line, format!(" less to {}", format_money(most)));
         }
     }
     let word = if most > 0 { "more" } else { "less" };
     let pair = |[least, most]: [i64; 2]| match least == most {
-        true => amount(least),
-        false => format!("{} to {}", amount(least), amount(most)),
+        true => format_money(least),
+        false => format!("{} to {}", format_money(least), format_money(most)),
     };
     let (before, after) = (pair(cost.before), pair(cost.after));
-    line.push(Span::words(format!(" {word} a month ({before} before, {after} after")));
+    line.push(Span::text(format!(" {word} a month ({before} before, {after} after")));
     if !cost.as_of.is_empty() {
-        line.extend([Span::words("; prices of "), Span::name(&cost.as_of)]);
+        line.extend([Span::text("; prices of "), Span::name(&cost.as_of)]);
     }
-    line.push(Span::words(")."));
+    line.push(Span::text(")."));
     line
 }
 
 /// `13.47`
-pub(super) fn amount(hundredths: i64) -> String {
+pub(super) fn format_money(hundredths: i64) -> String {
     format!("{}.{:02}", hundredths / 100, hundredths % 100)
 }
 
@@ -76,37 +78,37 @@ pub(super) fn amount(hundredths: i64) -> String {
 fn difference(unit: &Quantity) -> Option<f64> {
     let ends = unit.after.iter().zip(&unit.before);
     let ends = ends.filter_map(|(after, before)| Some(after.as_f64()? - before.as_f64()?));
-    ends.max_by(|a, b| a.abs().total_cmp(&b.abs())).filter(|by| by.abs() > LEAST)
+    ends.max_by(|a, b| a.abs().total_cmp(&b.abs())).filter(|by| by.abs() > EPSILON)
 }
 
 /// `+2 CPU cores`, `+1 AWS::EC2::Instance t3.small`
 fn quantity(unit: &Quantity, by: f64) -> Line {
     let by = (by * 1000.0).round() / 1000.0;
-    let size = (!unit.size.is_empty()).then(|| [Span::words(" "), Span::name(&unit.size)]);
+    let size = (!unit.size.is_empty()).then(|| [Span::text(" "), Span::name(&unit.size)]);
     let known = match unit.unit.as_str() {
         "cpu_core" => "CPU cores",
         "memory_gib" => "GiB of memory",
         "storage_gib" => "GiB of storage",
         "load_balancer" => "load balancers",
         other => {
-            let line = vec![Span::words(format!("{by:+} ")), Span::name(other)];
+            let line = vec![Span::text(format!("{by:+} ")), Span::name(other)];
             return line.into_iter().chain(size.into_iter().flatten()).collect();
         }
     };
-    let line = vec![Span::words(format!("{by:+} {known}"))];
+    let line = vec![Span::text(format!("{by:+} {known}"))];
     line.into_iter().chain(size.into_iter().flatten()).collect()
 }
 
 /// Lists the first few items on one line; `None` if there are none.
 fn list<T>(title: &str, all: &[T], show: impl Fn(&T) -> Line) -> Option<Line> {
-    let mut line = vec![Span::words(title)];
-    for (at, one) in all.iter().take(NAMES).enumerate() {
-        line.extend((at > 0).then(|| Span::words(", ")));
+    let mut line = vec![Span::text(title)];
+    for (at, one) in all.iter().take(MAX_NAMES).enumerate() {
+        line.extend((at > 0).then(|| Span::text(", ")));
         line.extend(show(one));
     }
-    if let more @ 1.. = all.len().saturating_sub(NAMES) {
-        line.push(Span::words(format!(" and {more} more")));
+    if let more @ 1.. = all.len().saturating_sub(MAX_NAMES) {
+        line.push(Span::text(format!(" and {more} more")));
     }
-    line.push(Span::words("."));
+    line.push(Span::text("."));
     (!all.is_empty()).then_some(line)
 }

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::span::{Line, NAMES, Span};
+use super::span::{Line, MAX_NAMES, Span};
 use super::{Detail, labels};
 use crate::document::effect::{Change, Effect, Step};
 use crate::document::ids::ResourceId;
@@ -11,19 +11,19 @@ use crate::objects::blast_radius;
 
 /// The chains that contain a dependent not already in `told`, longest first.
 pub(super) fn lines(effect: &Effect, told: &BTreeSet<&ResourceId>, detail: Detail) -> Vec<Line> {
-    let most = if detail == Detail::Full { usize::MAX } else { NAMES };
+    let most = if detail == Detail::Full { usize::MAX } else { MAX_NAMES };
     let further: BTreeSet<&ResourceId> =
         effect.impact.dependents.iter().filter(|id| !told.contains(id)).collect();
     if further.is_empty() {
         return Vec::new();
     }
-    let edges = blast_radius::followed(effect);
+    let edges = blast_radius::followed_edges(effect);
     let mut needs: Vec<(&ResourceId, &ResourceId)> =
         edges.iter().map(|edge| (&edge.from, &edge.to)).collect();
-    needs.extend(selecting(effect));
-    let steps = Steps::of(effect, &needs);
+    needs.extend(service_edges(effect));
+    let steps = ShortestPaths::new(effect, &needs);
     let mut chains: Vec<Vec<BTreeSet<&ResourceId>>> =
-        steps.ends().into_values().map(|end| steps.chain(end)).collect();
+        steps.leaves().into_values().map(|end| steps.chain(end)).collect();
     chains.retain(|chain| chain.iter().flatten().any(|id| further.contains(id)));
     chains.sort_by_key(|chain| std::cmp::Reverse(chain.len()));
     let mut lines: Vec<Line> = chains.iter().take(most).map(|chain| line(chain)).collect();
@@ -31,19 +31,19 @@ pub(super) fn lines(effect: &Effect, told: &BTreeSet<&ResourceId>, detail: Detai
     let left = further.iter().filter(|id| !shown.contains(id)).count();
     if left > 0 {
         let more = labels::count(left as u64, "object");
-        lines.push(vec![Span::words(format!("Reaches {more} more."))]);
+        lines.push(vec![Span::text(format!("Reaches {more} more."))]);
     }
     lines
 }
 
 /// For each dependent, its dependencies that are one step closer to a change.
-struct Steps<'a> {
+struct ShortestPaths<'a> {
     needs: BTreeMap<&'a ResourceId, BTreeSet<&'a ResourceId>>,
     needed: BTreeSet<&'a ResourceId>,
 }
 
-impl<'a> Steps<'a> {
-    fn of(effect: &'a Effect, edges: &[(&'a ResourceId, &'a ResourceId)]) -> Self {
+impl<'a> ShortestPaths<'a> {
+    fn new(effect: &'a Effect, edges: &[(&'a ResourceId, &'a ResourceId)]) -> Self {
         let mut into: BTreeMap<&ResourceId, Vec<&ResourceId>> = BTreeMap::new();
         for (from, to) in edges {
             into.entry(to).or_default().push(from);
@@ -70,7 +70,9 @@ impl<'a> Steps<'a> {
     }
 
     /// The outermost dependents, grouped by kind and dependencies.
-    fn ends(&self) -> BTreeMap<(&str, &str, &BTreeSet<&'a ResourceId>), BTreeSet<&'a ResourceId>> {
+    fn leaves(
+        &self,
+    ) -> BTreeMap<(&str, &str, &BTreeSet<&'a ResourceId>), BTreeSet<&'a ResourceId>> {
         let mut ends: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
         for (id, needs) in self.needs.iter().filter(|(id, _)| !self.needed.contains(*id)) {
             let kind = (id.group.as_str(), id.kind.as_str(), needs);
@@ -96,17 +98,17 @@ impl<'a> Steps<'a> {
 }
 
 fn line(chain: &[BTreeSet<&ResourceId>]) -> Line {
-    let mut line = vec![Span::words("Reaches ")];
+    let mut line = vec![Span::text("Reaches ")];
     for (place, step) in chain.iter().enumerate() {
-        line.extend((place > 0).then(|| Span::words(" -> ")));
-        line.extend(named(step));
+        line.extend((place > 0).then(|| Span::text(" -> ")));
+        line.extend(describe_step(step));
     }
-    line.push(Span::words("."));
+    line.push(Span::text("."));
     line
 }
 
 /// Shows a single object by name, and several by count and kind.
-fn named(step: &BTreeSet<&ResourceId>) -> Line {
+fn describe_step(step: &BTreeSet<&ResourceId>) -> Line {
     let mut kinds: BTreeMap<(&str, &str), Vec<&ResourceId>> = BTreeMap::new();
     for id in step {
         kinds.entry((&id.kind, &id.group)).or_default().push(id);
@@ -115,15 +117,15 @@ fn named(step: &BTreeSet<&ResourceId>) -> Line {
     let last = kinds.len().saturating_sub(1);
     for (place, ((kind, _), ids)) in kinds.iter().enumerate() {
         if place > 0 {
-            line.push(Span::words(if place == last { " and " } else { ", " }));
+            line.push(Span::text(if place == last { " and " } else { ", " }));
         }
         match ids.as_slice() {
             [id] if id.name == "*" => {
-                line.extend([Span::words("every "), Span::name(*kind)]);
+                line.extend([Span::text("every "), Span::name(*kind)]);
             }
             [id] => line.push(Span::Object((*id).clone())),
             several => {
-                line.push(Span::words(format!("{} ", several.len())));
+                line.push(Span::text(format!("{} ", several.len())));
                 line.push(Span::name(labels::plural(kind)));
             }
         }
@@ -132,16 +134,22 @@ fn named(step: &BTreeSet<&ResourceId>) -> Line {
 }
 
 /// The objects that are deleted along with the object of `change`.
-pub(super) fn along<'a>(effect: &'a Effect, change: &Change) -> BTreeSet<&'a ResourceId> {
+pub(super) fn cascading_deletes<'a>(
+    effect: &'a Effect,
+    change: &Change,
+) -> BTreeSet<&'a ResourceId> {
     if !change.actions.contains(&Step::Delete) {
         return BTreeSet::new();
     }
     let edges = effect.facts.edges.iter().filter(|edge| edge.to == change.id);
-    edges.filter(|edge| blast_radius::goes_along(change, edge)).map(|edge| &edge.from).collect()
+    edges
+        .filter(|edge| blast_radius::deletion_cascades(change, edge))
+        .map(|edge| &edge.from)
+        .collect()
 }
 
 /// The direct dependents of each object, within the blast radius.
-pub(super) fn direct(effect: &Effect) -> BTreeMap<&ResourceId, BTreeSet<&ResourceId>> {
+pub(super) fn direct_dependents(effect: &Effect) -> BTreeMap<&ResourceId, BTreeSet<&ResourceId>> {
     let reached: BTreeSet<&ResourceId> = effect.impact.dependents.iter().collect();
     let mut direct: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     for edge in &effect.facts.edges {
@@ -149,14 +157,14 @@ pub(super) fn direct(effect: &Effect) -> BTreeMap<&ResourceId, BTreeSet<&Resourc
             direct.entry(&edge.to).or_default().insert(&edge.from);
         }
     }
-    for (service, workload) in selecting(effect) {
+    for (service, workload) in service_edges(effect) {
         direct.entry(workload).or_default().insert(service);
     }
     direct
 }
 
 /// Pairs each affected Service with each workload that it selects.
-pub(super) fn selecting(effect: &Effect) -> impl Iterator<Item = (&ResourceId, &ResourceId)> {
+pub(super) fn service_edges(effect: &Effect) -> impl Iterator<Item = (&ResourceId, &ResourceId)> {
     let reached: BTreeSet<&ResourceId> = effect.impact.dependents.iter().collect();
     effect.facts.selections.iter().flat_map(move |selection| {
         let workloads: BTreeSet<&ResourceId> =

@@ -4,21 +4,21 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 
-use super::sanitize::{goes_on_as_command, is_hidden, is_mark, terminal};
+use super::sanitize::{completes_log_command, is_hidden, is_mark, sanitize_prose};
 
 /// Sanitizes text and wraps it in a code span, which disables Markdown, HTML, links, mentions and
 /// references. Safe anywhere in a line, but not inside an HTML block.
 pub fn markdown(text: &str) -> String {
-    code_span(&terminal(text))
+    code_span(&sanitize_prose(text))
 }
 
 /// Sanitizes and escapes text for HTML element content and quoted attributes.
 pub fn html(text: &str) -> String {
-    markup(&terminal(text))
+    escape_html(&sanitize_prose(text))
 }
 
 /// HTML-escapes text that is already sanitized.
-pub(super) fn markup(line: &str) -> String {
+pub(super) fn escape_html(line: &str) -> String {
     let mut out = String::with_capacity(line.len());
     for c in line.chars() {
         match c {
@@ -65,7 +65,7 @@ pub fn json(value: &Value) -> String {
     while let Some(c) = rest.next() {
         // A raw line feed can only be formatting, because JSON escapes it within strings.
         let seen = c.is_ascii_graphic() || c == '\n' || !(is_hidden(c) || is_mark(c));
-        if seen && !(c == '#' && goes_on_as_command(rest.as_str())) {
+        if seen && !(c == '#' && completes_log_command(rest.as_str())) {
             out.push(c);
         } else {
             for unit in c.encode_utf16(&mut [0; 2]) {

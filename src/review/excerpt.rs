@@ -7,20 +7,20 @@ use serde_json::Value;
 use similar::{Algorithm, DiffOp, capture_diff_slices};
 use unicode_width::UnicodeWidthChar as _;
 
-use super::sanitize::{Kind, sanitize};
+use super::sanitize::{TextKind, sanitize};
 use crate::document::ids::Digest;
 use crate::manifest::{Limits, read};
 
 /// Lines up to this width (five terminal rows) are shown in full.
-const LONG: usize = 400;
+const MAX_COLUMNS: usize = 400;
 /// Characters shown before and after a changed part.
-const AROUND: usize = 40;
+const CONTEXT_CHARS: usize = 40;
 /// Characters shown from the start of a changed part.
-const PART: usize = 160;
+const MAX_PART_CHARS: usize = 160;
 /// Maximum number of changed parts to show.
-const PARTS: usize = 4;
+const MAX_PARTS: usize = 4;
 /// A line with more tokens to compare is treated as one changed part.
-const PIECES: usize = 20_000;
+const MAX_TOKENS: usize = 20_000;
 
 /// Possibly shortened text.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,30 +34,30 @@ pub(super) struct Excerpt {
 /// Whether a text is too long to be read as one line.
 pub(super) fn is_long(text: &str) -> bool {
     let mut columns = 0;
-    text.len() > LONG
+    text.len() > MAX_COLUMNS
         && text.chars().any(|c| {
             columns += c.width().unwrap_or(1);
-            columns > LONG
+            columns > MAX_COLUMNS
         })
 }
 
 /// Excerpts an unchanged line: only its start, if it is long.
-pub(super) fn start(text: &str) -> Excerpt {
-    let most = if is_long(text) { LONG / 4 } else { usize::MAX };
-    Excerpt { text: sanitize(text, Kind::Source, most).text, whole: None }
+pub(super) fn prefix(text: &str) -> Excerpt {
+    let most = if is_long(text) { MAX_COLUMNS / 4 } else { usize::MAX };
+    Excerpt { text: sanitize(text, TextKind::Source, most).text, whole: None }
 }
 
 /// Excerpts an added or removed line: like [`prefix`], with its length and digest.
-pub(super) fn alone(text: &str) -> Excerpt {
-    Excerpt { whole: is_long(text).then(|| describe_line(text)), ..start(text) }
+pub(super) fn unpaired(text: &str) -> Excerpt {
+    Excerpt { whole: is_long(text).then(|| describe_line(text)), ..prefix(text) }
 }
 
 /// Excerpts both sides of a change, reducing long ones to the parts that differ.
 pub(super) fn pair(old: &str, new: &str) -> [Excerpt; 2] {
-    let (before, after): (Vec<_>, Vec<_>) = edits(old, new).into_iter().unzip();
+    let (before, after): (Vec<_>, Vec<_>) = changed_ranges(old, new).into_iter().unzip();
     [(old, before), (new, after)].map(|(text, parts)| match is_long(text) {
-        true => Excerpt { text: parts_of(text, &parts), whole: Some(describe_line(text)) },
-        false => alone(text),
+        true => Excerpt { text: render_parts(text, &parts), whole: Some(describe_line(text)) },
+        false => unpaired(text),
     })
 }
 
@@ -71,7 +71,7 @@ fn describe_line(line: &str) -> String {
     let line = line.trim();
     let read = read::documents(line, &Limits::default()).ok();
     let value = read.as_ref().and_then(|documents| match documents.as_slice() {
-        [document] => only_text(&document.value),
+        [document] => single_string(&document.value),
         _ => None,
     });
     match value.filter(|value| value.len() > line.len() / 2 && *value != line) {
@@ -81,11 +81,13 @@ fn describe_line(line: &str) -> String {
 }
 
 /// The string in a value that contains nothing else.
-fn only_text(value: &Value) -> Option<&str> {
+fn single_string(value: &Value) -> Option<&str> {
     match value {
         Value::String(text) => Some(text),
-        Value::Array(items) if items.len() == 1 => items.first().and_then(only_text),
-        Value::Object(members) if members.len() == 1 => members.values().next().and_then(only_text),
+        Value::Array(items) if items.len() == 1 => items.first().and_then(single_string),
+        Value::Object(members) if members.len() == 1 => {
+            members.values().next().and_then(single_string)
+        }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => {
             None
         }
@@ -93,17 +95,17 @@ fn only_text(value: &Value) -> Option<&str> {
 }
 
 /// The byte ranges that differ, in both texts.
-fn edits(old: &str, new: &str) -> Vec<(Range<usize>, Range<usize>)> {
+fn changed_ranges(old: &str, new: &str) -> Vec<(Range<usize>, Range<usize>)> {
     let alike = |pair: &(char, char)| pair.0 == pair.1;
     let length = |pair: (char, char)| pair.0.len_utf8();
     let start: usize = old.chars().zip(new.chars()).take_while(alike).map(length).sum();
     let (a, b) = (old.get(start..).unwrap_or_default(), new.get(start..).unwrap_or_default());
     let end: usize = a.chars().rev().zip(b.chars().rev()).take_while(alike).map(length).sum();
-    let (a, b) = (pieces(a, end), pieces(b, end));
-    if a.len().max(b.len()) > PIECES {
+    let (a, b) = (tokenize(a, end), tokenize(b, end));
+    if a.len().max(b.len()) > MAX_TOKENS {
         return vec![(start..old.len().saturating_sub(end), start..new.len().saturating_sub(end))];
     }
-    let (old_at, new_at) = (places(&a, start), places(&b, start));
+    let (old_at, new_at) = (token_offsets(&a, start), token_offsets(&b, start));
     let bytes = |at: &[usize], range: Range<usize>| {
         let place = |index: usize| at.get(index).copied().unwrap_or(start);
         place(range.start)..place(range.end)
@@ -117,7 +119,7 @@ fn edits(old: &str, new: &str) -> Vec<(Range<usize>, Range<usize>)> {
         let new = bytes(&new_at, operation.new_range());
         match edits.last_mut() {
             // Merge nearby edits.
-            Some((before, after)) if old.start.saturating_sub(before.end) < AROUND => {
+            Some((before, after)) if old.start.saturating_sub(before.end) < CONTEXT_CHARS => {
                 before.end = old.end;
                 after.end = new.end;
             }
@@ -128,14 +130,14 @@ fn edits(old: &str, new: &str) -> Vec<(Range<usize>, Range<usize>)> {
 }
 
 /// Splits `text`, minus its last `without` bytes, into at most `MAX_TOKENS + 1` word-like tokens.
-fn pieces(text: &str, without: usize) -> Vec<&str> {
+fn tokenize(text: &str, without: usize) -> Vec<&str> {
     let text = text.get(..text.len().saturating_sub(without)).unwrap_or_default();
     let ends = |c: char| !c.is_alphanumeric() && !"_-./+=".contains(c);
-    text.split_inclusive(ends).take(PIECES + 1).collect()
+    text.split_inclusive(ends).take(MAX_TOKENS + 1).collect()
 }
 
 /// The start offset of each token, followed by the end of the last.
-fn places(pieces: &[&str], start: usize) -> Vec<usize> {
+fn token_offsets(pieces: &[&str], start: usize) -> Vec<usize> {
     let ends = pieces.iter().scan(start, |at, piece| {
         *at += piece.len();
         Some(*at)
@@ -144,27 +146,27 @@ fn places(pieces: &[&str], start: usize) -> Vec<usize> {
 }
 
 /// Renders the given ranges of a long text, with context.
-fn parts_of(text: &str, parts: &[Range<usize>]) -> String {
-    let mut writer = Parts { out: String::new(), raw: String::new() };
+fn render_parts(text: &str, parts: &[Range<usize>]) -> String {
+    let mut writer = ExcerptWriter { out: String::new(), raw: String::new() };
     let mut at = 0;
-    for part in parts.iter().take(PARTS) {
+    for part in parts.iter().take(MAX_PARTS) {
         let before = text.get(at..part.start).unwrap_or_default();
-        let (skipped, near) = before.split_at(last(before, AROUND));
+        let (skipped, near) = before.split_at(suffix_start(before, CONTEXT_CHARS));
         writer.skip(skipped);
         writer.raw.push_str(near);
         let changed = text.get(part.clone()).unwrap_or_default();
-        let (start, rest) = changed.split_at(first(changed, PART));
-        let (skipped, end) = rest.split_at(last(rest, AROUND));
+        let (start, rest) = changed.split_at(prefix_end(changed, MAX_PART_CHARS));
+        let (skipped, end) = rest.split_at(suffix_start(rest, CONTEXT_CHARS));
         writer.raw.push_str(start);
         writer.skip(skipped);
         writer.raw.push_str(end);
         let after = text.get(part.end..).unwrap_or_default();
-        let near = first(after, AROUND);
+        let near = prefix_end(after, CONTEXT_CHARS);
         writer.raw.push_str(after.get(..near).unwrap_or_default());
         at = part.end + near;
     }
     writer.skip(text.get(at..).unwrap_or_default());
-    let more = parts.len().saturating_sub(PARTS);
+    let more = parts.len().saturating_sub(MAX_PARTS);
     let mut out = writer.finish();
     if more > 0 {
         out.push_str(&format!(" [{more} more parts change]"));
@@ -173,26 +175,26 @@ fn parts_of(text: &str, parts: &[Range<usize>]) -> String {
 }
 
 /// The byte offset after the first `characters` characters.
-fn first(text: &str, characters: usize) -> usize {
+fn prefix_end(text: &str, characters: usize) -> usize {
     text.char_indices().nth(characters).map_or(text.len(), |(at, _)| at)
 }
 
 /// The byte offset of the last `characters` characters.
-fn last(text: &str, characters: usize) -> usize {
+fn suffix_start(text: &str, characters: usize) -> usize {
     text.char_indices().rev().take(characters).last().map_or(text.len(), |(at, _)| at)
 }
 
-struct Parts {
+struct ExcerptWriter {
     out: String,
     /// Pending text, not yet sanitized.
     raw: String,
 }
 
-impl Parts {
+impl ExcerptWriter {
     /// Replaces `text` with a character count, unless it is short.
     fn skip(&mut self, text: &str) {
         let count = text.chars().count();
-        if count <= AROUND {
+        if count <= CONTEXT_CHARS {
             self.raw.push_str(text);
             return;
         }
@@ -202,7 +204,7 @@ impl Parts {
 
     fn flush(&mut self) {
         let raw = std::mem::take(&mut self.raw);
-        self.out.push_str(&sanitize(&raw, Kind::Source, usize::MAX).text);
+        self.out.push_str(&sanitize(&raw, TextKind::Source, usize::MAX).text);
     }
 
     fn finish(mut self) -> String {

@@ -14,7 +14,7 @@ use crate::plan::diff::{self, FieldChange};
 
 /// Maps with user-chosen keys. A label always includes the map's name, so that an annotation
 /// called `image` does not look like a container image.
-const FREE: [&str; 14] = [
+const FREE_FORM_MAPS: [&str; 14] = [
     "Outputs",
     "Parameters",
     "Tags",
@@ -32,11 +32,11 @@ const FREE: [&str; 14] = [
 ];
 
 /// The value members of name/value items such as environment variables.
-const VALUES: [&str; 3] = ["Value", "value", "valueFrom"];
+const VALUE_MEMBERS: [&str; 3] = ["Value", "value", "valueFrom"];
 
 /// A changed field. Its text is not yet sanitized.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Field {
+pub struct FieldView {
     /// Its path in the object.
     pub path: Pointer,
     /// Short name, such as `image` or `containers[web].image`.
@@ -47,7 +47,7 @@ pub struct Field {
     pub after: String,
 }
 
-impl Field {
+impl FieldView {
     /// The sanitized label.
     pub(super) fn show_label(&self) -> String {
         Untrusted::name(&self.label).to_string()
@@ -65,7 +65,7 @@ impl Field {
 }
 
 /// The changed fields, excluding server-generated ones; empty for a creation or deletion.
-pub(super) fn changed(change: &Change) -> Vec<Field> {
+pub(super) fn changed_fields(change: &Change) -> Vec<FieldView> {
     let Change { before, after, unknown, sensitive, .. } = change;
     if before.is_null() || after.is_null() {
         return Vec::new();
@@ -77,10 +77,10 @@ pub(super) fn changed(change: &Change) -> Vec<Field> {
         None => "(none)".to_owned(),
         Some(value) => {
             let hidden = sensitive.iter().any(|at| path.is_within(at) || at.is_within(path));
-            if hidden { masked(value) } else { spelled(value) }
+            if hidden { format_masked(value) } else { format_value(value) }
         }
     };
-    let fields = changes.iter().zip(labels).map(|(change, label)| Field {
+    let fields = changes.iter().zip(labels).map(|(change, label)| FieldView {
         path: change.path.clone(),
         label,
         before: text(&change.before, &change.path),
@@ -131,16 +131,17 @@ fn segments(change: &FieldChange, root: &Value) -> (Vec<Segment>, usize) {
         let (text, bracket, next) = match at {
             Some(Value::Array(items)) => {
                 let item = name.parse::<usize>().ok().and_then(|index| items.get(index));
-                let text = item.and_then(diff::name).unwrap_or(name).to_owned();
+                let text = item.and_then(diff::item_name).unwrap_or(name).to_owned();
                 // Name a list's only item just if it changes as a whole or is a name/value pair.
-                let pair = names.get(index + 1).is_some_and(|name| VALUES.contains(&name.as_str()));
+                let pair =
+                    names.get(index + 1).is_some_and(|name| VALUE_MEMBERS.contains(&name.as_str()));
                 if (items.len() > 1 || is_last || pair) && first.is_none() {
                     first = index.checked_sub(1);
                 }
                 (text, true, item)
             }
             at => {
-                if FREE.contains(&name.as_str()) && !is_last && first.is_none() {
+                if FREE_FORM_MAPS.contains(&name.as_str()) && !is_last && first.is_none() {
                     first = Some(index);
                 }
                 (name.clone(), !is_word(name), at.and_then(|value| value.get(name)))
@@ -170,14 +171,14 @@ fn label(path: &[Segment], length: usize) -> String {
 }
 
 /// Formats a value on one line. Strings are unquoted only if that is unambiguous.
-fn spelled(value: &Value) -> String {
+fn format_value(value: &Value) -> String {
     match value {
-        Value::String(text) if text.starts_with("hmac-sha256:") => masked(value),
+        Value::String(text) if text.starts_with("hmac-sha256:") => format_masked(value),
         Value::String(text) if text.contains('\n') => {
             format!("(text of {} lines)", text.lines().count())
         }
         Value::String(text) if is_bare(text) => text.clone(),
-        Value::Object(members) if members.contains_key("$secret") => masked(value),
+        Value::Object(members) if members.contains_key("$secret") => format_masked(value),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => value.to_string(),
         Value::Array(_) | Value::Object(_) => value.to_string(),
     }
@@ -193,7 +194,7 @@ fn is_bare(text: &str) -> bool {
 
 /// Formats a sensitive value as the secret's name and a prefix of its keyed digest, which shows
 /// that it changed without revealing it.
-fn masked(value: &Value) -> String {
+fn format_masked(value: &Value) -> String {
     let start = |text: &str| -> String {
         text.strip_prefix("hmac-sha256:").unwrap_or_default().chars().take(8).collect()
     };
@@ -261,13 +262,13 @@ mod tests {
                 "(secret db, masked 01234567)",
             ),
         ] {
-            assert_eq!(spelled(&value), text);
+            assert_eq!(format_value(&value), text);
         }
     }
 
     #[test]
     fn a_value_at_a_sensitive_pointer_is_never_spelled() {
-        assert_eq!(masked(&json!("hunter2")), "(masked)");
-        assert_eq!(masked(&json!({"password": "hunter2"})), "(masked object)");
+        assert_eq!(format_masked(&json!("hunter2")), "(masked)");
+        assert_eq!(format_masked(&json!({"password": "hunter2"})), "(masked object)");
     }
 }

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use super::Detail;
-use super::change::Item;
-use super::field_change::Field;
+use super::change::ChangeItem;
+use super::field_change::FieldView;
 use super::span::{Span, plain};
 use super::text_diff::DiffLine;
 use crate::document::effect::{Certainty, Class, Flag};
@@ -13,13 +13,13 @@ use crate::document::ids::ResourceId;
 use crate::plan::diff::Side;
 
 /// Up to this many changes are listed in numerical order; more are sorted by severity.
-const FEW: usize = 10;
+const MAX_UNRANKED: usize = 10;
 /// Maximum number of shared field changes shown for a group.
-const COMMON: usize = 3;
+const MAX_COMMON_FIELDS: usize = 3;
 
 /// The properties by which similar changes are grouped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Alike<'i> {
+pub(super) struct ChangeGroupKey<'i> {
     /// The worst they may do.
     pub(super) class: Class,
     /// How certain the class is.
@@ -32,48 +32,49 @@ pub(super) struct Alike<'i> {
     pub(super) flags: &'i [Flag],
 }
 
-impl Alike<'_> {
+impl ChangeGroupKey<'_> {
     /// Whether every change in the group must be named.
-    pub(super) fn is_grave(&self) -> bool {
+    pub(super) fn is_critical(&self) -> bool {
         self.class >= Class::Outage || !self.flags.is_empty()
     }
 }
 
 /// The changes, split by how much detail they get.
 #[derive(Debug, Default)]
-pub(super) struct Changes<'i> {
+pub(super) struct FoldedChanges<'i> {
     /// Changes shown in full.
-    pub(super) whole: Vec<&'i Item>,
+    pub(super) expanded: Vec<&'i ChangeItem>,
     /// The remaining changes in groups, worst first.
-    pub(super) alike: Vec<(Alike<'i>, Vec<&'i Item>)>,
+    pub(super) grouped: Vec<(ChangeGroupKey<'i>, Vec<&'i ChangeItem>)>,
 }
 
 /// Chooses the changes that fit in `room`, as measured by `size`.
 pub(super) fn changes<'i>(
-    items: &'i [Item],
+    items: &'i [ChangeItem],
     room: usize,
-    size: impl Fn(&Item) -> usize,
-) -> Changes<'i> {
+    size: impl Fn(&ChangeItem) -> usize,
+) -> FoldedChanges<'i> {
     if room == usize::MAX {
-        return Changes { whole: items.iter().collect(), alike: Vec::new() };
+        return FoldedChanges { expanded: items.iter().collect(), grouped: Vec::new() };
     }
-    let (mut ranked, kept): (Vec<&Item>, Vec<&Item>) =
-        items.iter().partition(|item| item.action != "keep" || item.is_open());
+    let (mut ranked, kept): (Vec<&ChangeItem>, Vec<&ChangeItem>) =
+        items.iter().partition(|item| item.action != "keep" || item.blocks_apply());
     ranked.sort_by_key(|item| item.rank());
-    let mut count = fitting(&ranked, room, |item| size(item));
+    let mut count = count_fitting(&ranked, room, |item| size(item));
     if count < ranked.len() {
         // Reserve half the space for naming the rest.
-        count = fitting(&ranked, room / 2, |item| size(item));
+        count = count_fitting(&ranked, room / 2, |item| size(item));
     }
     let rest = ranked.split_off(count);
     let mut whole = ranked;
-    if items.len() <= FEW {
+    if items.len() <= MAX_UNRANKED {
         whole.sort_by_key(|item| item.number);
     }
-    let mut alike: BTreeMap<std::cmp::Reverse<Alike<'_>>, Vec<&Item>> = BTreeMap::new();
+    let mut alike: BTreeMap<std::cmp::Reverse<ChangeGroupKey<'_>>, Vec<&ChangeItem>> =
+        BTreeMap::new();
     for item in rest.into_iter().chain(kept) {
-        let Item { class, certainty, action, state, flags, .. } = item;
-        let key = Alike {
+        let ChangeItem { class, certainty, action, state, flags, .. } = item;
+        let key = ChangeGroupKey {
             class: *class,
             certainty: *certainty,
             action,
@@ -82,25 +83,28 @@ pub(super) fn changes<'i>(
         };
         alike.entry(std::cmp::Reverse(key)).or_default().push(item);
     }
-    Changes { whole, alike: alike.into_iter().map(|(key, items)| (key.0, items)).collect() }
+    FoldedChanges {
+        expanded: whole,
+        grouped: alike.into_iter().map(|(key, items)| (key.0, items)).collect(),
+    }
 }
 
 /// The field changes, if they are few and identical in all `items`, as after editing a shared
 /// base. Otherwise empty.
-pub(super) fn common_fields<'i>(items: &[&'i Item]) -> &'i [Field] {
+pub(super) fn common_fields<'i>(items: &[&'i ChangeItem]) -> &'i [FieldView] {
     let Some((first, others)) = items.split_first() else { return &[] };
-    let same = |other: &&Item| {
+    let same = |other: &&ChangeItem| {
         let pairs = first.fields.iter().zip(&other.fields);
         first.fields.len() == other.fields.len() && pairs.into_iter().all(|(a, b)| a == b)
     };
-    match first.fields.len() <= COMMON && others.iter().all(same) {
+    match first.fields.len() <= MAX_COMMON_FIELDS && others.iter().all(same) {
         true => &first.fields,
         false => &[],
     }
 }
 
 /// How many leading items fit in `room`.
-fn fitting<T>(things: &[T], room: usize, size: impl Fn(&T) -> usize) -> usize {
+fn count_fitting<T>(things: &[T], room: usize, size: impl Fn(&T) -> usize) -> usize {
     let mut used: usize = 0;
     let fits = |thing: &&T| {
         used = used.saturating_add(size(thing));
@@ -110,7 +114,7 @@ fn fitting<T>(things: &[T], room: usize, size: impl Fn(&T) -> usize) -> usize {
 }
 
 /// Lists up to `most` objects by kind, sanitized: `ConfigMap shop/a, shop/b; Secret shop/c`.
-pub(super) fn listing(ids: &[&ResourceId], most: usize) -> String {
+pub(super) fn list_objects(ids: &[&ResourceId], most: usize) -> String {
     let mut kinds: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for id in ids.iter().take(most) {
         let text = plain(&[Span::Object((*id).clone())], Detail::Folded);
@@ -129,11 +133,11 @@ pub(super) fn listing(ids: &[&ResourceId], most: usize) -> String {
 
 /// Divides `room` among items: small ones get what they need, large ones get equal shares.
 /// Drops items from the end until those shares are at least `least`.
-pub(super) fn share(sizes: &[usize], room: usize, least: usize) -> Vec<usize> {
+pub(super) fn allocate(sizes: &[usize], room: usize, least: usize) -> Vec<usize> {
     let mut count = sizes.len();
     loop {
         let sizes = sizes.get(..count).unwrap_or_default();
-        let shares = fair(sizes, room);
+        let shares = fair_shares(sizes, room);
         let enough = sizes.iter().zip(&shares).all(|(size, share)| share >= size.min(&least));
         if enough || count == 0 {
             return shares;
@@ -142,7 +146,7 @@ pub(super) fn share(sizes: &[usize], room: usize, least: usize) -> Vec<usize> {
     }
 }
 
-fn fair(sizes: &[usize], room: usize) -> Vec<usize> {
+fn fair_shares(sizes: &[usize], room: usize) -> Vec<usize> {
     let mut order: Vec<(usize, &usize)> = sizes.iter().enumerate().collect();
     order.sort_by_key(|(_, size)| **size);
     let (mut left, mut open) = (room, sizes.len());
@@ -170,12 +174,12 @@ pub(super) fn diff(
     let mut run = lines.len();
     while total(&shown) > room && run > 3 {
         run /= 2;
-        shown = runs(lines, run);
+        shown = truncate_runs(lines, run);
     }
     if total(&shown) <= room {
         return shown;
     }
-    let kept = fitting(&shown, room.saturating_sub(1), &size);
+    let kept = count_fitting(&shown, room.saturating_sub(1), &size);
     let places = |line: &&DiffLine| matches!(line, DiffLine::Meta(text) if text.starts_with("@@"));
     let more = shown.iter().skip(kept).filter(places).count();
     shown.truncate(kept);
@@ -188,7 +192,7 @@ pub(super) fn diff(
 }
 
 /// Shortens each run of lines on the same side to about `most`.
-fn runs(lines: &[DiffLine], most: usize) -> Vec<DiffLine> {
+fn truncate_runs(lines: &[DiffLine], most: usize) -> Vec<DiffLine> {
     let mut shown = Vec::new();
     let mut rest = lines;
     while let Some(first) = rest.first() {
@@ -231,10 +235,10 @@ mod tests {
 
     #[test]
     fn small_things_get_all_they_need() {
-        assert_eq!(share(&[5, 100, 100], 65, 10), [5, 30, 30]);
-        assert_eq!(share(&[5, 5], 65, 10), [5, 5]);
-        assert_eq!(share(&[100; 10], 65, 20), [21, 22, 22]);
-        assert_eq!(share(&[100], 5, 20), Vec::<usize>::new());
+        assert_eq!(allocate(&[5, 100, 100], 65, 10), [5, 30, 30]);
+        assert_eq!(allocate(&[5, 5], 65, 10), [5, 5]);
+        assert_eq!(allocate(&[100; 10], 65, 20), [21, 22, 22]);
+        assert_eq!(allocate(&[100], 5, 20), Vec::<usize>::new());
     }
 
     #[test]
@@ -249,11 +253,17 @@ mod tests {
         let shown = diff(&lines, 60, |_| 1);
         assert!(shown.len() <= 60, "{}", shown.len());
         assert_eq!(shown.iter().filter(|line| **line == lines[0]).count(), 2);
-        assert!(shown.contains(&DiffLine::Meta("\\ 993 more lines removed".to_owned())), "{shown:?}");
+        assert!(
+            shown.contains(&DiffLine::Meta("\\ 993 more lines removed".to_owned())),
+            "{shown:?}"
+        );
         assert_eq!(diff(&lines, 5_000, |_| 1), lines);
         let long = |n| [line(Side::Before, n), DiffLine::Meta("\\ 467 characters".to_owned())];
         let shown = diff(&(0..100).flat_map(long).collect::<Vec<_>>(), 20, |_| 1);
-        assert!(shown.contains(&DiffLine::Meta("\\ 94 more lines removed".to_owned())), "{shown:?}");
+        assert!(
+            shown.contains(&DiffLine::Meta("\\ 94 more lines removed".to_owned())),
+            "{shown:?}"
+        );
         let shown = diff(&lines, 5, |_| 1);
         assert_eq!(shown.len(), 5, "{shown:?}");
     }

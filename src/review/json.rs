@@ -18,7 +18,7 @@ pub fn json(page: &Page<'_>) -> Value {
         .iter()
         .filter_map(|item| {
             let change = effect.changes.get(item.index)?;
-            let reasons = page.judgements.get(item.index).map(|judgement| &judgement.reasons);
+            let reasons = page.assessments.get(item.index).map(|judgement| &judgement.reasons);
             Some(json!({
                 "number": item.number,
                 "id": change.id,
@@ -30,14 +30,14 @@ pub fn json(page: &Page<'_>) -> Value {
                 "preview": change.preview,
                 "reasons": reasons.map_or_else(|| json!([]), |reasons| json!(reasons)),
                 "fields": fields(change),
-                "reaches": item.reaches,
+                "reaches": item.dependents,
                 "commentsLost": item.comments_lost,
             }))
         })
         .collect();
-    let standing = page.standing.map(|view| {
+    let standing = page.approvals.map(|view| {
         let aside: Vec<Value> = view
-            .set_aside
+            .ignored
             .iter()
             .map(|aside| json!({"file": aside.file, "because": aside.because}))
             .collect();

@@ -1,6 +1,6 @@
 //! Display labels for the values in a plan. Each state has exactly one term, so it is searchable.
 
-use super::span::NAMES;
+use super::span::MAX_NAMES;
 use crate::document::effect::{Certainty, Change, Class, Flag, PreviewState, Step};
 use crate::document::operation::Propagation;
 use crate::document::statement::{Fate, Outcome};
@@ -112,7 +112,7 @@ pub(super) fn outcome(outcome: Outcome) -> &'static str {
 }
 
 /// The outcome of one receipt item.
-pub(super) fn fate(fate: Fate) -> &'static str {
+pub(super) fn item_outcome(fate: Fate) -> &'static str {
     match fate {
         Fate::Written => "written",
         Fate::AlreadyWritten => "already written",
@@ -151,9 +151,9 @@ pub(super) fn list(items: &[String], last: &str) -> String {
 }
 
 /// Like [`list`], but replaces all except the first few items with a count.
-pub(super) fn some_of<T: ToString>(items: &[T], last: &str) -> String {
-    let mut names: Vec<String> = items.iter().take(NAMES).map(ToString::to_string).collect();
-    if let more @ 1.. = items.len().saturating_sub(NAMES) {
+pub(super) fn short_list<T: ToString>(items: &[T], last: &str) -> String {
+    let mut names: Vec<String> = items.iter().take(MAX_NAMES).map(ToString::to_string).collect();
+    if let more @ 1.. = items.len().saturating_sub(MAX_NAMES) {
         names.push(format!("{more} more"));
     }
     list(&names, last)

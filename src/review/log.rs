@@ -1,18 +1,18 @@
 //! Renders receipts for `log`: what was applied, by whom, the outcome, and whether the receipt
 //! chain is intact.
 
-use super::approvals::{self, Reason};
+use super::approvals::{self, DecisionReason};
 use super::labels;
 use super::span::{Line, Span};
 use super::untrusted::Untrusted;
-use super::wrap::{Sheet, Style, Tone};
+use super::wrap::{Style, TerminalWriter, Tone};
 use crate::document::ids::Digest;
 use crate::document::statement::{Fate, Outcome, Receipt, ReceiptItem};
 use crate::manifest::object;
 
 /// How a receipt links to its predecessor.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Link {
+pub enum ChainLink {
     /// It references no predecessor, and none is known.
     First,
     /// It references the previous receipt.
@@ -31,25 +31,25 @@ pub struct Entry<'a> {
     /// The signed receipt.
     pub receipt: &'a Receipt,
     /// Its link in the target's receipt chain.
-    pub link: Link,
+    pub link: ChainLink,
     /// The approvers' reasons, where their statements are available.
-    pub reasons: Vec<Reason>,
+    pub reasons: Vec<DecisionReason>,
 }
 
 /// Renders receipts in the given order, then rejections. Lists every item with `style.reasons`,
 /// and otherwise only those that were not written or are not ready.
-pub fn receipts(entries: &[Entry<'_>], rejections: &[Reason], style: Style) -> String {
-    let mut sheet = Sheet::new(style);
+pub fn receipts(entries: &[Entry<'_>], rejections: &[DecisionReason], style: Style) -> String {
+    let mut sheet = TerminalWriter::new(style);
     for entry in entries {
-        sheet.gap();
+        sheet.blank_line();
         receipt(&mut sheet, entry);
     }
-    sheet.gap();
+    sheet.blank_line();
     for rejection in rejections {
-        sheet.sentence(0, &approvals::reason(rejection), 2);
+        sheet.sentence(0, &approvals::reason_line(rejection), 2);
     }
-    let broken = entries.iter().filter(|entry| matches!(entry.link, Link::Broken(_))).count();
-    sheet.gap();
+    let broken = entries.iter().filter(|entry| matches!(entry.link, ChainLink::Broken(_))).count();
+    sheet.blank_line();
     let count = labels::count(entries.len() as u64, "receipt");
     if broken == 0 {
         sheet.line(&match entries.len() {
@@ -59,12 +59,12 @@ pub fn receipts(entries: &[Entry<'_>], rejections: &[Reason], style: Style) -> S
         });
     } else {
         let told = format!("{count}; THE CHAIN DOES NOT HOLD at {broken} of them.");
-        sheet.text(0, Tone::Grave, &told, "");
+        sheet.text(0, Tone::Critical, &told, "");
     }
     sheet.finish()
 }
 
-fn receipt(sheet: &mut Sheet, entry: &Entry<'_>) {
+fn receipt(sheet: &mut TerminalWriter, entry: &Entry<'_>) {
     let Entry { name, plan, receipt, link, reasons } = entry;
     let Receipt {
         principal,
@@ -90,9 +90,9 @@ fn receipt(sheet: &mut Sheet, entry: &Entry<'_>) {
     let tone = match outcome {
         Outcome::Applied => Tone::Good,
         Outcome::NotReady | Outcome::RolledBack | Outcome::FailedClean | Outcome::Abandoned => {
-            Tone::Careful
+            Tone::Warning
         }
-        Outcome::Partial | Outcome::Indeterminate => Tone::Grave,
+        Outcome::Partial | Outcome::Indeterminate => Tone::Critical,
     };
     let name: Line = if name.is_empty() { Vec::new() } else { vec![Span::name(*name)] };
     let lead = format!("{started_at}  {word}");
@@ -103,7 +103,9 @@ fn receipt(sheet: &mut Sheet, entry: &Entry<'_>) {
     let seconds = finished_at.seconds_since(*started_at);
     let counts: Vec<String> = [Fate::Written, Fate::AlreadyWritten, Fate::NotWritten, Fate::Failed]
         .into_iter()
-        .map(|fate| (items.iter().filter(|item| item.fate == fate).count(), labels::fate(fate)))
+        .map(|fate| {
+            (items.iter().filter(|item| item.fate == fate).count(), labels::item_outcome(fate))
+        })
         .filter(|(n, _)| *n > 0)
         .map(|(n, word)| format!("{n} {word}"))
         .collect();
@@ -113,10 +115,10 @@ fn receipt(sheet: &mut Sheet, entry: &Entry<'_>) {
         format!("{counts} in {seconds} s by {principal}; {spent} spent; apply id {apply_id}");
     sheet.hanging(4, Tone::Plain, "", &told, 2);
     for reason in reasons {
-        sheet.sentence(4, &approvals::reason(reason), 2);
+        sheet.sentence(4, &approvals::reason_line(reason), 2);
     }
     if !reason.is_empty() {
-        sheet.sentence(4, &[Span::words("Reason: "), Span::prose(reason)], 2);
+        sheet.sentence(4, &[Span::text("Reason: "), Span::prose(reason)], 2);
     }
     for ReceiptItem { item, fate, digest: _, because } in items {
         let done = matches!(fate, Fate::Written | Fate::AlreadyWritten);
@@ -124,24 +126,24 @@ fn receipt(sheet: &mut Sheet, entry: &Entry<'_>) {
             continue;
         }
         let tone = if done { Tone::Plain } else { Tone::Bad };
-        let item = Untrusted::value(object::item_words(item)).to_string();
-        sheet.hanging(4, tone, &format!("{:<16}", labels::fate(*fate)), &item, 2);
+        let item = Untrusted::value(object::display_item(item)).to_string();
+        sheet.hanging(4, tone, &format!("{:<16}", labels::item_outcome(*fate)), &item, 2);
         if !because.is_empty() {
             sheet.quoted(6, &Untrusted::prose(because).to_string());
         }
     }
     for (name, value) in outputs {
         let line = [
-            Span::words("output          "),
+            Span::text("output          "),
             Span::name(name),
-            Span::words(" = "),
+            Span::text(" = "),
             Span::prose(value),
         ];
         sheet.sentence(4, &line, 2);
     }
-    if let Link::Broken(why) = link {
+    if let ChainLink::Broken(why) = link {
         let why = Untrusted::prose(why).to_string();
-        sheet.marked(4, Tone::Grave, "CHAIN BROKEN: ", "  | ", &why);
+        sheet.prefixed(4, Tone::Critical, "CHAIN BROKEN: ", "  | ", &why);
     }
     sheet.line(&format!("    sha256 {plan}"));
 }

@@ -9,7 +9,7 @@ use crate::manifest::{Limits, parallel, read};
 
 /// The number of comments that a plan drops.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Losses {
+pub struct LostComments {
     /// By object, for objects that still exist afterwards.
     pub objects: BTreeMap<ResourceId, u32>,
     /// By path, for documents that are not a single object; `None` if the file does not parse.
@@ -17,12 +17,12 @@ pub struct Losses {
 }
 
 /// Counts lost comments. Comments in a deleted document do not count.
-pub fn lost(files: &[FileChange]) -> Losses {
-    let mut losses = Losses::default();
-    let counts = parallel::each(files, |file| match (&file.before, &file.after) {
+pub fn count_lost(files: &[FileChange]) -> LostComments {
+    let mut losses = LostComments::default();
+    let counts = parallel::map(files, |file| match (&file.before, &file.after) {
         // Fast path: almost every change keeps its comments, so avoid parsing YAML.
         (Some(before), Some(after)) if keeps_comments(before, after) => None,
-        (Some(before), Some(after)) => Some((counted(before), counted(after))),
+        (Some(before), Some(after)) => Some((count_by_object(before), count_by_object(after))),
         (None, _) | (_, None) => None,
     });
     for (FileChange { path, .. }, counts) in files.iter().zip(counts) {
@@ -54,21 +54,21 @@ pub fn lost(files: &[FileChange]) -> Losses {
 /// Whether every line that may have a comment is still there.
 fn keeps_comments(before: &str, after: &str) -> bool {
     let mut kept: BTreeMap<&str, usize> = BTreeMap::new();
-    commented(after).for_each(|line| *kept.entry(line).or_default() += 1);
-    commented(before).all(|line| {
+    comment_lines(after).for_each(|line| *kept.entry(line).or_default() += 1);
+    comment_lines(before).all(|line| {
         let left = kept.get_mut(line).filter(|left| **left > 0);
         left.map(|left| *left -= 1).is_some()
     })
 }
 
-fn commented(text: &str) -> impl Iterator<Item = &str> {
+fn comment_lines(text: &str) -> impl Iterator<Item = &str> {
     text.lines().filter(|line| line.contains('#'))
 }
 
-fn counted(text: &str) -> Option<BTreeMap<Option<ResourceId>, u32>> {
+fn count_by_object(text: &str) -> Option<BTreeMap<Option<ResourceId>, u32>> {
     let mut counts = BTreeMap::new();
     for document in read::documents(text, &Limits::default()).ok()? {
-        let id = ResourceRef::of(&document.value).map(|resource| resource.id());
+        let id = ResourceRef::from_object(&document.value).map(|resource| resource.id());
         *counts.entry(id).or_default() += document.comments;
     }
     Some(counts)

@@ -1,13 +1,14 @@
 //! Formats one-line messages, such as errors, that may contain untrusted names.
 
-use super::sanitize::terminal;
-use super::wrap::{Sheet, Style, Tone};
+use super::sanitize::sanitize_prose;
+use super::wrap::{Style, TerminalWriter, Tone};
 
 /// Sanitizes `text` and prefixes it with `lead`. Wraps at `columns` and marks continuation lines:
 /// if the terminal wrapped it, untrusted text could pass for a separate line.
 pub fn message(lead: &str, text: &str, columns: Option<usize>) -> String {
-    let mut sheet = Sheet::new(Style { width: columns.unwrap_or(usize::MAX), ..Style::default() });
-    sheet.marked(0, Tone::Plain, lead, "  | ", &terminal(text));
+    let mut sheet =
+        TerminalWriter::new(Style { width: columns.unwrap_or(usize::MAX), ..Style::default() });
+    sheet.prefixed(0, Tone::Plain, lead, "  | ", &sanitize_prose(text));
     sheet.finish()
 }
 

@@ -30,14 +30,14 @@ pub mod untrusted;
 pub mod view_model;
 mod wrap;
 
-pub use approvals::{SetAside, StandingView};
+pub use approvals::{ApprovalsView, IgnoredApproval};
 pub use json::json;
 pub use log::receipts;
 pub use markdown::markdown;
 pub use message::message;
 pub use prerender::Prerendered;
-pub use terminal::{Rendered, differences, gravest, status, terminal, verdict};
-pub use untrusted::{Untrusted, typed};
+pub use terminal::{TerminalPage, critical_changes, file_diffs, status, terminal, verdict};
+pub use untrusted::{Untrusted, shell_quote};
 pub use view_model::Page;
 pub use wrap::Style;
 

@@ -2,49 +2,51 @@
 
 use std::collections::BTreeSet;
 
-use super::change::Item;
-use super::span::{Line, NAMES, Span, some};
+use super::change::ChangeItem;
+use super::span::{Line, MAX_NAMES, Span, comma_list};
 use super::{Detail, dependency_paths, labels, lost_comments};
 use crate::document::effect::{Effect, Flag, Step, UnreadFile};
 use crate::document::ids::ResourceId;
 use crate::document::stack::Stack;
 
 /// Returns one line per note.
-pub(super) fn of(
+pub(super) fn plan_notes(
     effect: &Effect,
-    changes: &[Item],
-    losses: &lost_comments::Losses,
+    changes: &[ChangeItem],
+    losses: &lost_comments::LostComments,
     detail: Detail,
 ) -> Vec<Line> {
     let mut remarks = Vec::new();
     let Effect { impact, target, files, stack, unread, .. } = effect;
-    let most = if detail == Detail::Full { usize::MAX } else { NAMES };
-    let told: BTreeSet<&ResourceId> = changes.iter().flat_map(|item| &item.reaches).collect();
+    let most = if detail == Detail::Full { usize::MAX } else { MAX_NAMES };
+    let told: BTreeSet<&ResourceId> = changes.iter().flat_map(|item| &item.dependents).collect();
     remarks.extend(dependency_paths::lines(effect, &told, detail));
     remarks.extend(flags(changes));
-    remarks.extend(stack.as_ref().into_iter().flat_map(how).map(|says| vec![Span::words(says)]));
+    remarks.extend(
+        stack.as_ref().into_iter().flat_map(stack_notes).map(|says| vec![Span::text(says)]),
+    );
     if !impact.unresolved.is_empty() {
-        let mut line = vec![Span::words("Needed but not readable: ")];
-        line.extend(some(&impact.unresolved, detail, |what| Span::prose(what)));
+        let mut line = vec![Span::text("Needed but not readable: ")];
+        line.extend(comma_list(&impact.unresolved, detail, |what| Span::prose(what)));
         remarks.push(line);
     }
     for UnreadFile { path, cause } in unread.iter().take(most) {
         let told = [
-            Span::words("Not read, although it names a changed object: "),
+            Span::text("Not read, although it names a changed object: "),
             Span::name(path),
-            Span::words(": "),
+            Span::text(": "),
             Span::prose(cause),
         ];
         remarks.push(told.to_vec());
     }
     if let more @ 1.. = unread.len().saturating_sub(most) {
         let more = labels::count(more as u64, "more file");
-        remarks.push(vec![Span::words(format!("and {more} that could not be read."))]);
+        remarks.push(vec![Span::text(format!("and {more} that could not be read."))]);
     }
     if impact.truncated {
-        remarks.push(vec![Span::words("A limit was hit: this plan reaches further than it says.")]);
+        remarks.push(vec![Span::text("A limit was hit: this plan reaches further than it says.")]);
     }
-    remarks.extend(lost(losses, detail));
+    remarks.extend(lost_comment_notes(losses, detail));
     let is_directory = target.folder().is_some();
     let deletes = effect.changes.iter().any(|change| change.actions.contains(&Step::Delete));
     if is_directory && deletes {
@@ -53,39 +55,40 @@ pub(super) fn of(
             0 => String::new(),
             n => format!("{} removed. ", labels::count(n, "file")),
         };
-        remarks.push(vec![Span::words(format!(
+        remarks.push(vec![Span::text(format!(
             "{removed}If a GitOps controller syncs this folder, it may leave a deleted object \
              running: it removes objects only where pruning is on."
         ))]);
     }
     if !effect.complete {
         remarks
-            .push(vec![Span::words("This plan is not complete: it can be reviewed, not applied.")]);
+            .push(vec![Span::text("This plan is not complete: it can be reviewed, not applied.")]);
     }
     remarks
 }
 
 /// Notes on non-default deployment options of a stack.
-fn how(stack: &Stack) -> impl Iterator<Item = &'static str> {
-    let express = (!stack.waits()).then_some(
+fn stack_notes(stack: &Stack) -> impl Iterator<Item = &'static str> {
+    let express = (!stack.waits_until_ready()).then_some(
         "Express mode: it counts as done once the resources are configured, without waiting \
          for them to be ready.",
     );
-    let keeps =
-        stack.keeps().then_some("If it fails, what was done stays: nothing is rolled back.");
+    let keeps = stack
+        .is_rollback_disabled()
+        .then_some("If it fails, what was done stays: nothing is rolled back.");
     express.into_iter().chain(keeps)
 }
 
 /// What the flags of the changes mean.
-fn flags(changes: &[Item]) -> Option<Line> {
+fn flags(changes: &[ChangeItem]) -> Option<Line> {
     let flags: BTreeSet<Flag> =
         changes.iter().flat_map(|item| item.flags.iter().copied()).collect();
     let told: Vec<&str> = flags.into_iter().map(labels::flag).collect();
-    (!told.is_empty()).then(|| vec![Span::words(format!("Flags: {}.", told.join(", ")))])
+    (!told.is_empty()).then(|| vec![Span::text(format!("Flags: {}.", told.join(", ")))])
 }
 
 /// Lists files with lost comments that cannot be attributed to an object.
-fn lost(losses: &lost_comments::Losses, detail: Detail) -> Vec<Line> {
+fn lost_comment_notes(losses: &lost_comments::LostComments, detail: Detail) -> Vec<Line> {
     let (counted, unread): (Vec<_>, Vec<_>) =
         losses.files.iter().map(|(path, loss)| (path, *loss)).partition(|(_, loss)| loss.is_some());
     let lines = [
@@ -95,8 +98,8 @@ fn lost(losses: &lost_comments::Losses, detail: Detail) -> Vec<Line> {
     let lines = lines.into_iter().filter(|(files, _)| !files.is_empty());
     lines
         .map(|(files, told)| {
-            let mut line = vec![Span::words(told)];
-            line.extend(some(&files, detail, |(path, _)| Span::name(*path)));
+            let mut line = vec![Span::text(told)];
+            line.extend(comma_list(&files, detail, |(path, _)| Span::name(*path)));
             line
         })
         .collect()

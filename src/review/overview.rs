@@ -2,28 +2,28 @@
 
 use std::collections::BTreeMap;
 
-use super::change::Item;
+use super::change::ChangeItem;
 use super::labels;
-use super::span::{Line, Span, some};
+use super::span::{Line, Span, comma_list};
 use crate::document::effect::{Class, Effect, Flag, Impact};
 use crate::document::plan::PlanDocument;
 use crate::policy::verdict::Verdict;
-use crate::target::Part;
+use crate::target::DescriptionPart;
 use crate::targets;
 
 /// The overview, as labelled lines.
-pub(super) fn lines(plan: &PlanDocument, changes: &[Item]) -> Vec<Line> {
+pub(super) fn lines(plan: &PlanDocument, changes: &[ChangeItem]) -> Vec<Line> {
     let mut lines = vec![target(plan), counts(&plan.effect), classes(changes)];
     lines.extend(namespaces(&plan.effect));
     lines
 }
 
 fn target(plan: &PlanDocument) -> Line {
-    let mut line = vec![Span::words(format!("Target {}: ", plan.proposal.target))];
+    let mut line = vec![Span::text(format!("Target {}: ", plan.proposal.target))];
     let parts = targets::model(&plan.effect.target).describe(&plan.effect.target);
     line.extend(parts.into_iter().map(|part| match part {
-        Part::Words(text) => Span::words(text),
-        Part::Name(text) => Span::name(text),
+        DescriptionPart::Text(text) => Span::text(text),
+        DescriptionPart::Name(text) => Span::name(text),
     }));
     line
 }
@@ -53,11 +53,11 @@ fn counts(effect: &Effect) -> Line {
     let reach: Vec<String> =
         all.into_iter().filter(|(n, _)| *n > 0).map(|(_, text)| text).collect();
     let reach = if reach.is_empty() { String::new() } else { format!("; {}", reach.join(", ")) };
-    vec![Span::words(format!("Changes: {}{reach}", counts.join(", ")))]
+    vec![Span::text(format!("Changes: {}{reach}", counts.join(", ")))]
 }
 
 /// `Classes: 1 DATA-LOSS, 3 ADDITIVE; flags: 1 privilege`
-fn classes(changes: &[Item]) -> Line {
+fn classes(changes: &[ChangeItem]) -> Line {
     let mut classes: BTreeMap<Class, usize> = BTreeMap::new();
     let mut flags: BTreeMap<Flag, usize> = BTreeMap::new();
     for item in changes {
@@ -73,7 +73,7 @@ fn classes(changes: &[Item]) -> Line {
         false => format!("; flags: {}", flags.join(", ")),
     };
     let classes = if classes.is_empty() { "none".to_owned() } else { classes.join(", ") };
-    vec![Span::words(format!("Classes: {classes}{flags}"))]
+    vec![Span::text(format!("Classes: {classes}{flags}"))]
 }
 
 fn namespaces(effect: &Effect) -> Option<Line> {
@@ -83,8 +83,8 @@ fn namespaces(effect: &Effect) -> Option<Line> {
         return None;
     }
     let word = if names.len() == 1 { "Namespace: " } else { "Namespaces: " };
-    let mut line = vec![Span::words(word)];
-    line.extend(some(names, super::Detail::Folded, |name| Span::name(name)));
+    let mut line = vec![Span::text(word)];
+    line.extend(comma_list(names, super::Detail::Folded, |name| Span::name(name)));
     Some(line)
 }
 
@@ -96,5 +96,5 @@ pub(super) fn policies(verdict: &Verdict) -> Line {
         told.push_str(&format!(", {} asking for approvals", require_approval.len()));
     }
     told.push_str(&format!(", of {} evaluated.", labels::count((*rules).into(), "rule")));
-    vec![Span::words(told)]
+    vec![Span::text(told)]
 }

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use super::Detail;
-use super::field_change::{self, Field};
-use super::lost_comments::{self, Losses};
-use super::text_diff::{self, Texts};
+use super::field_change::{self, FieldView};
+use super::lost_comments::{self, LostComments};
+use super::text_diff::{self, DiffSet};
 use crate::document::plan::PlanDocument;
 use crate::manifest::parallel;
 
@@ -18,28 +18,29 @@ pub struct Prerendered<'p> {
     /// The detail level of the diffs; `None` if they were not computed.
     pub(super) detail: Option<Detail>,
     /// The changed fields of each change, in plan order.
-    pub(super) fields: Vec<Vec<Field>>,
+    pub(super) fields: Vec<Vec<FieldView>>,
     /// The lost comments.
-    pub(super) losses: Losses,
+    pub(super) losses: LostComments,
     /// The diffs.
-    pub(super) texts: Arc<Texts>,
+    pub(super) diffs: Arc<DiffSet>,
 }
 
 impl<'p> Prerendered<'p> {
     /// Precomputes the data for `plan`. Skips the diffs if `detail` is `None`.
-    pub fn of(plan: &'p PlanDocument, detail: Option<Detail>) -> Self {
-        let texts = detail.map(|detail| text_diff::of(&plan.effect, detail)).unwrap_or_default();
+    pub fn new(plan: &'p PlanDocument, detail: Option<Detail>) -> Self {
+        let texts =
+            detail.map(|detail| text_diff::diff_plan(&plan.effect, detail)).unwrap_or_default();
         Self {
             plan,
             detail,
-            fields: parallel::each(&plan.effect.changes, field_change::changed),
-            losses: lost_comments::lost(&plan.effect.files),
-            texts: Arc::new(texts),
+            fields: parallel::map(&plan.effect.changes, field_change::changed_fields),
+            losses: lost_comments::count_lost(&plan.effect.files),
+            diffs: Arc::new(texts),
         }
     }
 
     /// Returns `self` if it was computed from `plan`.
-    pub(super) fn of_same(&self, plan: &PlanDocument) -> Option<&Self> {
+    pub(super) fn for_plan(&self, plan: &PlanDocument) -> Option<&Self> {
         std::ptr::eq(self.plan, plan).then_some(self)
     }
 }

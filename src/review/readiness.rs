@@ -32,20 +32,20 @@ pub(super) fn lines(plan: &PlanDocument) -> Vec<Line> {
 
 fn line(most: u32, kinds: &BTreeMap<&str, &str>) -> Line {
     let waits = most < u32::MAX;
-    let mut line = vec![Span::words(match waits {
-        true => format!("Apply waits at most {} for each: ", time(most)),
+    let mut line = vec![Span::text(match waits {
+        true => format!("Apply waits at most {} for each: ", format_duration(most)),
         false => "Apply does not wait until these are ready: ".to_owned(),
     })];
     for (at, (kind, rule)) in kinds.iter().enumerate() {
-        line.extend((at > 0).then(|| Span::words(", ")));
+        line.extend((at > 0).then(|| Span::text(", ")));
         line.push(Span::name(*kind));
-        line.extend(waits.then(|| Span::words(format!(" ({rule})"))));
+        line.extend(waits.then(|| Span::text(format!(" ({rule})"))));
     }
-    line.push(Span::words("."));
+    line.push(Span::text("."));
     line
 }
 
-fn time(seconds: u32) -> String {
+fn format_duration(seconds: u32) -> String {
     match (seconds / 60, seconds % 60) {
         (minutes @ 1.., 0) => format!("{minutes} min"),
         _ => format!("{seconds} s"),

@@ -9,11 +9,11 @@ use unicode_security::{GeneralSecurityProfile as _, MixedScript as _, skeleton};
 use unicode_width::UnicodeWidthChar as _;
 
 /// Combining marks allowed on one letter; any more are escaped.
-const MARKS: usize = 3;
+const MAX_COMBINING_MARKS: usize = 3;
 
 /// The role of a text, which determines how strictly it is escaped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum TextKind {
     /// A name. Everything but printable, non-space ASCII is escaped, and a confusable name is
     /// followed by the name that it resembles.
     Name,
@@ -37,23 +37,29 @@ pub struct Sanitized {
 }
 
 /// Sanitizes `text`. Anything beyond `columns` is replaced with a character count.
-pub fn sanitize(text: &str, kind: Kind, columns: usize) -> Sanitized {
+pub fn sanitize(text: &str, kind: TextKind, columns: usize) -> Sanitized {
     // A column holds at most one letter and its marks, which bounds the input to examine.
-    let most = columns.saturating_add(1).saturating_mul(MARKS + 1);
+    let most = columns.saturating_add(1).saturating_mul(MAX_COMBINING_MARKS + 1);
     let end = text.char_indices().nth(most).map_or(text.len(), |(at, _)| at);
     let head = text.get(..end).unwrap_or_default();
-    let mut writer =
-        Writer { out: String::new(), used: 0, columns, taken: 0, marks: MARKS, indents: true };
-    let whole = words(head).all(|word| writer.word(word, kind)) && end == text.len();
-    let Writer { mut out, taken, .. } = writer;
+    let mut writer = Sanitizer {
+        out: String::new(),
+        used: 0,
+        columns,
+        taken: 0,
+        marks: MAX_COMBINING_MARKS,
+        indents: true,
+    };
+    let whole = words(head).all(|word| writer.write_word(word, kind)) && end == text.len();
+    let Sanitizer { mut out, taken, .. } = writer;
     let cut = if whole { 0 } else { text.chars().count().saturating_sub(taken) };
     if cut > 0 {
         let _ = write!(out, "… [{cut} more characters]");
-    } else if kind == Kind::Name {
+    } else if kind == TextKind::Name {
         if text.is_empty() {
             out.push_str("\"\"");
         } else if let Some(other) = looks_like(text) {
-            let other = sanitize(&other, Kind::Source, usize::MAX).text;
+            let other = sanitize(&other, TextKind::Source, usize::MAX).text;
             let _ = write!(out, " (looks like {other})");
         }
     }
@@ -61,27 +67,27 @@ pub fn sanitize(text: &str, kind: Kind, columns: usize) -> Sanitized {
 }
 
 /// Sanitizes prose without truncating it.
-pub fn terminal(text: &str) -> String {
-    sanitize(text, Kind::Prose, usize::MAX).text
+pub fn sanitize_prose(text: &str) -> String {
+    sanitize(text, TextKind::Prose, usize::MAX).text
 }
 
 /// Escapes the first colon of a line that GitHub Actions would treat as a workflow command.
-pub(super) fn no_command(line: &str) -> Cow<'_, str> {
-    match line.split_once("::").filter(|_| begins_command(line)) {
+pub(super) fn escape_workflow_command(line: &str) -> Cow<'_, str> {
+    match line.split_once("::").filter(|_| is_workflow_command(line)) {
         Some((before, after)) => format!("{before}\\u{{3a}}:{after}").into(),
         None => line.into(),
     }
 }
 
 /// Whether the line starts like a GitHub Actions workflow command: `::set-output name=x::y`.
-fn begins_command(line: &str) -> bool {
+fn is_workflow_command(line: &str) -> bool {
     let name = line.trim_start().strip_prefix("::");
     name.is_some_and(|name| name.starts_with(|c: char| c.is_ascii_alphabetic()))
 }
 
 /// Whether `#` followed by `rest` is a CI log command. These work anywhere in a line: `##[group]`,
 /// `##vso[…]`, `##teamcity[…]`.
-pub(super) fn goes_on_as_command(rest: &str) -> bool {
+pub(super) fn completes_log_command(rest: &str) -> bool {
     let name = rest.strip_prefix('#').map(|rest| rest.trim_start_matches(char::is_alphabetic));
     name.is_some_and(|rest| rest.starts_with('['))
 }
@@ -98,7 +104,7 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-struct Writer {
+struct Sanitizer {
     out: String,
     used: usize,
     columns: usize,
@@ -109,23 +115,23 @@ struct Writer {
     indents: bool,
 }
 
-impl Writer {
+impl Sanitizer {
     /// Writes a word, and returns whether all of it fit.
-    fn word(&mut self, word: &str, kind: Kind) -> bool {
+    fn write_word(&mut self, word: &str, kind: TextKind) -> bool {
         let suspect = !word.is_ascii() && {
             let mixed = !word.trim().is_single_script();
             let mut letters = word.chars().filter(|c| c.is_alphabetic()).peekable();
-            let passes = letters.peek().is_some() && letters.all(|c| ascii_twin(c).is_some());
-            mixed || (kind == Kind::Value && passes)
+            let passes = letters.peek().is_some() && letters.all(|c| ascii_lookalike(c).is_some());
+            mixed || (kind == TextKind::Value && passes)
         };
-        let command = self.out.trim_start().is_empty() && begins_command(word);
+        let command = self.out.trim_start().is_empty() && is_workflow_command(word);
         let mut rest = word.chars();
         while let Some(c) = rest.next() {
-            if c == ' ' && kind == Kind::Prose && !self.keeps_space(rest.as_str()) {
+            if c == ' ' && kind == TextKind::Prose && !self.keeps_space(rest.as_str()) {
                 self.taken += 1;
                 continue;
             }
-            let indents = self.indents && kind == Kind::Source;
+            let indents = self.indents && kind == TextKind::Source;
             self.indents &= matches!(c, ' ' | '\t');
             if indents && c == '\t' && self.used + 2 <= self.columns {
                 self.out.push_str("\\t");
@@ -134,17 +140,17 @@ impl Writer {
                 continue;
             }
             let escape = match kind {
-                Kind::Name => !c.is_ascii_graphic(),
-                Kind::Value => is_right_to_left(c) || (c == ' ' && self.out.ends_with(' ')),
-                Kind::Prose | Kind::Source => false,
+                TextKind::Name => !c.is_ascii_graphic(),
+                TextKind::Value => is_right_to_left(c) || (c == ' ' && self.out.ends_with(' ')),
+                TextKind::Prose | TextKind::Source => false,
             };
-            let passes = suspect && !c.is_ascii() && ascii_twin(c).is_some();
+            let passes = suspect && !c.is_ascii() && ascii_lookalike(c).is_some();
             // Escape the backslash, or the text could forge an escape.
             let fake = c == '\\'
                 && (rest.as_str().starts_with("u{") || (indents && rest.as_str().starts_with('t')));
             let obeyed = (c == ':' && command && self.out.trim_start().is_empty())
-                || (c == '#' && goes_on_as_command(rest.as_str()));
-            if !self.put(c, escape || passes || fake || obeyed) {
+                || (c == '#' && completes_log_command(rest.as_str()));
+            if !self.write_char(c, escape || passes || fake || obeyed) {
                 return false;
             }
         }
@@ -156,10 +162,11 @@ impl Writer {
         !self.out.is_empty() && !rest.is_empty() && !rest.starts_with(' ')
     }
 
-    fn put(&mut self, c: char, escape: bool) -> bool {
+    fn write_char(&mut self, c: char, escape: bool) -> bool {
         let plain = c.is_ascii_graphic();
         let mark = !plain && is_mark(c);
-        let raw = !escape && (plain || (!is_hidden(c) && (!mark || self.marks < MARKS)));
+        let raw =
+            !escape && (plain || (!is_hidden(c) && (!mark || self.marks < MAX_COMBINING_MARKS)));
         let escaped = (!raw).then(|| format!("\\u{{{:x}}}", u32::from(c)));
         let width = escaped.as_ref().map_or_else(|| c.width().unwrap_or(1), String::len);
         if self.used.saturating_add(width) > self.columns {
@@ -168,7 +175,7 @@ impl Writer {
         self.marks = match (raw, mark) {
             (true, true) => self.marks + 1,
             (true, false) if c != ' ' => 0,
-            (true | false, _) => MARKS,
+            (true | false, _) => MAX_COMBINING_MARKS,
         };
         match escaped {
             Some(escaped) => self.out.push_str(&escaped),
@@ -210,7 +217,7 @@ fn is_right_to_left(c: char) -> bool {
 }
 
 /// The ASCII text that a character is confusable with (UTS #39, section 4). ASCII maps to itself.
-fn ascii_twin(c: char) -> Option<String> {
+fn ascii_lookalike(c: char) -> Option<String> {
     if c.is_ascii() {
         return Some(c.to_string());
     }
@@ -227,7 +234,7 @@ fn looks_like(name: &str) -> Option<String> {
     let twin: String = name
         .chars()
         .filter(|c| !is_hidden(*c) && !is_mark(*c))
-        .map(ascii_twin)
+        .map(ascii_lookalike)
         .collect::<Option<_>>()?;
     (!twin.is_empty() && twin.chars().all(|c| c.is_ascii_graphic())).then_some(twin)
 }

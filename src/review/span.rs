@@ -2,7 +2,7 @@
 
 use super::Detail;
 use super::escape::code_span;
-use super::sanitize::{Kind, Sanitized, sanitize};
+use super::sanitize::{Sanitized, TextKind, sanitize};
 use super::untrusted::{Untrusted, quoted};
 use crate::document::ids::{IdParts, ResourceId};
 use crate::manifest::object;
@@ -11,9 +11,9 @@ use crate::manifest::object;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Span {
     /// Countersign's own text.
-    Words(String),
+    Text(String),
     /// Text from any other source.
-    Other(Untrusted),
+    Untrusted(Untrusted),
     /// An object, as `Kind namespace/name`.
     Object(ResourceId),
     /// A command to type.
@@ -25,32 +25,32 @@ pub type Line = Vec<Span>;
 
 impl Span {
     /// Countersign's own text.
-    pub(super) fn words(text: impl Into<String>) -> Self {
-        Self::Words(text.into())
+    pub(super) fn text(text: impl Into<String>) -> Self {
+        Self::Text(text.into())
     }
 
     /// An untrusted name from the plan.
     pub(super) fn name(text: impl Into<String>) -> Self {
-        Self::Other(Untrusted::name(text))
+        Self::Untrusted(Untrusted::name(text))
     }
 
     /// Untrusted sentences.
     pub(super) fn prose(text: impl Into<String>) -> Self {
-        Self::Other(Untrusted::prose(text))
+        Self::Untrusted(Untrusted::prose(text))
     }
 
     /// Sanitizes the span. Our own text is sanitized too, since it may include a number or label.
-    pub(super) fn show(&self, detail: Detail) -> Sanitized {
+    pub(super) fn sanitized(&self, detail: Detail) -> Sanitized {
         match self {
-            Self::Words(text) | Self::Command(text) => sanitize(text, Kind::Source, usize::MAX),
-            Self::Other(text) => text.show(detail),
+            Self::Text(text) | Self::Command(text) => sanitize(text, TextKind::Source, usize::MAX),
+            Self::Untrusted(text) => text.sanitized(detail),
             Self::Object(id) => object_name(id, detail),
         }
     }
 
     /// Whether it is untrusted prose.
     pub(super) fn is_prose(&self) -> bool {
-        matches!(self, Self::Other(text) if text.is_prose())
+        matches!(self, Self::Untrusted(text) if text.is_prose())
     }
 }
 
@@ -62,7 +62,7 @@ fn object_name(id: &ResourceId, detail: Detail) -> Sanitized {
         if text.is_empty() {
             return String::new();
         }
-        let Sanitized { text, cut } = Untrusted::name(text).show(detail);
+        let Sanitized { text, cut } = Untrusted::name(text).sanitized(detail);
         left_out += cut;
         text
     };
@@ -72,22 +72,22 @@ fn object_name(id: &ResourceId, detail: Detail) -> Sanitized {
         namespace: part(namespace),
         name: part(name),
     };
-    Sanitized { text: object::words(&harmless.into()), cut: left_out }
+    Sanitized { text: object::display_id(&harmless.into()), cut: left_out }
 }
 
 /// How many names a folded page lists before it counts the rest.
-pub(super) const NAMES: usize = 6;
+pub(super) const MAX_NAMES: usize = 6;
 
 /// Joins items with commas, limited to [`MAX_NAMES`] on a folded page.
-pub(super) fn some<T>(all: &[T], detail: Detail, span: impl Fn(&T) -> Span) -> Line {
-    let most = if detail == Detail::Full { usize::MAX } else { NAMES };
+pub(super) fn comma_list<T>(all: &[T], detail: Detail, span: impl Fn(&T) -> Span) -> Line {
+    let most = if detail == Detail::Full { usize::MAX } else { MAX_NAMES };
     let mut line = Line::new();
     for (index, one) in all.iter().take(most).enumerate() {
-        line.extend((index > 0).then(|| Span::words(", ")));
+        line.extend((index > 0).then(|| Span::text(", ")));
         line.push(span(one));
     }
     if let more @ 1.. = all.len().saturating_sub(most) {
-        line.push(Span::words(format!(" and {more} more")));
+        line.push(Span::text(format!(" and {more} more")));
     }
     line
 }
@@ -95,9 +95,9 @@ pub(super) fn some<T>(all: &[T], detail: Detail, span: impl Fn(&T) -> Span) -> L
 /// Renders a line as plain text, with untrusted prose in quotes.
 pub(super) fn plain(line: &[Span], detail: Detail) -> String {
     let span = |span: &Span| match span {
-        Span::Command(_) => format!("`{}`", span.show(detail).text),
-        Span::Other(text) if text.is_prose() => quoted(&text.show(detail).text),
-        Span::Words(_) | Span::Other(_) | Span::Object(_) => span.show(detail).text,
+        Span::Command(_) => format!("`{}`", span.sanitized(detail).text),
+        Span::Untrusted(text) if text.is_prose() => quoted(&text.sanitized(detail).text),
+        Span::Text(_) | Span::Untrusted(_) | Span::Object(_) => span.sanitized(detail).text,
     };
     line.iter().map(span).collect()
 }
@@ -105,8 +105,10 @@ pub(super) fn plain(line: &[Span], detail: Detail) -> String {
 /// Renders a line as Markdown, with untrusted text in code spans.
 pub(super) fn markdown(line: &[Span], detail: Detail) -> String {
     let span = |span: &Span| match span {
-        Span::Words(_) => span.show(detail).text,
-        Span::Other(_) | Span::Object(_) | Span::Command(_) => code_span(&span.show(detail).text),
+        Span::Text(_) => span.sanitized(detail).text,
+        Span::Untrusted(_) | Span::Object(_) | Span::Command(_) => {
+            code_span(&span.sanitized(detail).text)
+        }
     };
     line.iter().map(span).collect()
 }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::approvals::{self, StandingView};
-use super::change::Item;
+use super::approvals::{self, ApprovalsView};
+use super::change::ChangeItem;
 use super::labels;
-use super::span::{Line, NAMES, Span};
+use super::span::{Line, MAX_NAMES, Span};
 use crate::document::effect::{Effect, PreviewState};
 use crate::policy::verdict::Verdict;
 
@@ -41,10 +41,10 @@ impl State {
 }
 
 /// Every state that applies to the plan.
-pub(super) fn of(
+pub(super) fn plan_states(
     effect: &Effect,
     verdict: Option<&Verdict>,
-    standing: Option<&StandingView<'_>>,
+    standing: Option<&ApprovalsView<'_>>,
 ) -> BTreeSet<State> {
     let mut states = BTreeSet::new();
     let stuck = effect.changes.iter().any(|change| match change.preview.state {
@@ -59,7 +59,7 @@ pub(super) fn of(
     if verdict.is_some_and(|verdict| !verdict.passes()) {
         states.insert(State::Denied);
     }
-    if let Some(StandingView { standing, .. }) = standing {
+    if let Some(ApprovalsView { standing, .. }) = standing {
         if !standing.rejected.is_empty() {
             states.insert(State::Rejected);
         } else if states.is_empty() {
@@ -71,27 +71,27 @@ pub(super) fn of(
 }
 
 /// The next step after approving edits that are already in the work tree.
-pub const MERGE: &str = "commit the plan, and merge the pull request.";
+pub const MERGE_HINT: &str = "commit the plan, and merge the pull request.";
 
 /// How an approved plan gets applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Applied {
+pub(super) enum ApplyMethod {
     /// By running `countersign apply`.
-    Hand,
+    Manual,
     /// By merging edits that are not in a pull request yet.
     Merge,
     /// By merging the pull request under review.
-    Request,
+    PullRequest,
 }
 
 /// The user's next step; `None` if nothing beyond the plan is known. `judged` is whether the
 /// policies were evaluated.
-pub(super) fn next(
-    (place, applied): (&str, Applied),
+pub(super) fn next_step(
+    (place, applied): (&str, ApplyMethod),
     states: &BTreeSet<State>,
-    changes: &[Item],
+    changes: &[ChangeItem],
     judged: bool,
-    standing: Option<&StandingView<'_>>,
+    standing: Option<&ApprovalsView<'_>>,
 ) -> Option<Line> {
     let command = |verb: &str| Span::Command(format!("countersign {verb} {place}"));
     // If the policies pass and approvals were not counted, assume that they are missing.
@@ -100,39 +100,39 @@ pub(super) fn next(
         State::Blocked | State::Incomplete | State::Denied => {
             let open: Vec<String> = changes
                 .iter()
-                .filter(|item| item.is_open())
+                .filter(|item| item.blocks_apply())
                 .map(|item| format!("[{}]", item.number))
                 .collect();
-            let (some, rest) = open.split_at(open.len().min(NAMES));
+            let (some, rest) = open.split_at(open.len().min(MAX_NAMES));
             let what = match (some.is_empty(), rest.len()) {
                 (true, _) => "what is named above".to_owned(),
                 (false, 0) => labels::list(some, "and"),
                 (false, more) => format!("{} and {more} more", some.join(", ")),
             };
-            vec![Span::words(format!("resolve {what}, then plan again."))]
+            vec![Span::text(format!("resolve {what}, then plan again."))]
         }
-        State::Rejected => vec![Span::words(
+        State::Rejected => vec![Span::text(
             "talk to the person who rejected it: only they can withdraw that, or plan something else.",
         )],
         State::NotApproved => {
-            let who = standing.map(approvals::who_could).unwrap_or_default();
+            let who = standing.map(approvals::eligible_approvers).unwrap_or_default();
             let who = if who.is_empty() { "an approver".to_owned() } else { who };
-            let runs = Span::words(format!("{who} runs "));
+            let runs = Span::text(format!("{who} runs "));
             match applied {
-                Applied::Request => vec![
+                ApplyMethod::PullRequest => vec![
                     runs,
                     Span::Command("countersign approve --push".to_owned()),
-                    Span::words(" on the pull request's branch."),
+                    Span::text(" on the pull request's branch."),
                 ],
-                Applied::Merge | Applied::Hand => {
-                    vec![runs, command("approve"), Span::words(".")]
+                ApplyMethod::Merge | ApplyMethod::Manual => {
+                    vec![runs, command("approve"), Span::text(".")]
                 }
             }
         }
         State::Approved => match applied {
-            Applied::Request => vec![Span::words("merge the pull request.")],
-            Applied::Merge => vec![Span::words(MERGE)],
-            Applied::Hand => vec![command("apply")],
+            ApplyMethod::PullRequest => vec![Span::text("merge the pull request.")],
+            ApplyMethod::Merge => vec![Span::text(MERGE_HINT)],
+            ApplyMethod::Manual => vec![command("apply")],
         },
     })
 }

@@ -6,13 +6,13 @@ use serde_json::Value;
 
 use super::Detail;
 use super::excerpt::{self, Excerpt};
-use super::sanitize::{Kind, sanitize};
+use super::sanitize::{TextKind, sanitize};
 use crate::document::effect::{Change, Class, Effect, FileChange};
 use crate::manifest::{emit, parallel};
 use crate::plan::diff::{self, Hunk, Side};
 
 /// Diffs computed for a folded page; the rest are only counted.
-const MOST: usize = 100;
+const MAX_DIFFS: usize = 100;
 
 /// The diff of one file or object.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ pub enum DiffLine {
 
 /// The diffs of a plan.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Texts {
+pub struct DiffSet {
     /// The computed diffs; only some for a large plan.
     pub files: Vec<FileDiff>,
     /// How many were omitted.
@@ -42,10 +42,10 @@ pub struct Texts {
 }
 
 /// Diffs everything in plan order, or only the most important parts of a large plan.
-pub(super) fn of(effect: &Effect, detail: Detail) -> Texts {
-    let most = if detail == Detail::Full { usize::MAX } else { MOST };
+pub(super) fn diff_plan(effect: &Effect, detail: Detail) -> DiffSet {
+    let most = if detail == Detail::Full { usize::MAX } else { MAX_DIFFS };
     let grave = |change: &&Change| change.class >= Class::Outage || !change.flags.is_empty();
-    let worst: Vec<&Change> = effect.changes.iter().filter(grave).take(MOST).collect();
+    let worst: Vec<&Change> = effect.changes.iter().filter(grave).take(MAX_DIFFS).collect();
     match effect.target.folder() {
         Some(_) => {
             let matters = |file: &&FileChange| {
@@ -53,26 +53,26 @@ pub(super) fn of(effect: &Effect, detail: Detail) -> Texts {
                 let grave = worst.iter().any(|change| text.contains(&change.resource.name));
                 (!grave, file.before.is_none())
             };
-            let (files, more) = chosen(effect.files.iter().collect(), most, matters);
-            Texts { files: parallel::each(&files, |file| of_file(file, detail)), more }
+            let (files, more) = select_top(effect.files.iter().collect(), most, matters);
+            DiffSet { files: parallel::map(&files, |file| diff_file(file, detail)), more }
         }
         None => {
             let changes = effect.changes.iter().filter(|change| change.before != change.after);
             let matters =
                 |change: &&Change| std::cmp::Reverse((change.class, !change.flags.is_empty()));
-            let (changes, more) = chosen(changes.collect(), most, matters);
-            Texts { files: parallel::each(&changes, |change| of_change(change, detail)), more }
+            let (changes, more) = select_top(changes.collect(), most, matters);
+            DiffSet { files: parallel::map(&changes, |change| diff_change(change, detail)), more }
         }
     }
 }
 
 /// Diffs one file.
-pub(super) fn of_file(file: &FileChange, detail: Detail) -> FileDiff {
-    one(&file.path, file.before.as_deref(), file.after.as_deref(), detail)
+pub(super) fn diff_file(file: &FileChange, detail: Detail) -> FileDiff {
+    diff_text(&file.path, file.before.as_deref(), file.after.as_deref(), detail)
 }
 
 /// Diffs one object as YAML.
-pub(super) fn of_change(change: &Change, detail: Detail) -> FileDiff {
+pub(super) fn diff_change(change: &Change, detail: Detail) -> FileDiff {
     let text = |value: &Value| (!value.is_null()).then(|| emit::document(value));
     let (before, after) = (text(&change.before), text(&change.after));
     // Never shorten a startup script: the reviewer must see everything that it runs.
@@ -80,18 +80,22 @@ pub(super) fn of_change(change: &Change, detail: Detail) -> FileDiff {
     let whole = detail == Detail::Full || script(&change.before) || script(&change.after);
     let detail = if whole { Detail::Full } else { detail };
     let id = change.id.to_string();
-    one(id.trim_start_matches('/'), before.as_deref(), after.as_deref(), detail)
+    diff_text(id.trim_start_matches('/'), before.as_deref(), after.as_deref(), detail)
 }
 
 /// Diffs files that are not part of a plan.
-pub(super) fn of_files(files: &[FileChange]) -> Texts {
-    let more = files.len().saturating_sub(MOST);
-    let shown = files.iter().take(MOST).map(|file| of_file(file, Detail::Folded));
-    Texts { files: shown.collect(), more }
+pub(super) fn diff_files(files: &[FileChange]) -> DiffSet {
+    let more = files.len().saturating_sub(MAX_DIFFS);
+    let shown = files.iter().take(MAX_DIFFS).map(|file| diff_file(file, Detail::Folded));
+    DiffSet { files: shown.collect(), more }
 }
 
 /// Keeps the first `most` items by priority, and returns how many were dropped.
-fn chosen<T, K: Ord>(mut all: Vec<T>, most: usize, matters: impl Fn(&T) -> K) -> (Vec<T>, usize) {
+fn select_top<T, K: Ord>(
+    mut all: Vec<T>,
+    most: usize,
+    matters: impl Fn(&T) -> K,
+) -> (Vec<T>, usize) {
     let more = all.len().saturating_sub(most);
     if more > 0 {
         all.sort_by_cached_key(|item| matters(item));
@@ -100,8 +104,8 @@ fn chosen<T, K: Ord>(mut all: Vec<T>, most: usize, matters: impl Fn(&T) -> K) ->
     (all, more)
 }
 
-fn one(path: &str, before: Option<&str>, after: Option<&str>, detail: Detail) -> FileDiff {
-    let whole = |text: &str| sanitize(text, Kind::Source, usize::MAX).text;
+fn diff_text(path: &str, before: Option<&str>, after: Option<&str>, detail: Detail) -> FileDiff {
+    let whole = |text: &str| sanitize(text, TextKind::Source, usize::MAX).text;
     let header = diff::header(before.is_some(), after.is_some(), path);
     let mut lines: Vec<DiffLine> = header.iter().map(|line| DiffLine::Meta(whole(line))).collect();
     let mut cut = false;
@@ -118,7 +122,7 @@ fn one(path: &str, before: Option<&str>, after: Option<&str>, detail: Detail) ->
                 .unwrap_or_else(|| Excerpt { text: whole(line.text), whole: None });
             lines.push(DiffLine::Text(line.side, text));
             lines.extend(whole.map(|whole| DiffLine::Meta(format!("\\ {whole}"))));
-            if line.unended {
+            if line.missing_newline {
                 lines.push(DiffLine::Meta("\\ No newline at end of file".to_owned()));
             }
         }
@@ -139,12 +143,12 @@ fn excerpts(hunk: &Hunk<'_>) -> BTreeMap<usize, Excerpt> {
     let mut come: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
     for (at, line) in hunk.lines.iter().enumerate().rev() {
         if line.side == Side::After {
-            come.entry(beginning(line.text)).or_default().push(at);
+            come.entry(field_key(line.text)).or_default().push(at);
         }
     }
     let text = |at: usize| hunk.lines.get(at).map(|line| line.text).unwrap_or_default();
     for (at, line) in hunk.lines.iter().enumerate().filter(|(_, line)| line.side == Side::Before) {
-        let Some(twin) = come.get_mut(beginning(line.text)).and_then(Vec::pop) else { continue };
+        let Some(twin) = come.get_mut(field_key(line.text)).and_then(Vec::pop) else { continue };
         if excerpt::is_long(line.text) || excerpt::is_long(text(twin)) {
             let [before, after] = excerpt::pair(line.text, text(twin));
             shown.extend([(at, before), (twin, after)]);
@@ -153,15 +157,15 @@ fn excerpts(hunk: &Hunk<'_>) -> BTreeMap<usize, Excerpt> {
     for at in long {
         let unchanged = hunk.lines.get(at).is_some_and(|line| line.side == Side::Both);
         shown.entry(at).or_insert_with(|| match unchanged {
-            true => excerpt::start(text(at)),
-            false => excerpt::alone(text(at)),
+            true => excerpt::prefix(text(at)),
+            false => excerpt::unpaired(text(at)),
         });
     }
     shown
 }
 
 /// The text before the first `:` or `=`, which identifies a YAML or JSON field.
-fn beginning(line: &str) -> &str {
+fn field_key(line: &str) -> &str {
     let line = line.trim_start();
     let end = line.char_indices().take(80).find(|(_, c)| matches!(c, ':' | '='));
     end.and_then(|(at, _)| line.get(..at)).unwrap_or_default()

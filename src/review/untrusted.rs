@@ -4,50 +4,50 @@
 use std::fmt;
 
 use super::Detail;
-use super::sanitize::{Kind, Sanitized, sanitize};
+use super::sanitize::{Sanitized, TextKind, sanitize};
 
 /// Width of a name on a folded page; Kubernetes allows 253.
-const NAME: usize = 300;
+const MAX_NAME_COLUMNS: usize = 300;
 /// Width of a value on a folded page.
-const VALUE: usize = 400;
+const MAX_VALUE_COLUMNS: usize = 400;
 /// Width of prose on a folded page.
-const PROSE: usize = 1_000;
+const MAX_PROSE_COLUMNS: usize = 1_000;
 
 /// Untrusted text. `Display` prints it as one sanitized line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Untrusted {
     text: String,
-    kind: Kind,
+    kind: TextKind,
 }
 
 impl Untrusted {
     /// The name of an object, file, rule or field.
     pub fn name(text: impl Into<String>) -> Self {
-        Self { text: text.into(), kind: Kind::Name }
+        Self { text: text.into(), kind: TextKind::Name }
     }
 
     /// A value shown next to our own text.
     pub fn value(text: impl Into<String>) -> Self {
-        Self { text: text.into(), kind: Kind::Value }
+        Self { text: text.into(), kind: TextKind::Value }
     }
 
     /// Sentences from a person, a model, a policy or a server.
     pub fn prose(text: impl Into<String>) -> Self {
-        Self { text: text.into(), kind: Kind::Prose }
+        Self { text: text.into(), kind: TextKind::Prose }
     }
 
     /// Whether it is prose, which could be mistaken for our own text unless it is marked.
     pub(super) fn is_prose(&self) -> bool {
-        self.kind == Kind::Prose
+        self.kind == TextKind::Prose
     }
 
     /// The sanitized text, truncated on a folded page.
-    pub(super) fn show(&self, detail: Detail) -> Sanitized {
+    pub(super) fn sanitized(&self, detail: Detail) -> Sanitized {
         let most = match (detail, self.kind) {
             (Detail::Full, _) => usize::MAX,
-            (Detail::Folded, Kind::Name) => NAME,
-            (Detail::Folded, Kind::Value | Kind::Source) => VALUE,
-            (Detail::Folded, Kind::Prose) => PROSE,
+            (Detail::Folded, TextKind::Name) => MAX_NAME_COLUMNS,
+            (Detail::Folded, TextKind::Value | TextKind::Source) => MAX_VALUE_COLUMNS,
+            (Detail::Folded, TextKind::Prose) => MAX_PROSE_COLUMNS,
         };
         sanitize(&self.text, self.kind, most)
     }
@@ -77,9 +77,9 @@ pub(super) fn quoted(line: &str) -> String {
 }
 
 /// Sanitizes a path or name, and quotes it for a shell if necessary.
-pub fn typed(path: &str) -> String {
+pub fn shell_quote(path: &str) -> String {
     let plain = |c: char| c.is_alphanumeric() || "_-./@%+=:,~".contains(c);
-    let line = sanitize(path, Kind::Source, usize::MAX).text;
+    let line = sanitize(path, TextKind::Source, usize::MAX).text;
     match !path.is_empty() && path.chars().all(plain) {
         true => line,
         false => format!("'{}'", line.replace('\'', "'\\''")),
@@ -114,7 +114,7 @@ mod tests {
             ("x\n[1] NONE", r"'x\u{a}[1] NONE'"),
             ("$(rm x)", "'$(rm x)'"),
         ] {
-            assert_eq!(typed(path), shown);
+            assert_eq!(shell_quote(path), shown);
         }
     }
 }

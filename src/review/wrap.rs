@@ -4,11 +4,11 @@
 use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 
 use super::Detail;
-use super::sanitize::no_command;
+use super::sanitize::escape_workflow_command;
 use super::span::{Span, plain};
 
 /// Narrower terminals are treated as this wide.
-const LEAST: usize = 40;
+const MIN_WIDTH: usize = 40;
 
 /// How a terminal page looks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,13 +35,13 @@ pub(super) enum Tone {
     /// No colour.
     Plain,
     /// Irreversible or refused.
-    Grave,
+    Critical,
     /// An outage, a failure or removed text.
     Bad,
     /// Needs attention.
-    Careful,
+    Warning,
     /// A non-disruptive change.
-    Calm,
+    Info,
     /// An addition or a success.
     Good,
     /// Less important.
@@ -52,10 +52,10 @@ impl Tone {
     fn code(self) -> Option<&'static str> {
         match self {
             Self::Plain => None,
-            Self::Grave => Some("1;31"),
+            Self::Critical => Some("1;31"),
             Self::Bad => Some("31"),
-            Self::Careful => Some("33"),
-            Self::Calm => Some("36"),
+            Self::Warning => Some("33"),
+            Self::Info => Some("36"),
             Self::Good => Some("32"),
             Self::Faint => Some("2"),
         }
@@ -63,23 +63,23 @@ impl Tone {
 }
 
 /// Builds terminal output line by line.
-pub(super) struct Sheet {
+pub(super) struct TerminalWriter {
     out: String,
     style: Style,
 }
 
-impl Sheet {
+impl TerminalWriter {
     pub(super) fn new(style: Style) -> Self {
-        Self { out: String::new(), style: Style { width: style.width.max(LEAST), ..style } }
+        Self { out: String::new(), style: Style { width: style.width.max(MIN_WIDTH), ..style } }
     }
 
     /// An empty writer with the same style.
-    pub(super) fn another(&self) -> Self {
+    pub(super) fn new_section(&self) -> Self {
         Self { out: String::new(), style: self.style }
     }
 
     /// Appends the output of another writer.
-    pub(super) fn add(&mut self, other: &Self) {
+    pub(super) fn append(&mut self, other: &Self) {
         self.out.push_str(&other.out);
     }
 
@@ -130,12 +130,12 @@ impl Sheet {
 
     /// Writes a line without wrapping. Escapes any CI command that wrapping moved to its start.
     pub(super) fn line(&mut self, text: &str) {
-        self.out.push_str(&no_command(text.trim_end_matches(' ')));
+        self.out.push_str(&escape_workflow_command(text.trim_end_matches(' ')));
         self.out.push('\n');
     }
 
     /// Writes a blank line, but never two in a row.
-    pub(super) fn gap(&mut self) {
+    pub(super) fn blank_line(&mut self) {
         if !self.out.is_empty() && !self.out.ends_with("\n\n") {
             self.out.push('\n');
         }
@@ -155,7 +155,7 @@ impl Sheet {
         text: &str,
         hang: usize,
     ) {
-        let room = |used: usize| self.width().saturating_sub(indent + used).max(LEAST / 2);
+        let room = |used: usize| self.width().saturating_sub(indent + used).max(MIN_WIDTH / 2);
         let lines = wrap(text, room(lead.width()), room(hang));
         let lead = self.paint(tone, lead);
         for (index, part) in lines.iter().enumerate() {
@@ -182,7 +182,7 @@ impl Sheet {
             self.hanging(indent, Tone::Plain, "", before.trim_end(), hang);
         }
         for span in prose {
-            self.quoted(indent + 2, &span.show(self.style.detail).text);
+            self.quoted(indent + 2, &span.sanitized(self.style.detail).text);
         }
         // Drop a lone trailing full stop.
         if self.plain(after).len() > 1 {
@@ -192,11 +192,11 @@ impl Sheet {
 
     /// Writes untrusted text with `> ` on every line.
     pub(super) fn quoted(&mut self, indent: usize, text: &str) {
-        self.marked(indent, Tone::Plain, "> ", "> ", text);
+        self.prefixed(indent, Tone::Plain, "> ", "> ", text);
     }
 
     /// Wraps text at spaces, prefixing the first line with `first` and the others with `rest`.
-    pub(super) fn marked(
+    pub(super) fn prefixed(
         &mut self,
         indent: usize,
         tone: Tone,
@@ -204,7 +204,8 @@ impl Sheet {
         rest: &str,
         text: &str,
     ) {
-        let room = |mark: &str| self.width().saturating_sub(indent + mark.width()).max(LEAST / 2);
+        let room =
+            |mark: &str| self.width().saturating_sub(indent + mark.width()).max(MIN_WIDTH / 2);
         for (index, part) in wrap(text, room(first), room(rest)).iter().enumerate() {
             let mark = if index == 0 { first } else { rest };
             let painted = self.paint(tone, &format!("{mark}{part}"));
@@ -214,7 +215,7 @@ impl Sheet {
 
     /// Writes a diff line, wrapped at the exact width and with continuation lines marked.
     pub(super) fn diff(&mut self, indent: usize, tone: Tone, sign: char, text: &str) {
-        let room = self.width().saturating_sub(indent + 1).max(LEAST / 2);
+        let room = self.width().saturating_sub(indent + 1).max(MIN_WIDTH / 2);
         let mut rest = text;
         let mut sign = String::from(sign);
         loop {
@@ -231,7 +232,7 @@ impl Sheet {
     }
 
     /// Writes `left` and right-aligned `right`, which moves to the next line if it does not fit.
-    pub(super) fn apart(&mut self, left: &str, right: &str, painted: &str) {
+    pub(super) fn justified(&mut self, left: &str, right: &str, painted: &str) {
         let gap = self.width().checked_sub(left.width() + right.width()).filter(|gap| *gap > 1);
         match gap {
             _ if right.is_empty() => self.text(0, Tone::Plain, "", left),
@@ -313,7 +314,7 @@ mod tests {
 
     #[test]
     fn a_long_line_of_a_diff_goes_on_behind_a_mark() {
-        let mut sheet = Sheet::new(Style { width: 40, ..Style::default() });
+        let mut sheet = TerminalWriter::new(Style { width: 40, ..Style::default() });
         sheet.diff(4, Tone::Good, '+', &"x".repeat(80));
         for line in sheet.finish().lines() {
             assert!(line.starts_with("    +x") || line.starts_with("    \\ x"), "{line}");

@@ -13,7 +13,7 @@ pub trait TargetError: Error + Any + Send + Sync {
     fn lines(&self) -> Vec<String>;
 
     /// Whether the target differs from the pinned one.
-    fn is_of_another_target(&self) -> bool {
+    fn is_target_mismatch(&self) -> bool {
         false
     }
 
@@ -23,7 +23,7 @@ pub trait TargetError: Error + Any + Send + Sync {
     }
 
     /// Whether the target was read, but its current state makes the planned change impossible.
-    fn is_of_the_state(&self) -> bool {
+    fn is_state_conflict(&self) -> bool {
         false
     }
 
@@ -33,13 +33,17 @@ pub trait TargetError: Error + Any + Send + Sync {
     }
 
     /// Whether the target was read and the problem lies in the operations.
-    fn is_of_an_operation(&self) -> bool {
+    fn is_operation_error(&self) -> bool {
         false
     }
 }
 
 /// Returns `found` if there are no errors. Multiple errors are combined with `several`.
-pub(crate) fn all_or<T, E>(mut wrong: Vec<E>, found: T, several: fn(Vec<E>) -> E) -> Result<T, E> {
+pub(crate) fn ok_or_combine<T, E>(
+    mut wrong: Vec<E>,
+    found: T,
+    several: fn(Vec<E>) -> E,
+) -> Result<T, E> {
     let Some(last) = wrong.pop() else { return Ok(found) };
     if wrong.is_empty() {
         return Err(last);
@@ -88,10 +92,10 @@ impl Error for ObserveError {
 /// The target has no usable connection.
 #[derive(Debug, thiserror::Error)]
 #[error("the target cannot be reached: {0}")]
-pub(crate) struct Unreachable(pub(crate) String);
+pub(crate) struct UnreachableError(pub(crate) String);
 
-impl TargetError for Unreachable {
+impl TargetError for UnreachableError {
     fn lines(&self) -> Vec<String> {
-        vec![error_chain::line(self)]
+        vec![error_chain::to_line(self)]
     }
 }

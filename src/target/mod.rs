@@ -14,15 +14,15 @@ use crate::document::operation::ResourceRef;
 use crate::document::proposal::Proposal;
 use crate::document::root_module::RootModule;
 use crate::document::stack::Stack;
-use crate::evidence::{Gathered, Question};
-use crate::objects::assessment::{Assessment, Case};
+use crate::evidence::{FactSet, Question};
+use crate::objects::assessment::{Assessment, ChangeView};
 use crate::objects::class;
-use crate::objects::observed::{ObservedChange, ResourceList, Surroundings, UnparsedObjects};
+use crate::objects::observed::{ObservedChange, RelatedObjects, ResourceList, UnparsedObjects};
 use crate::objects::validate::{DeriveError, ValidatedChange};
-use crate::objects::waves::{self, Item};
+use crate::objects::waves::{self, WaveItem};
 
-pub(crate) use error::Unreachable;
-pub(crate) use error::all_or;
+pub(crate) use error::UnreachableError;
+pub(crate) use error::ok_or_combine;
 pub use error::{ObserveError, TargetError};
 pub use file_texts::{FileTexts, WrittenFile};
 
@@ -46,14 +46,14 @@ pub struct Observed {
     /// Id of the key that masks the secrets among the changes; empty if there are none.
     pub masking: String,
     /// All other objects that were read from the target.
-    pub surroundings: Surroundings,
+    pub other_objects: RelatedObjects,
     /// Objects that are parsed on demand, when the facts of a change need them.
     pub related: Option<Box<dyn UnparsedObjects>>,
 }
 
 /// The fields of a plan from which, together with the changes, the rest is derived.
 #[derive(Clone, Copy, Debug)]
-pub struct Basis<'a> {
+pub struct ModelInput<'a> {
     /// What was requested.
     pub proposal: &'a Proposal,
     /// The target.
@@ -75,15 +75,15 @@ pub trait Model: fmt::Debug + Sync {
     /// [`DeriveError`] for a change that contradicts its operation.
     fn validate<'s>(
         &self,
-        basis: Basis<'_>,
+        basis: ModelInput<'_>,
         changes: &'s [ObservedChange],
     ) -> Result<Vec<ValidatedChange<'s>>, DeriveError>;
 
     /// Returns the class, certainty and flags of each change, and the facts they are based on.
     fn assess(
         &self,
-        _basis: Basis<'_>,
-        cases: &[Case<'_>],
+        _basis: ModelInput<'_>,
+        cases: &[ChangeView<'_>],
         facts: Facts,
     ) -> (Facts, Vec<Assessment>) {
         let assessments = class::classify(cases, &facts);
@@ -108,7 +108,7 @@ pub trait Model: fmt::Debug + Sync {
     /// # Errors
     /// [`DeriveError`] if no valid order exists.
     fn order(&self, changes: &[ValidatedChange<'_>]) -> Result<Vec<Vec<ResourceId>>, DeriveError> {
-        let items: Vec<Item<'_>> = changes.iter().map(ValidatedChange::item).collect();
+        let items: Vec<WaveItem<'_>> = changes.iter().map(ValidatedChange::wave_item).collect();
         Ok(waves::waves(&items)?)
     }
 
@@ -118,10 +118,10 @@ pub trait Model: fmt::Debug + Sync {
     }
 
     /// A short description of the target.
-    fn describe(&self, target: &TargetIdentity) -> Vec<Part>;
+    fn describe(&self, target: &TargetIdentity) -> Vec<DescriptionPart>;
 
     /// The noun for one unit of writing, such as `file` or `object`.
-    fn item(&self) -> &'static str;
+    fn item_noun(&self) -> &'static str;
 
     /// Describes what an apply waits for after writing an object of this kind, if anything.
     fn readiness(&self, _group: &str, _kind: &str) -> Option<&'static str> {
@@ -131,16 +131,16 @@ pub trait Model: fmt::Debug + Sync {
 
 /// A part of a description.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Part {
+pub enum DescriptionPart {
     /// Fixed text.
-    Words(String),
+    Text(String),
     /// A user-supplied name.
     Name(String),
 }
 
-impl Part {
-    pub(crate) fn words(text: impl Into<String>) -> Self {
-        Self::Words(text.into())
+impl DescriptionPart {
+    pub(crate) fn text(text: impl Into<String>) -> Self {
+        Self::Text(text.into())
     }
 
     pub(crate) fn name(text: impl Into<String>) -> Self {
@@ -158,7 +158,7 @@ pub struct SetMembers {
 }
 
 /// An observation that has been started. Call it to get the result.
-pub type Begun<'a> = Box<dyn FnOnce(Proposal) -> Result<Observed, ObserveError> + 'a>;
+pub type PendingObservation<'a> = Box<dyn FnOnce(Proposal) -> Result<Observed, ObserveError> + 'a>;
 
 /// The connection to one target: reads it, and previews operations on it. Never writes.
 pub trait Preview: fmt::Debug {
@@ -176,7 +176,11 @@ pub trait Preview: fmt::Debug {
 
     /// Observes the target for an existing plan. When an apply `resumes`, the `files` that it has
     /// already written are treated as having their old contents.
-    fn observe_again<'a>(&'a self, _files: &[FileChange], _resumes: bool) -> Begun<'a> {
+    fn observe_again<'a>(
+        &'a self,
+        _files: &[FileChange],
+        _resumes: bool,
+    ) -> PendingObservation<'a> {
         Box::new(|proposal| self.observe(proposal))
     }
 
@@ -189,14 +193,14 @@ pub trait Preview: fmt::Debug {
         _proposal: Proposal,
         _edits: Vec<FileChange>,
     ) -> Result<Observed, ObserveError> {
-        Err(Unreachable("it has no files".to_owned()).into())
+        Err(UnreachableError("it has no files".to_owned()).into())
     }
 
     /// Whether the target uses any of these files. Paths are relative to the repository root.
     ///
     /// # Errors
     /// [`ObserveError`].
-    fn reads(&self, _files: &BTreeSet<String>) -> Result<bool, ObserveError> {
+    fn uses_any_file(&self, _files: &BTreeSet<String>) -> Result<bool, ObserveError> {
         Ok(true)
     }
 
@@ -225,11 +229,11 @@ pub trait Preview: fmt::Debug {
     /// # Errors
     /// [`ObserveError`], including when the target does not support sets.
     fn members(&self, _selector: &str) -> Result<SetMembers, ObserveError> {
-        Err(Unreachable("only a cluster has sets of objects".to_owned()).into())
+        Err(UnreachableError("only a cluster has sets of objects".to_owned()).into())
     }
 
     /// Whether related objects are fetched on demand with [`Preview::list_related`].
-    fn has_lists(&self) -> bool {
+    fn can_list_related(&self) -> bool {
         false
     }
 
@@ -237,12 +241,12 @@ pub trait Preview: fmt::Debug {
     ///
     /// # Errors
     /// [`ObserveError`].
-    fn lists(
+    fn list_related(
         &self,
         _wanted: &BTreeSet<ResourceList>,
         _known: &Arc<BTreeSet<ResourceId>>,
-    ) -> Result<Surroundings, ObserveError> {
-        Ok(Surroundings::default())
+    ) -> Result<RelatedObjects, ObserveError> {
+        Ok(RelatedObjects::default())
     }
 
     /// Whether a resumed apply checks for drift per object, because some are already written.
@@ -254,8 +258,8 @@ pub trait Preview: fmt::Debug {
     ///
     /// # Errors
     /// [`ObserveError`]. Anything that the user may not read is left out of the result.
-    fn evidence(&self, _question: &Question) -> Result<Gathered, ObserveError> {
-        Ok(Gathered::default())
+    fn evidence(&self, _question: &Question) -> Result<FactSet, ObserveError> {
+        Ok(FactSet::default())
     }
 
     /// Notes to show with a plan. They are not part of it because they can change at any time.

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::directory::preview::Directory;
 use crate::apply::Execute;
-use crate::apply::unreachable::Unconnected;
+use crate::apply::unreachable::UnreachableTarget;
 use crate::clock::Instant;
 use crate::config::{
     CloudformationTarget, Config, DirectoryTarget, KubernetesTarget, OpentofuTarget, Target,
@@ -21,7 +21,7 @@ use crate::document::proposal::Proposal;
 use crate::error_chain;
 
 /// Timeout for a single API response.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What a connection needs besides the trusted configuration.
 #[derive(Debug)]
@@ -65,11 +65,11 @@ pub fn connect<'a>(
             Some(known) => Cow::Borrowed(known),
             None => match path.clone().try_into() {
                 Ok(path) => {
-                    let mut bare = DirectoryTarget::at(path);
+                    let mut bare = DirectoryTarget::new(path);
                     bare.namespace.clone_from(namespace);
                     Cow::Owned(bare)
                 }
-                Err(error) => return Box::new(Unconnected(format!("{path}: {error}"))),
+                Err(error) => return Box::new(UnreachableTarget(format!("{path}: {error}"))),
             },
         };
         return Box::new(Directory { project, target, limits });
@@ -90,9 +90,9 @@ pub fn connect<'a>(
             module(target, proposal, config, context)
         }
         (Ok(_), Some(_)) => {
-            Box::new(Unconnected("it is of another kind than when it was planned".to_owned()))
+            Box::new(UnreachableTarget("it is of another kind than when it was planned".to_owned()))
         }
-        (Err(error), _) => Box::new(Unconnected(error_chain::line(&error))),
+        (Err(error), _) => Box::new(UnreachableTarget(error_chain::to_line(&error))),
     }
 }
 
@@ -102,18 +102,18 @@ fn cluster<'a>(
     name: Label,
     context: Context<'a, '_>,
 ) -> Box<dyn Execute + 'a> {
-    use super::kubernetes::client::Access;
-    use super::kubernetes::preview::{ClusterTarget, Reach};
+    use super::kubernetes::client::ClusterConfig;
+    use super::kubernetes::preview::{ClusterConnection, ClusterTarget};
 
     let Context { environment, directory, vault, namespace, .. } = context;
-    let access = Access::of(&target.context, environment, directory, PATIENCE);
-    let reach = Reach::new(access, name, vault).in_namespace(namespace);
-    Box::new(ClusterTarget { target, reach })
+    let access = ClusterConfig::from_env(&target.context, environment, directory, RESPONSE_TIMEOUT);
+    let reach = ClusterConnection::new(access, name, vault).with_default_namespace(namespace);
+    Box::new(ClusterTarget { target, connection: reach })
 }
 
 #[cfg(not(feature = "kubernetes"))]
 fn cluster<'a>(_: &KubernetesTarget, _: Label, _: Context<'a, '_>) -> Box<dyn Execute + 'a> {
-    Box::new(Unconnected("this program was built without `kubernetes`".to_owned()))
+    Box::new(UnreachableTarget("this program was built without `kubernetes`".to_owned()))
 }
 
 #[cfg(feature = "cloudformation")]
@@ -122,20 +122,20 @@ fn account<'a>(
     name: Label,
     context: Context<'a, '_>,
 ) -> Box<dyn Execute + 'a> {
-    use super::cloudformation::client::Access;
-    use super::cloudformation::preview::{Reach, StackTarget};
+    use super::cloudformation::client::AwsConfig;
+    use super::cloudformation::preview::{AwsConnector, StackTarget};
 
     let (profile, endpoint) = (target.profile.clone(), target.endpoint.clone());
-    let access = Access::of(profile, &target.region, endpoint, PATIENCE);
+    let access = AwsConfig::new(profile, &target.region, endpoint, RESPONSE_TIMEOUT);
     let Context { vault, interrupted, now, executes, .. } = context;
-    let reach = Reach::new(access, name, vault, interrupted).at(now);
-    let reach = if executes { reach.keeping() } else { reach };
-    Box::new(StackTarget { target, reach })
+    let reach = AwsConnector::new(access, name, vault, interrupted).with_time(now);
+    let reach = if executes { reach.for_apply() } else { reach };
+    Box::new(StackTarget { target, connector: reach })
 }
 
 #[cfg(not(feature = "cloudformation"))]
 fn account<'a>(_: &CloudformationTarget, _: Label, _: Context<'a, '_>) -> Box<dyn Execute + 'a> {
-    Box::new(Unconnected("this program was built without `cloudformation`".to_owned()))
+    Box::new(UnreachableTarget("this program was built without `cloudformation`".to_owned()))
 }
 
 #[cfg(feature = "opentofu")]
@@ -157,12 +157,12 @@ fn module<'a>(
         vault: Arc::new(vault),
         interrupted,
         sandboxed,
-        private,
-        has_document: config.policy.judges_documents(),
-        most: u64::try_from(config.limits.max_tree_bytes).unwrap_or(u64::MAX),
-        executes,
+        work_root: private,
+        includes_plan_json: config.policy.needs_terraform_plan(),
+        max_source_bytes: u64::try_from(config.limits.max_tree_bytes).unwrap_or(u64::MAX),
+        will_apply: executes,
         kept: Default::default(),
-        said: Default::default(),
+        warnings: Default::default(),
     })
 }
 
@@ -173,5 +173,5 @@ fn module<'a>(
     _: &Config,
     _: Context<'a, '_>,
 ) -> Box<dyn Execute + 'a> {
-    Box::new(Unconnected("this program was built without `opentofu`".to_owned()))
+    Box::new(UnreachableTarget("this program was built without `opentofu`".to_owned()))
 }

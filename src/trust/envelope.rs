@@ -27,7 +27,7 @@ pub enum EnvelopeError {
     TooLarge,
     /// Not canonical JSON.
     #[error("the envelope is not canonical JSON with one final line feed")]
-    Spelling(#[source] CanonicalError),
+    NotCanonical(#[source] CanonicalError),
     /// A member has the wrong type.
     #[error("the envelope's {member} is not {wanted}")]
     Shape {
@@ -82,7 +82,7 @@ pub enum SealError {
     Sign(#[source] SignError),
     /// The signer returned a signature that does not verify.
     #[error("the holder of the key {0} gave a signature that does not verify")]
-    Wrong(Fingerprint),
+    InvalidSignature(Fingerprint),
     /// The envelope would exceed [`MAX_BYTES`].
     #[error("the envelope would be larger than {MAX_BYTES} bytes")]
     TooLarge,
@@ -92,7 +92,7 @@ pub enum SealError {
 }
 
 /// The bytes that are signed: "pre-authentication encoding", with lengths in bytes.
-fn encode(kind: &str, body: &[u8]) -> Vec<u8> {
+fn pre_auth_encode(kind: &str, body: &[u8]) -> Vec<u8> {
     let mut out = format!("DSSEv1 {} {kind} {} ", kind.len(), body.len()).into_bytes();
     out.extend_from_slice(body);
     out
@@ -104,11 +104,11 @@ fn encode(kind: &str, body: &[u8]) -> Vec<u8> {
 /// # Errors
 /// [`SealError`].
 pub fn seal(payload: &[u8], signer: &dyn Sign) -> Result<Vec<u8>, SealError> {
-    let message = encode(PAYLOAD_TYPE, payload);
+    let message = pre_auth_encode(PAYLOAD_TYPE, payload);
     let signature = signer.sign(&message).map_err(SealError::Sign)?;
     let key = signer.public();
     if !key.verify(&message, &signature) {
-        return Err(SealError::Wrong(key.fingerprint()));
+        return Err(SealError::InvalidSignature(key.fingerprint()));
     }
     let envelope = serde_json::json!({
         "payload": STANDARD.encode(payload),
@@ -124,7 +124,7 @@ pub fn seal(payload: &[u8], signer: &dyn Sign) -> Result<Vec<u8>, SealError> {
 pub struct Envelope {
     payload: Vec<u8>,
     signature: [u8; 64],
-    named: String,
+    key_id: String,
 }
 
 impl Envelope {
@@ -137,13 +137,13 @@ impl Envelope {
         if bytes.len() > MAX_BYTES {
             return Err(EnvelopeError::TooLarge);
         }
-        let value = canonical::read_value(bytes).map_err(EnvelopeError::Spelling)?;
-        let mut members = object(value, "whole")?;
-        let payload = text(&mut members, "payload")?;
-        let kind = text(&mut members, "payloadType")?;
+        let value = canonical::read_value(bytes).map_err(EnvelopeError::NotCanonical)?;
+        let mut members = expect_object(value, "whole")?;
+        let payload = take_string(&mut members, "payload")?;
+        let kind = take_string(&mut members, "payloadType")?;
         let signatures =
             members.remove("signatures").ok_or(EnvelopeError::Missing("signatures"))?;
-        nothing_else(members)?;
+        reject_unknown_members(members)?;
         if kind != PAYLOAD_TYPE {
             return Err(EnvelopeError::PayloadType(kind));
         }
@@ -155,19 +155,19 @@ impl Envelope {
             (None, _) => return Err(EnvelopeError::Signatures(0)),
             (Some(_), others) => return Err(EnvelopeError::Signatures(others + 1)),
         };
-        let mut members = object(signature, "signatures[0]")?;
-        let signature = text(&mut members, "sig")?;
-        let named = text(&mut members, "keyid")?;
-        nothing_else(members)?;
-        let signature = decode(&signature, "sig")?;
+        let mut members = expect_object(signature, "signatures[0]")?;
+        let signature = take_string(&mut members, "sig")?;
+        let named = take_string(&mut members, "keyid")?;
+        reject_unknown_members(members)?;
+        let signature = decode_base64(&signature, "sig")?;
         let signature = <[u8; 64]>::try_from(signature)
             .map_err(|bytes| EnvelopeError::SignatureLength(bytes.len()))?;
-        Ok(Self { payload: decode(&payload, "payload")?, signature, named })
+        Ok(Self { payload: decode_base64(&payload, "payload")?, signature, key_id: named })
     }
 
     /// The envelope's `keyid`. It is unauthenticated, so use it only in messages.
-    pub fn named_key(&self) -> &str {
-        &self.named
+    pub fn claimed_key_id(&self) -> &str {
+        &self.key_id
     }
 
     /// Verifies the signature against each key, regardless of `keyid`.
@@ -176,8 +176,8 @@ impl Envelope {
     /// [`EnvelopeError::NotSigned`]; [`EnvelopeError::KeyId`] if `keyid` does not match the key
     /// that verifies.
     pub fn verify(self, keys: &[&PublicKey]) -> Result<Verified, EnvelopeError> {
-        let Self { payload, signature, named } = self;
-        let message = encode(PAYLOAD_TYPE, &payload);
+        let Self { payload, signature, key_id: named } = self;
+        let message = pre_auth_encode(PAYLOAD_TYPE, &payload);
         let Some(key) = keys.iter().find(|key| key.verify(&message, &signature)) else {
             return Err(EnvelopeError::NotSigned { tried: keys.len(), named });
         };
@@ -189,7 +189,7 @@ impl Envelope {
     }
 }
 
-fn object(value: Value, member: &'static str) -> Result<Map<String, Value>, EnvelopeError> {
+fn expect_object(value: Value, member: &'static str) -> Result<Map<String, Value>, EnvelopeError> {
     match value {
         Value::Object(members) => Ok(members),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) => {
@@ -198,7 +198,10 @@ fn object(value: Value, member: &'static str) -> Result<Map<String, Value>, Enve
     }
 }
 
-fn text(members: &mut Map<String, Value>, member: &'static str) -> Result<String, EnvelopeError> {
+fn take_string(
+    members: &mut Map<String, Value>,
+    member: &'static str,
+) -> Result<String, EnvelopeError> {
     match members.remove(member) {
         Some(Value::String(text)) => Ok(text),
         Some(_) => Err(EnvelopeError::Shape { member, wanted: "a string" }),
@@ -206,14 +209,14 @@ fn text(members: &mut Map<String, Value>, member: &'static str) -> Result<String
     }
 }
 
-fn nothing_else(members: Map<String, Value>) -> Result<(), EnvelopeError> {
+fn reject_unknown_members(members: Map<String, Value>) -> Result<(), EnvelopeError> {
     match members.into_iter().next() {
         Some((name, _)) => Err(EnvelopeError::Unknown(name)),
         None => Ok(()),
     }
 }
 
-fn decode(text: &str, member: &'static str) -> Result<Vec<u8>, EnvelopeError> {
+fn decode_base64(text: &str, member: &'static str) -> Result<Vec<u8>, EnvelopeError> {
     // This engine requires padding and rejects trailing bits, so the encoding is unique.
     STANDARD.decode(text).map_err(|_| EnvelopeError::Base64(member))
 }
@@ -223,20 +226,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lengths_are_those_of_bytes() {
+    fn lengths_count_bytes() {
         assert_eq!(
-            encode("http://example.com/HelloWorld", b"hello world"),
+            pre_auth_encode("http://example.com/HelloWorld", b"hello world"),
             b"DSSEv1 29 http://example.com/HelloWorld 11 hello world"
         );
-        assert_eq!(encode("é", "ü".as_bytes()), "DSSEv1 2 é 2 ü".as_bytes());
-        assert_eq!(encode("", b""), b"DSSEv1 0  0 ");
+        assert_eq!(pre_auth_encode("é", "ü".as_bytes()), "DSSEv1 2 é 2 ü".as_bytes());
+        assert_eq!(pre_auth_encode("", b""), b"DSSEv1 0  0 ");
     }
 
     /// The seed is 32 times 0x01; the signature was made by two other libraries (dalek, pyca).
     #[test]
-    fn the_golden_vector_comes_out() {
+    fn matches_the_golden_vector() {
         let key = ed25519_dalek::SigningKey::from_bytes(&[1; 32]);
-        let message = encode("http://example.com/HelloWorld", b"hello world");
+        let message = pre_auth_encode("http://example.com/HelloWorld", b"hello world");
         let signature = ed25519_dalek::Signer::sign(&key, &message);
         assert_eq!(
             STANDARD.encode(signature.to_bytes()),

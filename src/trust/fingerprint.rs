@@ -23,7 +23,7 @@ const PREFIX: &str = "SHA256:";
 
 impl Fingerprint {
     /// The fingerprint of a public key in the SSH wire form.
-    pub(crate) fn of_blob(blob: &[u8]) -> Self {
+    pub(crate) fn from_blob(blob: &[u8]) -> Self {
         Self(format!("{PREFIX}{}", STANDARD_NO_PAD.encode(sha2::Sha256::digest(blob))))
     }
 

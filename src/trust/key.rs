@@ -11,14 +11,14 @@ use sha2::{Digest as _, Sha256};
 use thiserror::Error;
 
 use super::fingerprint::Fingerprint;
-use super::ssh_wire::{Wire, push_string};
+use super::ssh_wire::{WireReader, push_string};
 
 /// Name of the algorithm in the SSH formats.
 pub(crate) const ED25519: &str = "ssh-ed25519";
 /// The algorithm name for a FIDO security key, which needs a touch for each signature.
 pub(crate) const SECURITY_KEY: &str = "sk-ssh-ed25519@openssh.com";
 /// The user presence flag in a security key's signature.
-const TOUCHED: u8 = 1;
+const USER_PRESENT: u8 = 1;
 
 /// Why a public key is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -65,7 +65,7 @@ pub struct PublicKey {
 
 /// What a security key signs besides the message (OpenSSH, PROTOCOL.u2f).
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Touch {
+pub(crate) struct AuthenticatorData {
     pub(crate) flags: u8,
     pub(crate) counter: u32,
 }
@@ -94,14 +94,14 @@ impl PublicKey {
     /// # Errors
     /// [`KeyError`], which names the key type if it is unsupported.
     pub fn from_openssh(line: &str) -> Result<Self, KeyError> {
-        Self::with_comment(line).map(|(key, _)| key)
+        Self::from_openssh_with_comment(line).map(|(key, _)| key)
     }
 
     /// As [`PublicKey::from_openssh`], with the comment (untrusted text; empty if there is none).
     ///
     /// # Errors
     /// [`KeyError`].
-    pub fn with_comment(line: &str) -> Result<(Self, &str), KeyError> {
+    pub fn from_openssh_with_comment(line: &str) -> Result<(Self, &str), KeyError> {
         let line = line.trim_end_matches(['\n', '\r']);
         if line.starts_with("-----BEGIN") {
             return Err(KeyError::Private);
@@ -111,7 +111,7 @@ impl PublicKey {
         }
         let (kind, rest) = line.split_once(' ').ok_or(KeyError::Line)?;
         if ![ED25519, SECURITY_KEY].contains(&kind) {
-            return Err(other_kind(kind));
+            return Err(unsupported_kind_error(kind));
         }
         let (encoded, comment) = rest.split_once(' ').unwrap_or((rest, ""));
         let blob = STANDARD.decode(encoded).map_err(|_| KeyError::Encoding)?;
@@ -124,16 +124,16 @@ impl PublicKey {
     /// # Errors
     /// [`KeyError`].
     pub(crate) fn from_blob(blob: &[u8]) -> Result<Self, KeyError> {
-        let mut wire = Wire::new(blob);
+        let mut wire = WireReader::new(blob);
         let kind = wire.string().map_err(|_| KeyError::Encoding)?;
         let is_device = kind == SECURITY_KEY.as_bytes();
         if kind != ED25519.as_bytes() && !is_device {
-            let named = other_kind(&String::from_utf8_lossy(kind));
+            let named = unsupported_kind_error(&String::from_utf8_lossy(kind));
             return Err(if named == KeyError::Line { KeyError::Encoding } else { named });
         }
         let point = wire.string().map_err(|_| KeyError::Encoding)?;
         let application = match is_device {
-            true => Some(application(wire.string().map_err(|_| KeyError::Encoding)?)?),
+            true => Some(parse_application(wire.string().map_err(|_| KeyError::Encoding)?)?),
             false => None,
         };
         wire.end().map_err(|_| KeyError::Encoding)?;
@@ -174,39 +174,39 @@ impl PublicKey {
 
     /// The key's fingerprint.
     pub fn fingerprint(&self) -> Fingerprint {
-        Fingerprint::of_blob(&self.to_blob())
+        Fingerprint::from_blob(&self.to_blob())
     }
 
     /// Whether this key signed `message`. Uses `verify_strict`, which also rejects a small-order
     /// `R` and an unreduced `S`. Always false for security keys, which never sign a raw message.
     pub fn verify(&self, message: &[u8], signature: &[u8; 64]) -> bool {
-        self.application.is_none() && self.signed(message, signature)
+        self.application.is_none() && self.verify_raw(message, signature)
     }
 
     /// Whether this security key signed `message` with the user present. OpenSSH itself also
     /// accepts signatures made without a touch.
-    pub(crate) fn verify_touched(
+    pub(crate) fn verify_with_user_presence(
         &self,
         message: &[u8],
-        touch: Touch,
+        touch: AuthenticatorData,
         signature: &[u8; 64],
     ) -> bool {
         let Some(application) = &self.application else { return false };
-        let Touch { flags, counter } = touch;
+        let AuthenticatorData { flags, counter } = touch;
         let mut signed = Sha256::digest(application.as_bytes()).to_vec();
         signed.push(flags);
         signed.extend_from_slice(&counter.to_be_bytes());
         signed.extend_from_slice(&Sha256::digest(message));
-        flags & TOUCHED != 0 && self.signed(&signed, signature)
+        flags & USER_PRESENT != 0 && self.verify_raw(&signed, signature)
     }
 
-    fn signed(&self, message: &[u8], signature: &[u8; 64]) -> bool {
+    fn verify_raw(&self, message: &[u8], signature: &[u8; 64]) -> bool {
         self.point.verify_strict(message, &Signature::from_bytes(signature)).is_ok()
     }
 }
 
 /// Parses a FIDO application: `ssh:`, optionally followed by a name that the owner chose.
-fn application(bytes: &[u8]) -> Result<String, KeyError> {
+fn parse_application(bytes: &[u8]) -> Result<String, KeyError> {
     let text = String::from_utf8_lossy(bytes);
     let plain = text.len() <= 255 && text.bytes().all(|c| c.is_ascii_graphic());
     match plain && text.starts_with("ssh:") {
@@ -216,7 +216,7 @@ fn application(bytes: &[u8]) -> Result<String, KeyError> {
 }
 
 /// The error for a key with this unsupported algorithm name.
-pub(crate) fn other_kind(kind: &str) -> KeyError {
+pub(crate) fn unsupported_kind_error(kind: &str) -> KeyError {
     let plain =
         !kind.is_empty() && kind.bytes().all(|c| c.is_ascii_alphanumeric() || b"-@._".contains(&c));
     if !plain {

@@ -20,7 +20,7 @@ pub fn is_machine_role(role: &Label) -> bool {
 
 /// What kind of principal it is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Nature {
+pub enum PrincipalKind {
     /// A person, whose approvals can count.
     Person,
     /// A machine, whose approvals never count.
@@ -34,7 +34,7 @@ pub enum Nature {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Principal {
     pub(super) id: Label,
-    pub(super) nature: Nature,
+    pub(super) kind: PrincipalKind,
     pub(super) keys: BTreeSet<PublicKey>,
     pub(super) roles: BTreeSet<Label>,
 }
@@ -46,23 +46,23 @@ impl Principal {
     }
 
     /// Person or machine.
-    pub fn nature(&self) -> &Nature {
-        &self.nature
+    pub fn kind(&self) -> &PrincipalKind {
+        &self.kind
     }
 
     /// Whether it is a machine.
     pub fn is_machine(&self) -> bool {
-        match self.nature {
-            Nature::Person => false,
-            Nature::Machine { .. } => true,
+        match self.kind {
+            PrincipalKind::Person => false,
+            PrincipalKind::Machine { .. } => true,
         }
     }
 
     /// The person behind it: itself, or the owner of a machine.
     pub fn person(&self) -> &Label {
-        match &self.nature {
-            Nature::Person => &self.id,
-            Nature::Machine { owner } => owner,
+        match &self.kind {
+            PrincipalKind::Person => &self.id,
+            PrincipalKind::Machine { owner } => owner,
         }
     }
 

@@ -9,14 +9,14 @@ use crate::document::effect::Class;
 use crate::document::ids::Label;
 use crate::document::statement::{Approval, ApprovalId, Decision};
 
-use super::matching::Places;
+use super::matching::RoleMatching;
 use super::principal::{Principal, is_machine_role};
 use super::root::TrustRoot;
 
 /// The number of approvers required from one role.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Demand {
+pub struct RoleRequirement {
     /// The role.
     pub role: Label,
     /// How many, at least one.
@@ -26,7 +26,7 @@ pub struct Demand {
 /// An approval that counts toward the quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Counted {
+pub struct CountedApproval {
     /// The person.
     pub principal: Label,
     /// The role it counts for.
@@ -40,7 +40,7 @@ pub struct Counted {
 /// The approvals that a role still needs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Missing {
+pub struct MissingApprovals {
     /// The role.
     pub role: Label,
     /// How many more people.
@@ -52,18 +52,18 @@ pub struct Missing {
 /// A plan's progress toward its quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Standing {
+pub struct QuorumStatus {
     /// The trust root's requirements, raised by policy. Sorted by role.
-    pub required: Vec<Demand>,
+    pub required: Vec<RoleRequirement>,
     /// The approvals that count, sorted by role and principal.
-    pub counted: Vec<Counted>,
+    pub counted: Vec<CountedApproval>,
     /// The approvals still needed, sorted by role.
-    pub missing: Vec<Missing>,
+    pub missing: Vec<MissingApprovals>,
     /// Eligible approvers who rejected the plan, sorted.
     pub rejected: Vec<Label>,
 }
 
-impl Standing {
+impl QuorumStatus {
     /// Whether all required approvals are present and nobody rejected the plan.
     pub fn is_met(&self) -> bool {
         self.missing.is_empty() && self.rejected.is_empty()
@@ -95,13 +95,13 @@ pub enum QuorumError {
 
 /// The inputs for counting a plan's quorum.
 #[derive(Clone, Copy, Debug)]
-pub struct Question<'a> {
+pub struct QuorumInputs<'a> {
     /// Environment of the plan.
     pub environment: &'a Label,
     /// Worst class of the plan.
     pub worst: Class,
     /// Requirements from policies. They can only raise those of the trust root.
-    pub raised: &'a [Demand],
+    pub raised: &'a [RoleRequirement],
     /// Planner of the plan.
     pub planner: &'a Label,
     /// Who requested the plan, if known.
@@ -121,13 +121,21 @@ pub struct Question<'a> {
 ///
 /// # Errors
 /// [`QuorumError`].
-pub fn count(root: &TrustRoot, question: &Question<'_>) -> Result<Standing, QuorumError> {
-    let Question { environment, worst, raised, planner, requested_by, author, statements, lapsed } =
-        *question;
+pub fn count(root: &TrustRoot, question: &QuorumInputs<'_>) -> Result<QuorumStatus, QuorumError> {
+    let QuorumInputs {
+        environment,
+        worst,
+        raised,
+        planner,
+        requested_by,
+        author,
+        statements,
+        lapsed,
+    } = *question;
     let requirement = root
         .requirement(environment, worst)
         .ok_or_else(|| QuorumError::Environment(environment.clone()))?;
-    let demands = raise(root, &requirement.demands, raised)?;
+    let demands = merge_requirements(root, &requirement.demands, raised)?;
 
     let planner = root.principal(planner).ok_or_else(|| QuorumError::Planner(planner.clone()))?;
     let known = |id: &Label| root.principal(id).ok_or_else(|| QuorumError::Requester(id.clone()));
@@ -139,23 +147,23 @@ pub fn count(root: &TrustRoot, question: &Question<'_>) -> Result<Standing, Quor
     // Eligible: people with a required role, excluding requesters unless they may approve.
     let eligible: BTreeMap<&Label, &Principal> = demands
         .keys()
-        .flat_map(|role| root.people_of_role(role))
+        .flat_map(|role| root.people_with_role(role))
         .map(|person| (person.id(), person))
         .filter(|(id, _)| requirement.requester_may_approve || !own.contains(id))
         .collect();
 
-    let latest = latest(statements, lapsed);
+    let latest = latest_statements(statements, lapsed);
     let said = |id: &Label| latest.get(id).map(|statement| statement.decision);
     let rejected = eligible.keys().filter(|id| said(id) == Some(Decision::Reject));
     let rejected = rejected.map(|id| (*id).clone()).collect();
 
     // Assign approvers first, so that they keep their slots. The others are added only to move
     // approvers with several roles to the slots that leave the quorum easiest to complete.
-    let mut places = Places::new(demands.iter().map(|(role, count)| (role, *count)));
+    let mut places = RoleMatching::new(demands.iter().map(|(role, count)| (role, *count)));
     let (approved, others): (Vec<&Principal>, Vec<&Principal>) =
         eligible.values().partition(|person| said(person.id()) == Some(Decision::Approve));
     for person in approved.iter().chain(&others) {
-        places.seat(person.id(), person.roles());
+        places.assign(person.id(), person.roles());
     }
     let approved: BTreeSet<&Label> = approved.iter().map(|person| person.id()).collect();
 
@@ -163,10 +171,10 @@ pub fn count(root: &TrustRoot, question: &Question<'_>) -> Result<Standing, Quor
     let mut missing = Vec::new();
     for (role, wanted) in &demands {
         let mut open = *wanted;
-        for person in places.seated(role).filter(|person| approved.contains(person)) {
+        for person in places.assigned_to(role).filter(|person| approved.contains(person)) {
             let Some(statement) = latest.get(person) else { continue };
             open = open.saturating_sub(1);
-            counted.push(Counted {
+            counted.push(CountedApproval {
                 principal: person.clone(),
                 role: role.clone(),
                 approval: statement.approval_id.clone(),
@@ -176,31 +184,32 @@ pub fn count(root: &TrustRoot, question: &Question<'_>) -> Result<Standing, Quor
         if open > 0 {
             let could = others.iter().filter(|person| person.has_role(role));
             let could = could.map(|person| person.id().clone()).collect();
-            missing.push(Missing { role: role.clone(), count: open, could });
+            missing.push(MissingApprovals { role: role.clone(), count: open, could });
         }
     }
-    let required = demands.into_iter().map(|(role, count)| Demand { role, count }).collect();
-    Ok(Standing { required, counted, missing, rejected })
+    let required =
+        demands.into_iter().map(|(role, count)| RoleRequirement { role, count }).collect();
+    Ok(QuorumStatus { required, counted, missing, rejected })
 }
 
 /// Combines the trust root's and the policies' requirements, taking the maximum per role.
-fn raise(
+fn merge_requirements(
     root: &TrustRoot,
-    base: &[Demand],
-    raised: &[Demand],
+    base: &[RoleRequirement],
+    raised: &[RoleRequirement],
 ) -> Result<BTreeMap<Label, u32>, QuorumError> {
     let mut demands: BTreeMap<Label, u32> = BTreeMap::new();
-    for Demand { role, count } in base {
+    for RoleRequirement { role, count } in base {
         demands.insert(role.clone(), *count);
     }
-    for Demand { role, count } in raised {
+    for RoleRequirement { role, count } in raised {
         if is_machine_role(role) {
             return Err(QuorumError::MachineRole(role.clone()));
         }
         if *count == 0 {
             return Err(QuorumError::CountZero(role.clone()));
         }
-        if root.people_of_role(role).next().is_none() {
+        if root.people_with_role(role).next().is_none() {
             return Err(QuorumError::RoleNobodyHas(role.clone()));
         }
         let most = demands.entry(role.clone()).or_default();
@@ -211,7 +220,7 @@ fn raise(
 
 /// Each principal's latest statement that was not withdrawn. Ties go to the smaller id, so that
 /// file order does not matter.
-fn latest<'s>(
+fn latest_statements<'s>(
     statements: &'s [Approval],
     lapsed: &'s [Approval],
 ) -> BTreeMap<&'s Label, &'s Approval> {
@@ -226,7 +235,7 @@ fn latest<'s>(
     let mut latest: BTreeMap<&Label, &Approval> = BTreeMap::new();
     for statement in statements {
         let others = said.get(&statement.principal).into_iter().flatten();
-        if others.copied().any(|other| takes_back(other, statement)) {
+        if others.copied().any(|other| supersedes(other, statement)) {
             continue;
         }
         let kept = latest.entry(&statement.principal).or_insert(statement);
@@ -239,7 +248,7 @@ fn latest<'s>(
 
 /// Whether a statement withdraws another by the same person: it has the opposite decision, and
 /// either names the other or is later. Within the same second, the rejection wins.
-fn takes_back(statement: &Approval, other: &Approval) -> bool {
+fn supersedes(statement: &Approval, other: &Approval) -> bool {
     if statement.decision == other.decision {
         return false;
     }

@@ -3,51 +3,51 @@
 
 /// A reader over the remaining bytes of a message.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Wire<'a>(&'a [u8]);
+pub(crate) struct WireReader<'a>(&'a [u8]);
 
 /// The message is truncated or has trailing bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Misframed;
+pub(crate) struct FramingError;
 
-impl<'a> Wire<'a> {
+impl<'a> WireReader<'a> {
     pub(crate) fn new(bytes: &'a [u8]) -> Self {
         Self(bytes)
     }
 
     /// Reads `count` raw bytes.
-    pub(crate) fn take(&mut self, count: usize) -> Result<&'a [u8], Misframed> {
-        let (taken, rest) = self.0.split_at_checked(count).ok_or(Misframed)?;
+    pub(crate) fn take(&mut self, count: usize) -> Result<&'a [u8], FramingError> {
+        let (taken, rest) = self.0.split_at_checked(count).ok_or(FramingError)?;
         self.0 = rest;
         Ok(taken)
     }
 
     /// `byte`.
-    pub(crate) fn byte(&mut self) -> Result<u8, Misframed> {
-        self.take(1)?.first().copied().ok_or(Misframed)
+    pub(crate) fn byte(&mut self) -> Result<u8, FramingError> {
+        self.take(1)?.first().copied().ok_or(FramingError)
     }
 
     /// `uint32`.
-    pub(crate) fn uint32(&mut self) -> Result<u32, Misframed> {
-        let bytes = self.take(4)?.try_into().map_err(|_| Misframed)?;
+    pub(crate) fn uint32(&mut self) -> Result<u32, FramingError> {
+        let bytes = self.take(4)?.try_into().map_err(|_| FramingError)?;
         Ok(u32::from_be_bytes(bytes))
     }
 
     /// `string`.
-    pub(crate) fn string(&mut self) -> Result<&'a [u8], Misframed> {
-        let count = usize::try_from(self.uint32()?).map_err(|_| Misframed)?;
+    pub(crate) fn string(&mut self) -> Result<&'a [u8], FramingError> {
+        let count = usize::try_from(self.uint32()?).map_err(|_| FramingError)?;
         self.take(count)
     }
 
     /// Checks that no bytes remain.
-    pub(crate) fn end(self) -> Result<(), Misframed> {
-        if self.0.is_empty() { Ok(()) } else { Err(Misframed) }
+    pub(crate) fn end(self) -> Result<(), FramingError> {
+        if self.0.is_empty() { Ok(()) } else { Err(FramingError) }
     }
 }
 
 /// Two `string`s and nothing else: the form of a signature (algorithm, signature) and of an Ed25519
 /// key (algorithm, point).
-pub(crate) fn pair(bytes: &[u8]) -> Result<(&[u8], &[u8]), Misframed> {
-    let mut wire = Wire::new(bytes);
+pub(crate) fn read_string_pair(bytes: &[u8]) -> Result<(&[u8], &[u8]), FramingError> {
+    let mut wire = WireReader::new(bytes);
     let pair = (wire.string()?, wire.string()?);
     wire.end()?;
     Ok(pair)
@@ -68,11 +68,11 @@ mod tests {
     fn a_length_beyond_the_end_is_refused() {
         let mut out = Vec::new();
         push_string(&mut out, b"abc");
-        assert_eq!(Wire::new(&out).string(), Ok(&b"abc"[..]));
+        assert_eq!(WireReader::new(&out).string(), Ok(&b"abc"[..]));
         for cut in 0..out.len() {
-            assert_eq!(Wire::new(&out[..cut]).string(), Err(Misframed), "{cut}");
+            assert_eq!(WireReader::new(&out[..cut]).string(), Err(FramingError), "{cut}");
         }
-        assert_eq!(Wire::new(&[0xff; 8]).string(), Err(Misframed));
-        assert_eq!(Wire::new(&[0]).end(), Err(Misframed));
+        assert_eq!(WireReader::new(&[0xff; 8]).string(), Err(FramingError));
+        assert_eq!(WireReader::new(&[0]).end(), Err(FramingError));
     }
 }

@@ -9,8 +9,8 @@ use thiserror::Error;
 
 use super::Verified;
 use super::fingerprint::Fingerprint;
-use super::key::{self, KeyError, PublicKey, Touch};
-use super::ssh_wire::{Misframed, Wire, push_string};
+use super::key::{self, AuthenticatorData, KeyError, PublicKey};
+use super::ssh_wire::{FramingError, WireReader, push_string};
 
 /// The namespace (`ssh-keygen -Y sign -n`) that separates approvals from a key's other signatures.
 pub const NAMESPACE: &str = "approval.v1@countersign";
@@ -54,14 +54,14 @@ pub enum SshsigError {
     Key(#[source] KeyError),
     /// By a key that the caller does not trust.
     #[error("the SSH signature is by the key {0}, which is not one of the keys tried")]
-    Stranger(Fingerprint),
+    UntrustedKey(Fingerprint),
     /// The signature does not match the message.
     #[error("the SSH signature by the key {0} is not over these bytes")]
     NotSigned(Fingerprint),
 }
 
-impl From<Misframed> for SshsigError {
-    fn from(_: Misframed) -> Self {
+impl From<FramingError> for SshsigError {
+    fn from(_: FramingError) -> Self {
         Self::Framing
     }
 }
@@ -72,7 +72,7 @@ impl From<Misframed> for SshsigError {
 /// [`SshsigError`].
 pub fn verify(armored: &str, message: &[u8], keys: &[&PublicKey]) -> Result<Verified, SshsigError> {
     let blob = unarmor(armored)?;
-    let mut wire = Wire::new(&blob);
+    let mut wire = WireReader::new(&blob);
     if wire.take(MAGIC.len())? != MAGIC {
         return Err(SshsigError::Framing);
     }
@@ -100,12 +100,12 @@ pub fn verify(armored: &str, message: &[u8], keys: &[&PublicKey]) -> Result<Veri
     let signer = PublicKey::from_blob(signer).map_err(SshsigError::Key)?;
     let (signature, touch) = raw_signature(signature, &signer)?;
     let Some(key) = keys.iter().find(|key| ***key == signer) else {
-        return Err(SshsigError::Stranger(signer.fingerprint()));
+        return Err(SshsigError::UntrustedKey(signer.fingerprint()));
     };
-    let to_sign = signed(hash, &digest);
+    let to_sign = signed_data(hash, &digest);
     let verifies = match touch {
         None => key.verify(&to_sign, &signature),
-        Some(touch) => key.verify_touched(&to_sign, touch, &signature),
+        Some(touch) => key.verify_with_user_presence(&to_sign, touch, &signature),
     };
     if !verifies {
         return Err(SshsigError::NotSigned(signer.fingerprint()));
@@ -114,7 +114,7 @@ pub fn verify(armored: &str, message: &[u8], keys: &[&PublicKey]) -> Result<Veri
 }
 
 /// What the key signs.
-fn signed(hash: &[u8], digest: &[u8]) -> Vec<u8> {
+fn signed_data(hash: &[u8], digest: &[u8]) -> Vec<u8> {
     let mut out = MAGIC.to_vec();
     for part in [NAMESPACE.as_bytes(), b"", hash, digest] {
         push_string(&mut out, part);
@@ -126,15 +126,15 @@ fn signed(hash: &[u8], digest: &[u8]) -> Vec<u8> {
 fn raw_signature(
     blob: &[u8],
     signer: &PublicKey,
-) -> Result<([u8; 64], Option<Touch>), SshsigError> {
-    let mut wire = Wire::new(blob);
+) -> Result<([u8; 64], Option<AuthenticatorData>), SshsigError> {
+    let mut wire = WireReader::new(blob);
     let kind = wire.string()?;
     if kind != signer.kind().as_bytes() {
-        return Err(SshsigError::Key(key::other_kind(&String::from_utf8_lossy(kind))));
+        return Err(SshsigError::Key(key::unsupported_kind_error(&String::from_utf8_lossy(kind))));
     }
     let signature = wire.string()?.try_into().map_err(|_| SshsigError::Framing)?;
     let touch = match signer.is_security_key() {
-        true => Some(Touch { flags: wire.byte()?, counter: wire.uint32()? }),
+        true => Some(AuthenticatorData { flags: wire.byte()?, counter: wire.uint32()? }),
         false => None,
     };
     wire.end()?;

@@ -11,25 +11,25 @@ use std::time::Instant;
 use askama::Template;
 
 use super::Server;
-use super::plan_cache::Board;
+use super::browser_user::BrowserUser;
 use super::frame::{Reply, Tab};
+use super::plan_cache::PlanCache;
 use super::plans::find;
 use super::routes::{Fields, field};
-use super::browser_user::Visitor;
-use crate::custody::state_dir::State;
+use crate::custody::state_dir::StateDir;
 use crate::document::exit_code::Code;
 use crate::document::ids::{Digest, Label};
 use crate::files;
 use crate::review::html::Html;
 use crate::workflow::apply::process;
-use crate::workflow::{Session, State as Standing, WorkflowError, external_access, state_fault};
+use crate::workflow::{PlanState, Session, WorkflowError, external_access, state_error};
 
 /// Maximum size of a log that the page shows.
-const MOST: u64 = 1 << 20;
+const MAX_LOG_BYTES: u64 = 1 << 20;
 
 /// A running or finished apply.
 #[derive(Clone)]
-struct Run {
+struct ApplyProcess {
     digest: Digest,
     began: Instant,
     /// The log file.
@@ -40,67 +40,69 @@ struct Run {
 
 /// The latest apply that this server started for each plan.
 #[derive(Default)]
-pub(super) struct Applies(Arc<Mutex<BTreeMap<Label, Run>>>);
+pub(super) struct ApplyProcesses(Arc<Mutex<BTreeMap<Label, ApplyProcess>>>);
 
-impl Applies {
-    fn of(&self, plan: &Label) -> Option<Run> {
+impl ApplyProcesses {
+    fn get(&self, plan: &Label) -> Option<ApplyProcess> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).get(plan).cloned()
     }
 }
 
 #[derive(Template)]
 #[template(path = "web/apply.html")]
-struct Apply<'a> {
+struct ApplyTemplate<'a> {
     root: &'a str,
     form: &'a str,
     plan: &'a Label,
     digest: String,
-    run: Option<&'a Run>,
+    run: Option<&'a ApplyProcess>,
     lines: Vec<Html>,
     /// Whether to show the apply button.
     offers: bool,
     state: &'static str,
 }
 
-fn without() -> WorkflowError {
-    WorkflowError::new(Code::Error, "applying is disabled on this server")
-        .hint("`countersign web --apply` enables it, and `countersign apply PLAN` works at a terminal")
+fn apply_disabled_error() -> WorkflowError {
+    WorkflowError::new(Code::Error, "applying is disabled on this server").hint(
+        "`countersign web --apply` enables it, and `countersign apply PLAN` works at a terminal",
+    )
 }
 
 /// Shows the apply button or the progress of the apply.
-pub(super) fn follow(server: &Arc<Server>, plan: &Label) -> Result<Reply, WorkflowError> {
-    let applies = server.applies.as_ref().ok_or_else(without)?;
-    let run = applies.of(plan);
-    let found = Board::look(server)?;
+pub(super) fn show_progress(server: &Arc<Server>, plan: &Label) -> Result<Reply, WorkflowError> {
+    let applies = server.applies.as_ref().ok_or_else(apply_disabled_error)?;
+    let run = applies.get(plan);
+    let found = PlanCache::snapshot(server)?;
     let known = find(&found, plan)?;
     let digest = known.status.digest.map(|digest| digest.to_string()).unwrap_or_default();
-    let said = run.as_ref().map(|run| files::read_path(&run.file, MOST).unwrap_or_default());
+    let said =
+        run.as_ref().map(|run| files::read_path(&run.file, MAX_LOG_BYTES).unwrap_or_default());
     let said = String::from_utf8_lossy(&said.unwrap_or_default()).into_owned();
     // Ignore a successful apply of an earlier plan with the same name.
-    let is_past = |run: &Run| run.word() == "applied" && run.digest.to_string() != digest;
+    let is_past = |run: &ApplyProcess| run.word() == "applied" && run.digest.to_string() != digest;
     let run = run.filter(|run| !is_past(run));
     let is_at_work = run.as_ref().is_some_and(|run| run.end.is_none());
-    let page = Apply {
-        root: server.door.root(),
-        form: server.door.form(),
+    let page = ApplyTemplate {
+        root: server.login.root(),
+        form: server.login.csrf_token(),
         plan,
         digest,
         run: run.as_ref(),
         lines: said.lines().map(Html::text).collect(),
-        offers: known.status.state == Standing::Ready && !is_at_work,
+        offers: known.status.state == PlanState::Ready && !is_at_work,
         state: known.status.state.word(),
     };
-    let reply = Reply::new(format!("Apply {plan}"), Tab::Plans, Html::of(&page));
+    let reply = Reply::new(format!("Apply {plan}"), Tab::Plans, Html::from_template(&page));
     let watch = (format!("version?apply={plan}"), 500);
     Ok(match run {
-        Some(_) => Reply { watch, ..reply.live(version(server, plan.as_str())) },
+        Some(_) => Reply { watch, ..reply.with_live_reload(version(server, plan.as_str())) },
         None => reply,
     })
 }
 
 /// A version string that changes when the apply writes output or exits.
 pub(super) fn version(server: &Server, plan: &str) -> String {
-    let run = plan.parse().ok().and_then(|plan| server.applies.as_ref()?.of(&plan));
+    let run = plan.parse().ok().and_then(|plan| server.applies.as_ref()?.get(&plan));
     run.map_or_else(String::new, |run| {
         let length = std::fs::metadata(&run.file).map_or(0, |found| found.len());
         format!("{length} {:?}", run.end)
@@ -108,30 +110,32 @@ pub(super) fn version(server: &Server, plan: &str) -> String {
 }
 
 /// Starts applying the plan that the page showed.
-pub(super) fn begin(
+pub(super) fn start(
     server: &Arc<Server>,
     plan: &Label,
     fields: &Fields,
 ) -> Result<Reply, WorkflowError> {
-    let applies = server.applies.as_ref().ok_or_else(without)?;
+    let applies = server.applies.as_ref().ok_or_else(apply_disabled_error)?;
     let context = server.context();
-    let digest: Digest =
-        field(fields, "digest").parse().map_err(|error| WorkflowError::of(Code::Usage, &error))?;
-    let mut visitor = Visitor::reading();
+    let digest: Digest = field(fields, "digest")
+        .parse()
+        .map_err(|error| WorkflowError::from_error(Code::Usage, &error))?;
+    let mut visitor = BrowserUser::without_answers();
     let session = &mut Session::new(&context, &mut visitor);
     // Check now: the child gets the trusted side explicitly and will not ask for confirmation.
-    external_access::confirmed(&session.trusted(true)?.config, session)?;
-    let failed = |error: std::io::Error| WorkflowError::of(Code::Error, &error);
-    let state = State::made(&context.state()?).map_err(|error| state_fault(Code::Error, &error))?;
-    let folder = state.folder().private_folder_made("web");
-    let folder = folder.map_err(|error| WorkflowError::of(Code::Error, &error))?;
+    external_access::ensure_confirmed(&session.trusted(true)?.config, session)?;
+    let failed = |error: std::io::Error| WorkflowError::from_error(Code::Error, &error);
+    let state = StateDir::open_or_create(&context.state()?)
+        .map_err(|error| state_error(Code::Error, &error))?;
+    let folder = state.folder().ensure_private_folder("web");
+    let folder = folder.map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
     let name =
         format!("apply-{plan}-{}.log", digest.to_string().chars().take(12).collect::<String>());
     let file = folder.path().join(name);
     let mut runs = applies.0.lock().unwrap_or_else(PoisonError::into_inner);
     if runs.get(plan).is_some_and(|run| run.end.is_none()) {
         drop(runs);
-        return follow(server, plan);
+        return show_progress(server, plan);
     }
     let mut options = std::fs::OpenOptions::new();
     let options = options.write(true).create(true).truncate(true).mode(0o600);
@@ -140,7 +144,7 @@ pub(super) fn begin(
         process::command(&Path::new("plans").join(plan.as_str()), digest, false, &context)?;
     command.stdout(Stdio::from(said.try_clone().map_err(failed)?)).stderr(Stdio::from(said));
     let mut child = command.spawn().map_err(failed)?;
-    runs.insert(plan.clone(), Run { digest, began: Instant::now(), file, end: None });
+    runs.insert(plan.clone(), ApplyProcess { digest, began: Instant::now(), file, end: None });
     drop(runs);
     let (of, known) = (plan.clone(), Arc::clone(&applies.0));
     let ended = Arc::clone(server);
@@ -149,12 +153,12 @@ pub(super) fn begin(
         if let Some(run) = known.lock().unwrap_or_else(PoisonError::into_inner).get_mut(&of) {
             run.end = Some((code, run.began.elapsed().as_secs()));
         }
-        ended.board.forget();
+        ended.plan_cache.invalidate();
     });
-    follow(server, plan)
+    show_progress(server, plan)
 }
 
-impl Run {
+impl ApplyProcess {
     /// Describes the outcome; empty while the apply is running.
     fn word(&self) -> &'static str {
         match self.end {

@@ -5,37 +5,37 @@ use std::io::{Empty, Read, empty};
 use std::sync::Arc;
 
 use crate::review::Page;
-use crate::workflow::{Event, Teller, User, WorkflowError};
+use crate::workflow::{Event, ProgressCallback, User, WorkflowError};
 
 /// A non-interactive user whose answers come from a submitted form.
-pub(super) struct Visitor {
+pub(super) struct BrowserUser {
     answers: VecDeque<String>,
     /// Warnings to show on the result page.
     pub(super) warnings: Vec<String>,
     input: Empty,
 }
 
-impl Visitor {
+impl BrowserUser {
     /// A user with these answers, in question order.
-    pub(super) fn answering(answers: Vec<String>) -> Self {
+    pub(super) fn with_answers(answers: Vec<String>) -> Self {
         Self { answers: answers.into(), warnings: Vec::new(), input: empty() }
     }
 
     /// A user who answers no questions.
-    pub(super) fn reading() -> Self {
-        Self::answering(Vec::new())
+    pub(super) fn without_answers() -> Self {
+        Self::with_answers(Vec::new())
     }
 }
 
-impl User for Visitor {
-    fn hear(&mut self, event: Event<'_>) {
+impl User for BrowserUser {
+    fn on_event(&mut self, event: Event<'_>) {
         if let Event::Warning(text) = event {
             self.warnings.push(text.to_owned());
         }
     }
 
     /// Always `false`: a page must never ask for a passphrase.
-    fn answers(&self) -> bool {
+    fn can_prompt(&self) -> bool {
         false
     }
 
@@ -53,7 +53,7 @@ impl User for Visitor {
         &mut self.input
     }
 
-    fn teller(&self) -> Teller {
+    fn progress_callback(&self) -> ProgressCallback {
         Arc::new(|_| {})
     }
 }

@@ -8,41 +8,41 @@ use askama::Template;
 use axum::http::StatusCode;
 
 use super::Server;
-use super::plan_cache::Board;
+use super::browser_user::BrowserUser;
 use super::frame::{self, Reply, Tab};
+use super::plan_cache::PlanCache;
 use super::plans::find;
 use super::routes::{Fields, field};
-use super::browser_user::Visitor;
 use crate::document::exit_code::Code;
 use crate::document::ids::{Digest, Label};
 use crate::document::statement::Decision;
 use crate::plan::Plan;
 use crate::review::html::Html;
-use crate::workflow::approve::{Question, branch_of_signatures, questions};
+use crate::workflow::approve::{Question, questions, signature_branch};
 use crate::workflow::{
-    self, ApproveRequest, Context, PlanStatus, Pushed, RejectRequest, Session, Signed,
-    WorkflowError, keys,
+    self, ApproveRequest, Context, PlanStatus, PushedBranch, RejectRequest, Session,
+    SignedDecision, WorkflowError, keys,
 };
 
 /// The validity periods that the form offers.
-const HOURS: [i64; 5] = [1, 8, 24, 72, 168];
+const VALIDITY_HOURS: [i64; 5] = [1, 8, 24, 72, 168];
 /// Matches the command line's default.
-const USUAL: i64 = 8;
+const DEFAULT_VALIDITY_HOURS: i64 = 8;
 
 /// Which form to show.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Wish {
+pub(super) enum FormKind {
     Approve,
     Reject,
 }
 
 #[derive(Template)]
 #[template(path = "web/decide.html")]
-struct Asked<'a> {
+struct DecisionForm<'a> {
     root: &'a str,
     form: &'a str,
     plan: &'a Label,
-    wish: Wish,
+    form_kind: FormKind,
     /// The reviewed digest, split into the prefix to type and the rest.
     digest: [String; 2],
     /// The changes in a few words.
@@ -76,72 +76,73 @@ fn key(context: &Context) -> Option<String> {
     context.variable("COUNTERSIGN_KEY")
 }
 
-fn command(wish: Wish, plan: &Label) -> String {
+fn command(wish: FormKind, plan: &Label) -> String {
     match wish {
-        Wish::Approve => format!("countersign approve plans/{plan}"),
-        Wish::Reject => format!("countersign reject plans/{plan} --reason TEXT"),
+        FormKind::Approve => format!("countersign approve plans/{plan}"),
+        FormKind::Reject => format!("countersign reject plans/{plan} --reason TEXT"),
     }
 }
 
 /// Shows the form.
-pub(super) fn ask(
+pub(super) fn show_form(
     server: &Arc<Server>,
     plan: &Label,
     fields: &Fields,
-    wish: Wish,
+    wish: FormKind,
 ) -> Result<Reply, WorkflowError> {
-    asked(server, plan, fields, wish, Html::default())
+    render_form(server, plan, fields, wish, Html::default())
 }
 
-fn asked(
+fn render_form(
     server: &Arc<Server>,
     plan: &Label,
     fields: &Fields,
-    wish: Wish,
+    wish: FormKind,
     fault: Html,
 ) -> Result<Reply, WorkflowError> {
     let context = server.context();
-    let found = Board::look(server)?;
+    let found = PlanCache::snapshot(server)?;
     let known = find(&found, plan)?;
     let examined = known.status.examined.as_ref();
     let sealed = examined.map(|examined| examined.plan());
-    let sealed = sealed.ok_or_else(|| WorkflowError::new(Code::Error, "this is not a valid plan"))?;
+    let sealed =
+        sealed.ok_or_else(|| WorkflowError::new(Code::Error, "this is not a valid plan"))?;
     let now = sealed.digest().to_string();
     let read = match field(fields, "digest") {
         "" => now.clone(),
         digest => digest.to_owned(),
     };
-    let mut visitor = Visitor::reading();
+    let mut visitor = BrowserUser::without_answers();
     let session = &mut Session::new(&context, &mut visitor);
     let trusted = session.trusted(false)?;
-    let signer = keys::person(key(&context).as_deref(), true, &trusted, session);
+    let signer = keys::load_person(key(&context).as_deref(), true, &trusted, session);
     let most = i64::from(trusted.root.approval_max_hours());
-    let page = Asked {
-        root: server.door.root(),
-        form: server.door.form(),
+    let page = DecisionForm {
+        root: server.login.root(),
+        form: server.login.csrf_token(),
         plan,
-        wish,
+        form_kind: wish,
         changed: read != now,
         digest: match read.split_at_checked(8) {
             Some((start, rest)) => [start.to_owned(), rest.to_owned()],
             None => [read, String::new()],
         },
         changes: summary(sealed),
-        questions: if wish == Wish::Approve { questions(sealed) } else { Vec::new() },
+        questions: if wish == FormKind::Approve { questions(sealed) } else { Vec::new() },
         signer: signer
             .map(|person| Signer {
                 name: person.principal,
                 key: person.fingerprint.to_string(),
                 place: person.place,
             })
-            .map_err(|fault| frame::fault(&fault, &command(wish, plan))),
-        hours: HOURS.into_iter().filter(|hours| *hours <= most).collect(),
-        branch: branch_of_signatures(session),
+            .map_err(|fault| frame::render_error(&fault, &command(wish, plan))),
+        hours: VALIDITY_HOURS.into_iter().filter(|hours| *hours <= most).collect(),
+        branch: signature_branch(session),
         reason: field(fields, "reason"),
         fault,
     };
-    let title = if wish == Wish::Approve { "Approve" } else { "Reject" };
-    Ok(Reply::new(format!("{title} {plan}"), Tab::Plans, Html::of(&page)))
+    let title = if wish == FormKind::Approve { "Approve" } else { "Reject" };
+    Ok(Reply::new(format!("{title} {plan}"), Tab::Plans, Html::from_template(&page)))
 }
 
 /// `1 DATA-LOSS, 3 ADDITIVE`
@@ -154,7 +155,7 @@ fn summary(plan: &Plan) -> String {
 
 /// The digest that the page showed, as the form sends it.
 fn digest(fields: &Fields) -> Result<Digest, WorkflowError> {
-    field(fields, "digest").parse().map_err(|error| WorkflowError::of(Code::Usage, &error))
+    field(fields, "digest").parse().map_err(|error| WorkflowError::from_error(Code::Usage, &error))
 }
 
 /// Signs an approval.
@@ -165,8 +166,8 @@ pub(super) fn approve(
 ) -> Result<Reply, WorkflowError> {
     let context = server.context();
     let answers = fields.iter().filter(|(name, _)| name == "answer").map(|(_, text)| text.clone());
-    let mut visitor = Visitor::answering(answers.collect());
-    let hours = field(fields, "hours").parse().unwrap_or(USUAL);
+    let mut visitor = BrowserUser::with_answers(answers.collect());
+    let hours = field(fields, "hours").parse().unwrap_or(DEFAULT_VALIDITY_HOURS);
     let request = ApproveRequest {
         plan: Some(folder(plan)),
         push: !field(fields, "push").is_empty(),
@@ -177,13 +178,13 @@ pub(super) fn approve(
         ..ApproveRequest::default()
     };
     let signed = workflow::approve(&request, &mut Session::new(&context, &mut visitor));
-    server.board.forget();
+    server.plan_cache.invalidate();
     match signed {
         Ok(done) => {
             let signed = done.signed.into_iter().next();
-            told(server, plan, signed, done.pushed, visitor.warnings)
+            show_result(server, plan, signed, done.pushed, visitor.warnings)
         }
-        Err(fault) => again(server, plan, fields, Wish::Approve, &fault),
+        Err(fault) => show_form_error(server, plan, fields, FormKind::Approve, &fault),
     }
 }
 
@@ -194,11 +195,11 @@ pub(super) fn reject(
     fields: &Fields,
 ) -> Result<Reply, WorkflowError> {
     let context = server.context();
-    let mut visitor = Visitor::reading();
+    let mut visitor = BrowserUser::without_answers();
     let reason = field(fields, "reason").trim().to_owned();
     if reason.is_empty() {
         let fault = WorkflowError::new(Code::Usage, "a rejection needs a reason");
-        return again(server, plan, fields, Wish::Reject, &fault);
+        return show_form_error(server, plan, fields, FormKind::Reject, &fault);
     }
     let request = RejectRequest {
         plan: folder(plan),
@@ -208,60 +209,60 @@ pub(super) fn reject(
         push: !field(fields, "push").is_empty(),
     };
     let signed = workflow::reject(&request, &mut Session::new(&context, &mut visitor));
-    server.board.forget();
+    server.plan_cache.invalidate();
     match signed {
-        Ok(signed) => told(server, plan, Some(signed), None, visitor.warnings),
-        Err(fault) => again(server, plan, fields, Wish::Reject, &fault),
+        Ok(signed) => show_result(server, plan, Some(signed), None, visitor.warnings),
+        Err(fault) => show_form_error(server, plan, fields, FormKind::Reject, &fault),
     }
 }
 
 /// Shows the form again with an error. Answers must be retyped: each confirms a look at the plan.
-fn again(
+fn show_form_error(
     server: &Arc<Server>,
     plan: &Label,
     fields: &Fields,
-    wish: Wish,
+    wish: FormKind,
     fault: &WorkflowError,
 ) -> Result<Reply, WorkflowError> {
-    let fault = frame::fault(fault, &command(wish, plan));
-    let reply = asked(server, plan, fields, wish, fault)?;
+    let fault = frame::render_error(fault, &command(wish, plan));
+    let reply = render_form(server, plan, fields, wish, fault)?;
     Ok(Reply { status: StatusCode::UNPROCESSABLE_ENTITY, ..reply })
 }
 
 #[derive(Template)]
 #[template(path = "web/decided.html")]
-struct Decided<'d> {
+struct DecisionResult<'d> {
     root: &'d str,
     plan: &'d Label,
-    signed: Option<Signed>,
-    pushed: Option<Pushed>,
+    signed: Option<SignedDecision>,
+    pushed: Option<PushedBranch>,
     warnings: Vec<Html>,
     now: Option<&'d PlanStatus>,
 }
 
-fn told(
+fn show_result(
     server: &Arc<Server>,
     plan: &Label,
-    signed: Option<Signed>,
-    pushed: Option<Pushed>,
+    signed: Option<SignedDecision>,
+    pushed: Option<PushedBranch>,
     warnings: Vec<String>,
 ) -> Result<Reply, WorkflowError> {
-    let found = Board::look(server)?;
+    let found = PlanCache::snapshot(server)?;
     let known = find(&found, plan)?;
-    let page = Decided {
-        root: server.door.root(),
+    let page = DecisionResult {
+        root: server.login.root(),
         plan,
         signed,
         pushed,
         warnings: warnings.iter().map(|text| Html::text(text)).collect(),
         now: Some(&known.status),
     };
-    Ok(Reply::new(format!("{plan}: signed"), Tab::Plans, Html::of(&page)))
+    Ok(Reply::new(format!("{plan}: signed"), Tab::Plans, Html::from_template(&page)))
 }
 
-impl Asked<'_> {
+impl DecisionForm<'_> {
     fn approves(&self) -> bool {
-        self.wish == Wish::Approve
+        self.form_kind == FormKind::Approve
     }
 
     fn question(&self, question: &Question) -> Html {
@@ -273,8 +274,8 @@ impl Asked<'_> {
     }
 }
 
-impl Decided<'_> {
-    fn verb(&self, signed: &Signed) -> &'static str {
+impl DecisionResult<'_> {
+    fn verb(&self, signed: &SignedDecision) -> &'static str {
         match signed.decision {
             Decision::Approve => "Approved",
             Decision::Reject => "Rejected",
@@ -282,7 +283,7 @@ impl Decided<'_> {
     }
 
     /// What comes next, line by line.
-    fn next(&self, signed: &Signed) -> Vec<Html> {
+    fn next(&self, signed: &SignedDecision) -> Vec<Html> {
         signed.next.lines().map(Html::text).collect()
     }
 }

@@ -10,7 +10,7 @@ use crate::review::html::Html;
 use crate::workflow::WorkflowError;
 
 /// Allows only same-origin scripts, styles, images and form targets, and forbids framing.
-const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src 'self'; \
+const CSP: &str = "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src 'self'; \
      form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
 /// The security headers of every response.
@@ -19,7 +19,7 @@ pub(super) fn headers() -> HeaderMap {
     const CROSS_ORIGIN_RESOURCE: HeaderName =
         HeaderName::from_static("cross-origin-resource-policy");
     [
-        (header::CONTENT_SECURITY_POLICY, POLICY),
+        (header::CONTENT_SECURITY_POLICY, CSP),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (header::X_FRAME_OPTIONS, "DENY"),
         // With `no-referrer`, browsers would hide the origin of form submissions.
@@ -60,7 +60,7 @@ impl Reply {
 
     /// Makes the page refresh when `version` changes.
     #[must_use]
-    pub(super) fn live(self, version: String) -> Self {
+    pub(super) fn with_live_reload(self, version: String) -> Self {
         Self { version: Some(version), ..self }
     }
 }
@@ -74,31 +74,31 @@ struct Frame<'f> {
 
 #[derive(Template)]
 #[template(path = "web/fault.html")]
-struct Fault<'f> {
+struct ErrorTemplate<'f> {
     fault: &'f WorkflowError,
     /// A command to run instead.
     command: &'f str,
 }
 
 /// Renders an error with its causes and hints, as on the command line.
-pub(super) fn fault(fault: &WorkflowError, command: &str) -> Html {
-    Html::of(&Fault { fault, command })
+pub(super) fn render_error(fault: &WorkflowError, command: &str) -> Html {
+    Html::from_template(&ErrorTemplate { fault, command })
 }
 
 /// Builds an error page.
-pub(super) fn failed(error: &WorkflowError) -> Reply {
-    let reply = Reply::new("Error", Tab::Plans, fault(error, ""));
+pub(super) fn error_page(error: &WorkflowError) -> Reply {
+    let reply = Reply::new("Error", Tab::Plans, render_error(error, ""));
     Reply { status: StatusCode::UNPROCESSABLE_ENTITY, ..reply }
 }
 
 /// Wraps a page in the shared layout.
-pub(super) fn framed(server: &Server, reply: &Reply) -> Response {
-    let page = Html::of(&Frame { root: server.door.root(), reply }).into_string();
+pub(super) fn render_response(server: &Server, reply: &Reply) -> Response {
+    let page = Html::from_template(&Frame { root: server.login.root(), reply }).into_string();
     let kind = (header::CONTENT_TYPE, "text/html; charset=utf-8");
     (reply.status, [kind], page).into_response()
 }
 
-impl Fault<'_> {
+impl ErrorTemplate<'_> {
     fn text(&self, text: &str) -> Html {
         Html::text(text)
     }

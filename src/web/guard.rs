@@ -4,13 +4,13 @@ use axum::http::header::{COOKIE, HOST, HeaderMap, HeaderName, ORIGIN};
 use axum::http::{Method, StatusCode};
 
 use super::listener::Listener;
-use super::login::Door;
+use super::login::Login;
 use crate::document::ids::Digest;
 
 /// Name of the cookie.
 pub(super) const COOKIE_NAME: &str = "countersign";
 
-const SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
+const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
 /// Why a request is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,24 +18,26 @@ pub(super) enum Refusal {
     /// The `Host` header is not this server, as in DNS rebinding.
     Host,
     /// The request was triggered by another origin.
-    Foreign,
+    CrossOrigin,
     /// The browser has not logged in.
-    Stranger,
+    Unauthenticated,
 }
 
 impl Refusal {
     pub(super) fn status(self) -> StatusCode {
         match self {
             Self::Host => StatusCode::MISDIRECTED_REQUEST,
-            Self::Foreign | Self::Stranger => StatusCode::FORBIDDEN,
+            Self::CrossOrigin | Self::Unauthenticated => StatusCode::FORBIDDEN,
         }
     }
 
     pub(super) fn text(self) -> &'static str {
         match self {
             Self::Host => "This server answers only to 127.0.0.1 and localhost.",
-            Self::Foreign => "Cross-origin request refused. Open this from the Countersign page.",
-            Self::Stranger => {
+            Self::CrossOrigin => {
+                "Cross-origin request refused. Open this from the Countersign page."
+            }
+            Self::Unauthenticated => {
                 "This browser is not logged in, or the server has restarted. `countersign web` opens the page."
             }
         }
@@ -51,8 +53,12 @@ pub(super) struct Guard {
 }
 
 impl Guard {
-    pub(super) fn of(listener: &Listener, door: &Door) -> Self {
-        Self { port: listener.port(), cookie: door.cookie(), root: format!("{}/", door.root()) }
+    pub(super) fn new(listener: &Listener, door: &Login) -> Self {
+        Self {
+            port: listener.port(),
+            cookie: door.cookie_digest(),
+            root: format!("{}/", door.root()),
+        }
     }
 
     /// Checks a request's method, path and headers.
@@ -65,30 +71,33 @@ impl Guard {
         path: &str,
         headers: &HeaderMap,
     ) -> Result<(), Refusal> {
-        let host = only(headers, &HOST).filter(|host| self.is_own(host)).ok_or(Refusal::Host)?;
+        let host = single_header(headers, &HOST)
+            .filter(|host| self.is_allowed_host(host))
+            .ok_or(Refusal::Host)?;
         // The redirect file has no origin; its token authenticates the request.
         if path.starts_with("/enter/") && method == Method::GET {
             return Ok(());
         }
         // Older browsers do not send `Sec-Fetch-Site`.
-        if headers.contains_key(&SITE)
-            && !only(headers, &SITE).is_some_and(|site| site == "same-origin" || site == "none")
+        if headers.contains_key(&SEC_FETCH_SITE)
+            && !single_header(headers, &SEC_FETCH_SITE)
+                .is_some_and(|site| site == "same-origin" || site == "none")
         {
-            return Err(Refusal::Foreign);
+            return Err(Refusal::CrossOrigin);
         }
-        let origin = only(headers, &ORIGIN);
+        let origin = single_header(headers, &ORIGIN);
         let own = origin.is_some_and(|origin| origin.strip_prefix("http://") == Some(host));
         let reads = method == Method::GET || method == Method::HEAD;
         if !own && (!reads || headers.contains_key(ORIGIN)) {
-            return Err(Refusal::Foreign);
+            return Err(Refusal::CrossOrigin);
         }
-        if !path.starts_with(&self.root) || !self.knows(headers) {
-            return Err(Refusal::Stranger);
+        if !path.starts_with(&self.root) || !self.has_session_cookie(headers) {
+            return Err(Refusal::Unauthenticated);
         }
         Ok(())
     }
 
-    fn is_own(&self, host: &str) -> bool {
+    fn is_allowed_host(&self, host: &str) -> bool {
         // Browsers omit the default HTTP port.
         let (name, port) = host.rsplit_once(':').unwrap_or((host, "80"));
         let port = port.parse::<u16>().ok();
@@ -96,7 +105,7 @@ impl Guard {
             && port.is_some_and(|port| self.port.is_none_or(|own| own == port))
     }
 
-    fn knows(&self, headers: &HeaderMap) -> bool {
+    fn has_session_cookie(&self, headers: &HeaderMap) -> bool {
         let texts = headers.get_all(COOKIE).iter().filter_map(|value| value.to_str().ok());
         let mut pairs =
             texts.flat_map(|text| text.split(';')).filter_map(|one| one.split_once('='));
@@ -107,7 +116,7 @@ impl Guard {
 }
 
 /// The value of a header that occurs exactly once.
-fn only<'h>(headers: &'h HeaderMap, name: &HeaderName) -> Option<&'h str> {
+fn single_header<'h>(headers: &'h HeaderMap, name: &HeaderName) -> Option<&'h str> {
     let mut values = headers.get_all(name).iter();
     let value = values.next()?.to_str().ok()?;
     values.next().is_none().then_some(value)

@@ -6,22 +6,22 @@ use std::sync::Arc;
 use askama::Template;
 
 use super::Server;
-use super::plan_cache::Board;
-use super::frame::{Reply, Tab, fault};
+use super::browser_user::BrowserUser;
+use super::frame::{Reply, Tab, render_error};
+use super::plan_cache::PlanCache;
 use super::routes::{Fields, field};
-use super::browser_user::Visitor;
 use crate::clock::Instant;
 use crate::review::html::{self, Html};
 use crate::review::log::Entry;
-use crate::workflow::log::every_log;
+use crate::workflow::log::all_logs;
 use crate::workflow::{Session, WorkflowError};
 
 /// Maximum number of receipts on the page.
-const MOST: usize = 200;
+const MAX_RECEIPTS: usize = 200;
 
 #[derive(Template)]
 #[template(path = "web/history.html")]
-struct History<'h> {
+struct HistoryTemplate<'h> {
     root: &'h str,
     text: &'h str,
     target: &'h str,
@@ -36,32 +36,32 @@ struct History<'h> {
 /// Lists the receipts that match the filters.
 pub(super) fn page(server: &Arc<Server>, fields: &Fields) -> Result<Reply, WorkflowError> {
     let context = server.context();
-    let found = Board::look(server)?;
-    let mut visitor = Visitor::reading();
+    let found = PlanCache::snapshot(server)?;
+    let mut visitor = BrowserUser::without_answers();
     let session = &mut Session::new(&context, &mut visitor);
     let (text, target, since) =
         (field(fields, "text"), field(fields, "target"), field(fields, "since"));
     let words: Vec<String> = text.to_lowercase().split_whitespace().map(str::to_owned).collect();
-    let root = server.door.root();
+    let root = server.login.root();
     let mut targets = BTreeSet::new();
     let mut receipts: Vec<(Instant, Html)> = Vec::new();
     let mut faults = Vec::new();
-    for log in every_log(session)? {
+    for log in all_logs(session)? {
         let log = match log {
             Ok(log) => log,
             Err(error) => {
-                faults.push(fault(&error, ""));
+                faults.push(render_error(&error, ""));
                 continue;
             }
         };
-        log.read(session, |entries, _| {
+        log.with_entries(session, |entries, _| {
             for entry in entries {
                 let place = format!("{}/{}", entry.receipt.environment, entry.receipt.target);
                 targets.insert(place.clone());
                 let started = entry.receipt.started_at;
                 let fits = (target.is_empty() || target == place)
                     && started.to_string().as_str() >= since
-                    && words.iter().all(|word| searched(entry).contains(word));
+                    && words.iter().all(|word| search_text(entry).contains(word));
                 if fits {
                     let known =
                         found.plans.iter().find(|known| known.status.digest == Some(entry.plan));
@@ -72,13 +72,14 @@ pub(super) fn page(server: &Arc<Server>, fields: &Fields) -> Result<Reply, Workf
         });
     }
     receipts.sort_by_key(|(started, _)| std::cmp::Reverse(*started));
-    let more = receipts.len().saturating_sub(MOST);
-    let receipts = receipts.into_iter().take(MOST).map(|(_, receipt)| receipt).collect();
-    let page = History { root, text, target, since, targets, receipts, more, faults };
-    Ok(Reply::new("History", Tab::History, Html::of(&page)).live(found.version.clone()))
+    let more = receipts.len().saturating_sub(MAX_RECEIPTS);
+    let receipts = receipts.into_iter().take(MAX_RECEIPTS).map(|(_, receipt)| receipt).collect();
+    let page = HistoryTemplate { root, text, target, since, targets, receipts, more, faults };
+    Ok(Reply::new("History", Tab::History, Html::from_template(&page))
+        .with_live_reload(found.version.clone()))
 }
 
-fn searched(entry: &Entry<'_>) -> String {
+fn search_text(entry: &Entry<'_>) -> String {
     let people = entry.reasons.iter().map(|reason| reason.principal.as_str());
     let people = people.collect::<Vec<_>>().join(" ");
     let Entry { name, plan, receipt, .. } = entry;

@@ -14,18 +14,18 @@ use crate::files;
 use crate::workflow::WorkflowError;
 
 /// How long in-flight requests have to finish at shutdown.
-const PATIENCE: Duration = Duration::from_secs(2);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Where the page is served.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum ListenAddress {
     /// A loopback port; 0 picks a free one.
     Port(u16),
     /// A Unix socket in a folder that only its owner can access.
     Socket(PathBuf),
 }
 
-impl Default for Place {
+impl Default for ListenAddress {
     fn default() -> Self {
         Self::Port(0)
     }
@@ -42,10 +42,10 @@ impl Listener {
     ///
     /// # Errors
     /// The address is in use, or other users could open the socket.
-    pub(super) fn open(place: &Place) -> Result<Self, WorkflowError> {
-        let failed = |error: std::io::Error| WorkflowError::of(Code::Error, &error);
+    pub(super) fn bind(place: &ListenAddress) -> Result<Self, WorkflowError> {
+        let failed = |error: std::io::Error| WorkflowError::from_error(Code::Error, &error);
         match place {
-            Place::Port(port) => {
+            ListenAddress::Port(port) => {
                 let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, *port));
                 let listener = listener.map_err(|error| {
                     let message = format!("port {port} of 127.0.0.1 cannot be used");
@@ -57,8 +57,8 @@ impl Listener {
                 let port = listener.local_addr().map_err(failed)?.port();
                 Ok(Self::Port(listener, port))
             }
-            Place::Socket(path) => {
-                private(path)?;
+            ListenAddress::Socket(path) => {
+                check_private_parent(path)?;
                 let listener = std::os::unix::net::UnixListener::bind(path).map_err(|error| {
                     let message = format!("{} cannot be a socket", path.display());
                     WorkflowError::new(Code::Error, message)
@@ -93,21 +93,21 @@ impl Listener {
     where
         S: Future<Output = ()> + Send + 'static,
     {
-        let failed = |error: std::io::Error| WorkflowError::of(Code::Error, &error);
+        let failed = |error: std::io::Error| WorkflowError::from_error(Code::Error, &error);
         let late = async {
             stop().await;
-            tokio::time::sleep(PATIENCE).await;
+            tokio::time::sleep(SHUTDOWN_TIMEOUT).await;
         };
         match self {
             Self::Port(listener, _) => {
                 let listener = tokio::net::TcpListener::from_std(listener).map_err(failed)?;
                 let server = axum::serve(listener, router).with_graceful_shutdown(stop());
-                first(server.into_future(), late).await;
+                race(server.into_future(), late).await;
             }
             Self::Socket(listener, path) => {
                 let listener = tokio::net::UnixListener::from_std(listener).map_err(failed)?;
                 let server = axum::serve(listener, router).with_graceful_shutdown(stop());
-                first(server.into_future(), late).await;
+                race(server.into_future(), late).await;
                 // The socket may already have been removed.
                 let _gone = std::fs::remove_file(path);
             }
@@ -117,7 +117,7 @@ impl Listener {
 }
 
 /// Waits until either future completes.
-async fn first<T>(one: impl Future<Output = T>, other: impl Future<Output = ()>) {
+async fn race<T>(one: impl Future<Output = T>, other: impl Future<Output = ()>) {
     let (mut one, mut other) = (std::pin::pin!(one), std::pin::pin!(other));
     std::future::poll_fn(|context| {
         match one.as_mut().poll(context).is_ready() || other.as_mut().poll(context).is_ready() {
@@ -129,7 +129,7 @@ async fn first<T>(one: impl Future<Output = T>, other: impl Future<Output = ()>)
 }
 
 /// Requires a private folder: between `bind` and `chmod`, only the folder protects the socket.
-fn private(path: &Path) -> Result<(), WorkflowError> {
+fn check_private_parent(path: &Path) -> Result<(), WorkflowError> {
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
     let folder = parent.unwrap_or(Path::new("."));
     let refused = |cause: String| {
@@ -139,7 +139,7 @@ fn private(path: &Path) -> Result<(), WorkflowError> {
             .hint("create a private folder: `mkdir -m 700 DIR`")
     };
     let checked = files::open_folder(folder).and_then(|folder| folder.check_private());
-    checked.map_err(|error| refused(error_chain::line(&error)))?;
+    checked.map_err(|error| refused(error_chain::to_line(&error)))?;
     let mode = std::fs::metadata(folder).map_err(|error| refused(error.to_string()))?;
     match mode.permissions().mode() & 0o077 {
         0 => Ok(()),

@@ -6,15 +6,15 @@ use std::sync::{Mutex, PoisonError};
 
 use super::listener::Listener;
 use crate::custody::random;
-use crate::custody::state_dir::State;
+use crate::custody::state_dir::StateDir;
 use crate::document::exit_code::Code;
 use crate::document::ids::Digest;
 use crate::files::{Folder, Mode};
-use crate::workflow::{Context, WorkflowError, state_fault};
+use crate::workflow::{Context, WorkflowError, state_error};
 
 /// What a browser opens to log in.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Invitation {
+pub struct LoginLink {
     /// The file that redirects to the login URL.
     pub file: PathBuf,
     /// The single-use login URL, for a browser that cannot read the file.
@@ -22,7 +22,7 @@ pub struct Invitation {
 }
 
 /// The login token, session cookie and CSRF token of one server.
-pub(super) struct Door {
+pub(super) struct Login {
     /// `http://127.0.0.1:PORT`. For a Unix socket, the port is whichever the user forwards to it.
     origin: String,
     /// A random prefix of every path. Cookies are not isolated by port, so other local servers
@@ -31,42 +31,44 @@ pub(super) struct Door {
     /// Value of the cookie.
     cookie: String,
     /// Included in every form.
-    form: String,
+    csrf_token: String,
     folder: Folder,
     file: String,
     token: Mutex<String>,
 }
 
 /// 256 random bits, hex-encoded.
-fn secret() -> Result<String, WorkflowError> {
-    let bytes = random::bytes::<32>().map_err(|error| WorkflowError::of(Code::Error, &error))?;
+fn random_token() -> Result<String, WorkflowError> {
+    let bytes =
+        random::bytes::<32>().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
     Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
 }
 
-impl Door {
+impl Login {
     /// Generates the tokens and writes the redirect file.
     ///
     /// # Errors
     /// The state folder cannot be used.
-    pub(super) fn open(context: &Context, listener: &Listener) -> Result<Self, WorkflowError> {
-        let state = State::made(&context.state()?).map_err(|e| state_fault(Code::Error, &e))?;
-        let folder = state.folder().private_folder_made("web");
-        let folder = folder.map_err(|error| WorkflowError::of(Code::Error, &error))?;
+    pub(super) fn create(context: &Context, listener: &Listener) -> Result<Self, WorkflowError> {
+        let state = StateDir::open_or_create(&context.state()?)
+            .map_err(|e| state_error(Code::Error, &e))?;
+        let folder = state.folder().ensure_private_folder("web");
+        let folder = folder.map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
         let (origin, name) = match listener.port() {
             Some(port) => (format!("http://127.0.0.1:{port}"), port.to_string()),
             None => ("http://localhost:PORT".to_owned(), std::process::id().to_string()),
         };
-        let root = secret()?.chars().take(32).collect::<String>();
+        let root = random_token()?.chars().take(32).collect::<String>();
         let door = Self {
             origin,
             root: format!("/{root}"),
-            cookie: secret()?,
-            form: secret()?,
+            cookie: random_token()?,
+            csrf_token: random_token()?,
             folder,
             file: format!("open-{name}.html"),
-            token: Mutex::new(secret()?),
+            token: Mutex::new(random_token()?),
         };
-        door.write(&door.token.lock().unwrap_or_else(PoisonError::into_inner))?;
+        door.write_redirect_file(&door.token.lock().unwrap_or_else(PoisonError::into_inner))?;
         Ok(door)
     }
 
@@ -76,12 +78,12 @@ impl Door {
     }
 
     /// The token that every form must submit.
-    pub(super) fn form(&self) -> &str {
-        &self.form
+    pub(super) fn csrf_token(&self) -> &str {
+        &self.csrf_token
     }
 
     /// Digest of the cookie's value.
-    pub(super) fn cookie(&self) -> Digest {
+    pub(super) fn cookie_digest(&self) -> Digest {
         Digest::of(self.cookie.as_bytes())
     }
 
@@ -92,16 +94,16 @@ impl Door {
     }
 
     /// The current login link.
-    pub(super) fn invitation(&self) -> Invitation {
+    pub(super) fn link(&self) -> LoginLink {
         let token = self.token.lock().unwrap_or_else(PoisonError::into_inner);
-        Invitation { file: self.folder.path().join(&self.file), address: self.address(&token) }
+        LoginLink { file: self.folder.path().join(&self.file), address: self.address(&token) }
     }
 
     fn address(&self, token: &str) -> String {
         format!("{}/enter/{token}", self.origin)
     }
 
-    fn write(&self, token: &str) -> Result<(), WorkflowError> {
+    fn write_redirect_file(&self, token: &str) -> Result<(), WorkflowError> {
         let address = self.address(token);
         let page = format!(
             "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\"><meta name=\"referrer\" \
@@ -109,21 +111,21 @@ impl Door {
              <title>Countersign</title><a href=\"{address}\">Open Countersign</a></html>\n"
         );
         let written = self.folder.replace(&self.file, page.as_bytes(), Mode::Private);
-        written.map_err(|error| WorkflowError::of(Code::Error, &error))
+        written.map_err(|error| WorkflowError::from_error(Code::Error, &error))
     }
 
     /// Returns whether `given` is the login token, and replaces the token if so.
     ///
     /// # Errors
     /// The next token cannot be generated or written.
-    pub(super) fn enter(&self, given: &str) -> Result<bool, WorkflowError> {
+    pub(super) fn redeem_token(&self, given: &str) -> Result<bool, WorkflowError> {
         let mut token = self.token.lock().unwrap_or_else(PoisonError::into_inner);
         // Compare digests, so that timing reveals nothing about the token.
         if Digest::of(given.as_bytes()) != Digest::of(token.as_bytes()) {
             return Ok(false);
         }
-        *token = secret()?;
-        self.write(&token)?;
+        *token = random_token()?;
+        self.write_redirect_file(&token)?;
         Ok(true)
     }
 

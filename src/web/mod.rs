@@ -19,28 +19,28 @@ use std::time::Duration;
 
 use tokio::sync::Semaphore;
 
-use self::listener::Listener;
-use self::apply::Applies;
-use self::plan_cache::Board;
-use self::login::Door;
+use self::apply::ApplyProcesses;
 use self::guard::Guard;
+use self::listener::Listener;
+use self::login::Login;
+use self::plan_cache::PlanCache;
 use self::upstream::Upstream;
 use crate::document::exit_code::Code;
 use crate::workflow::{Context, WorkflowError};
 
-pub use listener::Place;
-pub use login::Invitation;
+pub use listener::ListenAddress;
+pub use login::LoginLink;
 
 /// Further requests wait.
-const AT_ONCE: usize = 4;
+const MAX_CONCURRENT_PAGES: usize = 4;
 /// How often the server checks for an interrupt.
-const LOOK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// How the page is served.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
     /// Where it listens.
-    pub place: Place,
+    pub address: ListenAddress,
     /// Whether approved plans can be applied from the browser.
     pub applies: bool,
 }
@@ -49,18 +49,18 @@ pub struct Settings {
 struct Server {
     context: Arc<Context>,
     guard: Guard,
-    door: Door,
-    board: Board,
+    login: Login,
+    plan_cache: PlanCache,
     upstream: Upstream,
     /// The applies it started; `None` if applying is disabled.
-    applies: Option<Applies>,
-    turns: Semaphore,
+    applies: Option<ApplyProcesses>,
+    permits: Semaphore,
 }
 
 impl Server {
     /// A fresh context, so that nothing is cached between requests.
     fn context(&self) -> Arc<Context> {
-        Arc::new(self.context.renewed())
+        Arc::new(self.context.with_empty_cache())
     }
 }
 
@@ -71,39 +71,40 @@ impl Server {
 pub fn serve(
     context: &Context,
     settings: &Settings,
-    tell: &mut dyn FnMut(&Invitation),
+    tell: &mut dyn FnMut(&LoginLink),
 ) -> Result<(), WorkflowError> {
-    let context = Arc::new(context.renewed().in_folder(context.project()?));
-    let failed = |error: std::io::Error| WorkflowError::of(Code::Error, &error);
+    let context = Arc::new(context.with_empty_cache().in_folder(context.project()?));
+    let failed = |error: std::io::Error| WorkflowError::from_error(Code::Error, &error);
     context.catch_signals().map_err(failed)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(failed)?;
-    let listener = Listener::open(&settings.place)?;
-    let door = Door::open(&context, &listener)?;
-    tell(&door.invitation());
+    let listener = Listener::bind(&settings.address)?;
+    let door = Login::create(&context, &listener)?;
+    tell(&door.link());
     let server = Arc::new(Server {
-        guard: Guard::of(&listener, &door),
-        door,
-        board: Board::default(),
+        guard: Guard::new(&listener, &door),
+        login: door,
+        plan_cache: PlanCache::default(),
         upstream: Upstream::default(),
-        applies: settings.applies.then(Applies::default),
-        turns: Semaphore::new(AT_ONCE),
+        applies: settings.applies.then(ApplyProcesses::default),
+        permits: Semaphore::new(MAX_CONCURRENT_PAGES),
         context: Arc::clone(&context),
     });
     // Warm the cache for the first request.
     let first = Arc::clone(&server);
-    std::thread::spawn(move || Board::look(&first).map(drop));
+    std::thread::spawn(move || PlanCache::snapshot(&first).map(drop));
     let router = routes::router(&server);
-    let served = runtime.block_on(listener.serve(router, || stopped(Arc::clone(&context))));
-    server.door.close();
+    let served =
+        runtime.block_on(listener.serve(router, || wait_for_interrupt(Arc::clone(&context))));
+    server.login.close();
     // Waits for any signing or pushing in progress.
     drop(runtime);
     served
 }
 
 /// Completes when the process is interrupted.
-async fn stopped(context: Arc<Context>) {
+async fn wait_for_interrupt(context: Arc<Context>) {
     while !context.is_interrupted() {
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

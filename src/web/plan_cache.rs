@@ -9,55 +9,55 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::Server;
-use super::browser_user::Visitor;
+use super::browser_user::BrowserUser;
 use crate::document::effect::Effect;
 use crate::document::ids::Label;
 use crate::files;
 use crate::review::Style;
-use crate::review::html::{Html, Listed, RuleTexts};
-use crate::workflow::status::every_plan;
-use crate::workflow::view::{rule_texts, shown};
+use crate::review::html::{ChangeList, Html, PolicySources};
+use crate::workflow::status::list_plans;
+use crate::workflow::view::{rule_texts, with_page};
 use crate::workflow::{self, Context, PlanStatus, Session, WorkflowError, keys};
 
 /// How long a status is used before rechecking the ledger, the clock and the keys.
-const FRESH: Duration = Duration::from_secs(30);
+const MAX_AGE: Duration = Duration::from_secs(30);
 /// Minimum time between checks for changed files.
-const LOOK: Duration = Duration::from_millis(900);
+const SCAN_INTERVAL: Duration = Duration::from_millis(900);
 
 /// The cached status and pages of one plan.
-pub(super) struct Known {
+pub(super) struct CachedPlan {
     pub(super) status: PlanStatus,
     /// Fingerprints of the plan's folder and of the project files outside `plans/`.
-    mark: (u64, u64),
-    made: Instant,
+    fingerprints: (u64, u64),
+    loaded_at: Instant,
     /// Its changes, for pages that show some of them.
-    listed: OnceLock<Listed>,
+    change_list: OnceLock<ChangeList>,
     /// Rendered pages, by name.
     pages: Mutex<BTreeMap<String, Html>>,
 }
 
 /// The state of all plans at one point in time.
 pub(super) struct Snapshot {
-    pub(super) plans: Vec<Arc<Known>>,
+    pub(super) plans: Vec<Arc<CachedPlan>>,
     /// Folders whose plan cannot be read at all, and why.
     pub(super) unread: Vec<(String, WorkflowError)>,
-    pub(super) rules: RuleTexts,
+    pub(super) rules: PolicySources,
     /// The current user, identified by their signing key.
     pub(super) person: Option<Label>,
     /// Changes whenever the content of a page would change.
     pub(super) version: String,
-    looked: Instant,
+    scanned_at: Instant,
 }
 
 /// Holds the latest [`Snapshot`].
 #[derive(Default)]
-pub(super) struct Board {
-    kept: Mutex<Option<Arc<Snapshot>>>,
+pub(super) struct PlanCache {
+    latest: Mutex<Option<Arc<Snapshot>>>,
     /// Whether a background refresh is running.
-    renews: AtomicBool,
+    is_refreshing: AtomicBool,
 }
 
-impl Known {
+impl CachedPlan {
     /// Returns the cached page, rendering it on first use.
     pub(super) fn page(&self, name: &str, make: impl FnOnce() -> Html) -> Html {
         if let Some(page) = self.pages.lock().unwrap_or_else(PoisonError::into_inner).get(name) {
@@ -70,86 +70,89 @@ impl Known {
     }
 
     /// The plan's changes; `None` if the plan is invalid.
-    pub(super) fn listed(&self) -> Option<(&Listed, &Effect)> {
+    pub(super) fn change_list(&self) -> Option<(&ChangeList, &Effect)> {
         let examined = self.status.examined.as_deref()?;
-        let listed = || shown(examined, None, Listed::of);
-        Some((self.listed.get_or_init(listed), &examined.plan().document().effect))
+        let listed = || with_page(examined, None, ChangeList::new);
+        Some((self.change_list.get_or_init(listed), &examined.plan().document().effect))
     }
 
     /// Name of its folder.
     pub(super) fn name(&self) -> &str {
-        self.status.typed.rsplit('/').next().unwrap_or_default()
+        self.status.raw_path.rsplit('/').next().unwrap_or_default()
     }
 }
 
 impl Snapshot {
-    fn marks(&self) -> Vec<(u64, u64)> {
-        self.plans.iter().map(|known| known.mark).collect()
+    fn fingerprints(&self) -> Vec<(u64, u64)> {
+        self.plans.iter().map(|known| known.fingerprints).collect()
     }
 
     /// The plan of this name.
-    pub(super) fn plan(&self, name: &Label) -> Option<&Arc<Known>> {
+    pub(super) fn plan(&self, name: &Label) -> Option<&Arc<CachedPlan>> {
         self.plans.iter().find(|known| known.name() == name.as_str())
     }
 }
 
-impl Board {
+impl PlanCache {
     /// Returns the current plans. Changes caused only by the ledger, the clock or the keys are
     /// picked up in the background and appear on a later request.
     ///
     /// # Errors
     /// The trusted side does not load.
-    pub(super) fn look(server: &Arc<Server>) -> Result<Arc<Snapshot>, WorkflowError> {
-        let board = &server.board;
+    pub(super) fn snapshot(server: &Arc<Server>) -> Result<Arc<Snapshot>, WorkflowError> {
+        let board = &server.plan_cache;
         // Concurrent requests wait for this result.
-        let mut kept = board.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(known) = kept.as_ref().filter(|known| known.looked.elapsed() < LOOK) {
+        let mut kept = board.latest.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) =
+            kept.as_ref().filter(|known| known.scanned_at.elapsed() < SCAN_INTERVAL)
+        {
             return Ok(Arc::clone(known));
         }
-        let snapshot = Arc::new(found(&server.context(), kept.as_deref(), false)?);
+        let snapshot = Arc::new(load_snapshot(&server.context(), kept.as_deref(), false)?);
         *kept = Some(Arc::clone(&snapshot));
         drop(kept);
-        if snapshot.plans.iter().any(|known| known.made.elapsed() > FRESH)
-            && !board.renews.swap(true, Ordering::SeqCst)
+        if snapshot.plans.iter().any(|known| known.loaded_at.elapsed() > MAX_AGE)
+            && !board.is_refreshing.swap(true, Ordering::SeqCst)
         {
             let (server, before) = (Arc::clone(server), Arc::clone(&snapshot));
             std::thread::spawn(move || {
-                let renewed = found(&server.context(), Some(&before), true);
-                let mut kept = server.board.kept.lock().unwrap_or_else(PoisonError::into_inner);
+                let renewed = load_snapshot(&server.context(), Some(&before), true);
+                let mut kept =
+                    server.plan_cache.latest.lock().unwrap_or_else(PoisonError::into_inner);
                 // Discard the result if a request has seen newer files in the meantime.
                 if let (Ok(renewed), Some(known)) = (renewed, kept.as_ref())
-                    && known.marks() == renewed.marks()
+                    && known.fingerprints() == renewed.fingerprints()
                 {
                     *kept = Some(Arc::new(renewed));
                 }
-                server.board.renews.store(false, Ordering::SeqCst);
+                server.plan_cache.is_refreshing.store(false, Ordering::SeqCst);
             });
         }
         Ok(snapshot)
     }
 
     /// Clears the cache.
-    pub(super) fn forget(&self) {
-        *self.kept.lock().unwrap_or_else(PoisonError::into_inner) = None;
+    pub(super) fn invalidate(&self) {
+        *self.latest.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
 }
 
 /// Loads all plans, reusing unchanged ones from `before` unless `renews`.
-fn found(
+fn load_snapshot(
     context: &Arc<Context>,
     before: Option<&Snapshot>,
     renews: bool,
 ) -> Result<Snapshot, WorkflowError> {
-    let mut visitor = Visitor::reading();
+    let mut visitor = BrowserUser::without_answers();
     let mut session = Session::new(context, &mut visitor);
     let project = session.project()?;
     let others = files::fingerprint(&project, Some(&project.join("plans")));
     let trusted = session.trusted(false)?;
     let (mut plans, mut unread) = (Vec::new(), Vec::new());
-    for typed in every_plan(&session)? {
+    for typed in list_plans(&session)? {
         let mark = (files::fingerprint(&session.path(&typed), None), others);
-        let known = before.and_then(|before| before.of(&typed));
-        let is_fresh = |known: &&Arc<Known>| known.mark == mark && !renews;
+        let known = before.and_then(|before| before.plan_at(&typed));
+        let is_fresh = |known: &&Arc<CachedPlan>| known.fingerprints == mark && !renews;
         if let Some(known) = known.filter(is_fresh) {
             plans.push(Arc::clone(known));
             continue;
@@ -160,38 +163,39 @@ fn found(
             Vec::new()
         }) {
             // Keep rendered pages whose content is unchanged.
-            let same =
-                known.filter(|known| known.mark == mark && says(&known.status) == says(&status));
+            let same = known.filter(|known| {
+                known.fingerprints == mark && status_key(&known.status) == status_key(&status)
+            });
             let pages = same
                 .map(|known| known.pages.lock().unwrap_or_else(PoisonError::into_inner).clone());
             let pages = Mutex::new(pages.unwrap_or_default());
-            plans.push(Arc::new(Known {
+            plans.push(Arc::new(CachedPlan {
                 status,
-                mark,
-                made: Instant::now(),
-                listed: OnceLock::new(),
+                fingerprints: mark,
+                loaded_at: Instant::now(),
+                change_list: OnceLock::new(),
                 pages,
             }));
         }
     }
-    let person = keys::person(None, true, &trusted, &mut session).ok();
+    let person = keys::load_person(None, true, &trusted, &mut session).ok();
     let person = person.map(|person| person.principal);
     let mut hasher = DefaultHasher::new();
-    plans.iter().for_each(|known| says(&known.status).hash(&mut hasher));
+    plans.iter().for_each(|known| status_key(&known.status).hash(&mut hasher));
     person.hash(&mut hasher);
-    unread.iter().for_each(|(name, fault)| (name, fault.lines(None)).hash(&mut hasher));
+    unread.iter().for_each(|(name, fault)| (name, fault.render(None)).hash(&mut hasher));
     let version = format!("{:016x}", hasher.finish());
     let (rules, looked) = (rule_texts(&trusted), Instant::now());
-    Ok(Snapshot { plans, unread, rules, person, version, looked })
+    Ok(Snapshot { plans, unread, rules, person, version, scanned_at: looked })
 }
 
 impl Snapshot {
-    fn of(&self, typed: &Path) -> Option<&Arc<Known>> {
-        self.plans.iter().find(|known| Path::new(&known.status.typed) == typed)
+    fn plan_at(&self, typed: &Path) -> Option<&Arc<CachedPlan>> {
+        self.plans.iter().find(|known| Path::new(&known.status.raw_path) == typed)
     }
 }
 
 /// The digest and status text of a plan, for detecting changes.
-fn says(status: &PlanStatus) -> String {
+fn status_key(status: &PlanStatus) -> String {
     format!("{:?}{}", status.digest, status.text(Style::default(), false))
 }

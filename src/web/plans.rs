@@ -6,22 +6,22 @@ use askama::Template;
 use axum::http::StatusCode;
 
 use super::Server;
-use super::plan_cache::{Board, Known, Snapshot};
-use super::frame::{Reply, Tab, fault};
+use super::frame::{Reply, Tab, render_error};
+use super::plan_cache::{CachedPlan, PlanCache, Snapshot};
 use super::routes::{Fields, field};
 use crate::document::effect::Class;
 use crate::document::exit_code::Code;
 use crate::document::ids::Label;
-use crate::request::News;
-use crate::review::html::{self, Extras, Html, Wanted};
+use crate::request::UpstreamChanges;
+use crate::review::html::{self, ChangeFilter, Html, HtmlOptions};
 use crate::review::{Detail, Page};
-use crate::workflow::view::shown;
-use crate::workflow::{State, WorkflowError};
+use crate::workflow::view::with_page;
+use crate::workflow::{PlanState, WorkflowError};
 
 /// A plan in the list.
-struct Row<'r> {
+struct PlanRow<'r> {
     name: &'r str,
-    state: State,
+    state: PlanState,
     environment: String,
     target: String,
     class: Class,
@@ -38,12 +38,12 @@ struct Row<'r> {
 
 #[derive(Template)]
 #[template(path = "web/plans.html")]
-struct List<'l> {
+struct PlanListTemplate<'l> {
     root: &'l str,
-    rows: Vec<Row<'l>>,
+    rows: Vec<PlanRow<'l>>,
     unread: &'l [(String, WorkflowError)],
     person: Option<&'l Label>,
-    news: Option<News>,
+    news: Option<UpstreamChanges>,
     form: &'l str,
     text: &'l str,
     state: &'l str,
@@ -51,47 +51,48 @@ struct List<'l> {
     all: usize,
 }
 
-const STATES: [State; 9] = [
-    State::Waiting,
-    State::Ready,
-    State::Refused,
-    State::Stale,
-    State::Broken,
-    State::Begun,
-    State::Applied,
-    State::RolledBack,
-    State::Abandoned,
+const STATES: [PlanState; 9] = [
+    PlanState::Waiting,
+    PlanState::Ready,
+    PlanState::Refused,
+    PlanState::Stale,
+    PlanState::Broken,
+    PlanState::Begun,
+    PlanState::Applied,
+    PlanState::RolledBack,
+    PlanState::Abandoned,
 ];
 
 /// Lists all plans, starting with those that await the current user.
 pub(super) fn list(server: &Arc<Server>, fields: &Fields) -> Result<Reply, WorkflowError> {
-    let found = Board::look(server)?;
+    let found = PlanCache::snapshot(server)?;
     let (text, state) = (field(fields, "text"), field(fields, "state"));
-    let mut rows: Vec<Row<'_>> = found.plans.iter().map(|known| row(known, &found)).collect();
+    let mut rows: Vec<PlanRow<'_>> = found.plans.iter().map(|known| row(known, &found)).collect();
     let words: Vec<String> = text.to_lowercase().split_whitespace().map(str::to_owned).collect();
     rows.retain(|row| {
-        let searched = row.searched();
+        let searched = row.search_text();
         (state.is_empty() || row.id() == state) && words.iter().all(|word| searched.contains(word))
     });
-    let order = |state: State| STATES.iter().position(|one| *one == state);
+    let order = |state: PlanState| STATES.iter().position(|one| *one == state);
     rows.sort_by_cached_key(|row| (!row.own, order(row.state), row.name.to_owned()));
-    let list = List {
-        root: server.door.root(),
+    let list = PlanListTemplate {
+        root: server.login.root(),
         rows,
         unread: &found.unread,
         person: found.person.as_ref(),
-        news: server.upstream.news(server),
-        form: server.door.form(),
+        news: server.upstream.new_commits(server),
+        form: server.login.csrf_token(),
         text,
         state,
         all: found.plans.len(),
     };
-    Ok(Reply::new("Plans", Tab::Plans, Html::of(&list)).live(version(server, &found)))
+    Ok(Reply::new("Plans", Tab::Plans, Html::from_template(&list))
+        .with_live_reload(version(server, &found)))
 }
 
 /// A version string that changes whenever the list would change.
 pub(super) fn version(server: &Arc<Server>, found: &Snapshot) -> String {
-    let news = server.upstream.news(server);
+    let news = server.upstream.new_commits(server);
     let commit = news.map(|news| news.commit.as_str().to_owned()).unwrap_or_default();
     format!("{}{commit}", found.version)
 }
@@ -102,20 +103,20 @@ pub(super) fn update(server: &Arc<Server>, fields: &Fields) -> Result<Reply, Wor
     list(server, fields)
 }
 
-fn row<'r>(known: &'r Known, found: &'r Snapshot) -> Row<'r> {
+fn row<'r>(known: &'r CachedPlan, found: &'r Snapshot) -> PlanRow<'r> {
     let status = &known.status;
     let examined = status.examined.as_deref();
     let document = examined.map(|examined| examined.plan().document());
-    let standing = examined.and_then(|examined| examined.standing());
+    let standing = examined.and_then(|examined| examined.quorum());
     let names = |all: &[Label]| all.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let missing = standing.map(|standing| standing.missing.as_slice()).unwrap_or_default();
-    let waits = matches!(status.state, State::Waiting);
+    let waits = matches!(status.state, PlanState::Waiting);
     let own = waits
         && found
             .person
             .as_ref()
             .is_some_and(|person| missing.iter().any(|one| one.could.contains(person)));
-    Row {
+    PlanRow {
         name: known.name(),
         state: status.state,
         environment: document.map(|plan| plan.proposal.environment.to_string()).unwrap_or_default(),
@@ -142,21 +143,21 @@ fn row<'r>(known: &'r Known, found: &'r Snapshot) -> Row<'r> {
             .unwrap_or_default(),
         own,
         next: match status.state {
-            State::Waiting if own => "read it, and decide".to_owned(),
-            State::Waiting => "an approver reads it, and decides".to_owned(),
-            State::Applied
-            | State::Begun
-            | State::RolledBack
-            | State::Abandoned
-            | State::Ready
-            | State::Refused
-            | State::Stale
-            | State::Broken => status.next.clone(),
+            PlanState::Waiting if own => "read it, and decide".to_owned(),
+            PlanState::Waiting => "an approver reads it, and decides".to_owned(),
+            PlanState::Applied
+            | PlanState::Begun
+            | PlanState::RolledBack
+            | PlanState::Abandoned
+            | PlanState::Ready
+            | PlanState::Refused
+            | PlanState::Stale
+            | PlanState::Broken => status.next.clone(),
         },
     }
 }
 
-impl Row<'_> {
+impl PlanRow<'_> {
     /// The state as `status --state` names it.
     fn id(&self) -> String {
         id(self.state)
@@ -167,14 +168,14 @@ impl Row<'_> {
         tone(self.state)
     }
 
-    fn searched(&self) -> String {
+    fn search_text(&self) -> String {
         let Self { name, environment, target, class, given, open, .. } = self;
         let people = given.iter().chain(open).cloned().collect::<Vec<_>>().join(" ");
         format!("{name} {environment} {target} {class} {people}").to_lowercase()
     }
 }
 
-impl List<'_> {
+impl PlanListTemplate<'_> {
     /// States to choose from.
     fn states(&self) -> Vec<(String, &'static str)> {
         STATES.iter().map(|state| (id(*state), state.word())).collect()
@@ -185,28 +186,28 @@ impl List<'_> {
     }
 }
 
-fn id(state: State) -> String {
+fn id(state: PlanState) -> String {
     let name = serde_json::to_value(state).unwrap_or_default();
     name.as_str().unwrap_or_default().to_owned()
 }
 
-fn tone(state: State) -> &'static str {
+fn tone(state: PlanState) -> &'static str {
     match state {
-        State::Refused | State::Broken | State::Begun | State::Abandoned => "bad",
-        State::Waiting | State::Stale | State::RolledBack => "open",
-        State::Ready | State::Applied => "good",
+        PlanState::Refused | PlanState::Broken | PlanState::Begun | PlanState::Abandoned => "bad",
+        PlanState::Waiting | PlanState::Stale | PlanState::RolledBack => "open",
+        PlanState::Ready | PlanState::Applied => "good",
     }
 }
 
 /// The buttons and status notes on a plan's page.
 #[derive(Template)]
 #[template(path = "web/actions.html")]
-struct Actions<'a> {
+struct ActionsTemplate<'a> {
     root: &'a str,
     name: &'a str,
     digest: String,
-    known: &'a Known,
-    state: State,
+    known: &'a CachedPlan,
+    state: PlanState,
     tone: &'static str,
     refusals: Vec<(Html, Vec<Html>)>,
     approves: bool,
@@ -215,7 +216,7 @@ struct Actions<'a> {
 }
 
 /// Looks up a plan by name.
-pub(super) fn find(found: &Snapshot, plan: &Label) -> Result<Arc<Known>, WorkflowError> {
+pub(super) fn find(found: &Snapshot, plan: &Label) -> Result<Arc<CachedPlan>, WorkflowError> {
     if let Some((_, fault)) =
         found.unread.iter().find(|(typed, _)| typed.ends_with(&format!("/{plan}")))
     {
@@ -228,32 +229,32 @@ pub(super) fn find(found: &Snapshot, plan: &Label) -> Result<Arc<Known>, Workflo
 }
 
 /// The page of one plan.
-pub(super) fn one(
+pub(super) fn show_plan(
     server: &Arc<Server>,
     plan: &Label,
     fields: &Fields,
 ) -> Result<Reply, WorkflowError> {
-    let found = Board::look(server)?;
+    let found = PlanCache::snapshot(server)?;
     let known = find(&found, plan)?;
     let status = &known.status;
     let Some(examined) = &status.examined else {
-        let faults = status.refusals.iter().map(|refusal| fault(refusal, ""));
+        let faults = status.refusals.iter().map(|refusal| render_error(refusal, ""));
         let reply = Reply::new(plan.as_str(), Tab::Plans, Html::join(faults));
         return Ok(Reply { status: StatusCode::UNPROCESSABLE_ENTITY, ..reply });
     };
     let full = !field(fields, "full").is_empty();
-    let root = server.door.root();
+    let root = server.login.root();
     let body = known.page(if full { "full" } else { "folded" }, || {
         let refusal = |fault: &WorkflowError| {
             let causes = fault.causes().iter().chain(fault.hints());
             (Html::text(fault.message()), causes.map(|text| Html::text(text)).collect())
         };
         // The page already explains refusals in the other states.
-        let says = matches!(status.state, State::Stale | State::Broken);
+        let says = matches!(status.state, PlanState::Stale | PlanState::Broken);
         // Only the person who rejected it can withdraw the rejection, by approving.
-        let is_rejected = status.state == State::Refused
+        let is_rejected = status.state == PlanState::Refused
             && examined.verdict().is_some_and(|verdict| verdict.passes());
-        let actions = Html::of(&Actions {
+        let actions = Html::from_template(&ActionsTemplate {
             root,
             name: known.name(),
             digest: examined.plan().digest().to_string(),
@@ -261,24 +262,32 @@ pub(super) fn one(
             state: status.state,
             tone: tone(status.state),
             refusals: status.refusals.iter().filter(|_| says).map(refusal).collect(),
-            approves: status.state == State::Waiting || is_rejected,
-            rejects: matches!(status.state, State::Waiting | State::Ready),
-            applies: server.applies.is_some() && status.state == State::Ready,
+            approves: status.state == PlanState::Waiting || is_rejected,
+            rejects: matches!(status.state, PlanState::Waiting | PlanState::Ready),
+            applies: server.applies.is_some() && status.state == PlanState::Ready,
         });
         let more = format!("{root}/plans/{plan}/changes");
-        let extras = Extras { id: "", rules: &found.rules, actions: &actions, more: Some(&more) };
+        let extras =
+            HtmlOptions { id: "", rules: &found.rules, actions: &actions, more: Some(&more) };
         let detail = if full { Detail::Full } else { Detail::Folded };
         match status.state {
             // Its approvals have been used, so there is nothing left to decide.
-            State::Applied | State::Begun | State::RolledBack | State::Abandoned => {
-                html::article(&Page::of(examined.plan(), None), detail, &extras)
+            PlanState::Applied
+            | PlanState::Begun
+            | PlanState::RolledBack
+            | PlanState::Abandoned => {
+                html::article(&Page::new(examined.plan(), None), detail, &extras)
             }
-            State::Waiting | State::Ready | State::Refused | State::Stale | State::Broken => {
-                shown(examined, None, |page| html::article(page, detail, &extras))
+            PlanState::Waiting
+            | PlanState::Ready
+            | PlanState::Refused
+            | PlanState::Stale
+            | PlanState::Broken => {
+                with_page(examined, None, |page| html::article(page, detail, &extras))
             }
         }
     });
-    Ok(Reply::new(plan.as_str(), Tab::Plans, body).live(version(server, &found)))
+    Ok(Reply::new(plan.as_str(), Tab::Plans, body).with_live_reload(version(server, &found)))
 }
 
 /// The details of one change, which a large page leaves out.
@@ -287,21 +296,22 @@ pub(super) fn change(
     plan: &Label,
     number: usize,
 ) -> Result<Reply, WorkflowError> {
-    let found = Board::look(server)?;
+    let found = PlanCache::snapshot(server)?;
     let known = find(&found, plan)?;
-    let body = known.listed().and_then(|(listed, effect)| listed.change(effect, number));
+    let body = known.change_list().and_then(|(listed, effect)| listed.change(effect, number));
     let body = body.ok_or_else(|| {
         WorkflowError::new(Code::Error, format!("plan {plan} has no change {number}"))
     })?;
     #[derive(Template)]
     #[template(path = "web/change.html")]
-    struct Alone<'a> {
+    struct SingleChangePage<'a> {
         root: &'a str,
         plan: &'a Label,
         number: usize,
         body: Html,
     }
-    let page = Html::of(&Alone { root: server.door.root(), plan, number, body });
+    let page =
+        Html::from_template(&SingleChangePage { root: server.login.root(), plan, number, body });
     Ok(Reply::new(format!("{plan} [{number}]"), Tab::Plans, page))
 }
 
@@ -311,30 +321,31 @@ pub(super) fn changes(
     plan: &Label,
     fields: &Fields,
 ) -> Result<Reply, WorkflowError> {
-    let found = Board::look(server)?;
+    let found = PlanCache::snapshot(server)?;
     let known = find(&found, plan)?;
-    let root = server.door.root();
+    let root = server.login.root();
     let wanted = match field(fields, "group").parse() {
-        Ok(group) => Wanted::Group(group),
-        Err(_) => Wanted::Text(field(fields, "text")),
+        Ok(group) => ChangeFilter::Group(group),
+        Err(_) => ChangeFilter::Text(field(fields, "text")),
     };
     let from = field(fields, "from").parse().unwrap_or_default();
     let more = format!("{root}/plans/{plan}/changes");
-    let rows = known.listed().map(|(listed, _)| listed.some(wanted, from, &more));
+    let rows = known.change_list().map(|(listed, _)| listed.render_rows(wanted, from, &more));
     #[derive(Template)]
     #[template(path = "web/changes.html")]
-    struct Part<'s> {
+    struct ChangeListPage<'s> {
         root: &'s str,
         plan: &'s Label,
         text: &'s str,
         rows: Html,
     }
     let text = field(fields, "text");
-    let page = Html::of(&Part { root, plan, text, rows: rows.unwrap_or_default() });
+    let page =
+        Html::from_template(&ChangeListPage { root, plan, text, rows: rows.unwrap_or_default() });
     Ok(Reply::new(format!("Changes of {plan}"), Tab::Plans, page))
 }
 
-impl Actions<'_> {
+impl ActionsTemplate<'_> {
     /// When and by whom it was applied, where that is known.
     fn applied(&self) -> Option<String> {
         let status = &self.known.status;
@@ -348,14 +359,14 @@ impl Actions<'_> {
     /// The next step, unless a button already offers it.
     fn next(&self) -> Html {
         match self.state {
-            State::Waiting | State::Stale | State::Broken => Html::default(),
-            State::Ready if self.applies => Html::default(),
-            State::Applied
-            | State::Begun
-            | State::RolledBack
-            | State::Abandoned
-            | State::Ready
-            | State::Refused => Html::text(&self.known.status.next),
+            PlanState::Waiting | PlanState::Stale | PlanState::Broken => Html::default(),
+            PlanState::Ready if self.applies => Html::default(),
+            PlanState::Applied
+            | PlanState::Begun
+            | PlanState::RolledBack
+            | PlanState::Abandoned
+            | PlanState::Ready
+            | PlanState::Refused => Html::text(&self.known.status.next),
         }
     }
 }

@@ -4,34 +4,35 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::Server;
-use super::browser_user::Visitor;
-use crate::request::News;
+use super::browser_user::BrowserUser;
+use crate::request::UpstreamChanges;
 use crate::workflow::{Session, WorkflowError, upstream};
 
 /// Minimum time between checks of the remote.
-const OFTEN: Duration = Duration::from_secs(30);
+const FETCH_INTERVAL: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
-struct Known {
-    news: Option<News>,
-    asked: Option<Instant>,
+struct LastFetch {
+    news: Option<UpstreamChanges>,
+    started_at: Option<Instant>,
 }
 
 /// The result of the latest check.
 #[derive(Default)]
-pub(super) struct Upstream(Mutex<Known>);
+pub(super) struct Upstream(Mutex<LastFetch>);
 
 impl Upstream {
     /// Returns the cached result, and refreshes it in the background if it is old.
-    pub(super) fn news(&self, server: &Arc<Server>) -> Option<News> {
+    pub(super) fn new_commits(&self, server: &Arc<Server>) -> Option<UpstreamChanges> {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if known.asked.is_none_or(|asked| asked.elapsed() > OFTEN) {
-            known.asked = Some(Instant::now());
+        if known.started_at.is_none_or(|asked| asked.elapsed() > FETCH_INTERVAL) {
+            known.started_at = Some(Instant::now());
             let server = Arc::clone(server);
             std::thread::spawn(move || {
-                let mut visitor = Visitor::reading();
+                let mut visitor = BrowserUser::without_answers();
                 // A missing or unreachable remote counts as no new commits.
-                let news = upstream::news(&mut Session::new(&server.context(), &mut visitor));
+                let news =
+                    upstream::fetch_changes(&mut Session::new(&server.context(), &mut visitor));
                 let mut known = server.upstream.0.lock().unwrap_or_else(PoisonError::into_inner);
                 known.news = news.ok().flatten();
             });
@@ -46,11 +47,11 @@ impl Upstream {
     pub(super) fn update(&self, server: &Server) -> Result<(), WorkflowError> {
         let news = self.0.lock().unwrap_or_else(PoisonError::into_inner).news.take();
         let Some(news) = news else { return Ok(()) };
-        let mut visitor = Visitor::reading();
+        let mut visitor = BrowserUser::without_answers();
         let updated = upstream::update(&news, &mut Session::new(&server.context(), &mut visitor));
-        server.board.forget();
+        server.plan_cache.invalidate();
         // Check the remote again on the next request.
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Known::default();
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = LastFetch::default();
         updated
     }
 }

@@ -18,14 +18,14 @@ use crate::document::exit_code::Code;
 use crate::document::ids::{Digest, Label};
 use crate::document::statement::{Approval, ApprovalId, Decision, Statement};
 use crate::files;
-use crate::gate::{Examined, Refusal, Trusted};
+use crate::gate::{OfflineChecks, Refusal, Trusted};
 use crate::review;
 use crate::trust::{envelope, sshsig};
 
 #[cfg(feature = "web")]
 pub(crate) use confirm::{Question, questions};
-pub use push::Pushed;
-pub(crate) use push::branch_of_signatures;
+pub use push::PushedBranch;
+pub(crate) use push::signature_branch;
 
 /// The options of an approval.
 #[derive(Clone, Debug, Default)]
@@ -67,7 +67,7 @@ pub struct RejectRequest {
 
 /// A decision that was signed or prepared for signing.
 #[derive(Clone, Debug)]
-pub struct Signed {
+pub struct SignedDecision {
     /// Approval or rejection.
     pub decision: Decision,
     /// Its id.
@@ -88,11 +88,11 @@ pub struct Signed {
 
 /// The result of [`approve`].
 #[derive(Clone, Debug, Default)]
-pub struct Approved {
+pub struct ApproveOutcome {
     /// The new signatures; empty if all of them already existed.
-    pub signed: Vec<Signed>,
+    pub signed: Vec<SignedDecision>,
     /// The branch they were pushed to.
-    pub pushed: Option<Pushed>,
+    pub pushed: Option<PushedBranch>,
 }
 
 /// Approves one plan, or all plans awaiting this person's approval.
@@ -102,69 +102,76 @@ pub struct Approved {
 pub fn approve(
     args: &ApproveRequest,
     session: &mut Session<'_>,
-) -> Result<Approved, WorkflowError> {
+) -> Result<ApproveOutcome, WorkflowError> {
     let trusted = session.trusted(false)?;
     let (folders, signed) = match &args.plan {
-        None => branch::run(args, &trusted, session)?,
+        None => branch::approve_pending(args, &trusted, session)?,
         Some(plan) => {
-            let desk = desk(plan, &trusted, session)?;
-            unchanged_since(args.shown, &desk)?;
-            refuse_what_no_approval_mends(&desk)?;
-            if let Some(stale) = stale(&desk, session) {
+            let desk = load_for_review(plan, &trusted, session)?;
+            ensure_unchanged_since_review(args.shown, &desk)?;
+            ensure_approvable(&desk)?;
+            if let Some(stale) = drift_error(&desk, session) {
                 return Err(stale.because("nothing was signed"));
             }
-            let person = keys::person(args.key.as_deref(), args.prepare, desk.trusted, session)?;
-            let approval = approval(args, &desk, &person, session)?;
-            would_count(&desk, &approval)?;
-            confirm::show(&desk, &person, session);
-            confirm::losses(args, &desk, session)?;
-            confirm::digest(args, &desk, session)?;
-            let path = session.path(Path::new(&desk.folder.typed));
+            let person =
+                keys::load_person(args.key.as_deref(), args.prepare, desk.trusted, session)?;
+            let approval = build_approval(args, &desk, &person, session)?;
+            ensure_approval_counts(&desk, &approval)?;
+            confirm::show_plan(&desk, &person, session);
+            confirm::confirm_data_loss(args, &desk, session)?;
+            confirm::confirm_digest(args, &desk, session)?;
+            let path = session.path(Path::new(&desk.folder.raw_path));
             let signed = sign(&desk, &person, approval, (args.prepare, args.push), session)?;
             (vec![path], vec![signed])
         }
     };
     let pushed = args.push.then(|| push::push("Approve", &folders, session)).transpose()?;
-    Ok(Approved { signed, pushed })
+    Ok(ApproveOutcome { signed, pushed })
 }
 
 /// A plan to approve or reject, with the results of the offline checks.
 struct PlanUnderReview<'t> {
     folder: PlanFolder,
     trusted: &'t Trusted,
-    examined: Examined,
+    examined: OfflineChecks,
     /// Whether an apply has started and may have made some of the changes.
     begun: bool,
 }
 
-fn desk<'t>(
+fn load_for_review<'t>(
     plan: &Path,
     trusted: &'t Trusted,
     session: &mut Session<'_>,
 ) -> Result<PlanUnderReview<'t>, WorkflowError> {
     let folder = plan_folder::open(plan, trusted.config.limits.max_plan_bytes, session)?;
-    let papers = folder.papers(&[], session)?;
-    let ledger = LedgerSelection::of_plan(&folder.bytes).open_if_there(trusted, session)?;
+    let papers = folder.attestations(&[], session)?;
+    let ledger = LedgerSelection::for_plan(&folder.bytes).open_if_available(trusted, session)?;
     let examined = folder
-        .examined(&papers, trusted, ledger.as_deref(), session)
-        .map_err(|refusal| WorkflowError::refused(&refusal.into(), &folder.shown))?;
-    let rounds = ledger.as_ref().map(|ledger| ledger.rounds(examined.plan().digest()));
+        .check_offline(&papers, trusted, ledger.as_deref(), session)
+        .map_err(|refusal| WorkflowError::from_refusals(&refusal.into(), &folder.display_path))?;
+    let rounds = ledger.as_ref().map(|ledger| ledger.attempts(examined.plan().digest()));
     let last = rounds.and_then(Result::ok).and_then(|rounds| rounds.last().cloned());
     if let Some(round) = &last {
         let at = round.started_at;
-        session.note(&format!("An apply of {} was begun at {at}.", folder.shown));
+        session.note(&format!("An apply of {} was begun at {at}.", folder.display_path));
     }
-    let begun = last.is_some_and(|round| round.state.may_be_half_done());
+    let begun = last.is_some_and(|round| round.state.may_be_partial());
     Ok(PlanUnderReview { folder, trusted, examined, begun })
 }
 
 /// Fails if the plan differs from the one that the person reviewed.
-fn unchanged_since(shown: Option<Digest>, desk: &PlanUnderReview<'_>) -> Result<(), WorkflowError> {
+fn ensure_unchanged_since_review(
+    shown: Option<Digest>,
+    desk: &PlanUnderReview<'_>,
+) -> Result<(), WorkflowError> {
     let digest = desk.examined.plan().digest();
     match shown {
         Some(shown) if shown != digest => Err(WorkflowError::new(
             Code::ApprovalInvalid,
-            format!("{} has changed since you read it: nothing was signed", desk.folder.shown),
+            format!(
+                "{} has changed since you read it: nothing was signed",
+                desk.folder.display_path
+            ),
         )
         .because(format!("you read {shown}"))
         .because(format!("the plan is now {digest}"))
@@ -174,13 +181,13 @@ fn unchanged_since(shown: Option<Digest>, desk: &PlanUnderReview<'_>) -> Result<
 }
 
 /// Returns an error if the target's files changed after planning.
-fn stale(desk: &PlanUnderReview<'_>, session: &mut Session<'_>) -> Option<WorkflowError> {
-    let stale = drift::of_files(&desk.examined, desk.begun, desk.trusted, session)?;
-    Some(WorkflowError::refusal(&stale, &desk.folder.shown))
+fn drift_error(desk: &PlanUnderReview<'_>, session: &mut Session<'_>) -> Option<WorkflowError> {
+    let stale = drift::check_files(&desk.examined, desk.begun, desk.trusted, session)?;
+    Some(WorkflowError::from_refusal(&stale, &desk.folder.display_path))
 }
 
 /// Builds the statement to sign.
-fn approval(
+fn build_approval(
     args: &ApproveRequest,
     desk: &PlanUnderReview<'_>,
     person: &Person,
@@ -206,18 +213,18 @@ fn approval(
         trust_version: desk.trusted.root.version().to_string(),
         renderer: review::RENDERER.to_owned(),
         reason: args.reason.clone(),
-        withdraws: ahead(desk, person, Decision::Reject, now),
+        withdraws: future_dated_decisions(desk, person, Decision::Reject, now),
     })
 }
 
 /// Finds this person's `said` decisions that are dated after `now` because of clock skew.
-fn ahead(
+fn future_dated_decisions(
     desk: &PlanUnderReview<'_>,
     person: &Person,
     said: Decision,
     now: Instant,
 ) -> Vec<ApprovalId> {
-    let statements = desk.examined.approvals().iter().filter_map(|weighed| weighed.said());
+    let statements = desk.examined.approvals().iter().filter_map(|weighed| weighed.statement());
     let own = statements.filter(|one| one.principal == person.principal && one.decision == said);
     own.filter(|one| one.approved_at > now).map(|one| one.approval_id.clone()).collect()
 }
@@ -226,11 +233,14 @@ fn ahead(
 ///
 /// # Errors
 /// [`WorkflowError`].
-pub fn reject(args: &RejectRequest, session: &mut Session<'_>) -> Result<Signed, WorkflowError> {
+pub fn reject(
+    args: &RejectRequest,
+    session: &mut Session<'_>,
+) -> Result<SignedDecision, WorkflowError> {
     let trusted = session.trusted(false)?;
-    let desk = desk(&args.plan, &trusted, session)?;
-    unchanged_since(args.shown, &desk)?;
-    let person = keys::person(args.key.as_deref(), false, desk.trusted, session)?;
+    let desk = load_for_review(&args.plan, &trusted, session)?;
+    ensure_unchanged_since_review(args.shown, &desk)?;
+    let person = keys::load_person(args.key.as_deref(), false, desk.trusted, session)?;
     let now = session.now();
     let hours = i64::from(desk.trusted.root.approval_max_hours());
     let rejection = Approval {
@@ -243,18 +253,18 @@ pub fn reject(args: &RejectRequest, session: &mut Session<'_>) -> Result<Signed,
         trust_version: desk.trusted.root.version().to_string(),
         renderer: review::RENDERER.to_owned(),
         reason: args.reason.clone(),
-        withdraws: ahead(&desk, &person, Decision::Approve, now),
+        withdraws: future_dated_decisions(&desk, &person, Decision::Approve, now),
     };
-    confirm::signing(&person, session);
+    confirm::show_signing_key(&person, session);
     let signed = sign(&desk, &person, rejection, (false, args.push), session)?;
     if args.push {
-        push::push("Reject", &[session.path(Path::new(&desk.folder.typed))], session)?;
+        push::push("Reject", &[session.path(Path::new(&desk.folder.raw_path))], session)?;
     }
     Ok(signed)
 }
 
 /// Fails if the plan is refused for a reason that an approval cannot fix.
-fn refuse_what_no_approval_mends(desk: &PlanUnderReview<'_>) -> Result<(), WorkflowError> {
+fn ensure_approvable(desk: &PlanUnderReview<'_>) -> Result<(), WorkflowError> {
     let approvals_mend = |refusal: &&Refusal| {
         matches!(
             refusal,
@@ -265,7 +275,7 @@ fn refuse_what_no_approval_mends(desk: &PlanUnderReview<'_>) -> Result<(), Workf
     let Some(first) = against.next() else {
         return Ok(());
     };
-    let mut fault = WorkflowError::refusal(first, &desk.folder.shown);
+    let mut fault = WorkflowError::from_refusal(first, &desk.folder.display_path);
     for other in against {
         fault = fault.because(format!("also: {other} [{}]", other.code().name()));
     }
@@ -274,16 +284,19 @@ fn refuse_what_no_approval_mends(desk: &PlanUnderReview<'_>) -> Result<(), Workf
 
 /// Fails if the approval would neither count towards the quorum nor withdraw a rejection. Such a
 /// signature would be misleading.
-fn would_count(desk: &PlanUnderReview<'_>, approval: &Approval) -> Result<(), WorkflowError> {
+fn ensure_approval_counts(
+    desk: &PlanUnderReview<'_>,
+    approval: &Approval,
+) -> Result<(), WorkflowError> {
     let standing = desk.examined.count_with(desk.trusted, approval);
     let standing = standing.map_err(|error| {
-        WorkflowError::refusal(&Refusal::Quorum(Box::new(error)), &desk.folder.shown)
+        WorkflowError::from_refusal(&Refusal::Quorum(Box::new(error)), &desk.folder.display_path)
     })?;
     if standing.counted.iter().any(|counted| counted.principal == approval.principal) {
         return Ok(());
     }
     let who = &approval.principal;
-    let before = desk.examined.standing();
+    let before = desk.examined.quorum();
     if before.is_some_and(|before| before.rejected.contains(who))
         && !standing.rejected.contains(who)
     {
@@ -304,9 +317,7 @@ fn would_count(desk: &PlanUnderReview<'_>, approval: &Approval) -> Result<(), Wo
         format!("an approval by {who} would not count for this plan"),
     )
     .because(format!("it needs {}; eligible approvers: {could}", wanted.join(" and ")))
-    .because(
-        "the requester and the planner's owner can approve only if trust.json allows it",
-    )
+    .because("the requester and the planner's owner can approve only if trust.json allows it")
     .hint("ask one of the eligible approvers"))
 }
 
@@ -317,17 +328,18 @@ fn sign(
     approval: Approval,
     (prepare, pushed): (bool, bool),
     session: &mut Session<'_>,
-) -> Result<Signed, WorkflowError> {
+) -> Result<SignedDecision, WorkflowError> {
     let (decision, id, expires) =
         (approval.decision, approval.approval_id.clone(), approval.expires_at);
     let plan = desk.examined.plan().digest();
     let statement = Statement { plan, predicate: approval };
-    let bytes = statement.to_bytes().map_err(|error| WorkflowError::of(Code::Error, &error))?;
+    let bytes =
+        statement.to_bytes().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
     let name = file_name(person, &id);
     let (file, sign, next) = match (&person.signer, prepare) {
         (_, true) => {
-            let written = desk.folder.add("approvals", &format!("{name}.json"), &bytes)?;
-            let shown = review::typed(&written);
+            let written = desk.folder.add_file("approvals", &format!("{name}.json"), &bytes)?;
+            let shown = review::shell_quote(&written);
             let command = format!("ssh-keygen -Y sign -n {} -f KEY {shown}", sshsig::NAMESPACE);
             (written, Some(command), String::new())
         }
@@ -335,32 +347,34 @@ fn sign(
             return Err(WorkflowError::new(Code::Error, "there is no private key to sign with"));
         }
         (Some(PersonSigner::SecurityKey(key, handle)), false) => {
-            session.pause();
-            let signature = security_key::sign(&bytes, key, handle, &session.environment)
-                .map_err(|error| WorkflowError::of(Code::Error, &error).hint(error.hint()))?;
-            let written = desk.folder.add("approvals", &format!("{name}.json"), &bytes)?;
-            desk.folder.add("approvals", &format!("{name}.json.sig"), signature.as_bytes())?;
-            let next = if pushed { String::new() } else { next(desk, person, decision) };
+            session.pause_progress();
+            let signature =
+                security_key::sign(&bytes, key, handle, &session.environment).map_err(|error| {
+                    WorkflowError::from_error(Code::Error, &error).hint(error.hint())
+                })?;
+            let written = desk.folder.add_file("approvals", &format!("{name}.json"), &bytes)?;
+            desk.folder.add_file("approvals", &format!("{name}.json.sig"), signature.as_bytes())?;
+            let next = if pushed { String::new() } else { next_step(desk, person, decision) };
             (written, None, next)
         }
         (Some(PersonSigner::Key(signer)), false) => {
             let envelope = envelope::seal(&bytes, signer)
-                .map_err(|error| WorkflowError::of(Code::Error, &error))?;
+                .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
             let name = format!("{name}.intoto.json");
-            let written = desk.folder.add("approvals", &name, &envelope)?;
-            let next = if pushed { String::new() } else { next(desk, person, decision) };
+            let written = desk.folder.add_file("approvals", &name, &envelope)?;
+            let next = if pushed { String::new() } else { next_step(desk, person, decision) };
             (written, None, next)
         }
     };
     let principal = person.principal.clone();
-    let signed = Signed { decision, id, principal, plan, expires, file, sign, next };
-    session.hear(Event::Signed(&signed));
+    let signed = SignedDecision { decision, id, principal, plan, expires, file, sign, next };
+    session.notify(Event::Signed(&signed));
     Ok(signed)
 }
 
 /// Describes the next step. Others see a decision only after it is committed.
-fn next(desk: &PlanUnderReview<'_>, person: &Person, decision: Decision) -> String {
-    let PlanFolder { shown, folder, .. } = &desk.folder;
+fn next_step(desk: &PlanUnderReview<'_>, person: &Person, decision: Decision) -> String {
+    let PlanFolder { display_path: shown, folder, .. } = &desk.folder;
     let (word, back) = match decision {
         Decision::Approve => ("Approve", String::new()),
         Decision::Reject => {

@@ -8,12 +8,12 @@ mod key;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use self::conversation::{Conversation, system};
-use self::input::Giving;
-use super::evidence::{EvidenceRequest, Found, evidence};
-use super::plan::{PlanRequest, Planned, plan};
-use super::plan_folder::file_fault;
-use super::{Event, Session, WorkflowError, masker, external_access};
+use self::conversation::{Conversation, system_prompt};
+use self::input::UserWithInput;
+use super::evidence::{CollectedEvidence, EvidenceRequest, evidence};
+use super::plan::{PlanOutcome, PlanRequest, plan};
+use super::plan_folder::file_error;
+use super::{Event, Session, WorkflowError, external_access, masker};
 use crate::config::{EvidenceKind, ModelEntry};
 use crate::document::exit_code::Code;
 use crate::document::ids::{Digest, Label};
@@ -25,13 +25,13 @@ use crate::model::{Client, ModelError};
 use crate::review::Detail;
 
 /// The maximum number of requests per question.
-const REQUESTS: usize = 4;
+const MAX_REQUESTS: usize = 4;
 /// How many times the model may correct an invalid proposal.
-const CORRECTIONS: usize = 2;
+const MAX_CORRECTIONS: usize = 2;
 /// The share of the model's input budget that is used for evidence.
 const EVIDENCE_PERCENT: usize = 70;
 /// The evidence limit in tokens. More makes answers slower without improving them.
-const MOST_EVIDENCE: usize = 40_000;
+const MAX_EVIDENCE_TOKENS: usize = 40_000;
 
 /// A question for a model, with its options.
 #[derive(Clone, Debug, Default)]
@@ -56,13 +56,13 @@ pub struct AskRequest {
 
 /// The result of [`ask`].
 #[derive(Debug, Default)]
-pub struct Asked {
+pub struct AskOutcome {
     /// The model's answer. Untrusted.
     pub answer: String,
     /// The answer without its proposal.
-    pub words: String,
+    pub explanation: String,
     /// The plan, if one was requested and proposed.
-    pub planned: Option<Planned>,
+    pub planned: Option<PlanOutcome>,
     /// The exact bytes of the first request.
     pub request: Vec<u8>,
     /// Total input and output tokens.
@@ -77,64 +77,65 @@ pub struct Asked {
 ///
 /// # Errors
 /// Sending is not allowed, the model does not answer, or its proposal cannot be planned.
-pub fn ask(args: &AskRequest, session: &mut Session<'_>) -> Result<Asked, WorkflowError> {
+pub fn ask(args: &AskRequest, session: &mut Session<'_>) -> Result<AskOutcome, WorkflowError> {
     let trusted = session.trusted(false)?;
-    let (name, entry) = chosen(args, &trusted)?;
+    let (name, entry) = select_model(args, &trusted)?;
     // The API key is sent to the configured URL, so a pull request must not be able to set it.
-    external_access::confirmed(&trusted.config, session)?;
-    session.catch_signals().map_err(|error| WorkflowError::of(Code::Error, &error))?;
+    external_access::ensure_confirmed(&trusted.config, session)?;
+    session.catch_signals().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
     let found = evidence(&args.evidence, session)?;
-    let key = if args.dry_run { None } else { key::of(&name, &entry, session)? };
-    let client = Client::new(&entry, key.as_ref()).map_err(|error| model_fault(&error))?;
+    let key = if args.dry_run { None } else { key::read_api_key(&name, &entry, session)? };
+    let client = Client::new(&entry, key.as_ref()).map_err(|error| model_error(&error))?;
     let room = entry.context_tokens.saturating_sub(entry.answer_tokens);
-    let budget = (room * EVIDENCE_PERCENT / 100).min(MOST_EVIDENCE);
-    let first = found.within(budget);
-    let mut asking = Asking {
+    let budget = (room * EVIDENCE_PERCENT / 100).min(MAX_EVIDENCE_TOKENS);
+    let first = found.within_budget(budget);
+    let mut asking = ModelExchange {
         args,
         entry: &entry,
         client: &client,
         found: &found,
         evidence: Vec::new(),
-        done: Asked { model: entry.model.clone(), ..Asked::default() },
+        done: AskOutcome { model: entry.model.clone(), ..AskOutcome::default() },
     };
-    let mut conversation = Conversation::begin(&first, args.plans);
-    let request = client.request(&system(args.plans), conversation.messages());
+    let mut conversation = Conversation::new(&first, args.plans);
+    let request = client.request(&system_prompt(args.plans), conversation.messages());
     asking.done.request = request.bytes().to_vec();
     if args.dry_run {
         return Ok(asking.done);
     }
-    asking.may_save(session)?;
-    asking.may_send(&first, session)?;
-    asking.keep("evidence-1.txt", first.text().as_str().as_bytes(), session)?;
+    asking.check_save_folder(session)?;
+    asking.confirm_send(&first, session)?;
+    asking.save_file("evidence-1.txt", first.text().as_str().as_bytes(), session)?;
     asking.evidence.push(first.digest());
-    asking.talk(&mut conversation, session)?;
+    asking.run(&mut conversation, session)?;
     Ok(asking.done)
 }
 
 /// The state of a question in progress.
-struct Asking<'a> {
+struct ModelExchange<'a> {
     args: &'a AskRequest,
     entry: &'a ModelEntry,
     client: &'a Client,
-    found: &'a Found,
+    found: &'a CollectedEvidence,
     /// Digests of the evidence sent so far.
     evidence: Vec<Digest>,
-    done: Asked,
+    done: AskOutcome,
 }
 
-impl Asking<'_> {
+impl ModelExchange<'_> {
     /// Sends requests until there is an answer, or a plan.
-    fn talk(
+    fn run(
         &mut self,
         conversation: &mut Conversation,
         session: &mut Session<'_>,
     ) -> Result<(), WorkflowError> {
         let mut corrections = 0;
         loop {
-            let request = self.client.request(&system(self.args.plans), conversation.messages());
+            let request =
+                self.client.request(&system_prompt(self.args.plans), conversation.messages());
             let number = self.done.requests + 1;
-            self.keep(&format!("request-{number}.json"), request.bytes(), session)?;
-            let (model, teller) = (self.entry.model.clone(), session.teller());
+            self.save_file(&format!("request-{number}.json"), request.bytes(), session)?;
+            let (model, teller) = (self.entry.model.clone(), session.progress_callback());
             session.progress(&format!("asking {model}"));
             let tell = |time: Duration| {
                 if time.as_secs() > 0 && time.as_secs().is_multiple_of(10) {
@@ -142,39 +143,40 @@ impl Asking<'_> {
                 }
             };
             let answer = self.client.send(&request, &session.interrupted, &tell);
-            let answer = answer.map_err(|error| self.fault(&error))?;
-            self.keep(&format!("answer-{number}.txt"), answer.text.as_bytes(), session)?;
+            let answer = answer.map_err(|error| self.masked_error(&error))?;
+            self.save_file(&format!("answer-{number}.txt"), answer.text.as_bytes(), session)?;
             self.done.requests = number;
             self.done.tokens.0 += answer.tokens.0;
             self.done.tokens.1 += answer.tokens.1;
             self.done.answer.clone_from(&answer.text);
-            let masked = self.found.masker.text(&answer.text);
-            if let Some(ids) = intake::wanted(&answer.text) {
-                if number == REQUESTS {
+            let masked = self.found.masker.mask_text(&answer.text);
+            if let Some(ids) = intake::requested_evidence_ids(&answer.text) {
+                if number == MAX_REQUESTS {
                     return Err(WorkflowError::new(Code::Error, "the model keeps asking for evidence")
                         .hint("ask about fewer objects with `--about`, or give the model a larger `context-tokens`"));
                 }
                 let room = self.entry.context_tokens.saturating_sub(self.entry.answer_tokens);
-                let more =
-                    self.found.wanted(&ids, room.saturating_sub(conversation.tokens()) * 8 / 10);
-                self.may_send(&more, session)?;
-                self.keep(
+                let more = self
+                    .found
+                    .select_by_id(&ids, room.saturating_sub(conversation.tokens()) * 8 / 10);
+                self.confirm_send(&more, session)?;
+                self.save_file(
                     &format!("evidence-{}.txt", number + 1),
                     more.text().as_str().as_bytes(),
                     session,
                 )?;
                 self.evidence.push(more.digest());
-                conversation.more(masked, &more);
+                conversation.add_evidence(masked, &more);
                 continue;
             }
-            let words = intake::words_around(&answer.text).filter(|_| self.args.plans);
+            let words = intake::extract_prose(&answer.text).filter(|_| self.args.plans);
             let Some(words) = words else {
                 // The answer is an explanation, possibly of why nothing is proposed.
-                self.done.words = answer.text;
+                self.done.explanation = answer.text;
                 return Ok(());
             };
-            self.done.words = words;
-            let error = match self.planned(&answer.text, request.digest(), session) {
+            self.done.explanation = words;
+            let error = match self.plan_answer(&answer.text, request.digest(), session) {
                 Ok(planned) => {
                     self.done.planned = Some(planned);
                     return Ok(());
@@ -182,7 +184,7 @@ impl Asking<'_> {
                 Err(error) => error,
             };
             let is_of_the_answer = matches!(error.code(), Code::Error | Code::NotApplyable);
-            if !is_of_the_answer || corrections == CORRECTIONS || number == REQUESTS {
+            if !is_of_the_answer || corrections == MAX_CORRECTIONS || number == MAX_REQUESTS {
                 return Err(error.hint(
                     "rephrase the question, or write the change yourself: `countersign plan -f FILE`",
                 ));
@@ -190,18 +192,18 @@ impl Asking<'_> {
             corrections += 1;
             session.note("The proposal cannot be planned; asking the model to correct it.");
             // The error may quote values from the target that the user has not agreed to send.
-            let problems = masker::unquoted(&error.lines(None), &conversation.text());
-            conversation.correct(masked, &self.found.masker.text(&problems));
+            let problems = masker::redact_quoted(&error.render(None), &conversation.text());
+            conversation.request_correction(masked, &self.found.masker.mask_text(&problems));
         }
     }
 
     /// Plans the answer like any input file.
-    fn planned(
+    fn plan_answer(
         &self,
         answer: &str,
         request: Digest,
         session: &mut Session<'_>,
-    ) -> Result<Planned, WorkflowError> {
+    ) -> Result<PlanOutcome, WorkflowError> {
         let host = self.client.address().split('/').nth(2).unwrap_or_default();
         let all: String = self.evidence.iter().map(|digest| format!("{digest}\n")).collect();
         let evidence = match self.evidence.as_slice() {
@@ -216,17 +218,17 @@ impl Asking<'_> {
             target: self.found.target.clone(),
             requested_by: self.args.requested_by.clone(),
             model: Some(format!("{host}/{}", self.entry.model)),
-            asked: Some((request, evidence)),
+            model_digests: Some((request, evidence)),
             detail: self.args.detail,
             ..PlanRequest::default()
         };
-        let context = session.shared();
-        let mut giving = Giving::new(answer, session.user());
+        let context = session.shared_context();
+        let mut giving = UserWithInput::new(answer, session.user());
         plan(&args, &mut Session::new(&context, &mut giving))
     }
 
     /// Asks before sending evidence, unless the configuration allows all of its kinds.
-    fn may_send(
+    fn confirm_send(
         &mut self,
         evidence: &Evidence,
         session: &mut Session<'_>,
@@ -249,10 +251,12 @@ impl Asking<'_> {
             WorkflowError::new(Code::Error, message)
                 .hint(format!("`countersign evidence` shows what would be sent; to allow it, add to the model's `send` in countersign.toml: {kinds}"))
         };
-        if !session.answers() {
-            return Err(refused("sending evidence needs confirmation, but prompting is not possible"));
+        if !session.can_prompt() {
+            return Err(refused(
+                "sending evidence needs confirmation, but prompting is not possible",
+            ));
         }
-        session.hear(Event::Sending { text: evidence.text(), address });
+        session.notify(Event::Sending { text: evidence.text(), address });
         let question = format!("Type yes to send this ({kinds}) to {address}:");
         if session.ask(&question, "`send` in countersign.toml")? != "yes" {
             return Err(refused("nothing was sent"));
@@ -261,13 +265,13 @@ impl Asking<'_> {
     }
 
     /// Masks a provider error, which may echo the API key.
-    fn fault(&self, error: &ModelError) -> WorkflowError {
-        let said = self.found.masker.text(&error.to_string());
-        WorkflowError::new(model_fault(error).code(), said.as_str()).hint(error.hint())
+    fn masked_error(&self, error: &ModelError) -> WorkflowError {
+        let said = self.found.masker.mask_text(&error.to_string());
+        WorkflowError::new(model_error(error).code(), said.as_str()).hint(error.hint())
     }
 
     /// Requires the `--save` folder to be new or empty, so that two questions are not mixed up.
-    fn may_save(&self, session: &Session<'_>) -> Result<(), WorkflowError> {
+    fn check_save_folder(&self, session: &Session<'_>) -> Result<(), WorkflowError> {
         let Some(typed) = &self.args.save else { return Ok(()) };
         let is_used = std::fs::read_dir(session.path(typed)).is_ok_and(|found| found.count() > 0);
         if is_used {
@@ -278,17 +282,26 @@ impl Asking<'_> {
     }
 
     /// Writes a file to the `--save` folder, if there is one.
-    fn keep(&self, name: &str, bytes: &[u8], session: &Session<'_>) -> Result<(), WorkflowError> {
+    fn save_file(
+        &self,
+        name: &str,
+        bytes: &[u8],
+        session: &Session<'_>,
+    ) -> Result<(), WorkflowError> {
         let Some(folder) = &self.args.save else { return Ok(()) };
         let path = session.path(folder);
-        std::fs::create_dir_all(&path).map_err(|error| WorkflowError::of(Code::Error, &error))?;
-        let folder = files::open_folder(&path).map_err(|error| file_fault(&error))?;
-        folder.replace(name, bytes, Mode::Private).map_err(|error| file_fault(&error))
+        std::fs::create_dir_all(&path)
+            .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+        let folder = files::open_folder(&path).map_err(|error| file_error(&error))?;
+        folder.replace(name, bytes, Mode::Private).map_err(|error| file_error(&error))
     }
 }
 
 /// Selects the named model, or the only configured one.
-fn chosen(args: &AskRequest, trusted: &Trusted) -> Result<(Label, ModelEntry), WorkflowError> {
+fn select_model(
+    args: &AskRequest,
+    trusted: &Trusted,
+) -> Result<(Label, ModelEntry), WorkflowError> {
     let models = &trusted.config.models;
     let names: Vec<&str> = models.keys().map(Label::as_str).collect();
     let found = match &args.model {
@@ -306,8 +319,8 @@ fn chosen(args: &AskRequest, trusted: &Trusted) -> Result<(Label, ModelEntry), W
     })
 }
 
-fn model_fault(error: &ModelError) -> WorkflowError {
+fn model_error(error: &ModelError) -> WorkflowError {
     let is_stop = matches!(error, ModelError::Interrupted);
     let code = if is_stop { Code::Interrupted } else { Code::Error };
-    WorkflowError::of(code, error).hint(error.hint())
+    WorkflowError::from_error(code, error).hint(error.hint())
 }

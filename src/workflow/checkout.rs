@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use super::keys;
-use super::ledger::open::git_surroundings;
+use super::ledger::open::git_environment;
 use crate::document::exit_code::Code;
 use crate::document::statement::ApprovalId;
 use crate::files::Scratch;
 use crate::git::ObjectId;
-use crate::request::{RequestError, WorkTree, write_rules};
+use crate::request::{RequestError, WorkTree, export_trusted_side};
 use crate::workflow::Session;
 use crate::workflow::WorkflowError;
 
@@ -21,31 +21,31 @@ pub(crate) fn open(
     session: &mut Session<'_>,
 ) -> Result<WorkTree, WorkflowError> {
     let project = session.project()?;
-    let surroundings = git_surroundings(patience, session);
-    WorkTree::of(&project, &surroundings).map_err(|error| fault(&error))
+    let surroundings = git_environment(patience, session);
+    WorkTree::discover(&project, &surroundings).map_err(|error| request_error(&error))
 }
 
 /// Extracts a commit's configuration, trust root and policies into a temporary folder.
 ///
 /// # Errors
 /// They cannot be read or written.
-pub(crate) fn rules(
+pub(crate) fn extract_rules(
     tree: &WorkTree,
     commit: &ObjectId,
     session: &Session<'_>,
 ) -> Result<Scratch, WorkflowError> {
-    let files = scratch("base", session)?;
-    write_rules(tree, commit, &files).map_err(|error| fault(&error))?;
+    let files = temp_folder("base", session)?;
+    export_trusted_side(tree, commit, &files).map_err(|error| request_error(&error))?;
     Ok(files)
 }
 
 /// Creates a private temporary folder.
-pub(crate) fn scratch(kind: &str, session: &Session<'_>) -> Result<Scratch, WorkflowError> {
+pub(crate) fn temp_folder(kind: &str, session: &Session<'_>) -> Result<Scratch, WorkflowError> {
     let name: ApprovalId = keys::random_id()?;
-    let made = Scratch::made(&session.state()?.join(kind), name.as_str());
-    made.map_err(|error| WorkflowError::of(Code::Error, &error))
+    let made = Scratch::create(&session.state()?.join(kind), name.as_str());
+    made.map_err(|error| WorkflowError::from_error(Code::Error, &error))
 }
 
-pub(crate) fn fault(error: &RequestError) -> WorkflowError {
-    WorkflowError::of(Code::Error, error).hint(error.hint())
+pub(crate) fn request_error(error: &RequestError) -> WorkflowError {
+    WorkflowError::from_error(Code::Error, error).hint(error.hint())
 }

@@ -13,15 +13,15 @@ use crate::document::ids::Label;
 use crate::document::proposal::Proposal;
 use crate::gate::Trusted;
 use crate::targets::connect::{self, Context};
-use crate::targets::directory::preview::BuiltFolder;
+use crate::targets::directory::preview::RenderedDirectory;
 #[cfg(feature = "kube-client")]
-use crate::targets::kubernetes::client::Access;
+use crate::targets::kubernetes::client::ClusterConfig;
 use crate::workflow::Session;
 use crate::workflow::WorkflowError;
 
 /// What the connection is for.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Purpose<'p> {
+pub(crate) struct ConnectOptions<'p> {
     /// The target that a plan was made for.
     pub(crate) planned: Option<&'p TargetIdentity>,
     /// The default namespace for objects without one.
@@ -32,40 +32,40 @@ pub(crate) struct Purpose<'p> {
     pub(crate) files_only: bool,
 }
 
-impl Purpose<'_> {
+impl ConnectOptions<'_> {
     /// Options for checking which files belong to a target.
-    pub(crate) const FILES: Self =
+    pub(crate) const FILES_ONLY: Self =
         Self { planned: None, namespace: None, executes: false, files_only: true };
 }
 
 /// Opens a connection to the target of a proposal.
-pub(crate) fn target<'a>(
+pub(crate) fn open_target<'a>(
     proposal: &Proposal,
-    purpose: Purpose<'_>,
+    purpose: ConnectOptions<'_>,
     (project, trusted): (&'a Path, &'a Trusted),
     session: &mut Session<'_>,
 ) -> Result<Box<dyn Execute + 'a>, WorkflowError> {
     let config = &trusted.config;
     // An unknown target is reported later, when it is used.
     let target = config.target(&proposal.environment, &proposal.target).ok();
-    let starts = target.is_some_and(Target::is_previewed_by_writing) && !purpose.files_only;
+    let starts = target.is_some_and(Target::preview_needs_cleanup) && !purpose.files_only;
     if starts {
-        external_access::confirmed(config, session)?;
-        session.catch_signals().map_err(|error| WorkflowError::of(Code::Error, &error))?;
+        external_access::ensure_confirmed(config, session)?;
+        session.catch_signals().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
     }
     if let Some(Target::Directory(directory)) = target
         && directory.render.is_some()
         && let Some(built) = rendered::targets(config)
             .find(|one| (one.environment, one.name) == (&proposal.environment, &proposal.target))
     {
-        let built = rendered::of_work_tree(built, config, session)?.folder;
+        let built = rendered::render_work_tree(built, config, session)?.folder;
         let (limits, executes) = (&config.limits, purpose.executes);
-        return Ok(Box::new(BuiltFolder { built, target: directory, limits, executes }));
+        return Ok(Box::new(RenderedDirectory { built, target: directory, limits, executes }));
     }
     let directory = session.directory.clone();
     let vault = match purpose.files_only {
         true => Vault::empty(),
-        false => secrets::vault(proposal, trusted, session)?,
+        false => secrets::open_vault(proposal, trusted, session)?,
     };
     let private = session.state()?.join("opentofu");
     let now = session.now();
@@ -87,7 +87,7 @@ pub(crate) fn target<'a>(
 
 #[cfg(feature = "kube-client")]
 /// The connection settings for a kubeconfig context, resolved as `kubectl` does.
-pub(crate) fn access(context: &str, session: &mut Session<'_>) -> Access {
+pub(crate) fn cluster_access(context: &str, session: &mut Session<'_>) -> ClusterConfig {
     let directory = session.directory.clone();
-    Access::of(context, &session.environment, &directory, connect::PATIENCE)
+    ClusterConfig::from_env(context, &session.environment, &directory, connect::RESPONSE_TIMEOUT)
 }

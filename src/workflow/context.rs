@@ -9,17 +9,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use super::WorkflowError;
-use super::rendered::Built;
+use super::rendered::RenderOutput;
 use crate::clock::Instant;
 use crate::config;
-use crate::custody::state_dir::{State, StateError};
+use crate::custody::state_dir::{StateDir, StateError};
 use crate::document::exit_code::Code;
 use crate::document::ids::{Digest, Label};
 use crate::gate::{Trusted, TrustedError};
 use crate::ledger::{Ledger, TargetKey};
 
 /// The environment variable that overrides the state folder.
-const STATE: &str = "COUNTERSIGN_STATE";
+const STATE_VARIABLE: &str = "COUNTERSIGN_STATE";
 
 /// The environment that a workflow runs in.
 pub struct Context {
@@ -42,24 +42,24 @@ pub struct Context {
     pub clock: Arc<dyn Fn() -> Instant + Send + Sync>,
     /// Set when an interrupt is received.
     pub interrupted: Arc<AtomicBool>,
-    pub(crate) known: Mutex<Known>,
+    pub(crate) cache: Mutex<ContextCache>,
 }
 
 /// State cached for the duration of one command.
 #[derive(Default)]
-pub(crate) struct Known {
-    ledgers: Vec<Kept>,
+pub(crate) struct ContextCache {
+    ledgers: Vec<CachedLedger>,
     /// The cached result of confirming the settings that run programs or contact addresses.
-    pub(super) outward: Option<Result<(), WorkflowError>>,
+    pub(super) external_access: Option<Result<(), WorkflowError>>,
     /// Manifests rendered from the work tree, by environment and target.
-    pub(super) built: BTreeMap<(Label, Label), Built>,
+    pub(super) built: BTreeMap<(Label, Label), RenderOutput>,
     /// The target whose ledger was opened last.
     target: Option<TargetKey>,
-    spends: bool,
+    apply_started: bool,
 }
 
 /// An open ledger and its cache key.
-struct Kept {
+struct CachedLedger {
     configured: config::Ledger,
     files: bool,
     ledger: Arc<Ledger>,
@@ -80,7 +80,7 @@ impl fmt::Debug for Context {
 
 impl Context {
     /// The context of this process, in the folder it was started in.
-    pub fn of_this_process() -> Self {
+    pub fn from_process() -> Self {
         let text = |(name, value): (OsString, OsString)| {
             Some((name.into_string().ok()?, value.into_string().ok()?))
         };
@@ -94,7 +94,7 @@ impl Context {
             attended: false,
             clock: Arc::new(Instant::now),
             interrupted: Arc::new(AtomicBool::new(false)),
-            known: Mutex::default(),
+            cache: Mutex::default(),
         }
     }
 
@@ -102,17 +102,17 @@ impl Context {
     #[must_use]
     pub fn in_folder(mut self, directory: PathBuf) -> Self {
         self.trusted = self.trusted.as_ref().map(|folder| self.path(folder));
-        if let Some(state) = self.variable(STATE)
+        if let Some(state) = self.variable(STATE_VARIABLE)
             && let Ok(state) = self.path(Path::new(&state)).into_os_string().into_string()
         {
-            self.variables.insert(STATE.to_owned(), state);
+            self.variables.insert(STATE_VARIABLE.to_owned(), state);
         }
         Self { directory, ..self }
     }
 
     /// Returns a copy with an empty cache. Servers use one per call.
     #[must_use]
-    pub fn renewed(&self) -> Self {
+    pub fn with_empty_cache(&self) -> Self {
         Self {
             variables: self.variables.clone(),
             environment: self.environment.clone(),
@@ -123,58 +123,64 @@ impl Context {
             attended: self.attended,
             clock: Arc::clone(&self.clock),
             interrupted: Arc::clone(&self.interrupted),
-            known: Mutex::default(),
+            cache: Mutex::default(),
         }
     }
 
     /// Returns a copy that uses `folder` as the trusted side.
     #[must_use]
-    pub fn trusting(&self, folder: &Path) -> Self {
-        Self { trusted: Some(folder.to_owned()), ..self.renewed() }
+    pub fn with_trusted_folder(&self, folder: &Path) -> Self {
+        Self { trusted: Some(folder.to_owned()), ..self.with_empty_cache() }
     }
 
-    pub(super) fn known<T>(&self, look: impl FnOnce(&mut Known) -> T) -> T {
-        look(&mut self.known.lock().unwrap_or_else(PoisonError::into_inner))
+    pub(super) fn with_cache<T>(&self, look: impl FnOnce(&mut ContextCache) -> T) -> T {
+        look(&mut self.cache.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Records that approvals may now be spent and the target changed. Later failures are reported
     /// as they are, never as a plain interrupt.
-    pub(super) fn spend(&self) {
-        self.known(|known| known.spends = true);
+    pub(super) fn mark_apply_started(&self) {
+        self.with_cache(|known| known.apply_started = true);
     }
 
     /// Whether approvals may have been spent and the target changed.
-    pub fn spends(&self) -> bool {
-        self.known(|known| known.spends)
+    pub fn apply_started(&self) -> bool {
+        self.with_cache(|known| known.apply_started)
     }
 
     /// Looks up an open ledger. Each is opened once per command, however many plans there are.
-    pub(super) fn ledger(&self, configured: &config::Ledger, files: bool) -> Option<Arc<Ledger>> {
-        let same = |kept: &&Kept| kept.configured == *configured && kept.files == files;
-        self.known(|known| known.ledgers.iter().find(same).map(|kept| Arc::clone(&kept.ledger)))
+    pub(super) fn cached_ledger(
+        &self,
+        configured: &config::Ledger,
+        files: bool,
+    ) -> Option<Arc<Ledger>> {
+        let same = |kept: &&CachedLedger| kept.configured == *configured && kept.files == files;
+        self.with_cache(|known| {
+            known.ledgers.iter().find(same).map(|kept| Arc::clone(&kept.ledger))
+        })
     }
 
     /// Caches an open ledger.
-    pub(super) fn keep_ledger(
+    pub(super) fn cache_ledger(
         &self,
         configured: config::Ledger,
         files: bool,
         ledger: Ledger,
     ) -> Arc<Ledger> {
         let ledger = Arc::new(ledger);
-        let kept = Kept { configured, files, ledger: Arc::clone(&ledger) };
-        self.known(|known| known.ledgers.push(kept));
+        let kept = CachedLedger { configured, files, ledger: Arc::clone(&ledger) };
+        self.with_cache(|known| known.ledgers.push(kept));
         ledger
     }
 
     /// Remembers which target a command is about.
-    pub(super) fn aims_at(&self, target: Option<TargetKey>) {
-        self.known(|known| known.target = target);
+    pub(super) fn set_current_target(&self, target: Option<TargetKey>) {
+        self.with_cache(|known| known.target = target);
     }
 
     /// Plans with an unfinished apply on the current target. Ignores unreadable ledgers.
-    pub fn unfinished(&self) -> Vec<Digest> {
-        self.known(|known| {
+    pub fn unfinished_applies(&self) -> Vec<Digest> {
+        self.with_cache(|known| {
             let Some(target) = &known.target else { return Vec::new() };
             let found = known.ledgers.iter().filter_map(|kept| kept.ledger.unfinished(target).ok());
             found.flatten().collect()
@@ -256,12 +262,12 @@ impl Context {
     /// As [`Context::trusted_folder`], or it does not load.
     pub(crate) fn trusted(&self, demanded: bool) -> Result<Trusted, WorkflowError> {
         let folder = self.trusted_folder(demanded)?;
-        Trusted::load(&folder).map_err(|error| trusted_fault(&error))
+        Trusted::load(&folder).map_err(|error| trusted_error(&error))
     }
 
     /// The user's state folder: `COUNTERSIGN_STATE`, or `countersign` in the XDG state folder.
     pub(crate) fn state(&self) -> Result<PathBuf, WorkflowError> {
-        if let Some(state) = self.variable(STATE) {
+        if let Some(state) = self.variable(STATE_VARIABLE) {
             return Ok(self.directory.join(state));
         }
         let absolute =
@@ -281,24 +287,24 @@ impl Context {
     /// The user's state folder. If it exists, it must be a regular folder private to this user.
     pub(crate) fn state_checked(&self, code: Code) -> Result<PathBuf, WorkflowError> {
         let root = self.state()?;
-        match State::open(&root) {
+        match StateDir::open(&root) {
             Ok(_) => Ok(root),
             // The caller reports the specific file that is missing.
             Err(StateError::File(error)) if error.is_absent() => Ok(root),
-            Err(error) => Err(state_fault(code, &error)),
+            Err(error) => Err(state_error(code, &error)),
         }
     }
 }
 
 /// Converts a state folder error and adds a hint.
-pub(crate) fn state_fault(code: Code, error: &StateError) -> WorkflowError {
-    WorkflowError::of(code, error).hint(
+pub(crate) fn state_error(code: Code, error: &StateError) -> WorkflowError {
+    WorkflowError::from_error(code, error).hint(
         "the state folder must be yours alone and outside every checkout; COUNTERSIGN_STATE names another",
     )
 }
 
 /// Converts an error from loading the trusted side and adds a hint.
-pub(crate) fn trusted_fault(error: &TrustedError) -> WorkflowError {
+pub(crate) fn trusted_error(error: &TrustedError) -> WorkflowError {
     let code = match error {
         TrustedError::Bundle(_) => Code::Error,
         TrustedError::File(_)
@@ -318,5 +324,5 @@ pub(crate) fn trusted_fault(error: &TrustedError) -> WorkflowError {
         }
         TrustedError::Bundle(_) => "fix that file on the trusted side",
     };
-    WorkflowError::of(code, error).hint(hint)
+    WorkflowError::from_error(code, error).hint(hint)
 }

@@ -2,31 +2,32 @@
 //! only by `verify --live` and `apply`.
 
 use super::connect;
-use super::connect::Purpose;
-use crate::gate::{self, Examined, Refusal, Trusted};
+use super::connect::ConnectOptions;
+use crate::gate::{self, OfflineChecks, Refusal, Trusted};
 use crate::workflow::Session;
 
 /// Checks the target's files for drift, if they are in this checkout. `resumes` means that an
 /// unfinished apply may already have written some of them.
-pub(crate) fn of_files(
-    examined: &Examined,
+pub(crate) fn check_files(
+    examined: &OfflineChecks,
     resumes: bool,
     trusted: &Trusted,
     session: &mut Session<'_>,
 ) -> Option<Refusal> {
     let proposal = &examined.plan().document().proposal;
     let target = trusted.config.target(&proposal.environment, &proposal.target).ok()?;
-    if target.own_operation().is_some() {
+    if target.default_operation().is_some() {
         let project = session.project().ok()?;
         let sides = (project.as_path(), trusted);
-        let target = connect::target(proposal, Purpose::FILES, sides, session).ok()?;
-        return gate::same_files(examined.plan(), &*target).err();
+        let target =
+            connect::open_target(proposal, ConnectOptions::FILES_ONLY, sides, session).ok()?;
+        return gate::ensure_files_unchanged(examined.plan(), &*target).err();
     }
     // Skip rendered targets: reading a plan must not run a program.
     target.as_directory().filter(|folder| folder.render.is_none())?;
     let project = session.project().ok()?;
     session.progress("reading the target");
     let sides = (project.as_path(), trusted);
-    let target = connect::target(proposal, Purpose::default(), sides, session).ok()?;
-    gate::same_bytes(examined.plan().clone(), trusted, &*target, resumes).err()
+    let target = connect::open_target(proposal, ConnectOptions::default(), sides, session).ok()?;
+    gate::ensure_no_drift(examined.plan().clone(), trusted, &*target, resumes).err()
 }

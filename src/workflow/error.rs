@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::document::exit_code::Code;
 use crate::document::ids::Digest;
 use crate::error_chain;
-use crate::gate::{Refusal, Refused, short};
+use crate::gate::{Refusal, Refusals, short_digest};
 use crate::review;
 
 /// The phrase that messages use for an unmodified target.
@@ -37,14 +37,14 @@ impl WorkflowError {
     }
 
     /// Converts an error. Each of its sources becomes a cause.
-    pub fn of(code: Code, error: &(dyn StdError + 'static)) -> Self {
+    pub fn from_error(code: Code, error: &(dyn StdError + 'static)) -> Self {
         let mut fault = Self::new(code, error.to_string());
-        fault.causes = error_chain::of(error);
+        fault.causes = error_chain::causes(error);
         fault
     }
 
     /// The error for a Cargo feature that this build lacks.
-    pub fn left_out(feature: &str) -> Self {
+    pub fn missing_feature(feature: &str) -> Self {
         Self::new(Code::Error, format!("this program was built without `{feature}`"))
             .hint(format!("build it with `--features {feature}`, or use a release binary"))
     }
@@ -81,14 +81,14 @@ impl WorkflowError {
     }
 
     /// Whether the error claims that nothing was changed.
-    pub fn says_unchanged(&self) -> bool {
+    pub fn claims_unchanged(&self) -> bool {
         let texts = [&self.message].into_iter().chain(&self.causes).chain(&self.hints);
         texts.into_iter().any(|text| text.contains(UNCHANGED))
     }
 
     /// Limits "nothing was changed" to this run, and lists the `plans` with unfinished applies.
     #[must_use]
-    pub fn beside_unfinished(mut self, plans: &[Digest]) -> Self {
+    pub fn with_unfinished_applies(mut self, plans: &[Digest]) -> Self {
         if plans.is_empty() {
             return self;
         }
@@ -97,7 +97,7 @@ impl WorkflowError {
         plans.iter().fold(self, |fault, plan| {
             fault.because(format!(
                 "an apply of plan {} was begun and is not finished: a part of it may be in place",
-                short(plan)
+                short_digest(plan)
             ))
         })
     }
@@ -123,7 +123,7 @@ impl WorkflowError {
     }
 
     /// Renders the message, causes and hints as text.
-    pub fn lines(&self, columns: Option<usize>) -> String {
+    pub fn render(&self, columns: Option<usize>) -> String {
         let first = format!("{} [{}]", self.message, self.code.name());
         let mut text = review::message("Error: ", &first, columns);
         for cause in &self.causes {
@@ -136,8 +136,8 @@ impl WorkflowError {
     }
 
     /// Renders the error as an indented list entry.
-    pub fn entry(&self) -> String {
-        let neutral = review::sanitize::terminal;
+    pub fn render_entry(&self) -> String {
+        let neutral = review::sanitize::sanitize_prose;
         let mut text = format!("  {} [{}]\n", neutral(&self.message), self.code.name());
         for cause in &self.causes {
             text.push_str(&format!("  Caused by: {}\n", neutral(cause)));
@@ -149,10 +149,10 @@ impl WorkflowError {
     }
 
     /// Converts all refusals from the gate. `plan` is the path that the user gave.
-    pub fn refused(refused: &Refused, plan: &str) -> Self {
-        let mut fault = Self::refusal(&refused.first, plan);
+    pub fn from_refusals(refused: &Refusals, plan: &str) -> Self {
+        let mut fault = Self::from_refusal(&refused.first, plan);
         for other in &refused.others {
-            let other = Self::refusal(other, plan);
+            let other = Self::from_refusal(other, plan);
             fault.causes.push(format!("also: {} [{}]", other.message, other.code.name()));
             fault.causes.extend(other.causes.into_iter().map(|cause| format!("  {cause}")));
         }
@@ -160,8 +160,8 @@ impl WorkflowError {
     }
 
     /// Converts one refusal from the gate.
-    pub fn refusal(refusal: &Refusal, plan: &str) -> Self {
-        let mut fault = Self::of(refusal.code(), refusal);
+    pub fn from_refusal(refusal: &Refusal, plan: &str) -> Self {
+        let mut fault = Self::from_error(refusal.code(), refusal);
         fault.causes.extend(refusal.details());
         fault.hint(refusal.hint().replace("{plan}", plan))
     }

@@ -2,29 +2,29 @@
 
 use std::time::Duration;
 
-use super::connect::{self, Purpose};
+use super::connect::{self, ConnectOptions};
 use super::ledger::selection::LedgerSelection;
 use super::log::log;
-use super::plan::observe_fault;
+use super::plan::observe_error;
 use super::{Session, WorkflowError, masker};
 use crate::custody::masked::Masker;
 use crate::document::exit_code::Code;
 use crate::document::ids::Label;
 use crate::document::proposal::{Intent, Proposal};
-use crate::evidence::{Evidence, Fact, Gathered, Heading, Question, Source, Topic, Wanted};
+use crate::evidence::{Evidence, EvidenceHeader, Fact, FactIds, FactSet, Question, Source, Topic};
 use crate::gate::Trusted;
 use crate::git::Repository;
-use crate::workflow::ledger::open::git_surroundings;
+use crate::workflow::ledger::open::git_environment;
 
 /// How many recent commits and receipts to include.
-const COMMITS: usize = 15;
-const RECEIPTS: usize = 10;
+const MAX_COMMITS: usize = 15;
+const MAX_RECEIPTS: usize = 10;
 /// The maximum number of targets per question.
-const TARGETS: usize = 8;
+const MAX_TARGETS: usize = 8;
 /// How long git may take.
-const PATIENCE: Duration = Duration::from_secs(30);
+const GIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// The default token budget.
-pub(crate) const TOKENS: usize = 12_000;
+pub(crate) const DEFAULT_TOKENS: usize = 12_000;
 
 /// A question and the targets to gather evidence from.
 #[derive(Clone, Debug, Default)]
@@ -39,11 +39,11 @@ pub struct EvidenceRequest {
 
 /// All gathered facts, before a budget is applied.
 #[derive(Debug)]
-pub struct Found {
+pub struct CollectedEvidence {
     /// Every fact in full, for follow-up requests.
     pub(super) facts: Vec<Fact>,
-    pub(super) gathered: Gathered,
-    pub(super) heading: Heading,
+    pub(super) gathered: FactSet,
+    pub(super) heading: EvidenceHeader,
     pub(super) masker: Masker,
     question: Question,
     /// The environment.
@@ -52,15 +52,15 @@ pub struct Found {
     pub target: Option<Label>,
 }
 
-impl Found {
+impl CollectedEvidence {
     /// Selects as much evidence as fits in `tokens`.
-    pub fn within(&self, tokens: usize) -> Evidence {
-        Evidence::of(&self.question, &self.heading, self.gathered.clone(), tokens, &self.masker)
+    pub fn within_budget(&self, tokens: usize) -> Evidence {
+        Evidence::new(&self.question, &self.heading, self.gathered.clone(), tokens, &self.masker)
     }
 
     /// Selects complete facts by id.
-    pub fn wanted(&self, ids: &Wanted, tokens: usize) -> Evidence {
-        Evidence::wanted(ids, &self.facts, tokens, &self.masker)
+    pub fn select_by_id(&self, ids: &FactIds, tokens: usize) -> Evidence {
+        Evidence::for_ids(ids, &self.facts, tokens, &self.masker)
     }
 }
 
@@ -71,17 +71,17 @@ impl Found {
 pub fn evidence(
     request: &EvidenceRequest,
     session: &mut Session<'_>,
-) -> Result<Found, WorkflowError> {
+) -> Result<CollectedEvidence, WorkflowError> {
     let trusted = session.trusted(false)?;
-    let (environment, targets) = chosen(request, &trusted)?;
-    let masker = masker::of(&trusted, session)?;
-    let mut gathered = Gathered::default();
+    let (environment, targets) = select_targets(request, &trusted)?;
+    let masker = masker::build(&trusted, session)?;
+    let mut gathered = FactSet::default();
     for target in &targets {
         let place = (environment.clone(), target.clone());
-        let mut of_one = of_target(request, &place, &trusted, session)?;
+        let mut of_one = gather_from_target(request, &place, &trusted, session)?;
         session.progress("reading the history");
-        history(&place, &trusted, session, &mut of_one);
-        receipts(&place, session, &mut of_one);
+        gather_commits(&place, &trusted, session, &mut of_one);
+        gather_receipts(&place, session, &mut of_one);
         if targets.len() > 1 {
             // Different targets can have objects with the same name.
             of_one.facts.iter_mut().for_each(|fact| fact.id = format!("{target}:{}", fact.id));
@@ -90,22 +90,22 @@ pub fn evidence(
     }
     let Question { about, with_cost, text: _ } = &request.question;
     if !about.is_empty() && !gathered.facts.iter().any(|fact| fact.is_asked_for) {
-        gathered.lacks(about.join(", "), "there is no such object");
+        gathered.record_failure(about.join(", "), "there is no such object");
     }
     let has_cost = gathered.facts.iter().any(|fact| fact.source == Source::Cost);
     if *with_cost && !has_cost && !gathered.missing.iter().any(|one| one.what == "cost") {
-        gathered.lacks("cost", "only accounts of AWS tell it");
+        gathered.record_failure("cost", "only accounts of AWS tell it");
     }
     let names: Vec<&str> = targets.iter().map(Label::as_str).collect();
     let target = format!("{environment}/{}", names.join(&format!(" and {environment}/")));
-    let heading = Heading { target, at: session.now().to_string() };
+    let heading = EvidenceHeader { target, at: session.now().to_string() };
     let (facts, question) = (gathered.facts.clone(), request.question.clone());
     let target = targets.first().filter(|_| targets.len() == 1).cloned();
-    Ok(Found { facts, gathered, heading, masker, question, environment, target })
+    Ok(CollectedEvidence { facts, gathered, heading, masker, question, environment, target })
 }
 
 /// Selects the named target, or all targets of an environment.
-fn chosen(
+fn select_targets(
     request: &EvidenceRequest,
     trusted: &Trusted,
 ) -> Result<(Label, Vec<Label>), WorkflowError> {
@@ -117,12 +117,12 @@ fn chosen(
         .filter(|(_, targets): &(_, Vec<Label>)| !targets.is_empty())
         .collect();
     match fitting.as_slice() {
-        [(environment, targets)] if targets.len() <= TARGETS => {
+        [(environment, targets)] if targets.len() <= MAX_TARGETS => {
             Ok(((*environment).clone(), targets.clone()))
         }
         [(environment, targets)] => {
             let message = format!("environment {environment} has {} targets", targets.len());
-            let names: Vec<&str> = targets.iter().take(TARGETS).map(Label::as_str).collect();
+            let names: Vec<&str> = targets.iter().take(MAX_TARGETS).map(Label::as_str).collect();
             let fault = WorkflowError::new(Code::Error, message);
             Err(fault.hint(format!("name one with `--target`: {} ...", names.join(", "))))
         }
@@ -132,19 +132,21 @@ fn chosen(
         }
         many => {
             let names: Vec<&str> = many.iter().map(|(name, _)| name.as_str()).collect();
-            let fault = WorkflowError::new(Code::Error, "countersign.toml has several environments");
+            let fault =
+                WorkflowError::new(Code::Error, "countersign.toml has several environments");
             Err(fault.hint(format!("name it with `--env`: {}", names.join(", "))))
         }
     }
 }
 
-fn of_target(
+fn gather_from_target(
     request: &EvidenceRequest,
     (environment, target): &(Label, Label),
     trusted: &Trusted,
     session: &mut Session<'_>,
-) -> Result<Gathered, WorkflowError> {
-    let name = |text: &str| text.parse().map_err(|error| WorkflowError::of(Code::Error, &error));
+) -> Result<FactSet, WorkflowError> {
+    let name =
+        |text: &str| text.parse().map_err(|error| WorkflowError::from_error(Code::Error, &error));
     // Connecting requires a proposal, so use an empty one.
     let nothing = Proposal {
         project: trusted.config.name.clone(),
@@ -157,29 +159,30 @@ fn of_target(
         operations: Vec::new(),
     };
     let project = session.project()?;
-    let connection = connect::target(&nothing, Purpose::default(), (&project, trusted), session)?;
+    let connection =
+        connect::open_target(&nothing, ConnectOptions::default(), (&project, trusted), session)?;
     session.progress("reading the target");
-    connection.evidence(&request.question).map_err(|error| observe_fault(&error))
+    connection.evidence(&request.question).map_err(|error| observe_error(&error))
 }
 
 /// Adds the latest commits that touched the target's files.
-fn history(
+fn gather_commits(
     (environment, target): &(Label, Label),
     trusted: &Trusted,
     session: &mut Session<'_>,
-    gathered: &mut Gathered,
+    gathered: &mut FactSet,
 ) {
     let Ok(project) = session.project() else { return };
     let folder = trusted.config.target(environment, target).ok().and_then(|found| {
-        let rendered = found.rendering().map(|one| one.folder.as_str().to_owned());
+        let rendered = found.render_settings().map(|one| one.folder.as_str().to_owned());
         rendered.or_else(|| found.folder().map(|one| one.as_str().to_owned()))
     });
     let Some(folder) = folder else { return };
-    let surroundings = git_surroundings(PATIENCE, session);
+    let surroundings = git_environment(GIT_TIMEOUT, session);
     let repository = Repository::open(&project.join(folder), surroundings);
     // A project outside a repository has no commits.
     let Ok(repository) = repository else { return };
-    match repository.last_commits(COMMITS) {
+    match repository.last_commits(MAX_COMMITS) {
         Ok(commits) => {
             gathered.facts.extend(commits.into_iter().enumerate().map(|(at, commit)| {
                 let line = format!("of {}", commit.at);
@@ -190,26 +193,26 @@ fn history(
                 Fact { weight, details, is_quoted: true, ..fact }
             }))
         }
-        Err(error) => gathered.lacks("commits", error.to_string()),
+        Err(error) => gathered.record_failure("commits", error.to_string()),
     }
 }
 
 /// Adds the target's latest receipts.
-fn receipts(
+fn gather_receipts(
     (environment, target): &(Label, Label),
     session: &mut Session<'_>,
-    gathered: &mut Gathered,
+    gathered: &mut FactSet,
 ) {
     let whose = LedgerSelection { env: Some(environment.clone()), target: Some(target.clone()) };
     let found = match log(None, &whose, session) {
         Ok(found) => found,
-        Err(error) => return gathered.lacks("receipts", error.message()),
+        Err(error) => return gathered.record_failure("receipts", error.message()),
     };
     let of_target = found.receipts.iter().filter(|one| {
         let receipt = &one.receipt.statement.predicate;
         receipt.environment == *environment && receipt.target == *target
     });
-    for (at, one) in of_target.rev().take(RECEIPTS).enumerate() {
+    for (at, one) in of_target.rev().take(MAX_RECEIPTS).enumerate() {
         let receipt = &one.receipt.statement.predicate;
         let plan = one.receipt.statement.plan.to_string();
         let short = plan.get(..12).unwrap_or(&plan);

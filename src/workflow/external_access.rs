@@ -4,19 +4,19 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::checkout::{self, fault};
+use super::checkout::{self, request_error};
 use crate::config::Config;
-use crate::custody::state_dir::State;
+use crate::custody::state_dir::StateDir;
 use crate::document::exit_code::Code;
 use crate::document::ids::Digest;
 use crate::files::{self, Mode};
 use crate::request::{RequestError, protected_config};
 use crate::review::Untrusted;
 use crate::workflow::WorkflowError;
-use crate::workflow::{Session, state_fault};
+use crate::workflow::{Session, state_error};
 
 /// The timeout for reading the protected branch.
-const PATIENCE: Duration = Duration::from_secs(60);
+const GIT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The subfolder of the state folder that records confirmed settings.
 const CONFIRMED: &str = "confirmed";
 
@@ -25,21 +25,24 @@ const CONFIRMED: &str = "confirmed";
 ///
 /// # Errors
 /// The settings are unconfirmed, and the user declines or cannot be prompted.
-pub(crate) fn confirmed(config: &Config, session: &mut Session<'_>) -> Result<(), WorkflowError> {
-    if let Some(known) = session.known(|known| known.outward.clone()) {
+pub(crate) fn ensure_confirmed(
+    config: &Config,
+    session: &mut Session<'_>,
+) -> Result<(), WorkflowError> {
+    if let Some(known) = session.with_cache(|known| known.external_access.clone()) {
         return known;
     }
-    let found = asked(config, session);
-    session.known(|known| known.outward = Some(found.clone()));
+    let found = check_or_prompt(config, session);
+    session.with_cache(|known| known.external_access = Some(found.clone()));
     found
 }
 
-fn asked(config: &Config, session: &mut Session<'_>) -> Result<(), WorkflowError> {
-    let settings = config.outward();
-    if session.trusted.is_some() || settings.is_empty() || is_own(&settings, session)? {
+fn check_or_prompt(config: &Config, session: &mut Session<'_>) -> Result<(), WorkflowError> {
+    let settings = config.external_access();
+    if session.trusted.is_some() || settings.is_empty() || has_trusted_origin(&settings, session)? {
         return Ok(());
     }
-    let (name, _) = mark(&settings);
+    let (name, _) = confirmation_file(&settings);
     let kept = files::open_folder(&session.state()?.join(CONFIRMED));
     if kept.and_then(|folder| folder.kind(&name)).is_ok_and(|found| found.is_some()) {
         return Ok(());
@@ -50,7 +53,7 @@ fn asked(config: &Config, session: &mut Session<'_>) -> Result<(), WorkflowError
         let fault = settings.iter().fold(fault, |fault, setting| fault.because(setting.clone()));
         fault.hint("if these settings are yours: `--trusted .`, or answer yes on a terminal")
     };
-    if !session.answers() {
+    if !session.can_prompt() {
         return Err(refused());
     }
     session.warn("countersign.toml in this checkout differs from the protected branch. It says:");
@@ -62,11 +65,11 @@ fn asked(config: &Config, session: &mut Session<'_>) -> Result<(), WorkflowError
     if answer != "yes" {
         return Err(refused());
     }
-    remember(config, session)
+    record_confirmation(config, session)
 }
 
 /// The name and contents of the file that marks `settings` as confirmed.
-fn mark(settings: &BTreeSet<String>) -> (String, String) {
+fn confirmation_file(settings: &BTreeSet<String>) -> (String, String) {
     let text: String = settings.iter().map(|setting| format!("{setting}\n")).collect();
     (Digest::of(text.as_bytes()).to_string(), text)
 }
@@ -75,27 +78,36 @@ fn mark(settings: &BTreeSet<String>) -> (String, String) {
 ///
 /// # Errors
 /// The state folder cannot be written.
-pub(crate) fn remember(config: &Config, session: &Session<'_>) -> Result<(), WorkflowError> {
-    let settings = config.outward();
+pub(crate) fn record_confirmation(
+    config: &Config,
+    session: &Session<'_>,
+) -> Result<(), WorkflowError> {
+    let settings = config.external_access();
     if settings.is_empty() {
         return Ok(());
     }
-    let (name, text) = mark(&settings);
-    let state = State::made(&session.state()?).map_err(|error| state_fault(Code::Error, &error))?;
-    let folder = state.folder().private_folder_made(CONFIRMED);
+    let (name, text) = confirmation_file(&settings);
+    let state = StateDir::open_or_create(&session.state()?)
+        .map_err(|error| state_error(Code::Error, &error))?;
+    let folder = state.folder().ensure_private_folder(CONFIRMED);
     let written = folder.and_then(|folder| folder.replace(&name, text.as_bytes(), Mode::Private));
-    written.map_err(|error| WorkflowError::of(Code::Error, &error))
+    written.map_err(|error| WorkflowError::from_error(Code::Error, &error))
 }
 
 /// Whether the settings cannot come from a pull request: the project has no Git history, or the
 /// protected branch has them too.
-fn is_own(settings: &BTreeSet<String>, session: &mut Session<'_>) -> Result<bool, WorkflowError> {
+fn has_trusted_origin(
+    settings: &BTreeSet<String>,
+    session: &mut Session<'_>,
+) -> Result<bool, WorkflowError> {
     let project = session.project()?;
     if files::git_work_tree_above(&project).is_ok_and(|found| found.is_none()) {
         return Ok(true);
     }
-    let tree = checkout::open(PATIENCE, session)?;
-    let head = tree.repository().head().map_err(|error| fault(&RequestError::from(error)))?;
-    let protected = protected_config(&tree).map_err(|error| fault(&error))?;
-    Ok(head.is_none() || protected.is_some_and(|config| settings.is_subset(&config.outward())))
+    let tree = checkout::open(GIT_TIMEOUT, session)?;
+    let head =
+        tree.repository().head().map_err(|error| request_error(&RequestError::from(error)))?;
+    let protected = protected_config(&tree).map_err(|error| request_error(&error))?;
+    Ok(head.is_none()
+        || protected.is_some_and(|config| settings.is_subset(&config.external_access())))
 }

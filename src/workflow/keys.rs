@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use crate::custody::key_file::KeyFileError;
-use crate::custody::passphrase::{self, Unanswered};
+use crate::custody::passphrase::{self, NoPassphrase};
 use crate::custody::random;
-use crate::custody::signer::{self, Candidate, Named, NamedError, Places, Signer, SignerError};
+use crate::custody::signer::{
+    self, Candidate, KeySearchPaths, KeySpec, KeySpecError, Signer, SignerError,
+};
 use crate::document::exit_code::Code;
 use crate::document::ids::Label;
 use crate::document::statement::ApprovalId;
@@ -55,41 +57,44 @@ pub(crate) fn random_id() -> Result<ApprovalId, WorkflowError> {
 
 /// 128 random bits, for values that are not secret.
 pub(crate) fn random_bits() -> Result<[u8; 16], WorkflowError> {
-    let bits = random::bytes::<16>().map_err(|error| WorkflowError::of(Code::Error, &error))?;
+    let bits =
+        random::bytes::<16>().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
     Ok(*bits)
 }
 
 /// Returns the passphrase prompt, which always fails in a non-interactive session.
-fn ask(session: &mut Session<'_>) -> fn(&Path) -> Result<zeroize::Zeroizing<String>, Unanswered> {
+fn passphrase_prompt(
+    session: &mut Session<'_>,
+) -> fn(&Path) -> Result<zeroize::Zeroizing<String>, NoPassphrase> {
     // Progress output must not overwrite the prompt.
-    session.pause();
-    if session.answers() { passphrase::on_terminal } else { passphrase::nobody }
+    session.pause_progress();
+    if session.can_prompt() { passphrase::prompt_on_terminal } else { passphrase::never_prompt }
 }
 
 /// The user's `~/.ssh` folder and ssh-agent socket.
-fn places(session: &mut Session<'_>) -> (Option<PathBuf>, Option<PathBuf>) {
+fn key_locations(session: &mut Session<'_>) -> (Option<PathBuf>, Option<PathBuf>) {
     let home = session.variable("HOME").map(|home| Path::new(&home).join(".ssh"));
     (home, session.variable("SSH_AUTH_SOCK").map(PathBuf::from))
 }
 
 /// Finds enrolled people whose unencrypted private key this user can read, with the key's path.
-pub(crate) fn exposed(trusted: &Trusted, session: &Session<'_>) -> BTreeMap<Label, PathBuf> {
+pub(crate) fn find_exposed(trusted: &Trusted, session: &Session<'_>) -> BTreeMap<Label, PathBuf> {
     let home = session.variable("HOME").map(|home| Path::new(&home).join(".ssh"));
     let person = |(key, path): (PublicKey, PathBuf)| {
         let found = trusted.root.principal_of(&key).filter(|found| !found.is_machine())?;
         Some((found.id().clone(), path))
     };
-    home.iter().flat_map(|ssh| signer::exposed(ssh)).filter_map(person).collect()
+    home.iter().flat_map(|ssh| signer::find_unencrypted_keys(ssh)).filter_map(person).collect()
 }
 
 /// All Ed25519 keys of this person.
-pub(crate) fn candidates(session: &mut Session<'_>) -> Result<signer::Found, WorkflowError> {
-    let (ssh, agent) = places(session);
-    let places = Places { ssh: ssh.as_deref(), agent: agent.as_deref() };
-    signer::find(places).map_err(|error| signer_fault(&error))
+pub(crate) fn candidates(session: &mut Session<'_>) -> Result<signer::KeySearch, WorkflowError> {
+    let (ssh, agent) = key_locations(session);
+    let places = KeySearchPaths { ssh: ssh.as_deref(), agent: agent.as_deref() };
+    signer::find_keys(places).map_err(|error| signer_error(&error))
 }
 
-fn signer_fault(error: &SignerError) -> WorkflowError {
+fn signer_error(error: &SignerError) -> WorkflowError {
     let hint = match error {
         SignerError::None { .. } => {
             "`countersign init` prints the command that enrols yours on the trusted side; `--key` names another"
@@ -102,11 +107,16 @@ fn signer_fault(error: &SignerError) -> WorkflowError {
         SignerError::Setting(setting) => setting.hint(),
         SignerError::File(_) | SignerError::Agent(_) | SignerError::Ssh(_) => "",
     };
-    WorkflowError::of(Code::Error, error).hint(hint)
+    WorkflowError::from_error(Code::Error, error).hint(hint)
 }
 
 /// `named` means that the key came from an option or variable, so `init` would not find it.
-fn not_enrolled(key: &PublicKey, role: &str, named: bool, trusted: &Trusted) -> WorkflowError {
+fn not_enrolled_error(
+    key: &PublicKey,
+    role: &str,
+    named: bool,
+    trusted: &Trusted,
+) -> WorkflowError {
     let version = trusted.root.version();
     let fault =
         WorkflowError::new(Code::Error, format!("key {} may not sign here", key.fingerprint()))
@@ -124,7 +134,7 @@ fn not_enrolled(key: &PublicKey, role: &str, named: bool, trusted: &Trusted) -> 
 }
 
 /// Loads the key for a machine role from `variable`, or else the one that `init` created.
-pub(crate) fn machine(
+pub(crate) fn load_machine(
     role: &str,
     variable: &str,
     trusted: &Trusted,
@@ -133,23 +143,29 @@ pub(crate) fn machine(
     let set = session.variable(variable);
     let named = set.is_some();
     let signer = match set {
-        Some(value) => signer::from_setting(variable, &value, &mut ask(session)),
+        Some(value) => signer::from_env_var(variable, &value, &mut passphrase_prompt(session)),
         None => {
-            let label: Label = role.parse().map_err(|e| WorkflowError::of(Code::Error, &e))?;
+            let label: Label =
+                role.parse().map_err(|e| WorkflowError::from_error(Code::Error, &e))?;
             let state = session.state_checked(Code::Error)?;
             let path = state.join("keys").join(trusted.config.name.as_str()).join(label.as_str());
-            let nowhere = Places { ssh: None, agent: None };
-            signer::resolve(Some(&Named::File(path)), nowhere, &|_| true, &mut ask(session))
+            let nowhere = KeySearchPaths { ssh: None, agent: None };
+            signer::resolve(
+                Some(&KeySpec::File(path)),
+                nowhere,
+                &|_| true,
+                &mut passphrase_prompt(session),
+            )
         }
     };
     let signer = signer.map_err(|error| {
-        signer_fault(&error)
+        signer_error(&error)
             .hint(format!("`countersign init` makes the {role} key; a pipeline sets {variable}"))
     })?;
-    enrolled(signer, role, named, trusted)
+    require_enrolled(signer, role, named, trusted)
 }
 
-fn enrolled(
+fn require_enrolled(
     signer: Signer,
     role: &str,
     named: bool,
@@ -159,60 +175,60 @@ fn enrolled(
     let has = |role: &str| role.parse().is_ok_and(|role| found.is_some_and(|f| f.has_role(&role)));
     match found {
         Some(found) if has(role) => Ok(Machine { principal: found.id().clone(), signer }),
-        Some(_) | None => Err(not_enrolled(signer.public(), role, named, trusted)),
+        Some(_) | None => Err(not_enrolled_error(signer.public(), role, named, trusted)),
     }
 }
 
 /// Loads the named applier key, or falls back to [`load_machine`].
-pub(crate) fn applier(
+pub(crate) fn load_applier(
     named: Option<&str>,
     trusted: &Trusted,
     session: &mut Session<'_>,
 ) -> Result<Machine, WorkflowError> {
     let Some(named) = named else {
-        return machine(APPLIER, "COUNTERSIGN_APPLIER_KEY", trusted, session);
+        return load_machine(APPLIER, "COUNTERSIGN_APPLIER_KEY", trusted, session);
     };
-    let (ssh, agent) = places(session);
-    let places = Places { ssh: ssh.as_deref(), agent: agent.as_deref() };
-    let named: Named = parse(named, session)?;
-    let signer = signer::resolve(Some(&named), places, &|_| true, &mut ask(session))
-        .map_err(|error| signer_fault(&error))?;
-    enrolled(signer, APPLIER, true, trusted)
+    let (ssh, agent) = key_locations(session);
+    let places = KeySearchPaths { ssh: ssh.as_deref(), agent: agent.as_deref() };
+    let named: KeySpec = parse_key_option(named, session)?;
+    let signer = signer::resolve(Some(&named), places, &|_| true, &mut passphrase_prompt(session))
+        .map_err(|error| signer_error(&error))?;
+    require_enrolled(signer, APPLIER, true, trusted)
 }
 
-fn parse(named: &str, session: &mut Session<'_>) -> Result<Named, WorkflowError> {
-    let parsed: Named = named.parse().map_err(|error: NamedError| {
+fn parse_key_option(named: &str, session: &mut Session<'_>) -> Result<KeySpec, WorkflowError> {
+    let parsed: KeySpec = named.parse().map_err(|error: KeySpecError| {
         let hint = match error {
-            NamedError::Secret => {
+            KeySpecError::Secret => {
                 "give the path of a key file or `agent:SHA256:…`, with --key or COUNTERSIGN_KEY"
             }
-            NamedError::Fingerprint(_) => "",
+            KeySpecError::Fingerprint(_) => "",
         };
-        WorkflowError::of(Code::Error, &error).hint(hint)
+        WorkflowError::from_error(Code::Error, &error).hint(hint)
     })?;
     Ok(match parsed {
-        Named::File(path) => Named::File(session.path(&path)),
-        Named::Agent(fingerprint) => Named::Agent(fingerprint),
+        KeySpec::File(path) => KeySpec::File(session.path(&path)),
+        KeySpec::Agent(fingerprint) => KeySpec::Agent(fingerprint),
     })
 }
 
 /// Loads the named key, or else the only available key that trust.json lists for a person.
 /// With `public_only`, no private key is touched.
-pub(crate) fn person(
+pub(crate) fn load_person(
     named: Option<&str>,
     public_only: bool,
     trusted: &Trusted,
     session: &mut Session<'_>,
 ) -> Result<Person, WorkflowError> {
-    let (ssh, agent) = places(session);
-    let places = Places { ssh: ssh.as_deref(), agent: agent.as_deref() };
+    let (ssh, agent) = key_locations(session);
+    let places = KeySearchPaths { ssh: ssh.as_deref(), agent: agent.as_deref() };
     let is_person =
         |key: &PublicKey| trusted.root.principal_of(key).is_some_and(|found| !found.is_machine());
-    let named = named.map(|named| parse(named, session)).transpose()?;
-    let device = public(named.as_ref(), places, &is_person)
+    let named = named.map(|named| parse_key_option(named, session)).transpose()?;
+    let device = find_public_key(named.as_ref(), places, &is_person)
         .ok()
         .filter(|(public, _)| !public_only && public.is_security_key());
-    if let (Some(Named::File(path)), false) = (&named, public_only)
+    if let (Some(KeySpec::File(path)), false) = (&named, public_only)
         && device.is_none()
         && path.extension().is_some_and(|end| end == "pub")
     {
@@ -222,15 +238,16 @@ pub(crate) fn person(
         ));
     }
     let (public, place, signer) = if public_only {
-        let (public, place) = public(named.as_ref(), places, &is_person)?;
+        let (public, place) = find_public_key(named.as_ref(), places, &is_person)?;
         (public, place, None)
     } else if let Some((public, place)) = device {
         let signer = PersonSigner::SecurityKey(public.clone(), PathBuf::from(&place));
         (public, place, Some(signer))
     } else {
-        let signer = signer::resolve(named.as_ref(), places, &is_person, &mut ask(session))
-            .map_err(|error| signer_fault(&error))?;
-        (signer.public().clone(), signer.place().to_owned(), Some(PersonSigner::Key(signer)))
+        let signer =
+            signer::resolve(named.as_ref(), places, &is_person, &mut passphrase_prompt(session))
+                .map_err(|error| signer_error(&error))?;
+        (signer.public().clone(), signer.location().to_owned(), Some(PersonSigner::Key(signer)))
     };
     match trusted.root.principal_of(&public) {
         Some(found) if !found.is_machine() => Ok(Person {
@@ -247,12 +264,12 @@ pub(crate) fn person(
                 found.id()
             ),
         )),
-        None => Err(not_enrolled(&public, APPROVER, true, trusted)),
+        None => Err(not_enrolled_error(&public, APPROVER, true, trusted)),
     }
 }
 
 /// Reads a public key from an option value: the path or the contents of a `.pub` file.
-pub(crate) fn named_public_key(
+pub(crate) fn read_public_key(
     named: &Path,
     session: &mut Session<'_>,
 ) -> Result<PublicKey, WorkflowError> {
@@ -263,17 +280,17 @@ pub(crate) fn named_public_key(
             && !kind.contains(['/', '.'])
     };
     if let Some(text) = named.to_str().filter(is_text) {
-        return public_key(Path::new("--key"), text.as_bytes());
+        return parse_public_key(Path::new("--key"), text.as_bytes());
     }
     let bytes = files::read_path(&session.path(named), 16 << 10).map_err(|error| {
-        super::plan_folder::file_fault(&error)
+        super::plan_folder::file_error(&error)
             .hint("--key names the `.pub` file of an Ed25519 key, or holds the text of one")
     })?;
-    public_key(named, &bytes)
+    parse_public_key(named, &bytes)
 }
 
 /// Parses an OpenSSH `.pub` file.
-fn public_key(path: &Path, bytes: &[u8]) -> Result<PublicKey, WorkflowError> {
+fn parse_public_key(path: &Path, bytes: &[u8]) -> Result<PublicKey, WorkflowError> {
     PublicKey::from_openssh(&String::from_utf8_lossy(bytes)).map_err(|error| {
         WorkflowError::new(Code::Error, format!("{} holds no key that can be used", path.display()))
             .because(error.to_string())
@@ -282,34 +299,34 @@ fn public_key(path: &Path, bytes: &[u8]) -> Result<PublicKey, WorkflowError> {
 }
 
 /// Finds the public key and location of the named key, or of the only accepted one.
-fn public(
-    named: Option<&Named>,
-    places: Places<'_>,
+fn find_public_key(
+    named: Option<&KeySpec>,
+    places: KeySearchPaths<'_>,
     accepts: &dyn Fn(&PublicKey) -> bool,
 ) -> Result<(PublicKey, String), WorkflowError> {
-    if let Some(Named::File(path)) = named {
+    if let Some(KeySpec::File(path)) = named {
         let read = |path: &Path| files::read_path(path, 16 << 10);
         let beside = PathBuf::from(format!("{}.pub", path.display()));
         let bytes = match path.extension().is_some_and(|end| end == "pub") {
             true => read(path),
             false => read(&beside),
         };
-        let bytes = bytes.map_err(|error| super::plan_folder::file_fault(&error))?;
-        let key = public_key(path, &bytes)?;
+        let bytes = bytes.map_err(|error| super::plan_folder::file_error(&error))?;
+        let key = parse_public_key(path, &bytes)?;
         return Ok((key, path.display().to_string()));
     }
-    let found = signer::find(places).map_err(|error| signer_fault(&error))?;
+    let found = signer::find_keys(places).map_err(|error| signer_error(&error))?;
     let wanted = |one: &Candidate| match named {
-        Some(Named::Agent(fingerprint)) => one.public.fingerprint() == *fingerprint,
-        Some(Named::File(_)) | None => accepts(&one.public),
+        Some(KeySpec::Agent(fingerprint)) => one.public.fingerprint() == *fingerprint,
+        Some(KeySpec::File(_)) | None => accepts(&one.public),
     };
     let mut fitting: Vec<Candidate> = found.candidates.into_iter().filter(wanted).collect();
     match (fitting.pop(), fitting.is_empty()) {
-        (Some(one), true) => Ok((one.public, one.place.to_string())),
+        (Some(one), true) => Ok((one.public, one.location.to_string())),
         (Some(last), false) => {
             fitting.push(last);
-            Err(signer_fault(&SignerError::Several { found: fitting }))
+            Err(signer_error(&SignerError::Several { found: fitting }))
         }
-        (None, _) => Err(signer_fault(&SignerError::None { looked: found.looked })),
+        (None, _) => Err(signer_error(&SignerError::None { looked: found.searched })),
     }
 }

@@ -12,7 +12,7 @@ use crate::files;
 use crate::gate::Trusted;
 
 /// Upper-case substrings that mark an environment variable as secret.
-const NAMES: [&str; 9] = [
+const SECRET_NAME_PARTS: [&str; 9] = [
     "TOKEN",
     "SECRET",
     "PASSWORD",
@@ -24,31 +24,33 @@ const NAMES: [&str; 9] = [
     "_PAT",
 ];
 /// The size limit for a file of secrets.
-const MOST: u64 = 1 << 20;
+const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// Builds a masker for this process's credentials and for configured secrets from variables and
 /// files. Does not run secret commands.
-pub(crate) fn of(trusted: &Trusted, context: &Context) -> Result<Masker, WorkflowError> {
+pub(crate) fn build(trusted: &Trusted, context: &Context) -> Result<Masker, WorkflowError> {
     let folder = context.trusted_folder(false)?;
     let secrets = trusted.config.secrets.values();
     let models = trusted.config.models.values().filter_map(|model| model.key.as_ref());
     let sources = secrets
         .map(|Secret { env, file, .. }| (env, file))
         .chain(models.map(|key| (&key.env, &key.file)));
-    let (mut variables, mut values) = (Vec::new(), of_environment(context));
+    let (mut variables, mut values) = (Vec::new(), environment_secrets(context));
     for (env, file) in sources {
         variables.extend(env.iter().map(String::as_str));
-        let read = file.iter().filter_map(|file| files::read_path(&folder.join(file), MOST).ok());
+        let read = file
+            .iter()
+            .filter_map(|file| files::read_path(&folder.join(file), MAX_FILE_BYTES).ok());
         values.extend(read.map(Zeroizing::new));
     }
     let named =
         context.environment.iter().filter(|(name, _)| variables.iter().any(|one| name == *one));
     values.extend(named.map(|(_, value)| Zeroizing::new(value.as_bytes().to_vec())));
-    Ok(Masker::knowing(values.iter().map(|value| value.as_slice())))
+    Ok(Masker::with_secrets(values.iter().map(|value| value.as_slice())))
 }
 
 /// Redacts quoted strings that do not occur in `known`. Errors can quote a target's values.
-pub(crate) fn unquoted(text: &str, known: &str) -> String {
+pub(crate) fn redact_quoted(text: &str, known: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
     while let Some((before, after)) = rest.split_once('"') {
@@ -71,21 +73,23 @@ pub(crate) fn unquoted(text: &str, known: &str) -> String {
 }
 
 /// Secrets from environment variables and AWS profiles. Needs no project.
-pub(crate) fn of_environment(context: &Context) -> Vec<Zeroizing<Vec<u8>>> {
-    let telling = |name: &str| NAMES.iter().any(|part| name.to_ascii_uppercase().contains(part));
+pub(crate) fn environment_secrets(context: &Context) -> Vec<Zeroizing<Vec<u8>>> {
+    let telling =
+        |name: &str| SECRET_NAME_PARTS.iter().any(|part| name.to_ascii_uppercase().contains(part));
     let named = context
         .environment
         .iter()
         .filter(|(name, _)| name.to_str().is_some_and(telling))
         .map(|(_, value)| Zeroizing::new(value.as_bytes().to_vec()));
-    named.chain(of_profiles(context)).collect()
+    named.chain(aws_profile_secrets(context)).collect()
 }
 
 /// The keys in the AWS credentials file.
-fn of_profiles(context: &Context) -> Vec<Zeroizing<Vec<u8>>> {
+fn aws_profile_secrets(context: &Context) -> Vec<Zeroizing<Vec<u8>>> {
     let home = context.environment("HOME").map(|home| Path::new(&home).join(".aws/credentials"));
     let path = context.environment("AWS_SHARED_CREDENTIALS_FILE").map(Into::into).or(home);
-    let read = path.and_then(|path| files::read_path(&path, MOST).ok()).map(Zeroizing::new);
+    let read =
+        path.and_then(|path| files::read_path(&path, MAX_FILE_BYTES).ok()).map(Zeroizing::new);
     let Some(bytes) = read else { return Vec::new() };
     let values = bytes.split(|byte| *byte == b'\n').filter_map(|line| {
         let at = line.iter().position(|byte| *byte == b'=')?;
@@ -106,8 +110,8 @@ mod tests {
         let error =
             r#"/spec/replicas must be a number, and is the text "canary \"x\" y"; not "web""#;
         let left = "/spec/replicas must be a number, and is the text (a value); not \"web\"";
-        assert_eq!(unquoted(error, "the web of things"), left);
-        assert_eq!(unquoted("cut \"off", "off"), "cut \"off\"");
-        assert_eq!(unquoted("cut \"canary", ""), "cut (a value)");
+        assert_eq!(redact_quoted(error, "the web of things"), left);
+        assert_eq!(redact_quoted("cut \"off", "off"), "cut \"off\"");
+        assert_eq!(redact_quoted("cut \"canary", ""), "cut (a value)");
     }
 }

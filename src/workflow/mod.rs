@@ -32,17 +32,22 @@ pub(crate) mod verify;
 pub(crate) mod view;
 
 pub use apply::{AppliedPlan, ApplyRequest, ExposedKeys, apply};
-pub use approve::{ApproveRequest, Approved, Pushed, RejectRequest, Signed, approve, reject};
+pub use approve::{
+    ApproveOutcome, ApproveRequest, PushedBranch, RejectRequest, SignedDecision, approve, reject,
+};
 #[cfg(feature = "model")]
-pub use ask::{AskRequest, Asked, ask};
+pub use ask::{AskOutcome, AskRequest, ask};
 pub use context::Context;
 pub use error::WorkflowError;
-pub use evidence::{EvidenceRequest, Found, evidence};
-pub use plan::{PlanRequest, Planned, PlannedOne, plan, strays, unchanged, unedited};
-pub use request_check::{Brought, Checked, check_request};
-pub use review::{Read, Reviewed, review};
-pub use session::{Event, Session, Teller, User};
-pub use status::{NO_PLAN, PlanStatus, State, status};
-pub use verify::{Verified, VerifyRequest, verify};
+pub use evidence::{CollectedEvidence, EvidenceRequest, evidence};
+pub use plan::{
+    CreatedPlan, PlanOutcome, PlanRequest, no_edits_message, plan, stray_files_message,
+    unchanged_message,
+};
+pub use request_check::{PullRequestCheck, PullRequestPlan, check_request};
+pub use review::{PlanReview, ReviewContent, review};
+pub use session::{Event, ProgressCallback, Session, User};
+pub use status::{NO_PLAN, PlanState, PlanStatus, status};
+pub use verify::{VerifyOutcome, VerifyRequest, verify};
 
-pub(crate) use context::{state_fault, trusted_fault};
+pub(crate) use context::{state_error, trusted_error};

@@ -17,25 +17,25 @@ mod write;
 
 use std::path::{Path, PathBuf};
 
-use self::edits::Edits;
-pub(crate) use self::error::{observe_fault, policy_fault};
-pub(crate) use self::pull_request::{Asked, Brought, of_request};
-use self::schema::Written;
-use super::connect::{self, Purpose};
+use self::edits::EditsToPlan;
+pub(crate) use self::error::{observe_error, policy_error};
+pub(crate) use self::pull_request::{PullRequestOptions, PullRequestOutcome, plan_pull_request};
+use self::schema::ProposalInput;
+use super::connect::{self, ConnectOptions};
 use super::keys::{self, Machine};
-use super::plan_folder::file_fault;
+use super::plan_folder::file_error;
 use super::{Event, Session, WorkflowError};
 use crate::document::effect::FileChange;
 use crate::document::exit_code::Code;
 use crate::document::ids::{Digest, Label};
 use crate::document::plan::PlanDocument;
 use crate::document::proposal::Proposal;
-use crate::document::statement::{GENERATOR, Planned as PlannedStatement, Statement};
+use crate::document::statement::{GENERATOR, PlannerPredicate, Statement};
 use crate::files::{self, Folder};
 use crate::gate::{self, Trusted};
 use crate::plan::{self, Plan, PlanError};
-use crate::policy::evaluate::{WorkerLimits, judge_plan};
-use crate::review::{Detail, Page, Prerendered, StandingView, Untrusted};
+use crate::policy::evaluate::{WorkerLimits, evaluate_plan};
+use crate::review::{ApprovalsView, Detail, Page, Prerendered, Untrusted};
 use crate::trust::envelope;
 
 /// What to plan. Without `file`, `again` or `delete`, plans the edits in the targets' folders.
@@ -68,7 +68,7 @@ pub struct PlanRequest {
     /// The prompt; only its digest is kept.
     pub prompt: Option<PathBuf>,
     /// The digests of the model request and the evidence that produced this proposal.
-    pub asked: Option<(Digest, Digest)>,
+    pub model_digests: Option<(Digest, Digest)>,
     /// Whether the plan must equal the committed one, and nothing is written.
     pub locked: bool,
     /// The file is a template of this stack.
@@ -95,7 +95,7 @@ pub struct PlanRequest {
 
 /// A plan that was made.
 #[derive(Debug)]
-pub struct PlannedOne {
+pub struct CreatedPlan {
     /// Its folder, as the user would type it.
     pub place: String,
     /// The plan.
@@ -106,11 +106,11 @@ pub struct PlannedOne {
 
 /// The result of [`plan`].
 #[derive(Debug, Default)]
-pub struct Planned {
+pub struct PlanOutcome {
     /// The plans that change something, in the order in which they were shown.
-    pub plans: Vec<PlannedOne>,
+    pub plans: Vec<CreatedPlan>,
     /// Whether edited files were planned.
-    pub of_edits: bool,
+    pub from_edits: bool,
     /// Targets that already match the proposal.
     pub unchanged: Vec<Label>,
     /// Edits to the sources of rendered manifests. They are not part of any plan.
@@ -122,7 +122,7 @@ pub struct Planned {
 }
 
 /// The inputs shared by all plans of one command.
-pub(crate) struct Planning<'a> {
+pub(crate) struct PlanningContext<'a> {
     args: &'a PlanRequest,
     project: PathBuf,
     root: Folder,
@@ -134,110 +134,117 @@ pub(crate) struct Planning<'a> {
 ///
 /// # Errors
 /// [`WorkflowError`], with what to do next.
-pub fn plan(args: &PlanRequest, session: &mut Session<'_>) -> Result<Planned, WorkflowError> {
+pub fn plan(args: &PlanRequest, session: &mut Session<'_>) -> Result<PlanOutcome, WorkflowError> {
     if args.sandbox {
-        session.sandbox();
+        session.enable_sandbox();
     }
     let project = session.project()?;
     let trusted = session.trusted(false)?;
     if let Some(requester) = &args.requested_by {
-        known(requester, &trusted)?;
+        ensure_known_requester(requester, &trusted)?;
     }
-    let planner = keys::machine("planner", "COUNTERSIGN_PLANNER_KEY", &trusted, session)?;
-    let root = files::open_folder(&project).map_err(|error| file_fault(&error))?;
+    let planner = keys::load_machine("planner", "COUNTERSIGN_PLANNER_KEY", &trusted, session)?;
+    let root = files::open_folder(&project).map_err(|error| file_error(&error))?;
     let again = args.again.as_ref().map(|typed| {
         let most = trusted.config.limits.max_plan_bytes;
-        replan::proposal(typed, &planner.principal, args.requested_by.as_ref(), most, session)
+        replan::read_proposal(typed, &planner.principal, args.requested_by.as_ref(), most, session)
     });
     let again = again.transpose()?;
     // A plan of edits is recreated from the current files.
-    let edits = again.as_ref().and_then(|(asked, _)| replan::as_edits(asked, args));
+    let edits = again.as_ref().and_then(|(asked, _)| replan::edits_request(asked, args));
     let is_edits = edits.is_some() || (args.file.is_empty() && again.is_none() && !args.delete);
     let args = edits.as_ref().unwrap_or(args);
-    let planning = Planning { args, project, root, trusted, planner };
+    let planning = PlanningContext { args, project, root, trusted, planner };
     if let Some(undone) = &args.undo {
         let (plan, notes, input) = undo::plan(undone, &planning, session)?;
-        let mut done = Planned::default();
+        let mut done = PlanOutcome::default();
         planning.finish(plan, &notes, input, &mut done, session)?;
         return Ok(done);
     }
     if is_edits {
-        return planning.edits(session);
+        return planning.plan_edits(session);
     }
-    if edits::are_files(args, &planning, session) && planning.trusted.config.builds_any() {
+    if edits::inputs_are_in_work_tree(args, &planning, session)
+        && planning.trusted.config.has_rendered_target()
+    {
         // Rendered manifests are changed by editing their sources.
         let found = edits::find(args, &planning, session)?;
-        if found.has_built(&planning.trusted.config) {
-            return planning.each(found, session);
+        if found.has_rendered_changes(&planning.trusted.config) {
+            return planning.plan_each_target(found, session);
         }
     }
-    let stack =
-        args.stack.as_ref().map(|stack| match (target::only(&planning.trusted), &args.env) {
+    let stack = args.stack.as_ref().map(|stack| {
+        match (target::only_target(&planning.trusted), &args.env) {
             // Other environments have a stack of that name, too.
             (None, Some(environment)) => format!("{environment}-{stack}"),
             _ => stack.clone(),
-        });
-    let name = args.name.clone().or_else(|| write::named_after(&planning.root, &stack?));
-    let (plan, notes, input) = make(&planning, name, again, session)?;
+        }
+    });
+    let name = args.name.clone().or_else(|| write::name_for_stack(&planning.root, &stack?));
+    let (plan, notes, input) = plan_from_input(&planning, name, again, session)?;
     // A manifest that was edited in place already matches the target, so plan the edit instead.
-    if plan.is_empty() && edits::are_files(args, &planning, session) {
+    if plan.is_empty() && edits::inputs_are_in_work_tree(args, &planning, session) {
         let found = edits::find(args, &planning, session)?;
         if !found.targets.is_empty() {
-            return planning.each(found, session);
+            return planning.plan_each_target(found, session);
         }
     }
-    let mut done = Planned::default();
+    let mut done = PlanOutcome::default();
     planning.finish(plan, &notes, input, &mut done, session)?;
     Ok(done)
 }
 
 /// The message for when nothing was edited since `base`.
-pub fn unedited(base: Option<&str>) -> String {
+pub fn no_edits_message(base: Option<&str>) -> String {
     let since = base.unwrap_or("the last commit");
     format!("No change: no file of a target was edited since {since}. Nothing was written.\n")
 }
 
 /// The message for a target that already matches the proposal.
-pub fn unchanged(target: &Label) -> String {
+pub fn unchanged_message(target: &Label) -> String {
     format!("No change: target {target} is already as proposed. Nothing was written.\n")
 }
 
 /// The message for edited manifests that belong to no target, if there are any.
-pub fn strays(paths: &[String]) -> Option<String> {
+pub fn stray_files_message(paths: &[String]) -> Option<String> {
     let (first, more) = paths.split_first()?;
     let more = if more.is_empty() { String::new() } else { format!(" and {} more", more.len()) };
     let first = Untrusted::value(first);
     Some(format!("Edited, but not part of any target in countersign.toml: {first}{more}."))
 }
 
-impl Planning<'_> {
+impl PlanningContext<'_> {
     /// Checks a plan of edits against the schemas and the size limit.
-    fn checked(&self, plan: &Plan) -> Result<(), WorkflowError> {
-        let written = Written::of_edits(plan, &self.trusted);
+    fn validate_edits(&self, plan: &Plan) -> Result<(), WorkflowError> {
+        let written = ProposalInput::from_edits(plan, &self.trusted);
         schema::check(plan, Some(&written), &self.trusted.config.limits)?;
-        small_enough(plan, &self.trusted)
+        check_size(plan, &self.trusted)
     }
 
     /// Plans what was edited in the work tree.
-    fn edits(&self, session: &mut Session<'_>) -> Result<Planned, WorkflowError> {
+    fn plan_edits(&self, session: &mut Session<'_>) -> Result<PlanOutcome, WorkflowError> {
         let config = &self.trusted.config;
         let whole = modules::targets(self.args, config);
-        let mut done = Planned { of_edits: true, ..Planned::default() };
-        if whole.is_empty() || config.folders().next().is_some() {
+        let mut done = PlanOutcome { from_edits: true, ..PlanOutcome::default() };
+        if whole.is_empty() || config.file_backed_targets().next().is_some() {
             let found = edits::find(self.args, self, session)?;
             let has_exempt = !config.requests.exempt.is_empty();
-            done = Planned { has_exempt, ..self.each(found, session)? };
+            done = PlanOutcome { has_exempt, ..self.plan_each_target(found, session)? };
         }
-        self.whole(whole, &mut done, session)?;
+        self.plan_modules(whole, &mut done, session)?;
         Ok(done)
     }
 
     /// Creates one plan per edited target.
-    fn each(&self, found: Edits, session: &mut Session<'_>) -> Result<Planned, WorkflowError> {
-        let mut done = Planned { of_edits: true, ..Planned::default() };
+    fn plan_each_target(
+        &self,
+        found: EditsToPlan,
+        session: &mut Session<'_>,
+    ) -> Result<PlanOutcome, WorkflowError> {
+        let mut done = PlanOutcome { from_edits: true, ..PlanOutcome::default() };
         for target in &found.targets {
             let (plan, notes, input) = found.plan(target, self.args, self, session)?;
-            self.checked(&plan)?;
+            self.validate_edits(&plan)?;
             self.finish(plan, &notes, input, &mut done, session)?;
         }
         done.sources = found.sources;
@@ -251,39 +258,43 @@ impl Planning<'_> {
         plan: Plan,
         notes: &[String],
         input: Digest,
-        done: &mut Planned,
+        done: &mut PlanOutcome,
         session: &mut Session<'_>,
     ) -> Result<(), WorkflowError> {
         let Self { args, project, root, trusted, planner } = self;
-        let shown = shown(project, &plan, session);
+        let shown = display_path(project, &plan, session);
         if args.locked {
-            write::locked(root, &shown, &plan)?;
+            write::check_locked(root, &shown, &plan)?;
             session.note(&format!("{shown}/plan.json is up to date."));
         }
         if plan.is_empty() {
             let target = plan.document().proposal.target.clone();
-            session.hear(Event::Unchanged(&target));
+            session.notify(Event::Unchanged(&target));
             done.unchanged.push(target);
             return Ok(());
         }
         if !args.locked {
             let statement = Statement {
                 plan: plan.digest(),
-                predicate: PlannedStatement {
+                predicate: PlannerPredicate {
                     principal: planner.principal.clone(),
                     planned_at: session.now(),
                     generator: generator(plan.document(), session),
                     model: args.model.clone().unwrap_or_default(),
-                    prompt_digest: prompt(args, session)?,
-                    evidence_digest: args.asked.map(|(_, one)| one.to_string()).unwrap_or_default(),
+                    prompt_digest: prompt_digest(args, session)?,
+                    evidence_digest: args
+                        .model_digests
+                        .map(|(_, one)| one.to_string())
+                        .unwrap_or_default(),
                     input_digest: input,
-                    commit: write::commit(project),
+                    commit: write::head_commit(project),
                 },
             };
-            let bytes =
-                statement.to_bytes().map_err(|error| WorkflowError::of(Code::Error, &error))?;
+            let bytes = statement
+                .to_bytes()
+                .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
             let envelope = envelope::seal(&bytes, &planner.signer)
-                .map_err(|error| WorkflowError::of(Code::Error, &error))?;
+                .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
             let written = write::write(root, &shown, &plan, &envelope)?;
             session.note(&written);
         }
@@ -292,42 +303,42 @@ impl Planning<'_> {
         // Render the parts that need no verdict in parallel.
         let (verdict, drawn) = std::thread::scope(|scope| {
             let asked = scope
-                .spawn(|| judge_plan(&worker, &trusted.bundle, &plan, WorkerLimits::default()));
-            let drawn = Prerendered::of(plan.document(), args.detail);
+                .spawn(|| evaluate_plan(&worker, &trusted.bundle, &plan, WorkerLimits::default()));
+            let drawn = Prerendered::new(plan.document(), args.detail);
             (asked.join(), drawn)
         });
         let verdict = verdict.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         let verdict = verdict.map_err(|error| {
-            policy_fault(&error)
+            policy_error(&error)
                 .because(format!(
                     "{shown}/plan.json is written, but without a verdict nobody can approve it"
                 ))
                 .hint("fix the policies, then `countersign policy check` the plan")
         })?;
         // Leave existing approvals for `status` to evaluate.
-        let standing = match args.detail.is_none() || write::is_decided(root, &plan) {
+        let standing = match args.detail.is_none() || write::has_decisions(root, &plan) {
             true => None,
-            false => gate::required(&plan, trusted, &verdict).ok(),
+            false => gate::required_quorum(&plan, trusted, &verdict).ok(),
         };
-        let standing = standing.as_ref().map(|standing| StandingView {
+        let standing = standing.as_ref().map(|standing| ApprovalsView {
             standing,
             expires: None,
-            set_aside: &[],
+            ignored: &[],
             reasons: &[],
         });
-        session.hear(Event::Plan(&Page {
+        session.notify(Event::Plan(&Page {
             plan: plan.document(),
             digest: plan.digest(),
-            judgements: plan.judgements(),
+            assessments: plan.assessments(),
             verdict: Some(&verdict),
-            standing: standing.as_ref(),
-            place: Some(&shown),
-            in_request: false,
+            approvals: standing.as_ref(),
+            folder: Some(&shown),
+            in_pull_request: false,
             notes,
-            drawn: Some(&drawn),
+            prerendered: Some(&drawn),
         }));
         drop(drawn);
-        done.plans.push(PlannedOne { place: shown, plan, written: !args.locked });
+        done.plans.push(CreatedPlan { place: shown, plan, written: !args.locked });
         Ok(())
     }
 }
@@ -335,12 +346,13 @@ impl Planning<'_> {
 /// Identifies this program and the manifest renderer, if one was used.
 fn generator(plan: &PlanDocument, session: &Session<'_>) -> String {
     let key = (plan.proposal.environment.clone(), plan.proposal.target.clone());
-    let built = session.known(|known| known.built.get(&key).map(|built| built.program.clone()));
+    let built =
+        session.with_cache(|known| known.built.get(&key).map(|built| built.program.clone()));
     built.map_or_else(|| GENERATOR.to_owned(), |program| format!("{GENERATOR}, {program}"))
 }
 
 /// Rejects an unknown requester, which would exclude nobody from approving.
-fn known(requester: &Label, trusted: &Trusted) -> Result<(), WorkflowError> {
+fn ensure_known_requester(requester: &Label, trusted: &Trusted) -> Result<(), WorkflowError> {
     let root = &trusted.root;
     if root.principal(requester).is_some() {
         return Ok(());
@@ -359,57 +371,57 @@ fn known(requester: &Label, trusted: &Trusted) -> Result<(), WorkflowError> {
 }
 
 /// Reads the input, observes the target and builds the plan.
-fn make(
-    Planning { args, trusted, planner, .. }: &Planning<'_>,
+fn plan_from_input(
+    PlanningContext { args, trusted, planner, .. }: &PlanningContext<'_>,
     name: Option<Label>,
     again: Option<(Proposal, Digest)>,
     session: &mut Session<'_>,
 ) -> Result<(Plan, Vec<String>, Digest), WorkflowError> {
     let ((mut proposal, input), written) = match again {
         Some(again) => (again, None),
-        None => input::proposal(args, name, &planner.principal, trusted, session)?,
+        None => input::read_proposal(args, name, &planner.principal, trusted, session)?,
     };
     if let Ok(target) = trusted.config.target(&proposal.environment, &proposal.target) {
         for operation in &mut proposal.operations {
-            let added = target.complete(&mut operation.action);
+            let added = target.add_configured_values(&mut operation.action);
             added.map_err(|message| WorkflowError::new(Code::Error, message))?;
         }
     }
     if let Some(set) = &args.set {
-        proposal = set::completed(proposal, set, args, trusted, session)?;
+        proposal = set::label_and_prune(proposal, set, args, trusted, session)?;
     }
-    let (plan, notes) = observed(proposal, args.namespace.as_ref(), trusted, session)?;
+    let (plan, notes) = observe_and_plan(proposal, args.namespace.as_ref(), trusted, session)?;
     if let Some(set) = &args.set {
-        set::check(&plan.document().effect.changes, set)?;
+        set::check_ownership(&plan.document().effect.changes, set)?;
     }
     schema::check(&plan, written.as_ref(), &trusted.config.limits)?;
     Ok((plan, notes, input))
 }
 
 /// Plans a proposal against the live target. Also returns notes, which are not part of the plan.
-fn observed(
+fn observe_and_plan(
     proposal: Proposal,
     namespace: Option<&Label>,
     trusted: &Trusted,
     session: &mut Session<'_>,
 ) -> Result<(Plan, Vec<String>), WorkflowError> {
     let unknown = |error| {
-        WorkflowError::of(Code::Error, &error)
+        WorkflowError::from_error(Code::Error, &error)
             .hint("name another with --env and --target, or in the proposal")
     };
     trusted.config.target(&proposal.environment, &proposal.target).map_err(unknown)?;
     session.progress("reading the target");
     let project = session.project()?;
-    let purpose = Purpose { namespace, ..Purpose::default() };
-    let target = connect::target(&proposal, purpose, (&project, trusted), session)?;
+    let purpose = ConnectOptions { namespace, ..ConnectOptions::default() };
+    let target = connect::open_target(&proposal, purpose, (&project, trusted), session)?;
     let plan = plan::plan(proposal, &*target).map_err(|error| match error {
-        PlanError::Observe(error) => observe_fault(&error),
-        PlanError::Make(error) => match error.instead() {
-            Some(instead) => WorkflowError::of(Code::NotApplyable, &error).hint(instead),
-            None => WorkflowError::of(Code::Error, &error),
+        PlanError::Observe(error) => observe_error(&error),
+        PlanError::Make(error) => match error.suggestion() {
+            Some(instead) => WorkflowError::from_error(Code::NotApplyable, &error).hint(instead),
+            None => WorkflowError::from_error(Code::Error, &error),
         },
     })?;
-    small_enough(&plan, trusted)?;
+    check_size(&plan, trusted)?;
     let notes = match plan.is_empty() {
         true => Vec::new(),
         false => target.notes(&plan.document().effect),
@@ -417,7 +429,7 @@ fn observed(
     Ok((plan, notes))
 }
 
-fn small_enough(plan: &Plan, trusted: &Trusted) -> Result<(), WorkflowError> {
+fn check_size(plan: &Plan, trusted: &Trusted) -> Result<(), WorkflowError> {
     let most = trusted.config.limits.max_plan_bytes;
     if plan.bytes().len() <= most {
         return Ok(());
@@ -428,19 +440,19 @@ fn small_enough(plan: &Plan, trusted: &Trusted) -> Result<(), WorkflowError> {
 }
 
 /// The plan's folder, relative to the working directory.
-fn shown(project: &Path, plan: &Plan, session: &Session<'_>) -> String {
+fn display_path(project: &Path, plan: &Plan, session: &Session<'_>) -> String {
     let below = &session.directory;
     let depth = below.strip_prefix(project).map_or(0, |rest| rest.components().count());
     format!("{}plans/{}", "../".repeat(depth), plan.document().proposal.name)
 }
 
-fn prompt(args: &PlanRequest, session: &Session<'_>) -> Result<String, WorkflowError> {
-    if let Some((request, _)) = &args.asked {
+fn prompt_digest(args: &PlanRequest, session: &Session<'_>) -> Result<String, WorkflowError> {
+    if let Some((request, _)) = &args.model_digests {
         return Ok(request.to_string());
     }
     let Some(prompt) = &args.prompt else {
         return Ok(String::new());
     };
-    let bytes = files::read_path(&session.path(prompt), 64 << 20).map_err(|e| file_fault(&e))?;
+    let bytes = files::read_path(&session.path(prompt), 64 << 20).map_err(|e| file_error(&e))?;
     Ok(Digest::of(&bytes).to_string())
 }

@@ -3,9 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use crate::document::exit_code::Code;
-use crate::files::line_endings::with_lf;
+use crate::files::line_endings::crlf_to_lf;
 use crate::files::{self, FileError, Folder, Mode};
-use crate::gate::{self, Attestations, Examined, Inputs, PapersError, Refusal, Refused, Trusted};
+use crate::gate::{
+    self, Attestations, AttestationsError, OfflineChecks, Refusal, Refusals, Trusted, VerifyInputs,
+};
 use crate::ledger::Ledger;
 use crate::plan::Plan;
 use crate::review;
@@ -16,17 +18,17 @@ use crate::workflow::WorkflowError;
 #[derive(Debug)]
 pub(crate) struct PlanFolder {
     /// The path as typed, for machine-readable output.
-    pub(crate) typed: String,
+    pub(crate) raw_path: String,
     /// The path for display: sanitized and, if necessary, shell-quoted.
-    pub(crate) shown: String,
+    pub(crate) display_path: String,
     /// The folder.
     pub(crate) folder: Folder,
     /// The bytes of plan.json, read once, with line endings normalized to LF.
     pub(crate) bytes: Vec<u8>,
 }
 
-pub(crate) fn file_fault(error: &FileError) -> WorkflowError {
-    WorkflowError::of(Code::Error, error)
+pub(crate) fn file_error(error: &FileError) -> WorkflowError {
+    WorkflowError::from_error(Code::Error, error)
 }
 
 /// Opens the plan that `typed` names: its folder, or its plan.json.
@@ -44,33 +46,41 @@ pub(crate) fn open(
         false => session.path(folder),
     };
     let hint = "PLAN is a plan's folder, such as plans/scale-web, or its plan.json";
-    let folder = files::open_folder(&path).map_err(|error| file_fault(&error).hint(hint))?;
+    let folder = files::open_folder(&path).map_err(|error| file_error(&error).hint(hint))?;
     let most = u64::try_from(most).unwrap_or(u64::MAX);
     let bytes = folder.read("plan.json", most).map_err(|error| {
-        let fault = file_fault(&error);
+        let fault = file_error(&error);
         if error.is_absent() { fault.hint(hint) } else { fault }
     })?;
-    Ok(PlanFolder { shown: review::typed(&typed), typed, folder, bytes: with_lf(bytes) })
+    Ok(PlanFolder {
+        display_path: review::shell_quote(&typed),
+        raw_path: typed,
+        folder,
+        bytes: crlf_to_lf(bytes),
+    })
 }
 
 impl PlanFolder {
     /// Parses the plan and verifies it by deriving it again.
     pub(crate) fn plan(&self) -> Result<Plan, WorkflowError> {
         Plan::open(self.bytes.clone()).map_err(|error| {
-            WorkflowError::refused(&Refused::from(Refusal::Plan(Box::new(error))), &self.shown)
+            WorkflowError::from_refusals(
+                &Refusals::from(Refusal::Plan(Box::new(error))),
+                &self.display_path,
+            )
         })
     }
 
     /// Reads the attestations in this folder and the approvals in `more`.
-    pub(crate) fn papers(
+    pub(crate) fn attestations(
         &self,
         more: &[PathBuf],
         session: &Session<'_>,
     ) -> Result<Attestations, WorkflowError> {
-        let fault = |error: PapersError| WorkflowError::of(Code::Error, &error);
+        let fault = |error: AttestationsError| WorkflowError::from_error(Code::Error, &error);
         let mut papers = Attestations::read(&self.folder).map_err(fault)?;
         for typed in more {
-            let folder = files::open_folder(&session.path(typed)).map_err(|e| file_fault(&e))?;
+            let folder = files::open_folder(&session.path(typed)).map_err(|e| file_error(&e))?;
             papers.add(&folder, &typed.display().to_string()).map_err(fault)?;
         }
         Ok(papers)
@@ -80,18 +90,18 @@ impl PlanFolder {
     ///
     /// # Errors
     /// The bytes are not a valid plan.
-    pub(crate) fn examined(
+    pub(crate) fn check_offline(
         &self,
         papers: &Attestations,
         trusted: &Trusted,
         ledger: Option<&Ledger>,
         session: &mut Session<'_>,
-    ) -> Result<Examined, Refusal> {
+    ) -> Result<OfflineChecks, Refusal> {
         session.progress("examining the plan");
         let worker = session.program.clone();
-        gate::examine(Inputs {
+        gate::verify_offline(VerifyInputs {
             plan: &self.bytes,
-            papers,
+            attestations: papers,
             trusted,
             ledger,
             worker: &worker,
@@ -100,9 +110,15 @@ impl PlanFolder {
     }
 
     /// Creates a file in a subfolder, creating the subfolder if needed.
-    pub(crate) fn add(&self, sub: &str, name: &str, bytes: &[u8]) -> Result<String, WorkflowError> {
-        let written = self.folder.folder_made(sub).and_then(|f| f.create(name, bytes, Mode::Open));
-        written.map_err(|error| file_fault(&error))?;
-        Ok(format!("{}/{sub}/{name}", self.typed))
+    pub(crate) fn add_file(
+        &self,
+        sub: &str,
+        name: &str,
+        bytes: &[u8],
+    ) -> Result<String, WorkflowError> {
+        let written =
+            self.folder.ensure_folder(sub).and_then(|f| f.create(name, bytes, Mode::Open));
+        written.map_err(|error| file_error(&error))?;
+        Ok(format!("{}/{sub}/{name}", self.raw_path))
     }
 }

@@ -5,10 +5,10 @@ use super::plan_folder::PlanFolder;
 use crate::document::ids::Digest;
 use crate::document::statement::{Outcome, Receipt, Statement};
 use crate::error_chain;
-use crate::files::line_endings::with_lf;
+use crate::files::line_endings::crlf_to_lf;
 use crate::files::{FileError, Folder};
 use crate::ledger;
-use crate::review::approvals::SetAside;
+use crate::review::approvals::IgnoredApproval;
 use crate::trust::envelope::{self, Envelope};
 use crate::trust::principal::APPLIER;
 use crate::trust::root::TrustRoot;
@@ -19,14 +19,14 @@ pub(crate) struct Receipts {
     /// The newest receipt, ignoring applies that failed before writing.
     pub(crate) newest: Option<Receipt>,
     /// Files that are not valid receipts for this plan.
-    pub(crate) set_aside: Vec<SetAside>,
+    pub(crate) set_aside: Vec<IgnoredApproval>,
 }
 
 /// Reads the receipts in a plan's folder and sets aside those that fail verification.
-pub(crate) fn beside(folder: &PlanFolder, plan: Digest, root: &TrustRoot) -> Receipts {
+pub(crate) fn read_receipts(folder: &PlanFolder, plan: Digest, root: &TrustRoot) -> Receipts {
     let mut found = Receipts::default();
     let mut aside = |file: &str, because: String| {
-        found.set_aside.push(SetAside { file: file.to_owned(), because });
+        found.set_aside.push(IgnoredApproval { file: file.to_owned(), because });
     };
     let entries = match folder.folder.kind("receipts") {
         Ok(None) => return found,
@@ -36,15 +36,15 @@ pub(crate) fn beside(folder: &PlanFolder, plan: Digest, root: &TrustRoot) -> Rec
     let (entries, inner) = match entries {
         Ok(entries) => entries,
         Err(error) => {
-            aside("receipts", error_chain::line(&error));
+            aside("receipts", error_chain::to_line(&error));
             return found;
         }
     };
     let mut newest: Option<Receipt> = None;
     for name in entries.iter().map(|entry| &entry.name).filter(|name| name.ends_with(".json")) {
         let most = u64::try_from(envelope::MAX_BYTES).unwrap_or(u64::MAX);
-        let read = inner.read(name, most).map_err(|error| error_chain::line(&error));
-        match read.and_then(|bytes| believed(&with_lf(bytes), plan, root)) {
+        let read = inner.read(name, most).map_err(|error| error_chain::to_line(&error));
+        match read.and_then(|bytes| verify_receipt(&crlf_to_lf(bytes), plan, root)) {
             // Nothing was written, so the plan's state is unchanged.
             Ok(receipt) if receipt.outcome == Outcome::FailedClean => {}
             Ok(receipt) => {
@@ -68,7 +68,7 @@ pub(crate) fn was_applied(plan: &Folder) -> Result<bool, FileError> {
     let receipts = plan.folder("receipts")?;
     for entry in receipts.entries()?.iter().filter(|entry| !entry.folder) {
         let envelope = receipts.read(&entry.name, envelope::MAX_BYTES as u64)?;
-        if ledger::outcome(&envelope) != Some(Outcome::FailedClean) {
+        if ledger::receipt_outcome(&envelope) != Some(Outcome::FailedClean) {
             return Ok(true);
         }
     }
@@ -77,14 +77,18 @@ pub(crate) fn was_applied(plan: &Folder) -> Result<bool, FileError> {
 
 /// Verifies that a receipt is for `plan` and signed by the applier it names. Receipts stay valid
 /// after their key is revoked.
-pub(crate) fn believed(bytes: &[u8], plan: Digest, root: &TrustRoot) -> Result<Receipt, String> {
+pub(crate) fn verify_receipt(
+    bytes: &[u8],
+    plan: Digest,
+    root: &TrustRoot,
+) -> Result<Receipt, String> {
     let appliers = root.machines().filter(|one| one.roles().any(|role| role.as_str() == APPLIER));
     let keys: Vec<_> = appliers.flat_map(|one| one.keys()).collect();
     let verified = Envelope::parse(bytes).and_then(|envelope| envelope.verify(&keys));
-    let verified = verified.map_err(|error| error_chain::line(&error))?;
+    let verified = verified.map_err(|error| error_chain::to_line(&error))?;
     let statement = Statement::<Receipt>::from_bytes(verified.payload());
     let Statement { plan: subject, predicate } =
-        statement.map_err(|error| error_chain::line(&error))?;
+        statement.map_err(|error| error_chain::to_line(&error))?;
     if subject != plan {
         return Err("it is for another plan".to_owned());
     }

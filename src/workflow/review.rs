@@ -6,25 +6,25 @@ use super::plan_folder::{self, PlanFolder};
 use super::receipts::was_applied;
 use super::{Session, WorkflowError};
 use crate::config::Limits;
-use crate::gate::{Examined, Trusted};
+use crate::gate::{OfflineChecks, Trusted};
 use crate::plan::Plan;
 
 /// A plan, with its verdict and approvals if available.
 #[derive(Debug)]
-pub enum Read {
+pub enum ReviewContent {
     /// With the verdict and the approvals.
-    Examined(Box<Examined>),
+    Examined(Box<OfflineChecks>),
     /// Only the plan, with notes that explain why.
-    Alone(Box<Plan>, Vec<String>),
+    PlanOnly(Box<Plan>, Vec<String>),
 }
 
 /// A plan loaded for review.
 #[derive(Debug)]
-pub struct Reviewed {
+pub struct PlanReview {
     /// The plan's folder, sanitized for the terminal.
     pub place: String,
     /// The plan.
-    pub read: Read,
+    pub content: ReviewContent,
 }
 
 /// Loads plans. This also works without a trusted side, but omits the verdict and approvals.
@@ -34,24 +34,24 @@ pub struct Reviewed {
 pub fn review(
     plans: &[PathBuf],
     session: &mut Session<'_>,
-) -> Result<Vec<Reviewed>, WorkflowError> {
+) -> Result<Vec<PlanReview>, WorkflowError> {
     let trusted = session.trusted(false);
     let most = trusted.as_ref().map_or(Limits::default(), |trusted| trusted.config.limits);
     let mut found = Vec::with_capacity(plans.len());
     for typed in plans {
         let folder = plan_folder::open(typed, most.max_plan_bytes, session)?;
-        let read = read(&folder, trusted.as_ref(), session)?;
-        found.push(Reviewed { place: folder.shown, read });
+        let read = load_content(&folder, trusted.as_ref(), session)?;
+        found.push(PlanReview { place: folder.display_path, content: read });
     }
     Ok(found)
 }
 
-fn read(
+fn load_content(
     folder: &PlanFolder,
     trusted: Result<&Trusted, &WorkflowError>,
     session: &mut Session<'_>,
-) -> Result<Read, WorkflowError> {
-    let alone = |why: String| Ok(Read::Alone(Box::new(folder.plan()?), vec![why]));
+) -> Result<ReviewContent, WorkflowError> {
+    let alone = |why: String| Ok(ReviewContent::PlanOnly(Box::new(folder.plan()?), vec![why]));
     let trusted = match trusted {
         Ok(trusted) => trusted,
         Err(fault) => {
@@ -59,14 +59,14 @@ fn read(
             return alone(format!("The verdict and the approvals are not known: {why}."));
         }
     };
-    if was_applied(&folder.folder).map_err(|error| plan_folder::file_fault(&error))? {
-        let place = &folder.shown;
+    if was_applied(&folder.folder).map_err(|error| plan_folder::file_error(&error))? {
+        let place = &folder.display_path;
         return alone(format!("It was applied: `countersign log {place}` says how that ended."));
     }
-    let papers = folder.papers(&[], session)?;
+    let papers = folder.attestations(&[], session)?;
     // Skip the ledger, which may be remote. `status` and `verify` query it.
-    let examined = folder.examined(&papers, trusted, None, session);
-    let examined =
-        examined.map_err(|refusal| WorkflowError::refused(&refusal.into(), &folder.shown))?;
-    Ok(Read::Examined(Box::new(examined)))
+    let examined = folder.check_offline(&papers, trusted, None, session);
+    let examined = examined
+        .map_err(|refusal| WorkflowError::from_refusals(&refusal.into(), &folder.display_path))?;
+    Ok(ReviewContent::Examined(Box::new(examined)))
 }

@@ -8,33 +8,34 @@ use zeroize::Zeroizing;
 use super::external_access;
 use crate::config::Target;
 use crate::custody::masking::{MaskingError, MaskingKey, PlanMask};
-use crate::custody::state_dir::{State, StateError};
-use crate::custody::vault::{self, PATIENCE, SourceWorld, Vault, VaultError};
+use crate::custody::state_dir::{StateDir, StateError};
+use crate::custody::vault::{self, SECRET_COMMAND_TIMEOUT, SecretSourceContext, Vault, VaultError};
 use crate::document::exit_code::Code;
 use crate::document::proposal::Proposal;
 use crate::gate::Trusted;
 use crate::workflow::WorkflowError;
-use crate::workflow::{Session, state_fault};
+use crate::workflow::{Session, state_error};
 
 /// The environment variable that overrides the masking key in the state folder.
 const VARIABLE: &str = "COUNTERSIGN_MASKING_KEY";
 
 /// The vault of a proposal, opened for its target.
-pub(crate) fn vault(
+pub(crate) fn open_vault(
     proposal: &Proposal,
     trusted: &Trusted,
     session: &mut Session<'_>,
 ) -> Result<Vault, WorkflowError> {
     let target = trusted.config.target(&proposal.environment, &proposal.target);
     // An unknown target is reported later, when it is used.
-    if !target.is_ok_and(Target::takes_secrets) || !vault::touches_a_secret(proposal) {
+    if !target.is_ok_and(Target::accepts_secrets) || !vault::touches_a_secret(proposal) {
         return Ok(Vault::empty());
     }
     let references: Vec<_> = proposal.operations.iter().flat_map(vault::references).collect();
     let mask = match masking_key(session)? {
-        Some(key) => {
-            Some(of_plan(&key, proposal).map_err(|error| WorkflowError::of(Code::Error, &error))?)
-        }
+        Some(key) => Some(
+            plan_mask(&key, proposal)
+                .map_err(|error| WorkflowError::from_error(Code::Error, &error))?,
+        ),
         // A stack may have no secrets. If it has any, they cannot be shown without a key.
         None if references.is_empty() && vault::may_show_secrets(proposal) => None,
         None => {
@@ -48,29 +49,34 @@ pub(crate) fn vault(
     // Secret sources are relative to the folder that the configuration was read from.
     let folder = session.trusted_folder(false)?;
     if !references.is_empty() {
-        external_access::confirmed(&trusted.config, session)?;
+        external_access::ensure_confirmed(&trusted.config, session)?;
     }
     session.progress("reading the secrets");
-    read(&folder, session, |sources| {
+    with_sources(&folder, session, |sources| {
         Vault::open(&trusted.config.secrets, &references, &proposal.target, mask, sources)
     })
 }
 
 /// Calls `read` with access to secret sources, relative to the trusted configuration's `folder`.
-pub(super) fn read<T>(
+pub(super) fn with_sources<T>(
     folder: &Path,
     session: &Session<'_>,
-    read: impl FnOnce(SourceWorld<'_>) -> Result<T, VaultError>,
+    read: impl FnOnce(SecretSourceContext<'_>) -> Result<T, VaultError>,
 ) -> Result<T, WorkflowError> {
     let interrupted = || session.is_interrupted();
     let environment = &session.environment;
-    read(SourceWorld { environment, folder, patience: PATIENCE, interrupted: &interrupted })
-        .map_err(|error| vault_fault(&error))
+    read(SecretSourceContext {
+        environment,
+        folder,
+        timeout: SECRET_COMMAND_TIMEOUT,
+        interrupted: &interrupted,
+    })
+    .map_err(|error| vault_error(&error))
 }
 
-fn of_plan(key: &MaskingKey, proposal: &Proposal) -> Result<(String, PlanMask), MaskingError> {
+fn plan_mask(key: &MaskingKey, proposal: &Proposal) -> Result<(String, PlanMask), MaskingError> {
     let Proposal { project, environment, name, .. } = proposal;
-    Ok((key.id()?, key.of_plan(project, environment, name)?))
+    Ok((key.id()?, key.for_plan(project, environment, name)?))
 }
 
 /// The masking key of the environment, or else the one that `init` made; `None` if there is none.
@@ -82,26 +88,26 @@ fn masking_key(session: &Session<'_>) -> Result<Option<MaskingKey>, WorkflowErro
                 .hint("set it to the text of the file `masking` of the state folder where the plan was made")
         });
     }
-    let state = match State::open(&session.state()?) {
+    let state = match StateDir::open(&session.state()?) {
         Ok(state) => state,
         Err(StateError::File(error)) if error.is_absent() => return Ok(None),
-        Err(error) => return Err(state_fault(Code::Error, &error)),
+        Err(error) => return Err(state_error(Code::Error, &error)),
     };
     match MaskingKey::read(state.folder()) {
         Ok(key) => Ok(Some(key)),
         Err(MaskingError::File(error)) if error.is_absent() => Ok(None),
-        Err(error) => Err(WorkflowError::of(Code::Error, &error)
+        Err(error) => Err(WorkflowError::from_error(Code::Error, &error)
             .hint(format!("a pipeline sets {VARIABLE}; with another key, every plan is stale"))),
     }
 }
 
 /// Converts a vault error and adds a hint.
-pub(crate) fn vault_fault(error: &VaultError) -> WorkflowError {
+pub(crate) fn vault_error(error: &VaultError) -> WorkflowError {
     let hint = match error {
         VaultError::Unknown { .. } => {
             "add it to `[secrets]` in countersign.toml on the trusted side, or refer to another"
         }
-        VaultError::Target { .. } | VaultError::Place { .. } => {
+        VaultError::Target { .. } | VaultError::Destination { .. } => {
             "`[secrets]` in countersign.toml on the trusted side says where an entry may go"
         }
         VaultError::Unset { .. } => "set it where this command runs",
@@ -121,5 +127,5 @@ pub(crate) fn vault_fault(error: &VaultError) -> WorkflowError {
         }
         VaultError::Unread(_) | VaultError::Masking(_) => "",
     };
-    WorkflowError::of(Code::Error, error).hint(hint)
+    WorkflowError::from_error(Code::Error, error).hint(hint)
 }

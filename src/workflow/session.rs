@@ -4,7 +4,7 @@ use std::io::Read;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use super::approve::Signed;
+use super::approve::SignedDecision;
 use super::{Context, WorkflowError};
 use crate::custody::masked::Masked;
 use crate::document::ids::Label;
@@ -24,7 +24,7 @@ pub enum Event<'e> {
     /// A target already matches the proposal.
     Unchanged(&'e Label),
     /// A decision was signed, or prepared.
-    Signed(&'e Signed),
+    Signed(&'e SignedDecision),
     /// Text that will be sent to a third party if the user confirms the next prompt.
     Sending {
         /// The text.
@@ -33,19 +33,19 @@ pub enum Event<'e> {
         address: &'e str,
     },
     /// Another component is about to prompt on the terminal, for example for a passphrase.
-    Asking,
+    Prompting,
 }
 
 /// Reports progress from any thread.
-pub type Teller = Arc<dyn Fn(&str) + Send + Sync>;
+pub type ProgressCallback = Arc<dyn Fn(&str) + Send + Sync>;
 
 /// The caller of a workflow.
 pub trait User {
     /// Handles an event as it occurs.
-    fn hear(&mut self, event: Event<'_>);
+    fn on_event(&mut self, event: Event<'_>);
 
     /// Whether the user can answer prompts.
-    fn answers(&self) -> bool;
+    fn can_prompt(&self) -> bool;
 
     /// Prompts for one line. `flag` is the option that supplies the answer non-interactively.
     ///
@@ -60,7 +60,7 @@ pub trait User {
     fn input(&mut self) -> &mut dyn Read;
 
     /// Returns a callback for reporting progress from other threads.
-    fn teller(&self) -> Teller;
+    fn progress_callback(&self) -> ProgressCallback;
 }
 
 /// One workflow call: its context and its caller.
@@ -77,7 +77,7 @@ impl<'u> Session<'u> {
     }
 
     /// Runs modules and providers in a sandbox for the rest of the session.
-    pub(super) fn sandbox(&mut self) {
+    pub(super) fn enable_sandbox(&mut self) {
         self.sandboxed = true;
     }
 
@@ -87,7 +87,7 @@ impl<'u> Session<'u> {
 
     /// The context, for sharing with another session.
     #[cfg(feature = "model")]
-    pub(super) fn shared(&self) -> Arc<Context> {
+    pub(super) fn shared_context(&self) -> Arc<Context> {
         Arc::clone(&self.context)
     }
 
@@ -97,32 +97,32 @@ impl<'u> Session<'u> {
         self.user
     }
 
-    pub(super) fn hear(&mut self, event: Event<'_>) {
-        self.user.hear(event);
+    pub(super) fn notify(&mut self, event: Event<'_>) {
+        self.user.on_event(event);
     }
 
     pub(super) fn progress(&mut self, text: &str) {
         tracing::info!("{text}");
-        self.user.hear(Event::Progress(text));
+        self.user.on_event(Event::Progress(text));
     }
 
     pub(super) fn note(&mut self, text: &str) {
         tracing::info!(kind = "note", "{text}");
-        self.user.hear(Event::Note(text));
+        self.user.on_event(Event::Note(text));
     }
 
     pub(super) fn warn(&mut self, text: &str) {
         tracing::warn!("{text}");
-        self.user.hear(Event::Warning(text));
+        self.user.on_event(Event::Warning(text));
     }
 
     /// Pauses progress output before a prompt.
-    pub(super) fn pause(&mut self) {
-        self.user.hear(Event::Asking);
+    pub(super) fn pause_progress(&mut self) {
+        self.user.on_event(Event::Prompting);
     }
 
-    pub(super) fn answers(&self) -> bool {
-        self.user.answers()
+    pub(super) fn can_prompt(&self) -> bool {
+        self.user.can_prompt()
     }
 
     pub(super) fn ask(&mut self, question: &str, flag: &str) -> Result<String, WorkflowError> {
@@ -137,8 +137,8 @@ impl<'u> Session<'u> {
         self.user.input()
     }
 
-    pub(super) fn teller(&self) -> Teller {
-        self.user.teller()
+    pub(super) fn progress_callback(&self) -> ProgressCallback {
+        self.user.progress_callback()
     }
 }
 

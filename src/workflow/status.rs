@@ -14,9 +14,9 @@ use crate::document::exit_code::Code;
 use crate::document::ids::Digest;
 use crate::document::statement::{Outcome, Receipt};
 use crate::files;
-use crate::gate::{Examined, Refusal, Trusted};
-use crate::ledger::{AttemptState, Round};
-use crate::review::{self, SetAside};
+use crate::gate::{OfflineChecks, Refusal, Trusted};
+use crate::ledger::{ApplyAttempt, AttemptState};
+use crate::review::{self, IgnoredApproval};
 
 /// The message for a project without plans.
 pub const NO_PLAN: &str = "No plan yet: `countersign plan -f FILE` makes one.\n";
@@ -24,7 +24,7 @@ pub const NO_PLAN: &str = "No plan yet: `countersign plan -f FILE` makes one.\n"
 /// The state of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum State {
+pub enum PlanState {
     /// It was applied.
     Applied,
     /// An apply began and did not finish.
@@ -45,7 +45,7 @@ pub enum State {
     Broken,
 }
 
-impl State {
+impl PlanState {
     /// The label to display.
     pub fn word(self) -> &'static str {
         match self {
@@ -66,27 +66,27 @@ impl State {
 #[derive(Debug)]
 pub struct PlanStatus {
     /// Its folder, as typed.
-    pub typed: String,
+    pub raw_path: String,
     /// Its folder, sanitized for the terminal.
-    pub shown: String,
+    pub display_path: String,
     /// Its state.
-    pub state: State,
+    pub state: PlanState,
     /// Its digest; `None` if the bytes are not a valid plan.
     pub digest: Option<Digest>,
     /// The results of the offline checks; `None` if the bytes are not a valid plan.
-    pub examined: Option<Box<Examined>>,
+    pub examined: Option<Box<OfflineChecks>>,
     /// The reasons to refuse it, most important first.
     pub refusals: Vec<WorkflowError>,
     /// The next step; empty if there is none.
     pub next: String,
     /// Its latest apply attempt, if a ledger is available.
-    pub attempt: Option<Round>,
+    pub attempt: Option<ApplyAttempt>,
     /// The newest receipt in its folder, if the ledger has no attempt.
     pub receipt: Option<Receipt>,
     /// Receipts that do not count.
-    pub set_aside: Vec<SetAside>,
+    pub set_aside: Vec<IgnoredApproval>,
     /// The error that prevented the drift check, if any.
-    pub unread: Option<WorkflowError>,
+    pub drift_check_error: Option<WorkflowError>,
     /// Whether a ledger is available.
     pub has_ledger: bool,
 }
@@ -101,26 +101,26 @@ pub fn status(
 ) -> Result<Vec<PlanStatus>, WorkflowError> {
     let trusted = session.trusted(false)?;
     let plans = match plans {
-        [] => every_plan(session)?,
+        [] => list_plans(session)?,
         some => some.to_vec(),
     };
     let mut found = Vec::with_capacity(plans.len());
     for typed in &plans {
         session.progress("examining plans");
-        found.push(one(typed, &trusted, session)?);
+        found.push(plan_status(typed, &trusted, session)?);
     }
     Ok(found)
 }
 
 /// Folders beneath `plans/` that hold a plan.json.
-pub(crate) fn every_plan(session: &Session<'_>) -> Result<Vec<PathBuf>, WorkflowError> {
+pub(crate) fn list_plans(session: &Session<'_>) -> Result<Vec<PathBuf>, WorkflowError> {
     let project = session.project()?;
-    let root = files::open_folder(&project).map_err(|error| plan_folder::file_fault(&error))?;
+    let root = files::open_folder(&project).map_err(|error| plan_folder::file_error(&error))?;
     let mut found = Vec::new();
     let entries = match root.folder("plans") {
-        Ok(folder) => folder.entries().map_err(|error| plan_folder::file_fault(&error))?,
+        Ok(folder) => folder.entries().map_err(|error| plan_folder::file_error(&error))?,
         Err(error) if error.is_absent() => Vec::new(),
-        Err(error) => return Err(plan_folder::file_fault(&error)),
+        Err(error) => return Err(plan_folder::file_error(&error)),
     };
     for entry in entries.iter().filter(|entry| entry.folder) {
         let path = project.join("plans").join(&entry.name);
@@ -132,20 +132,20 @@ pub(crate) fn every_plan(session: &Session<'_>) -> Result<Vec<PathBuf>, Workflow
     Ok(found)
 }
 
-fn one(
+fn plan_status(
     typed: &Path,
     trusted: &Trusted,
     session: &mut Session<'_>,
 ) -> Result<PlanStatus, WorkflowError> {
     let folder = plan_folder::open(typed, trusted.config.limits.max_plan_bytes, session)?;
-    let papers = folder.papers(&[], session)?;
-    let ledger = LedgerSelection::of_plan(&folder.bytes).open_if_there(trusted, session)?;
-    let examined = folder.examined(&papers, trusted, ledger.as_deref(), session);
-    let place = &folder.shown;
+    let papers = folder.attestations(&[], session)?;
+    let ledger = LedgerSelection::for_plan(&folder.bytes).open_if_available(trusted, session)?;
+    let examined = folder.check_offline(&papers, trusted, ledger.as_deref(), session);
+    let place = &folder.display_path;
     let broken = |fault| PlanStatus {
-        typed: folder.typed.clone(),
-        shown: place.clone(),
-        state: State::Broken,
+        raw_path: folder.raw_path.clone(),
+        display_path: place.clone(),
+        state: PlanState::Broken,
         digest: None,
         examined: None,
         refusals: vec![fault],
@@ -153,40 +153,45 @@ fn one(
         attempt: None,
         receipt: None,
         set_aside: Vec::new(),
-        unread: None,
+        drift_check_error: None,
         has_ledger: ledger.is_some(),
     };
     let examined = match examined {
         Ok(examined) => examined,
-        Err(refusal) => return Ok(broken(WorkflowError::refusal(&refusal, place))),
+        Err(refusal) => return Ok(broken(WorkflowError::from_refusal(&refusal, place))),
     };
     let digest = examined.plan().digest();
-    let rounds = ledger.as_ref().map(|ledger| ledger.rounds(digest)).transpose();
-    let rounds =
-        rounds.map_err(|e| WorkflowError::of(e.code(), &e).hint(e.hint()))?.unwrap_or_default();
+    let rounds = ledger.as_ref().map(|ledger| ledger.attempts(digest)).transpose();
+    let rounds = rounds
+        .map_err(|e| WorkflowError::from_error(e.code(), &e).hint(e.hint()))?
+        .unwrap_or_default();
     // The ledger of this machine may not be the one that the plan was applied with.
     let Receipts { newest: receipt, set_aside } = match rounds.is_empty() {
-        true => receipts::beside(&folder, digest, &trusted.root),
+        true => receipts::read_receipts(&folder, digest, &trusted.root),
         false => Receipts::default(),
     };
-    let ended = rounds.last().and_then(ended).or(receipt.as_ref().map(|found| found.outcome));
-    let mut state = state(&examined, rounds.last().is_some(), ended);
-    let mut refusals: Vec<WorkflowError> =
-        examined.refusals().iter().map(|refusal| WorkflowError::refusal(refusal, place)).collect();
+    let ended =
+        rounds.last().and_then(attempt_outcome).or(receipt.as_ref().map(|found| found.outcome));
+    let mut state = derive_state(&examined, rounds.last().is_some(), ended);
+    let mut refusals: Vec<WorkflowError> = examined
+        .refusals()
+        .iter()
+        .map(|refusal| WorkflowError::from_refusal(refusal, place))
+        .collect();
     let mut unread = None;
-    if matches!(state, State::Waiting | State::Ready)
-        && let Some(refusal) = drift::of_files(&examined, false, trusted, session)
+    if matches!(state, PlanState::Waiting | PlanState::Ready)
+        && let Some(refusal) = drift::check_files(&examined, false, trusted, session)
     {
-        let fault = WorkflowError::refusal(&refusal, place);
+        let fault = WorkflowError::from_refusal(&refusal, place);
         if fault.code() == Code::PlanStale {
-            state = State::Stale;
+            state = PlanState::Stale;
             refusals.insert(0, fault);
         } else {
             unread = Some(fault);
         }
     }
     let edited = examined.plan().document().proposal.edit().is_some();
-    let next = next(state, edited, &refusals, place);
+    let next = next_step(state, edited, &refusals, place);
     Ok(PlanStatus {
         state,
         digest: Some(digest),
@@ -196,13 +201,13 @@ fn one(
         attempt: rounds.into_iter().next_back(),
         receipt,
         set_aside,
-        unread,
+        drift_check_error: unread,
         ..broken(WorkflowError::new(Code::Error, ""))
     })
 }
 
 /// How an apply ended, if it did.
-fn ended(round: &Round) -> Option<Outcome> {
+fn attempt_outcome(round: &ApplyAttempt) -> Option<Outcome> {
     match &round.state {
         AttemptState::Finished { outcome, .. } => Some(*outcome),
         // It stopped before its first write, so nothing changed.
@@ -212,13 +217,13 @@ fn ended(round: &Round) -> Option<Outcome> {
 }
 
 /// `begun`: the ledger has an apply of the plan; `ended`: how the last one ended.
-fn state(examined: &Examined, begun: bool, ended: Option<Outcome>) -> State {
+fn derive_state(examined: &OfflineChecks, begun: bool, ended: Option<Outcome>) -> PlanState {
     match ended {
-        Some(Outcome::Abandoned) => return State::Abandoned,
-        Some(Outcome::RolledBack) => return State::RolledBack,
-        Some(Outcome::Applied | Outcome::NotReady) => return State::Applied,
-        Some(Outcome::Partial | Outcome::Indeterminate) => return State::Begun,
-        None if begun => return State::Begun,
+        Some(Outcome::Abandoned) => return PlanState::Abandoned,
+        Some(Outcome::RolledBack) => return PlanState::RolledBack,
+        Some(Outcome::Applied | Outcome::NotReady) => return PlanState::Applied,
+        Some(Outcome::Partial | Outcome::Indeterminate) => return PlanState::Begun,
+        None if begun => return PlanState::Begun,
         Some(Outcome::FailedClean) | None => {}
     }
     let against = |test: fn(&Refusal) -> bool| examined.refusals().iter().any(test);
@@ -227,26 +232,26 @@ fn state(examined: &Examined, begun: bool, ended: Option<Outcome>) -> State {
     };
     let refused = |refusal: &Refusal| matches!(refusal, Refusal::Denied(_) | Refusal::Rejected(_));
     if examined.refusals().is_empty() {
-        State::Ready
+        PlanState::Ready
     } else if examined.refusals().iter().all(waits) {
-        State::Waiting
+        PlanState::Waiting
     } else if against(refused) {
-        State::Refused
+        PlanState::Refused
     } else {
-        State::Broken
+        PlanState::Broken
     }
 }
 
-fn next(state: State, edited: bool, faults: &[WorkflowError], plan: &str) -> String {
+fn next_step(state: PlanState, edited: bool, faults: &[WorkflowError], plan: &str) -> String {
     match state {
-        State::Applied => String::new(),
-        State::RolledBack => "fix the cause, then plan again".to_owned(),
-        State::Abandoned => "plan the remaining changes again".to_owned(),
-        State::Begun => format!("countersign apply {plan} --resume"),
-        State::Waiting => format!("countersign approve {plan}"),
-        State::Ready if edited => review::status::MERGE.to_owned(),
-        State::Ready => format!("countersign apply {plan}"),
-        State::Refused | State::Stale | State::Broken => {
+        PlanState::Applied => String::new(),
+        PlanState::RolledBack => "fix the cause, then plan again".to_owned(),
+        PlanState::Abandoned => "plan the remaining changes again".to_owned(),
+        PlanState::Begun => format!("countersign apply {plan} --resume"),
+        PlanState::Waiting => format!("countersign approve {plan}"),
+        PlanState::Ready if edited => review::status::MERGE_HINT.to_owned(),
+        PlanState::Ready => format!("countersign apply {plan}"),
+        PlanState::Refused | PlanState::Stale | PlanState::Broken => {
             faults.first().and_then(|fault| fault.hints().first()).cloned().unwrap_or_default()
         }
     }

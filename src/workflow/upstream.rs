@@ -2,29 +2,35 @@
 
 use std::time::Duration;
 
-use super::checkout::{self, fault};
+use super::checkout::{self, request_error};
 use super::{Session, WorkflowError};
-use crate::request::{News, follow, upstream_news};
+use crate::request::{UpstreamChanges, fast_forward, fetch_upstream_changes};
 
 /// How long the remote may take.
-const PATIENCE: Duration = Duration::from_secs(30);
+const GIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Finds plans that changed upstream on the current branch. Returns `None` if there is nothing
 /// new, no branch or no remote.
 ///
 /// # Errors
 /// The remote is unreachable.
-pub(crate) fn news(session: &mut Session<'_>) -> Result<Option<News>, WorkflowError> {
-    let tree = checkout::open(PATIENCE, session)?;
-    upstream_news(&tree).map_err(|error| fault(&error))
+pub(crate) fn fetch_changes(
+    session: &mut Session<'_>,
+) -> Result<Option<UpstreamChanges>, WorkflowError> {
+    let tree = checkout::open(GIT_TIMEOUT, session)?;
+    fetch_upstream_changes(&tree).map_err(|error| request_error(&error))
 }
 
 /// Fast-forwards the checkout to the upstream changes.
 ///
 /// # Errors
 /// A local edit conflicts, or there are local commits that upstream lacks.
-pub(crate) fn update(news: &News, session: &mut Session<'_>) -> Result<(), WorkflowError> {
-    let tree = checkout::open(PATIENCE, session)?;
-    follow(&tree, news)
-        .map_err(|error| fault(&error).hint("commit or undo what was edited here, then `git pull`"))
+pub(crate) fn update(
+    news: &UpstreamChanges,
+    session: &mut Session<'_>,
+) -> Result<(), WorkflowError> {
+    let tree = checkout::open(GIT_TIMEOUT, session)?;
+    fast_forward(&tree, news).map_err(|error| {
+        request_error(&error).hint("commit or undo what was edited here, then `git pull`")
+    })
 }

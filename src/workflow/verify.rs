@@ -2,12 +2,12 @@
 
 use std::path::PathBuf;
 
-use super::connect::{self, Purpose};
+use super::connect::{self, ConnectOptions};
 use super::ledger::selection::LedgerSelection;
-use super::view::shown;
+use super::view::with_page;
 use super::{Session, WorkflowError, plan_folder};
 use crate::document::ids::Digest;
-use crate::gate::{self, Cleared};
+use crate::gate::{self, ClearedPlan};
 use crate::review::Page;
 
 /// The options of a verification.
@@ -23,11 +23,11 @@ pub struct VerifyRequest {
 
 /// A plan that can be applied.
 #[derive(Debug)]
-pub struct Verified<T> {
+pub struct VerifyOutcome<T> {
     /// The plan's folder, sanitized for the terminal.
     pub place: String,
     /// The plan and its approvals.
-    pub cleared: Cleared,
+    pub cleared: ClearedPlan,
     /// Digest of the policies in force.
     pub policy: Digest,
     /// Version of the trust root in force.
@@ -46,12 +46,12 @@ pub fn verify<T>(
     args: &VerifyRequest,
     show: impl FnOnce(&Page<'_>) -> T,
     session: &mut Session<'_>,
-) -> Result<Verified<T>, WorkflowError> {
+) -> Result<VerifyOutcome<T>, WorkflowError> {
     let trusted = session.trusted(true)?;
     let folder = plan_folder::open(&args.plan, trusted.config.limits.max_plan_bytes, session)?;
-    let papers = folder.papers(&args.approvals, session)?;
+    let papers = folder.attestations(&args.approvals, session)?;
     // The other checks work without a ledger. Skipped checks are reported.
-    let ledger = LedgerSelection::of_plan(&folder.bytes).open_if_there(&trusted, session)?;
+    let ledger = LedgerSelection::for_plan(&folder.bytes).open_if_available(&trusted, session)?;
     let mut unchecked = Vec::new();
     if ledger.is_none() {
         unchecked
@@ -61,9 +61,9 @@ pub fn verify<T>(
         unchecked.push("whether the live target still gives this plan: use `--live`");
     }
     let examined = folder
-        .examined(&papers, &trusted, ledger.as_deref(), session)
-        .map_err(|refusal| WorkflowError::refused(&refusal.into(), &folder.shown))?;
-    let page = shown(&examined, Some(&folder.shown), show);
+        .check_offline(&papers, &trusted, ledger.as_deref(), session)
+        .map_err(|refusal| WorkflowError::from_refusals(&refusal.into(), &folder.display_path))?;
+    let page = with_page(&examined, Some(&folder.display_path), show);
     // Check even if the plan is already refused, to report all refusals at once.
     let stale = match args.live {
         false => None,
@@ -71,13 +71,16 @@ pub fn verify<T>(
             session.progress("observing the target");
             let project = session.project()?;
             let document = examined.plan().document();
-            let purpose = Purpose { planned: Some(&document.effect.target), ..Purpose::default() };
+            let purpose = ConnectOptions {
+                planned: Some(&document.effect.target),
+                ..ConnectOptions::default()
+            };
             let sides = (project.as_path(), &trusted);
-            let target = connect::target(&document.proposal, purpose, sides, session)?;
-            gate::same_bytes(examined.plan().clone(), &trusted, &*target, false).err()
+            let target = connect::open_target(&document.proposal, purpose, sides, session)?;
+            gate::ensure_no_drift(examined.plan().clone(), &trusted, &*target, false).err()
         }
     };
-    let cleared = match (examined.clear(), stale) {
+    let cleared = match (examined.into_cleared(), stale) {
         (Ok(cleared), None) => Ok(cleared),
         (Ok(_), Some(stale)) => Err(stale.into()),
         (Err(refused), None) => Err(refused),
@@ -86,7 +89,15 @@ pub fn verify<T>(
             Err(refused)
         }
     };
-    let cleared = cleared.map_err(|refused| WorkflowError::refused(&refused, &folder.shown))?;
+    let cleared =
+        cleared.map_err(|refused| WorkflowError::from_refusals(&refused, &folder.display_path))?;
     let (policy, trust_version) = (trusted.bundle.digest(), trusted.root.version());
-    Ok(Verified { place: folder.shown, cleared, policy, trust_version, unchecked, page })
+    Ok(VerifyOutcome {
+        place: folder.display_path,
+        cleared,
+        policy,
+        trust_version,
+        unchecked,
+        page,
+    })
 }

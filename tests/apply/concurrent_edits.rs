@@ -4,7 +4,7 @@
 use std::os::unix::fs::symlink;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use countersign::apply::Stop;
+use countersign::apply::StopReason;
 use countersign::document::statement::{Fate, Outcome};
 use countersign::files::{FileError, failpoints};
 use countersign::targets::directory::execute::WriteError;
@@ -54,7 +54,7 @@ fn meddlings() -> Vec<Meddling> {
             },
             outcome: Outcome::FailedClean,
             written: 0,
-            error: |error| matches!(error, WriteError::Untouched(FileError::Surprise { .. })),
+            error: |error| matches!(error, WriteError::Untouched(FileError::Unsupported { .. })),
             kept: ("kept.yaml", "replicas: 3\n"),
         },
         Meddling {
@@ -98,14 +98,14 @@ fn meddlings() -> Vec<Meddling> {
             // It lands in the folder that was opened, wherever that is now; and nobody can tell.
             outcome: Outcome::Indeterminate,
             written: 3,
-            error: |error| matches!(error, WriteError::Unknown(FileError::Surprise { .. })),
+            error: |error| matches!(error, WriteError::Unknown(FileError::Unsupported { .. })),
             kept: ("other.yaml", "untouched\n"),
         },
     ]
 }
 
 #[test]
-fn what_somebody_else_does_during_a_write_is_seen_and_kept() {
+fn a_concurrent_edit_during_a_write_is_detected_and_kept() {
     for number in 0..meddlings().len() {
         let folder = tempfile::tempdir().unwrap();
         drop(Sandbox::new(folder.path()));
@@ -127,7 +127,7 @@ fn child_is_meddled_with() {
     let spent = sandbox.spent(&ledger, false);
     let once = AtomicBool::new(false);
     let other = Sandbox::existing(&folder());
-    failpoints::observe(Box::new(move |step| {
+    failpoints::set_observer(Box::new(move |step| {
         if step == at && !once.swap(true, Ordering::SeqCst) {
             does(&other);
         }
@@ -135,7 +135,7 @@ fn child_is_meddled_with() {
     let report = sandbox.run(&ledger, &spent);
     assert_eq!(report.outcome(), outcome, "{report:?}");
     match report.stop() {
-        Some(Stop::Write { source, .. }) => {
+        Some(StopReason::Write { source, .. }) => {
             assert!(source.downcast_ref().is_some_and(error), "{source:?}");
         }
         other => panic!("{other:?}"),
@@ -175,7 +175,7 @@ fn a_read_only_folder_is_left_as_it_is() {
 #[ignore = "run by a_read_only_folder_is_left_as_it_is"]
 fn child_may_not_write() {
     let sandbox = Sandbox::existing(&folder());
-    let ledger = crate::support::apply::local_created(&folder().join("ledger"));
+    let ledger = crate::support::apply::create_local_ledger(&folder().join("ledger"));
     let spent = sandbox.spent(&ledger, false);
     let report = sandbox.run(&ledger, &spent);
     assert_eq!(report.outcome(), Outcome::FailedClean, "{report:?}");

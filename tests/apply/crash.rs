@@ -8,7 +8,8 @@ use countersign::ledger::LedgerError;
 use super::sandbox::{Sandbox, files};
 use crate::support::apply::*;
 use crate::support::crash::{
-    child, folder, killed, killed_if_reached, side_by_side, undisturbed, watch_steps,
+    child, folder, kill_at_step, kill_at_step_if_reached, run_parallel, run_to_completion,
+    watch_steps,
 };
 
 const CHILD: &str = "apply::crash::child_applies";
@@ -18,14 +19,14 @@ fn an_apply_killed_at_any_step_is_resumed_to_the_same_bytes() {
     let whole = tempfile::tempdir().unwrap();
     let sandbox = Sandbox::new(whole.path());
     let (before, applied) = (sandbox.tree(), sandbox.applied());
-    let steps = undisturbed(child(CHILD, whole.path()), whole.path());
+    let steps = run_to_completion(child(CHILD, whole.path()), whole.path());
     assert_eq!(sandbox.tree(), applied);
     assert!(steps.len() > 100, "{steps:?}");
     let halfway = AtomicUsize::new(0);
-    side_by_side(1..=steps.len(), |at| {
+    run_parallel(1..=steps.len(), |at| {
         let folder = tempfile::tempdir().unwrap();
         let sandbox = Sandbox::new(folder.path());
-        killed(child(CHILD, folder.path()), at);
+        kill_at_step(child(CHILD, folder.path()), at);
         let step = format!("{at}: {}", steps[at - 1]);
         let found = sandbox.tree();
         let is_halfway = usize::from(found != before && found != applied);
@@ -42,12 +43,12 @@ fn a_resume_that_is_killed_too_is_resumed_to_the_same_bytes() {
     let cases = (30..160)
         .step_by(13)
         .flat_map(|first| (20..200).step_by(27).map(move |second| (first, second)));
-    side_by_side(cases, |(first, second)| {
+    run_parallel(cases, |(first, second)| {
         let folder = tempfile::tempdir().unwrap();
         let sandbox = Sandbox::new(folder.path());
         let applied = sandbox.applied();
-        let mut open = killed_if_reached(child(CHILD, folder.path()), first);
-        open &= open && killed_if_reached(child(CHILD, folder.path()), second);
+        let mut open = kill_at_step_if_reached(child(CHILD, folder.path()), first);
+        open &= open && kill_at_step_if_reached(child(CHILD, folder.path()), second);
         if open {
             resume(&sandbox, &format!("{first}, {second}"));
         }
@@ -63,7 +64,7 @@ fn child_applies() {
     watch_steps();
     // Set where nothing was begun too: it only permits to go on.
     let lock = locked(&ledger, "main", plan("a"), true);
-    let spent = match spend(&ledger, lock, &ids(&[10]), fresh(), true) {
+    let spent = match spend(&ledger, lock, &ids(&[10]), unique_id(), true) {
         Ok(spent) => spent,
         Err(LedgerError::Spent { .. }) => return,
         Err(other) => panic!("{other:?}"),
@@ -75,8 +76,8 @@ fn child_applies() {
 fn resume(sandbox: &Sandbox, step: &str) {
     let ledger = sandbox.ledger();
     let lock = locked(&ledger, "main", plan("a"), true);
-    let begun: Vec<_> = ledger.rounds(plan("a")).unwrap();
-    let spent = match spend(&ledger, lock, &ids(&[10]), fresh(), true) {
+    let begun: Vec<_> = ledger.attempts(plan("a")).unwrap();
+    let spent = match spend(&ledger, lock, &ids(&[10]), unique_id(), true) {
         Ok(spent) => spent,
         Err(LedgerError::Spent { .. }) => {
             assert!(!begun.is_empty() && !begun[0].state.is_open(), "{step}");
@@ -87,7 +88,7 @@ fn resume(sandbox: &Sandbox, step: &str) {
     let mut written_before = Vec::new();
     for round in &begun {
         for line in ledger.journal_lines(&round.apply_id).unwrap() {
-            if let countersign::ledger::Line::Done { item } = line {
+            if let countersign::ledger::JournalLine::Done { item } = line {
                 written_before.push(item);
             }
         }

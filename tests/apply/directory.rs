@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::os::unix::fs::symlink;
 
-use countersign::apply::{Report, Stop};
+use countersign::apply::{Report, StopReason};
 use countersign::document::effect::FileChange;
 use countersign::document::ids::Digest;
 use countersign::document::statement::{Fate, Outcome};
@@ -49,7 +49,7 @@ fn every_file_is_as_planned_and_keeps_its_permissions() {
     assert_eq!(report.outcome(), Outcome::Applied);
     assert_eq!(fates(&report), [Fate::Written; 4]);
     assert_eq!(case.sandbox.tree(), applied);
-    let items = report.lines();
+    let items = report.receipt_items();
     assert_eq!(items[0].digest, Digest::of(b"replicas: 5\n").to_string());
     assert_eq!((items[2].item.as_str(), items[2].digest.as_str()), ("jobs/old.yaml", ""));
 }
@@ -80,7 +80,10 @@ fn a_file_that_is_not_as_planned_stops_before_the_first_write() {
         assert_eq!(report.outcome(), Outcome::FailedClean, "{what}");
         assert_eq!(fates(&report), [Fate::NotWritten; 4], "{what}");
         assert!(report.items().iter().any(|item| !item.because.is_empty()), "{what}");
-        assert!(matches!(report.stop(), Some(Stop::Stale { .. } | Stop::File { .. })), "{what}");
+        assert!(
+            matches!(report.stop(), Some(StopReason::Stale { .. } | StopReason::File { .. })),
+            "{what}"
+        );
         assert_eq!(case.sandbox.tree(), before, "{what}");
         assert!(case.ledger.journal_lines(case.spent.apply_id()).unwrap().is_empty(), "{what}");
     }
@@ -111,7 +114,11 @@ fn a_symlink_in_place_of_a_file_or_folder_is_never_followed() {
         let before = (case.sandbox.tree(), listing(outside.path()));
         let report = case.sandbox.run(&case.ledger, &case.spent);
         assert_eq!(report.outcome(), Outcome::FailedClean, "{what}");
-        assert!(matches!(report.stop(), Some(Stop::File { .. })), "{what}: {:?}", report.stop());
+        assert!(
+            matches!(report.stop(), Some(StopReason::File { .. })),
+            "{what}: {:?}",
+            report.stop()
+        );
         assert_eq!((case.sandbox.tree(), listing(outside.path())), before, "{what}");
     }
 }
@@ -177,7 +184,7 @@ fn a_file_changed_during_the_apply_is_left_as_it_is() {
 
 /// Between the look that the executor takes and the write, `write` looks again.
 #[test]
-fn a_write_looks_again_and_refuses_what_changed() {
+fn a_write_rechecks_the_file_and_refuses_if_it_changed() {
     type Spoil = fn(&Sandbox);
     let spoils: [(usize, Spoil); 4] = [
         (0, |s| std::fs::write(s.at("web.yaml"), "mine").unwrap()),
@@ -236,7 +243,7 @@ fn no_write_begins_at_expiry_or_later() {
     let before = case.sandbox.tree();
     let late = || "2026-03-01T10:00:00Z".parse().unwrap();
     let report = case.sandbox.run_with(&files(), &case.ledger, &case.spent, &late, &|| false);
-    assert!(matches!(report.stop(), Some(Stop::Expired { .. })));
+    assert!(matches!(report.stop(), Some(StopReason::Expired { .. })));
     assert_eq!(report.outcome(), Outcome::FailedClean);
     assert_eq!(case.sandbox.tree(), before);
     // The clock passes expiry while the first file is being written.
@@ -261,7 +268,7 @@ fn an_interrupt_stops_before_the_next_file() {
         let asked = Cell::new(0);
         let interrupted = || asked.replace(asked.get() + 1) >= after;
         let report = case.sandbox.run_with(&files(), &case.ledger, &case.spent, &now, &interrupted);
-        assert!(matches!(report.stop(), Some(Stop::Interrupted)), "{after}");
+        assert!(matches!(report.stop(), Some(StopReason::Interrupted)), "{after}");
         assert_eq!(report.outcome(), outcome, "{after}");
         let written = fates(&report).iter().filter(|fate| **fate == Fate::Written).count();
         assert_eq!(written, after);
@@ -287,7 +294,7 @@ fn a_resume_stops_at_what_is_neither_before_nor_after() {
     std::fs::write(case.sandbox.at("web.yaml"), "replicas: 9\n").unwrap();
     let report = case.sandbox.run(&case.ledger, &case.spent);
     assert_eq!(report.outcome(), Outcome::Partial);
-    assert!(matches!(report.stop(), Some(Stop::Stale { .. })), "{:?}", report.stop());
+    assert!(matches!(report.stop(), Some(StopReason::Stale { .. })), "{:?}", report.stop());
     assert_eq!(fates(&report), [Fate::NotWritten; 4]);
     let case = again(case, &report);
     std::fs::write(case.sandbox.at("web.yaml"), "replicas: 3\n").unwrap();
@@ -303,13 +310,13 @@ fn a_path_that_leads_elsewhere_is_refused() {
         let bad = [change(path, None, Some("x\n"))];
         let report = case.sandbox.run_with(&bad, &case.ledger, &case.spent, &now, &|| false);
         assert_eq!(report.outcome(), Outcome::FailedClean, "{path:?}");
-        assert!(matches!(report.stop(), Some(Stop::File { .. })), "{path:?}");
+        assert!(matches!(report.stop(), Some(StopReason::File { .. })), "{path:?}");
         assert_eq!(case.sandbox.tree(), before, "{path:?}");
     }
 }
 
 #[test]
-fn the_temporary_file_of_a_killed_round_goes_and_nobody_elses() {
+fn only_the_killed_attempts_temporary_file_is_removed() {
     let case = case();
     let killed = case.spent.apply_id().clone();
     let Case { _folder, sandbox, ledger, spent } = case;
@@ -331,13 +338,13 @@ fn a_ledger_that_takes_no_record_permits_no_write() {
     let other = tempfile::tempdir().unwrap();
     let foreign = {
         let path = other.path().join("ledger");
-        let store = countersign::ledger::Home::local(
-            countersign::ledger::local::Local::create(&path).unwrap(),
+        let store = countersign::ledger::LedgerBackend::local(
+            countersign::ledger::local::LocalStore::create(&path).unwrap(),
         );
         Ledger::create(store, &label("shop"), id(2), now()).unwrap()
     };
     let report = case.sandbox.run_with(&files(), &foreign, &case.spent, &now, &|| false);
-    assert!(matches!(report.stop(), Some(Stop::Ledger(_))), "{:?}", report.stop());
+    assert!(matches!(report.stop(), Some(StopReason::Ledger(_))), "{:?}", report.stop());
     assert_eq!(report.outcome(), Outcome::FailedClean);
     assert_eq!(case.sandbox.tree(), before);
 }

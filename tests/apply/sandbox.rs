@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use countersign::apply::{Report, Run};
+use countersign::apply::{ExecuteContext, Report};
 use countersign::clock::Instant;
 use countersign::document::effect::FileChange;
 use countersign::document::statement::Outcome;
@@ -38,7 +38,7 @@ pub(crate) type Tree = BTreeMap<String, Option<(Vec<u8>, u32)>>;
 
 impl Sandbox {
     pub(crate) fn new(folder: &Path) -> Self {
-        drop(local_created(&folder.join("ledger")));
+        drop(create_local_ledger(&folder.join("ledger")));
         let path = folder.join("target");
         std::fs::create_dir_all(path.join("jobs")).unwrap();
         let sandbox = Self { path };
@@ -62,7 +62,7 @@ impl Sandbox {
     }
 
     pub(crate) fn ledger(&self) -> Ledger {
-        local(&self.path.with_file_name("ledger"))
+        open_local_ledger(&self.path.with_file_name("ledger"))
     }
 
     pub(crate) fn tree(&self) -> Tree {
@@ -90,7 +90,7 @@ impl Sandbox {
 
     pub(crate) fn spent(&self, ledger: &Ledger, resume: bool) -> Spent {
         let lock = locked(ledger, "main", plan("a"), resume);
-        spend(ledger, lock, &ids(&[10]), fresh(), resume).unwrap()
+        spend(ledger, lock, &ids(&[10]), unique_id(), resume).unwrap()
     }
 
     pub(crate) fn run(&self, ledger: &Ledger, spent: &Spent) -> Report {
@@ -108,14 +108,14 @@ impl Sandbox {
         let folder = open_folder(&self.path).unwrap();
         let expires_at = "2026-03-01T10:00:00Z".parse().unwrap();
         let (progress, recheck) = (&|_: &str| (), &|_| Ok(()));
-        let run = Run { ledger, spent, expires_at, now, interrupted, progress, recheck };
+        let run = ExecuteContext { ledger, spent, expires_at, now, interrupted, progress, recheck };
         execute(files, &folder, &run)
     }
 
     /// Ends the round as the report says.
     pub(crate) fn finish(&self, ledger: &Ledger, spent: Spent, report: &Report) -> Outcome {
         let outcome = report.outcome();
-        let receipt = receipt(spent.lock(), spent.apply_id(), outcome, report.lines());
+        let receipt = receipt(spent.lock(), spent.apply_id(), outcome, report.receipt_items());
         ledger.finish(spent, &envelope(&receipt), None).unwrap();
         outcome
     }

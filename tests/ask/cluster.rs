@@ -9,7 +9,7 @@ use crate::support::kubelet::{kubelet, pod};
 
 #[test]
 fn a_cluster_says_what_is_broken_without_its_secrets() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::dedicated();
     let _egress = Egress::open(&cluster);
     let lines = "2026-12-18T15:00:00.000Z GET /cart 200 in 5 ms\n".repeat(400);
     let _kubelet = kubelet(
@@ -20,10 +20,10 @@ fn a_cluster_says_what_is_broken_without_its_secrets() {
     );
     let project = KubeProject::on(&cluster);
     let name = project.name();
-    cluster.made(&rights::evidence(name, project.user.name()));
+    cluster.apply_all(&rights::evidence(name, project.user.name()));
     for (at, is_well) in [(1, false), (2, false), (3, true)] {
         let pod = pod(name, "web", at, is_well);
-        cluster.kept(&format!("pods/{name}"), &pod);
+        cluster.write_to_etcd(&format!("pods/{name}"), &pod);
     }
     let admin = project.admin();
     admin.apply(&json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "lost", "namespace": name},

@@ -60,7 +60,7 @@ fn a_cut_answer_is_never_planned() {
 }
 
 #[test]
-fn what_is_ours_to_mend_is_not_sent_again_and_what_passes_is() {
+fn only_transient_errors_are_retried() {
     let failed =
         |status, fields: &str| Reply::with(status, fields, r#"{"error": {"message": "scripted"}}"#);
     for (replies, requests, code, says) in [
@@ -116,7 +116,7 @@ fn a_redirect_gets_no_key() {
 }
 
 #[test]
-fn an_endless_answer_ends() {
+fn an_endless_response_is_cut_off() {
     let server = Server::replying([Reply::Endless(vec![b'x'; 1 << 20])]);
     shop(&server).run(&["ask", "is web fine?"]).exits(1).says(&["more than 8388608 bytes"]);
 }

@@ -91,12 +91,12 @@ fn no_secret_leaves_in_a_request_a_log_or_a_file() {
         .run(&["debug-bundle", "report.txt", "--yes", "--include", "ask.log", "--trusted", "."])
         .exits(0);
     shown.push_str(&run.stdout);
-    assert_eq!(canary.is_in(shown.as_bytes()), None, "{shown}");
+    assert_eq!(canary.find_in(shown.as_bytes()), None, "{shown}");
     let heard = server.heard();
     assert_eq!(heard.len(), 2);
     for one in heard {
         assert_eq!(one.keys, [format!("Bearer {key}")], "the key goes into its own header alone");
-        assert_eq!(canary.is_in(one.body.to_string().as_bytes()), None, "{}", one.body);
+        assert_eq!(canary.find_in(one.body.to_string().as_bytes()), None, "{}", one.body);
         assert!(one.bytes.len() > 1_000);
     }
     for file in [
@@ -108,7 +108,7 @@ fn no_secret_leaves_in_a_request_a_log_or_a_file() {
         "report.txt",
     ] {
         let text = shop.text(&format!("shop/{file}"));
-        assert_eq!(canary.is_in(text.as_bytes()), None, "{file}: {text}");
+        assert_eq!(canary.find_in(text.as_bytes()), None, "{file}: {text}");
         assert!(!text.is_empty());
     }
     assert!(shown.contains("variables DB_PASSWORD") && shown.contains("<hidden 1>"), "{shown}");
@@ -131,7 +131,7 @@ fn a_log_has_a_json_document_in_each_line() {
 }
 
 #[test]
-fn the_file_for_reports_is_shown_and_asked_about() {
+fn the_debug_bundle_is_shown_and_needs_confirmation() {
     let shop = Shop::planned();
     shop.run(&["debug-bundle"]).exits(1).says(&["prompting is not possible", "--yes"]);
     assert!(!shop.path("shop/countersign-debug.txt").exists());

@@ -60,7 +60,7 @@ impl Server {
         let heard = Arc::new(Mutex::new(Vec::new()));
         let kept = Arc::clone(&heard);
         let listener = Port::free().open(move |peer| {
-            let mut connection = Connection::over(&peer.stream).unwrap();
+            let mut connection = Connection::from_tcp(&peer.stream).unwrap();
             // One request for each connection.
             if let Ok(Some(request)) = connection.request() {
                 let keys = ["authorization", "x-api-key", "api-key"];

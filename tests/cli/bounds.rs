@@ -127,7 +127,7 @@ fn yaml_that_expands_without_end_is_refused() {
 }
 
 #[test]
-fn bytes_that_are_no_text_and_names_that_are_no_names_are_refused() {
+fn invalid_text_and_invalid_names_are_refused() {
     let shop = Shop::new();
     let named = |name: &str| {
         format!(

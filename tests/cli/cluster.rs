@@ -81,7 +81,7 @@ fn init_in_a_project_prints_the_lines_of_a_cluster_and_changes_nothing() {
 }
 
 #[test]
-fn a_context_that_leads_nowhere_is_said_and_nothing_is_made() {
+fn a_broken_context_is_reported_and_nothing_is_created() {
     let shop = shop(None);
     let init =
         |context: &str| shop.run(&["init", "--context", context, "--namespace", "shop"]).exits(1);

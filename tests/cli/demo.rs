@@ -30,7 +30,7 @@ fn the_demo_is_refused_five_times_and_applied_once() {
 }
 
 #[test]
-fn the_demo_never_plays_in_a_folder_that_is_there() {
+fn the_demo_refuses_an_existing_folder() {
     let shop = Shop::bare();
     shop.run(&["demo", "--keep", "manifests"]).exits(1).says(&["manifests already exists"]);
 }

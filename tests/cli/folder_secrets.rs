@@ -125,7 +125,7 @@ fn a_plan_neither_adds_nor_moves_a_value() {
 }
 
 #[test]
-fn a_list_of_files_follows_and_keeps_the_values_of_the_secrets_that_it_makes() {
+fn an_updated_kustomization_keeps_its_generated_secret_values() {
     let shop = Shop::new();
     let object = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: listed, namespace: shop}\n";
     shop.write("shop/manifests/listed/map.yaml", object);

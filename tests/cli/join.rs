@@ -88,7 +88,7 @@ fn a_colleague_joins_by_the_command_that_the_hint_names() {
 }
 
 #[test]
-fn what_a_new_machine_needs_is_told_to_programs_too() {
+fn enrolment_steps_are_machine_readable() {
     let shop = Shop::new();
     let bob = Colleague::new(&shop, "bob", 2);
     let told = bob.run(&["init", "-o", "json"]).exits(0).json();
@@ -111,7 +111,7 @@ fn a_second_machine_of_the_same_person_adds_keys_to_the_same_principals() {
 }
 
 #[test]
-fn whoever_has_no_key_of_their_own_is_told_so() {
+fn a_missing_personal_key_is_reported() {
     let shop = Shop::new();
     let other = Colleague::new(&shop, "other", 1);
     let init = other.run(&["init", "--person", "bob"]).exits(0);
@@ -193,7 +193,7 @@ fn a_plan_is_stale_once_its_folder_has_changed() {
 }
 
 #[test]
-fn whoever_decides_is_told_what_to_commit() {
+fn a_decision_lists_the_files_to_commit() {
     let shop = Shop::planned();
     let run = shop.approve().exits(0);
     assert!(run.stdout.ends_with("Next: countersign status plans/scale-web\n"), "{run:#?}");

@@ -12,7 +12,7 @@ use crate::support::cluster::audit::{Event, Mark};
 use crate::support::cluster::client::{Client, path};
 use crate::support::cluster::user::User;
 use crate::support::cluster::{Cluster, Namespace, cluster, rights};
-use crate::support::project::{Clock, CommandOutput, Place};
+use crate::support::project::{Clock, CommandEnv, CommandOutput};
 use crate::support::proxy::Proxy;
 
 /// The folder of the plan that tests work on, beneath the project.
@@ -73,7 +73,7 @@ impl<'c> KubeProject<'c> {
 
     /// Gives the user the rights in the namespace, and waits until they are in force.
     pub(crate) fn granted(&self) {
-        self.cluster.made(&rights::target(self.name(), self.user.name()));
+        self.cluster.apply_all(&rights::target(self.name(), self.user.name()));
         let client = self.user.client();
         let kube_system = "/api/v1/namespaces/kube-system";
         client.wait_for(kube_system, "a right", |answer| answer["kind"] == "Namespace");
@@ -180,7 +180,7 @@ impl<'c> KubeProject<'c> {
 
     /// Runs a command in this process, by a clock of the test.
     pub(crate) fn run_at(&self, clock: &Clock, arguments: &[&str]) -> CommandOutput {
-        let place = Place {
+        let place = CommandEnv {
             directory: self.shop.path("shop"),
             home: self.shop.path("alice"),
             state: self.shop.path("state"),

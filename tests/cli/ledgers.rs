@@ -25,7 +25,7 @@ fn of_a_target(environment: bool) -> Shop {
 }
 
 #[test]
-fn the_ledger_of_a_target_is_made_shown_and_told_by_its_flags() {
+fn flags_select_a_targets_ledger() {
     for (environment, flags) in [
         (false, &["--env", "prod", "--target", "manifests"][..]),
         (false, &["--target", "manifests"]),
@@ -74,7 +74,7 @@ fn flags_that_name_no_target_are_refused() {
 }
 
 #[test]
-fn only_a_ledger_that_is_not_there_is_passed_over() {
+fn only_a_missing_ledger_is_skipped() {
     let digest = |shop: &Shop| shop.digest("scale-web");
     type Spoil<'a> = (&'a str, &'a dyn Fn(&Shop), i32);
     let spoils: [Spoil<'_>; 5] = [
@@ -140,7 +140,7 @@ fn a_receipt_that_cannot_be_copied_is_a_warning_and_the_apply_a_success() {
 }
 
 #[test]
-fn a_requester_who_is_nobody_is_refused_before_anything_is_read() {
+fn an_unknown_requester_is_refused_before_anything_is_read() {
     let shop = Shop::new();
     let line = ["plan", "-f", "nowhere.yaml", "--requested-by", "alicf"];
     shop.run(&line).exits(1).says(&[

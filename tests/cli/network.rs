@@ -4,11 +4,11 @@ use std::fs;
 
 use super::shop::{Run, Shop};
 use crate::support::git::{Server, git};
-use crate::support::git_http::{GitHttp, Rights};
-use crate::support::proxy::{Fault, Kind, Proxy, Rule};
+use crate::support::git_http::{AccessRules, GitHttp};
+use crate::support::proxy::{Fault, Proxy, RequestPattern, Rule};
 
 const APPLY: [&str; 4] = ["apply", "plans/scale-web", "--trusted", "."];
-const PUSH: Kind = ("POST", "git-receive-pack");
+const PUSH: RequestPattern = ("POST", "git-receive-pack");
 
 /// An approved plan in a clone whose ledger is a branch of its remote.
 struct Far {
@@ -21,8 +21,8 @@ struct Far {
 impl Far {
     fn new() -> Self {
         let (shop, server) = (Shop::approved(), Server::new());
-        let http = GitHttp::serve(server.folder.path(), Rights::open());
-        let proxy = Proxy::before(http.address());
+        let http = GitHttp::serve(server.folder.path(), AccessRules::open());
+        let proxy = Proxy::new(http.address());
         let url = format!("http://{}/remote.git", proxy.address());
         git(&shop.path("shop"), &["init", "--quiet"]);
         git(&shop.path("shop"), &["remote", "add", "origin", &url]);
@@ -57,7 +57,7 @@ impl Far {
 }
 
 #[test]
-fn a_remote_that_cannot_be_had_applies_nothing_and_the_next_attempt_works() {
+fn an_unreachable_remote_applies_nothing_and_a_retry_works() {
     let far = Far::new();
     far.proxy.refuse();
     far.fails(&["branch countersign-ledger of origin", "Failed to connect"]);
@@ -74,16 +74,16 @@ fn a_remote_that_cannot_be_had_applies_nothing_and_the_next_attempt_works() {
 #[test]
 fn a_spend_whose_answer_was_cut_off_is_applied() {
     let far = Far::new();
-    far.proxy.add(Rule::each(Fault::CutAfter).on(PUSH).from(2).times(1));
+    far.proxy.add(Rule::each(Fault::CutAfter).on(PUSH).starting_at(2).times(1));
     far.applied_once(far.shop.run(&APPLY).exits(0));
 }
 
 #[test]
 fn a_spend_that_nobody_can_read_back_is_begun_and_resumed() {
     let far = Far::new();
-    far.proxy.add(Rule::each(Fault::CutAfter).on(PUSH).from(2).times(1));
+    far.proxy.add(Rule::each(Fault::CutAfter).on(PUSH).starting_at(2).times(1));
     // Behind the lock: which refs, the spend; and then nothing any more.
-    far.proxy.add(Rule::each(Fault::CutBody).after(PUSH).from(3));
+    far.proxy.add(Rule::each(Fault::CutBody).after(PUSH).starting_at(3));
     far.fails(&["is not known", "countersign status", "--resume"]);
     far.proxy.heal();
     far.shop.run(&APPLY).exits(15).says(&["[lock_held]", "--resume"]);

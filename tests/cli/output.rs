@@ -51,7 +51,7 @@ fn verbose_says_by_which_rule_each_change_has_its_class() {
 }
 
 #[test]
-fn quiet_leaves_out_notes_and_what_comes_next_and_no_failure() {
+fn quiet_hides_notes_and_next_steps_but_not_errors() {
     let shop = Shop::new();
     let answer = super::shop::fixtures().join("proposals/scale-web.chat.md");
     let run = shop.run(&["-q", "plan", "-f", answer.to_str().unwrap()]).exits(0);
@@ -71,7 +71,7 @@ fn first_word(text: &str) -> Option<&str> {
 }
 
 #[test]
-fn long_work_says_what_it_does_and_short_work_does_not() {
+fn progress_is_shown_only_for_slow_work() {
     let shop = Shop::new();
     let many: String = (0..2_000)
         .map(|n| {

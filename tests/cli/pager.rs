@@ -42,7 +42,7 @@ fn a_page_on_a_terminal_goes_through_the_pager_of_the_user() {
 }
 
 #[test]
-fn a_project_that_is_read_names_no_pager() {
+fn a_project_cannot_choose_the_pager() {
     let shop = Shop::planned();
     shop.write("shop/less", "#!/bin/sh\necho STARTED\n");
     let program = shop.path("shop/less");

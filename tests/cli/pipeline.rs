@@ -106,7 +106,7 @@ fn the_project_is_found_from_below_and_the_next_command_fits_there() {
 }
 
 #[test]
-fn nobody_at_a_terminal_means_that_trust_is_named() {
+fn trusted_is_required_without_a_terminal() {
     let shop = Shop::approved();
     for line in [&["verify", "plans/scale-web"][..], &["apply", "plans/scale-web"]] {
         shop.run(line).exits(64).says(&["--trusted", "[usage]"]);

@@ -20,7 +20,7 @@ const PLAN: &str = "plans/change";
 fn alone() -> &'static Cluster {
     static ALONE: OnceLock<Cluster> = OnceLock::new();
     ALONE.get_or_init(|| {
-        let cluster = Cluster::alone();
+        let cluster = Cluster::dedicated();
         let admin = cluster.admin();
         for (group, kind, plural) in SERVED {
             admin.apply(&definition(group, kind, plural));
@@ -162,8 +162,8 @@ fn refused((status, answer): (u16, Value)) {
 fn the_planner_writes_nothing_approving_takes_no_cluster_and_the_applier_applies() {
     let stage = Stage::new("shop");
     let (cluster, shop, maps) = (stage.cluster, &stage.shop, stage.maps());
-    cluster.made(&manifest(TARGET));
-    cluster.made(&manifest(DRY_RUNS));
+    cluster.apply_all(&manifest(TARGET));
+    cluster.apply_all(&manifest(DRY_RUNS));
     let [planner, applier] = ["planner", "applier"].map(|n| cluster.user_by_certificate(n, &[]));
     stage.settled(&planner);
     stage.settled(&applier);
@@ -236,7 +236,7 @@ fn an_agent_with_the_rights_that_init_writes_proposes_and_writes_nothing() {
     let text = std::fs::read_to_string(shop.path("shop/agent/prod-main.yaml")).unwrap();
     let objects: Vec<Value> = serde_saphyr::from_multiple(&text).unwrap();
     assert!(!text.contains("planner") && !text.contains("applier"), "{text}");
-    cluster.made(&objects);
+    cluster.apply_all(&objects);
 
     let agent = cluster.user_by_certificate("robot", &[]);
     stage.settled(&agent);
@@ -423,14 +423,14 @@ fn without_any_part_of_its_rights_the_applier_is_told_which_one_lacks() {
         .enumerate()
         .map(|(number, cut)| {
             let user = cluster.user_by_certificate(&format!("applier-{number}"), &[]);
-            cluster.made(&cut.of(target(stage.namespace, user.name())));
+            cluster.apply_all(&cut.of(target(stage.namespace, user.name())));
             (user, cut)
         })
         .collect();
     let [planner, applier] =
         ["least-planner", "least-applier"].map(|name| cluster.user_by_certificate(name, &[]));
     for user in [&planner, &applier] {
-        cluster.made(&target(stage.namespace, user.name()));
+        cluster.apply_all(&target(stage.namespace, user.name()));
         stage.settled(user);
     }
     stage.is(&planner);

@@ -1,7 +1,7 @@
 //! A malformed private key in a setting is refused without printing any of it to the CI log.
 
 use super::shop::{Run, Shop};
-use crate::support::secret::{leaked, spellings};
+use crate::support::secret::{find_leak, malformed_keys};
 
 fn with(shop: &Shop, variable: &str, value: &str, line: &[&str]) -> Run {
     let mut command = shop.command(line);
@@ -14,10 +14,10 @@ fn refused(shop: &Shop, variable: &str, key: &str, line: &[&str]) {
     let text = shop.text(key);
     for output in ["text", "json"] {
         let line = [line, &["-v", "-o", output]].concat();
-        for (what, value) in spellings(&text) {
+        for (what, value) in malformed_keys(&text) {
             let run = with(shop, variable, &value, &line).exits(1);
             let said = format!("{}{}", run.stdout, run.stderr);
-            assert_eq!(leaked(&value, &said), None, "{what}: {said}");
+            assert_eq!(find_leak(&value, &said), None, "{what}: {said}");
             assert!(said.contains(variable), "{what}: {said}");
         }
     }
@@ -35,7 +35,7 @@ fn the_planners_key_is_never_printed() {
     let text = shop.text("state/keys/shop/planner");
     for value in [text.clone(), format!("\n{text}"), format!("\u{feff}{text}")] {
         let run = with(&shop, "COUNTERSIGN_PLANNER_KEY", &value, &line).exits(0);
-        assert_eq!(leaked(&value, &format!("{}{}", run.stdout, run.stderr)), None);
+        assert_eq!(find_leak(&value, &format!("{}{}", run.stdout, run.stderr)), None);
     }
 }
 
@@ -65,6 +65,6 @@ fn a_setting_that_names_no_key_file_is_named_with_the_reason_and_without_its_val
     let line = ["plan", "-f", "manifests", "--name", "again"];
     let nowhere = shop.path("no/such/file-of-a-key").display().to_string();
     let run = with(&shop, "COUNTERSIGN_PLANNER_KEY", &nowhere, &line).exits(1);
-    assert_eq!(leaked(&nowhere, &run.stderr), None, "{run:#?}");
+    assert_eq!(find_leak(&nowhere, &run.stderr), None, "{run:#?}");
     run.says(&["COUNTERSIGN_PLANNER_KEY names", "No such file or directory"]);
 }

@@ -1,11 +1,11 @@
 //! Shared ledgers from the command line: created, missing, rolled back, forgotten, and used from a
 //! second machine.
 
-use countersign::targets::kubernetes::client::Identity;
+use countersign::targets::kubernetes::client::ClusterIdentity;
 
 use super::shop::Shop;
 use crate::support::cluster::cluster;
-use crate::support::cluster::ledger::{granted, identity};
+use crate::support::cluster::ledger::{identity, ledger_namespace_and_user};
 use crate::support::git::{Server, git};
 use crate::support::localstack;
 
@@ -45,7 +45,7 @@ fn refuse(shop: &Shop, parts: &[&str]) {
 }
 
 #[test]
-fn a_shared_ledger_that_was_never_made_refuses_whoever_asks_it() {
+fn a_shared_ledger_that_was_never_created_is_refused() {
     let (shop, _server) = in_a_branch();
     refuse(
         &shop,
@@ -119,10 +119,10 @@ fn a_ledger_in_a_bucket_is_made_once_its_store_has_proved_itself() {
 }
 
 #[test]
-fn a_ledger_in_a_namespace_is_made_shown_missed_and_let_go_of() {
-    let (namespace, user) = granted();
+fn a_namespace_ledger_is_created_shown_reported_missing_and_forgotten() {
+    let (namespace, user) = ledger_namespace_and_user();
     let shop = Shop::approved();
-    let Identity { uid, ca_spki } = identity();
+    let ClusterIdentity { uid, ca_spki } = identity();
     let ledger = |namespace: &str| {
         format!(
             "kind = \"kubernetes\"\ncontext = \"prod\"\ncluster = \"{uid}\"\nca = \"{ca_spki}\"\n\

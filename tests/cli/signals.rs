@@ -9,7 +9,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::shop::{Shop, wait};
 
 #[test]
-fn a_reader_that_goes_away_is_no_failure_and_no_panic() {
+fn a_broken_pipe_is_not_an_error_or_panic() {
     let shop = Shop::planned();
     let line = format!(
         "set -o pipefail; '{}' review plans/scale-web plans/scale-web plans/scale-web | head -1",

@@ -182,7 +182,7 @@ fn init_writes_through_no_symlink() {
 }
 
 #[test]
-fn a_file_that_is_none_is_refused_at_once() {
+fn a_non_regular_file_is_refused_immediately() {
     let shop = Shop::new();
     let pipe = shop.path("shop/pipe.yaml");
     rustix::fs::mknodat(

@@ -60,7 +60,7 @@ fn no_input_asks_nobody_even_at_a_terminal() {
 }
 
 #[test]
-fn what_loses_data_is_typed_by_its_name() {
+fn data_loss_is_confirmed_by_typing_the_name() {
     let shop = Shop::new();
     let toml = shop.text("shop/countersign.toml");
     shop.write("shop/countersign.toml", toml.replace("[policy]", "[policy]\nbuiltin = false"));

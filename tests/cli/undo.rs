@@ -16,25 +16,25 @@ fn an_undone_plan_leaves_every_file_as_it_was() {
     };
     let before = files(&project);
     let project = project.with_plan(MANY);
-    project.run(&["plan", "--undo", "plans/change"]).must_say(
+    project.run(&["plan", "--undo", "plans/change"]).assert_message(
         Code::NotApplyable,
         "there is nothing to undo: the plan is waiting for approvals",
     );
     let project = project.with_approvals();
-    project.apply().must(Code::Ok);
+    project.apply().assert_code(Code::Ok);
     assert_ne!(files(&project), before);
     project.edit("manifests/shop/flags.yaml", "the new checkout", "a note");
     let undo = ["plan", "--undo", "plans/change", "--requested-by", "erin"];
-    project.run(&undo).must_say(Code::PlanStale, "shop/flags.yaml");
+    project.run(&undo).assert_message(Code::PlanStale, "shop/flags.yaml");
     project.edit("manifests/shop/flags.yaml", "a note", "the new checkout");
-    project.works(&undo);
+    project.run_ok(&undo);
     let digest = countersign::document::ids::Digest::of(
         &std::fs::read(project.file("plans/undo-change/plan.json")).unwrap(),
     );
     for person in ["alice", "bob"] {
         let key = format!("../keys/{person}");
         let all = "--acknowledge=data-loss,outage";
-        project.works(&[
+        project.run_ok(&[
             "approve",
             "plans/undo-change",
             "--key",
@@ -44,7 +44,7 @@ fn an_undone_plan_leaves_every_file_as_it_was() {
             all,
         ]);
     }
-    project.works(&["apply", "plans/undo-change", "--trusted", "."]);
+    project.run_ok(&["apply", "plans/undo-change", "--trusted", "."]);
     assert_eq!(files(&project), before);
 }
 
@@ -52,8 +52,8 @@ fn an_undone_plan_leaves_every_file_as_it_was() {
 fn former_texts_are_put_into_the_work_tree_for_a_request() {
     let project = Project::new().with_plan(MANY).with_approvals();
     let before = std::fs::read_to_string(project.file("manifests/shop/flags.yaml")).unwrap();
-    project.apply().must(Code::Ok);
-    project.works(&["plan", "--undo", "plans/change", "--edit"]);
+    project.apply().assert_code(Code::Ok);
+    project.run_ok(&["plan", "--undo", "plans/change", "--edit"]);
     let now = std::fs::read_to_string(project.file("manifests/shop/flags.yaml")).unwrap();
     assert_eq!(now, before);
     assert!(project.file("manifests/shop/old.yaml").exists());

@@ -168,7 +168,7 @@ fn a_webhook_without_dry_run_or_connection_is_no_answer() {
     refused("made", &answer, 422, "Invalid", &causes, "Unsupported value: \"Some\"");
     old["metadata"]["uid"] = json!("5f5b3b0e-0000-4000-8000-000000000001");
     old["metadata"]["creationTimestamp"] = json!("2020-01-01T00:00:00Z");
-    cluster().kept("validatingwebhookconfigurations", &old);
+    cluster().write_to_etcd("validatingwebhookconfigurations", &old);
     let answer = until(ask, |(status, _)| *status != 200);
     let says = "admission webhook \"hook.example.invalid\" does not support dry run";
     refused("dry-run", &answer, 400, "BadRequest", &[], says);

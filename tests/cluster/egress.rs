@@ -49,7 +49,7 @@ fn webhook(cluster: &Cluster, name: &str, client: &Value) {
 
 #[test]
 fn services_of_webhooks_and_apiservices_are_never_dialled() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::dedicated();
     let (egress, process) = (Egress::open(&cluster), api_server(&cluster));
     let admin = cluster.admin();
     let wait_for = |expected: &[String]| {

@@ -109,7 +109,7 @@ fn a_review_of_ones_own_rights_is_no_write() {
 }
 
 #[test]
-fn a_kubeconfig_says_where_and_who() {
+fn a_kubeconfig_names_server_and_user() {
     let cluster = cluster();
     let folder = tempfile::tempdir().unwrap();
     let user = cluster.user();
@@ -132,14 +132,14 @@ fn a_kubeconfig_says_where_and_who() {
         assert_eq!(who["status"]["userInfo"]["username"], user.name());
     }
     let proxy = cluster.proxy();
-    let path = cluster.user().kubeconfig_by(folder.path(), &proxy);
+    let path = cluster.user().kubeconfig_via(folder.path(), &proxy);
     let said = std::fs::read_to_string(path).unwrap();
     assert!(said.contains(&format!("https://{}", proxy.address())), "{said}");
 }
 
 #[test]
 fn a_restarted_api_server_has_the_same_address_and_data() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::dedicated();
     let (uid, address) = (cluster.uid(), cluster.address());
     let namespace = cluster.namespace("before");
     let mark = cluster.mark();
@@ -158,7 +158,7 @@ const CHILD: &str = "cluster::life::child_starts_a_cluster";
 #[test]
 #[ignore = "run by the tests of this file"]
 fn child_starts_a_cluster() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::dedicated();
     let here = folder().join("folder");
     std::fs::write(folder().join("wrote"), cluster.folder().to_str().unwrap()).unwrap();
     std::fs::rename(folder().join("wrote"), here).unwrap();

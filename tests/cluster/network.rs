@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::support::cluster::authority::Authority;
 use crate::support::cluster::client::{APPLY, Client, JSON};
 use crate::support::cluster::{Cluster, Namespace, cluster};
-use crate::support::http::Answer;
+use crate::support::http::HttpResponse;
 use crate::support::proxy::{Fault, Proxy, Rule, is_dry_run, writes};
 
 struct Case {
@@ -28,7 +28,7 @@ impl Case {
         let path = namespace.path("configmaps");
         straight.wait_for(&path, "the grant", |list| list["items"].is_array());
         let proxy = cluster.proxy();
-        let through = straight.at(proxy.address());
+        let through = straight.with_address(proxy.address());
         Self { namespace, proxy, straight, through }
     }
 
@@ -36,7 +36,7 @@ impl Case {
         format!("{}/{name}", self.namespace.path("configmaps"))
     }
 
-    fn apply(&self, name: &str, query: &str) -> io::Result<Answer> {
+    fn apply(&self, name: &str, query: &str) -> io::Result<HttpResponse> {
         let body = json!({
             "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name},
         });
@@ -70,7 +70,7 @@ fn each_fault_does_what_it_says_to_a_write_over_tls() {
         let answer = case.apply(&name, "");
         assert_eq!(answer.ok().map(|answer| answer.status), status, "{fault:?}");
         assert_eq!(case.is_there(&name), lands, "{fault:?}");
-        let seen = case.proxy.take_seen();
+        let seen = case.proxy.take_requests();
         assert_eq!(seen.len(), 1);
         assert_eq!(
             (seen[0].method.as_str(), seen[0].writes, seen[0].fault),
@@ -98,8 +98,8 @@ fn a_status_says_how_long_to_wait() {
 #[test]
 fn the_third_write_is_found_among_reads_and_dry_runs() {
     let case = Case::new(cluster());
-    case.proxy.add(Rule::each(Fault::Status(503, None)).which(writes).from(3).times(1));
-    case.proxy.add(Rule::each(Fault::Status(500, None)).which(is_dry_run).from(2).times(1));
+    case.proxy.add(Rule::each(Fault::Status(503, None)).filter(writes).starting_at(3).times(1));
+    case.proxy.add(Rule::each(Fault::Status(500, None)).filter(is_dry_run).starting_at(2).times(1));
     let apply = |name, query| case.apply(name, query).unwrap().status;
     let delete = |name, body: Value| case.through.delete(&case.path(name), &body).0;
     assert_eq!(apply("one", ""), 201);
@@ -116,11 +116,12 @@ fn the_third_write_is_found_among_reads_and_dry_runs() {
 #[test]
 fn another_authority_is_not_trusted() {
     let cluster = cluster();
-    let proxy = cluster.proxy_shown_by(&Authority::new());
-    let client = cluster.user().client().at(proxy.address());
+    let proxy = cluster.proxy_signed_by(&Authority::new());
+    let client = cluster.user().client().with_address(proxy.address());
     let refused = client.send("GET", "/version", JSON, b"").unwrap_err();
     assert!(refused.to_string().contains("certificate"), "{refused}");
     let trusted = cluster.proxy();
-    let answer = cluster.user().client().at(trusted.address()).send("GET", "/version", JSON, b"");
+    let answer =
+        cluster.user().client().with_address(trusted.address()).send("GET", "/version", JSON, b"");
     assert_eq!(answer.unwrap().status, 200);
 }

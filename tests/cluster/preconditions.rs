@@ -250,7 +250,7 @@ fn a_deletion_has_its_preconditions_and_dry_run_in_its_body() {
 }
 
 #[test]
-fn what_a_finalizer_holds_back_is_answered_as_an_object() {
+fn a_deletion_blocked_by_a_finalizer_returns_the_object() {
     let here = Here::new();
     let meta = json!({"finalizers": ["example.invalid/wait"]});
     assert_eq!(here.apply_map("held", "", &meta, &json!({})).0, 201);

@@ -60,7 +60,7 @@ fn values_and_immutable_fields_are_named_by_their_paths() {
 }
 
 #[test]
-fn each_kind_has_its_own_words_for_what_never_changes() {
+fn immutability_messages_differ_by_kind() {
     let here = Here::new();
     let service = json!({"kind": "Service", "apiVersion": "v1", "spec": {"ports": [{"port": 80}]}});
     let job = json!({"kind": "Job", "apiVersion": "batch/v1", "spec": {"template": {"spec": {

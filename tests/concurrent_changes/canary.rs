@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::{PlannedProject, Policy};
 use crate::cli::kube_project::{KubeProject, PLAN, applies, proposal};
-use crate::support::canary::{Canary, watched};
+use crate::support::canary::{Canary, watch_processes};
 use crate::support::cluster::cluster;
 use crate::support::proxy::{Fault, Rule, writes};
 
@@ -44,7 +44,7 @@ fn a_secret_value_gets_to_its_place_and_is_found_nowhere_else() {
     let mut wrong = secret.clone();
     wrong["dta"] = json!("x");
     let shop = &project.shop;
-    let (output, lines) = watched(|| {
+    let (output, lines) = watch_processes(|| {
         let mut output = String::new();
         let mut runs = vec![
             // Errors of the server that repeat what was sent.
@@ -59,7 +59,7 @@ fn a_secret_value_gets_to_its_place_and_is_found_nowhere_else() {
         // Cut, read back, and refused.
         let proxy = cluster().proxy();
         project.through(&proxy);
-        proxy.add(Rule::each(Fault::Status(500, None)).which(writes).times(1));
+        proxy.add(Rule::each(Fault::Status(500, None)).filter(writes).times(1));
         runs.push(project.apply_with(&["-v"]).exits(20));
         let path = format!("{}/db", project.namespace.path("secrets"));
         let merge = "application/merge-patch+json";
@@ -97,15 +97,15 @@ fn a_secret_value_gets_to_its_place_and_is_found_nowhere_else() {
     let data = project.admin().read(&path)["data"].clone();
     assert_eq!(data, json!({"file": STANDARD.encode(FILE), "command": STANDARD.encode(COMMAND)}));
     let canary = Canary::new(&[OLD, FILE, COMMAND]);
-    assert_eq!(canary.is_in(output.as_bytes()), None, "{output}");
+    assert_eq!(canary.find_in(output.as_bytes()), None, "{output}");
     let ours: Vec<&String> = lines.iter().filter(|line| line.contains("countersign")).collect();
     assert!(ours.len() > 5, "{lines:?}");
     assert!(lines.iter().any(|line| line.contains("../of-command")), "its source was seen at work");
     for line in &lines {
-        assert_eq!(canary.is_in(line.as_bytes()), None, "{line}");
+        assert_eq!(canary.find_in(line.as_bytes()), None, "{line}");
     }
     // All that there is: the project with its plans and receipts, the state folder, the home.
-    let (files, seen) = canary.files(&shop.path(""));
+    let (files, seen) = canary.scan_files(&shop.path(""));
     assert!(seen > 30, "{seen}");
     assert_eq!(files, ["of-command", "of-file"].map(str::to_owned).into());
     assert_ne!(data, Value::Null);
@@ -121,18 +121,18 @@ fn what_the_cluster_quotes_of_a_secret_when_it_refuses_the_write_is_left_out() {
     project.approved(&json!([operation]));
     let proxy = project.cluster.proxy();
     project.through(&proxy);
-    proxy.add(Rule::each(Fault::Gate).which(writes).times(1));
+    proxy.add(Rule::each(Fault::Gate).filter(writes).times(1));
     let mark = project.cluster.mark();
     let applying = project.applying(&["-v"]);
-    proxy.held(1);
+    proxy.wait_until_held(1);
     project.policy(Policy::Quotes(FILE));
     proxy.forward_held();
     let run = applying.ended().exits(20).says(&["too weak: ", ", after "]);
     let codes: Vec<u16> = project.writes(mark).iter().map(|event| event.code).collect();
     assert_eq!(codes, [422], "{run:#?}");
     let canary = Canary::new(&[OLD, FILE]);
-    assert_eq!(canary.is_in(format!("{run:?}").as_bytes()), None, "{run:#?}");
+    assert_eq!(canary.find_in(format!("{run:?}").as_bytes()), None, "{run:#?}");
     assert_eq!(project.receipts().len(), 1);
-    let (files, _) = canary.files(&project.shop.path(""));
+    let (files, _) = canary.scan_files(&project.shop.path(""));
     assert_eq!(files, ["of-file".to_owned()].into());
 }

@@ -33,7 +33,7 @@ impl PlannedProject {
 }
 
 #[test]
-fn a_target_that_is_pinned_anew_is_another_one_than_was_planned_for() {
+fn a_repinned_target_does_not_match_the_plan() {
     let project = creates();
     let uid = "00000000-0000-4000-8000-000000000000";
     let pinned = line(&project, "cluster = ");
@@ -55,20 +55,20 @@ fn a_target_that_is_pinned_anew_is_another_one_than_was_planned_for() {
 }
 
 #[test]
-fn a_copy_of_the_cluster_with_another_authority_is_another_one() {
+fn a_cluster_copy_with_a_different_ca_is_refused() {
     let project = creates();
     let other = Authority::new();
-    let proxy = cluster().proxy_shown_by(&other);
+    let proxy = cluster().proxy_signed_by(&other);
     let server = format!("https://{}", proxy.address());
     let config = project.user.kubeconfig_value(&server, other.pem());
     project.shop.write("alice/.kube/config", config.to_string());
     project
         .refuses(13, &["context \"prod\" trusts sha256:", "and the target is pinned to sha256:"]);
-    assert_eq!(proxy.take_seen(), [], "no credential went to it");
+    assert_eq!(proxy.take_requests(), [], "no credential went to it");
     // Nor one that only calls itself the pinned one.
     project.through(&proxy);
     project.refuses(1, &["does not belong to the trusted authority"]);
-    assert_eq!(proxy.take_seen(), []);
+    assert_eq!(proxy.take_requests(), []);
 }
 
 #[test]
@@ -120,9 +120,11 @@ fn a_clock_that_is_wrong_by_a_day_applies_nothing() {
     let mark = project.cluster.mark();
     let late = |seconds: i64| -> Clock { Arc::new(move || Instant::now().plus_seconds(seconds)) };
     let line = ["apply", PLAN, "--trusted", "."];
-    project.run_at(&late(86_400), &line).must_say(Code::ApprovalInvalid, "expired");
-    project.run_at(&late(-86_400), &line).must_say(Code::ApprovalInvalid, "it is from the future");
+    project.run_at(&late(86_400), &line).assert_message(Code::ApprovalInvalid, "expired");
+    project
+        .run_at(&late(-86_400), &line)
+        .assert_message(Code::ApprovalInvalid, "it is from the future");
     assert_eq!(project.writes(mark), []);
     assert_eq!(project.data("web"), Value::Null);
-    project.run_at(&late(0), &line).must(Code::Ok);
+    project.run_at(&late(0), &line).assert_code(Code::Ok);
 }

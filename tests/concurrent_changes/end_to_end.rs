@@ -42,7 +42,7 @@ fn what_was_approved_is_written_once_and_no_more() {
 }
 
 #[test]
-fn an_interrupt_between_two_writes_ends_with_a_receipt_and_is_gone_on_from() {
+fn an_interrupt_between_writes_leaves_a_receipt_and_can_be_resumed() {
     let project = KubeProject::new();
     let operation = |name: &str, after: &[&str]| {
         let mut operation = applies(&project.map(name, &json!({"a": "1"})));
@@ -57,10 +57,10 @@ fn an_interrupt_between_two_writes_ends_with_a_receipt_and_is_gone_on_from() {
     ]));
     let proxy = project.cluster.proxy();
     project.through(&proxy);
-    proxy.add(Rule::each(Fault::Gate).which(writes).from(2).times(1));
+    proxy.add(Rule::each(Fault::Gate).filter(writes).starting_at(2).times(1));
     let mark = project.cluster.mark();
     let applying = project.applying(&[]);
-    proxy.held(1);
+    proxy.wait_until_held(1);
     applying.interrupt();
     proxy.forward_held();
     applying.ended().exits(21).says(&["the target HAS changed", "interrupted", "--resume"]);
@@ -73,7 +73,7 @@ fn an_interrupt_between_two_writes_ends_with_a_receipt_and_is_gone_on_from() {
 }
 
 #[test]
-fn what_becomes_of_what_a_deleted_object_owns_is_asked_said_and_done() {
+fn deletion_propagation_is_requested_shown_and_applied() {
     let project = KubeProject::new();
     let mut web = project.deployment("web", "example.invalid/web:1");
     web["spec"]["replicas"] = json!(0);

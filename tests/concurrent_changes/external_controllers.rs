@@ -129,7 +129,7 @@ fn manifests_without_a_namespace_are_planned_for_the_one_that_is_asked_for() {
 }
 
 #[test]
-fn a_quota_that_the_plan_exceeds_as_a_whole_is_told_beside_it() {
+fn a_quota_exceeded_by_the_whole_plan_is_reported() {
     let project = KubeProject::new();
     let quota = json!({"spec": {"hard": {"count/configmaps": "2", "pods": "3"}}});
     project.theirs(&project.object("v1", "ResourceQuota", "few", &quota));
@@ -153,8 +153,8 @@ fn a_quota_that_the_plan_exceeds_as_a_whole_is_told_beside_it() {
 }
 
 #[test]
-fn another_api_server_is_asked_for_no_dry_run_unless_somebody_vouches_for_it() {
-    let own = Cluster::alone();
+fn an_aggregated_api_server_gets_dry_runs_only_if_configured() {
+    let own = Cluster::dedicated();
     let _egress = Egress::open(&own);
     aggregated(&own);
     let project = KubeProject::on(&own);

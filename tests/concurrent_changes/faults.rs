@@ -7,7 +7,7 @@ use crate::cli::kube_project::{KubeProject, applies};
 use crate::cli::shop::Run;
 use crate::support::cluster::Cluster;
 use crate::support::cluster::audit::{Event, Mark};
-use crate::support::crash::so_many_side_by_side;
+use crate::support::crash::run_parallel_with;
 use crate::support::proxy::{Fault, Proxy, Rule, writes};
 
 /// Three changes, one after the other, approved.
@@ -62,7 +62,7 @@ impl<'c> Three<'c> {
 }
 
 #[test]
-fn whatever_is_only_asked_is_asked_again_where_it_fails() {
+fn read_only_requests_are_retried_after_a_failure() {
     let faults = [
         Fault::Status(429, Some(1)),
         Fault::Answer(500),
@@ -71,15 +71,15 @@ fn whatever_is_only_asked_is_asked_again_where_it_fails() {
         Fault::CutAfter,
         Fault::CutWithin,
     ];
-    so_many_side_by_side(3, faults, |fault| {
+    run_parallel_with(3, faults, |fault| {
         let three = Three::on(crate::support::cluster::cluster());
         let reads = |request: &_| !writes(request);
         let failing = |run: &dyn Fn() -> Run| {
             three.proxy.heal();
-            three.proxy.add(Rule::each(fault).which(reads).once_for_each());
+            three.proxy.add(Rule::each(fault).filter(reads).once_for_each());
             let run = run();
             assert_eq!(run.code, Some(0), "{fault:?}: {run:#?}");
-            three.proxy.take_seen().iter().filter(|seen| seen.fault.is_some()).count()
+            three.proxy.take_requests().iter().filter(|seen| seen.fault.is_some()).count()
         };
         // Observes all of it, as a first plan does, and finds the same.
         let failed = failing(&|| three.project.plan_locked());
@@ -92,7 +92,7 @@ fn whatever_is_only_asked_is_asked_again_where_it_fails() {
 }
 
 #[test]
-fn whatever_is_only_asked_is_asked_again_where_its_answer_does_not_come() {
+fn read_only_requests_are_retried_after_a_missing_response() {
     // One of each kind, because each is waited for a minute: which cluster it is, what it serves, what
     // one may do, the object, what would come of the change, and the object before its write.
     let reads = [
@@ -103,12 +103,13 @@ fn whatever_is_only_asked_is_asked_again_where_its_answer_does_not_come() {
         (("PATCH", "dryRun=All"), 1),
         (("GET", "/configmaps/web"), 2),
     ];
-    so_many_side_by_side(reads.len(), reads, |(kind, number)| {
+    run_parallel_with(reads.len(), reads, |(kind, number)| {
         let three = Three::on(crate::support::cluster::cluster());
-        three.proxy.add(Rule::each(Fault::Stall).on(kind).from(number).times(1));
+        three.proxy.add(Rule::each(Fault::Stall).on(kind).starting_at(number).times(1));
         let run = three.project.apply();
         assert_eq!(run.code, Some(0), "{kind:?}: {run:#?}");
-        let stalled = three.proxy.take_seen().iter().filter(|seen| seen.fault.is_some()).count();
+        let stalled =
+            three.proxy.take_requests().iter().filter(|seen| seen.fault.is_some()).count();
         assert_eq!(stalled, 1, "{kind:?}");
         three.done(&format!("{kind:?}"));
     });
@@ -126,10 +127,10 @@ fn a_write_that_fails_is_made_once_in_the_end() {
         .flat_map(case(true))
         .chain(stopped.into_iter().flat_map(case(false)))
         .collect();
-    so_many_side_by_side(cases.len(), cases, |(fault, number, ends)| {
+    run_parallel_with(cases.len(), cases, |(fault, number, ends)| {
         let case = format!("{fault:?} at write {number}");
         let three = Three::on(crate::support::cluster::cluster());
-        three.proxy.add(Rule::each(fault).which(writes).from(number).times(1));
+        three.proxy.add(Rule::each(fault).filter(writes).starting_at(number).times(1));
         let run = three.project.apply();
         let code = match (ends, number) {
             (true, _) => 0,
@@ -153,12 +154,12 @@ fn a_write_that_fails_is_made_once_in_the_end() {
 
 #[test]
 fn an_api_server_that_starts_again_in_the_middle_loses_nothing() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::dedicated();
     // A request that comes when it is back.
     let three = Three::on(&cluster);
-    three.proxy.add(Rule::each(Fault::Gate).which(writes).from(2).times(1));
+    three.proxy.add(Rule::each(Fault::Gate).filter(writes).starting_at(2).times(1));
     let applying = three.project.applying(&[]);
-    three.proxy.held(1);
+    three.proxy.wait_until_held(1);
     cluster.restart_api_server();
     three.proxy.forward_held();
     applying.ended().exits(0);
@@ -167,7 +168,7 @@ fn an_api_server_that_starts_again_in_the_middle_loses_nothing() {
     let three = Three::on(&cluster);
     three.proxy.add(Rule::each(Fault::Gate).after(("PATCH", "/web?fieldManager=")).times(1));
     let applying = three.project.applying(&[]);
-    three.proxy.held(1);
+    three.proxy.wait_until_held(1);
     std::thread::scope(|scope| {
         let restarted = scope.spawn(|| cluster.restart_api_server());
         std::thread::sleep(std::time::Duration::from_millis(300));

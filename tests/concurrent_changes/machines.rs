@@ -9,14 +9,14 @@ use serde_json::{Value, json};
 use crate::cli::kube_project::{KubeProject, PLAN, applies};
 use crate::cli::shop::Run;
 use crate::support::cluster::audit::{Event, Mark};
-use crate::support::cluster::ledger::{allowed, grant, identity};
+use crate::support::cluster::ledger::{grant, identity, wait_for_access};
 use crate::support::cluster::user::User;
 use crate::support::cluster::{Namespace, cluster, rights};
-use crate::support::crash::so_many_side_by_side;
-use crate::support::proxy::{Fault, Kind, Proxy, Rule, writes};
+use crate::support::crash::run_parallel_with;
+use crate::support::proxy::{Fault, Proxy, RequestPattern, Rule, writes};
 
 /// What is sent to the target, and not to the ledger.
-const TO_TARGET: Kind = ("PATCH|DELETE", "");
+const TO_TARGET: RequestPattern = ("PATCH|DELETE", "");
 
 /// A project whose ledger is in the cluster.
 struct Shared {
@@ -77,9 +77,9 @@ impl Shared {
     /// Another user with the same rights, whose kubeconfig is `other.json`.
     fn somebody_else(&self) -> User {
         let user = cluster().user();
-        cluster().made(&rights::target(self.name(), user.name()));
+        cluster().apply_all(&rights::target(self.name(), user.name()));
         grant(cluster(), self.ledger.name(), &user);
-        allowed(&user, &self.namespace.path("configmaps"));
+        wait_for_access(&user, &self.namespace.path("configmaps"));
         let config = user.kubeconfig_value(cluster().server(), cluster().ca_pem());
         self.shop.write("other.json", config.to_string());
         user
@@ -128,7 +128,7 @@ fn killed_at(shared: &Shared, proxy: &Proxy, fault: Fault) {
     let line = ["apply", PLAN, "--trusted", "."];
     let mut process = shared.shop.command(&line).spawn().unwrap();
     let begun = Instant::now();
-    while !proxy.take_seen().iter().any(|seen| seen.fault == Some(fault)) {
+    while !proxy.take_requests().iter().any(|seen| seen.fault == Some(fault)) {
         let over = process.try_wait().unwrap();
         assert!(over.is_none(), "{fault:?}: it ended before: {over:?}");
         assert!(begun.elapsed() < Duration::from_secs(90), "{fault:?}: it was not met");
@@ -140,13 +140,13 @@ fn killed_at(shared: &Shared, proxy: &Proxy, fault: Fault) {
 
 #[test]
 fn an_apply_killed_after_any_request_is_finished_by_a_machine_that_knows_only_the_ledger() {
-    so_many_side_by_side(3, 1..=REQUESTS, |number| {
+    run_parallel_with(3, 1..=REQUESTS, |number| {
         let shared = Shared::with(20);
         let operations = twelve(&shared);
         shared.approved(&operations);
         let mark = cluster().mark();
         let (proxy, fault) = (cluster().proxy(), Fault::StallAfter);
-        proxy.add(Rule::each(fault).on(TO_TARGET).which(writes).from(number).times(1));
+        proxy.add(Rule::each(fault).on(TO_TARGET).filter(writes).starting_at(number).times(1));
         shared.through(&proxy);
         killed_at(&shared, &proxy, fault);
         shared.straight();
@@ -174,14 +174,16 @@ fn an_apply_killed_after_any_request_is_finished_by_a_machine_that_knows_only_th
 }
 
 #[test]
-fn an_apply_killed_at_any_record_of_its_ledger_is_finished_or_was() {
+fn an_apply_killed_at_any_ledger_write_ends_up_complete() {
     // The lock, the approvals, each write before and after it is made, and the end.
     const RECORDS: usize = 11;
-    so_many_side_by_side(RECORDS, 1..=RECORDS, |number| {
+    run_parallel_with(RECORDS, 1..=RECORDS, |number| {
         let shared = Shared::with(20);
         shared.approved(&in_a_row(&shared));
         let (mark, proxy, fault) = (cluster().mark(), cluster().proxy(), Fault::StallAfter);
-        proxy.add(Rule::each(fault).on(("POST|PUT", "")).which(writes).from(number).times(1));
+        proxy.add(
+            Rule::each(fault).on(("POST|PUT", "")).filter(writes).starting_at(number).times(1),
+        );
         shared.through(&proxy);
         killed_at(&shared, &proxy, fault);
         shared.straight();
@@ -217,11 +219,11 @@ fn nothing_more_is_begun_once_the_ledger_is_gone() {
     let shared = Shared::with(60);
     shared.approved(&in_a_row(&shared));
     let proxy = cluster().proxy();
-    proxy.add(Rule::each(Fault::Gate).on(TO_TARGET).which(writes).from(2).times(1));
+    proxy.add(Rule::each(Fault::Gate).on(TO_TARGET).filter(writes).starting_at(2).times(1));
     shared.through(&proxy);
     let mark = cluster().mark();
     let applying = shared.applying(&[]);
-    proxy.held(1);
+    proxy.wait_until_held(1);
     let ledger = format!("/api/v1/namespaces/{}", shared.ledger.name());
     assert_eq!(shared.admin().delete(&ledger, &Value::Null).0, 200);
     shared.admin().wait_for(&ledger, "gone", Value::is_null);
@@ -246,7 +248,7 @@ fn nothing_more_is_begun_once_the_ledger_is_gone() {
 fn a_connection_that_stalls_is_given_up_and_what_became_of_its_request_is_found_out() {
     // At the second write of three: it got there, or it did not.
     let cases = [(Fault::StallAfter, 0), (Fault::Stall, 21)];
-    so_many_side_by_side(2, cases, |(fault, code)| {
+    run_parallel_with(2, cases, |(fault, code)| {
         let project = KubeProject::new();
         let mut operations = Vec::new();
         for name in ["a", "b", "c"] {
@@ -256,7 +258,7 @@ fn a_connection_that_stalls_is_given_up_and_what_became_of_its_request_is_found_
         operations[2]["dependsOn"] = json!(["op-2"]);
         project.approved(&json!(operations));
         let proxy = cluster().proxy();
-        proxy.add(Rule::each(fault).which(writes).from(2).times(1));
+        proxy.add(Rule::each(fault).filter(writes).starting_at(2).times(1));
         project.through(&proxy);
         let mark = cluster().mark();
         let run = project.apply();

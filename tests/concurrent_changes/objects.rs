@@ -64,7 +64,7 @@ fn an_object_that_was_deleted_is_not_made_again() {
 }
 
 #[test]
-fn an_object_that_was_made_anew_is_another_one() {
+fn a_recreated_object_is_detected() {
     let project = web(false);
     let map = project.map("web", &json!({"a": "1"}));
     project.gone(&map);
@@ -90,7 +90,7 @@ fn a_field_that_somebody_took_over_is_not_taken_back() {
 }
 
 #[test]
-fn a_consent_to_force_is_one_for_the_owners_of_then() {
+fn force_covers_only_the_managers_seen_when_planning() {
     let project = web(true);
     project.theirs(&project.map("web", &json!({"a": "1"})));
     project.web_refuses("it would take over /data/a of somebody, and nothing when planned");
@@ -108,7 +108,7 @@ fn an_object_that_a_gitops_tool_took_over_is_left_to_it() {
 }
 
 #[test]
-fn a_namespace_that_was_made_anew_is_another_one() {
+fn a_recreated_namespace_is_detected() {
     let project = KubeProject::new();
     project.approved(&json!([applies(&project.map("web", &json!({"a": "2"})))]));
     let namespace = json!({
@@ -128,7 +128,7 @@ fn a_namespace_that_was_made_anew_is_another_one() {
 }
 
 #[test]
-fn what_is_none_of_the_plans_business_does_not_make_it_stale() {
+fn unrelated_changes_do_not_make_the_plan_stale() {
     let project = KubeProject::new();
     project.configure("ignore = { ConfigMap = [\"/metadata/annotations/note\"] }");
     let web = project.map("web", &json!({"a": "1"}));

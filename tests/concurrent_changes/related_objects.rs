@@ -9,7 +9,7 @@ use crate::support::cluster::random;
 use crate::support::proxy::{Fault, Rule, writes};
 
 #[test]
-fn an_ingress_that_now_leads_to_a_service_that_goes_is_named() {
+fn a_new_ingress_to_a_service_being_deleted_is_reported() {
     let project = PlannedProject(KubeProject::new());
     let service = served(&project);
     project.approved(&json!([project.deletion("v1", "Service", "web")]));
@@ -26,7 +26,7 @@ fn an_ingress_that_now_leads_to_a_service_that_goes_is_named() {
 }
 
 #[test]
-fn a_volume_that_is_no_longer_kept_makes_a_deletion_another_one() {
+fn a_volume_that_is_no_longer_retained_makes_a_deletion_stale() {
     let project = PlannedProject(KubeProject::new());
     let (volume, claim) = kept(&project);
     project.approved(&json!([project.deletion("v1", "PersistentVolumeClaim", "data")]));
@@ -48,9 +48,9 @@ fn an_ingress_that_comes_while_something_else_is_written_keeps_the_service() {
     project.approved(&json!([first, deletion]));
     let proxy = project.cluster.proxy();
     project.through(&proxy);
-    proxy.add(Rule::each(Fault::Gate).which(writes).times(1));
+    proxy.add(Rule::each(Fault::Gate).filter(writes).times(1));
     let applying = project.applying(&[]);
-    proxy.held(1);
+    proxy.wait_until_held(1);
     project.theirs(&leading_to_web(&project));
     proxy.forward_held();
     let reach = format!("it now also affects Ingress {}/web", project.name());
@@ -67,9 +67,9 @@ fn an_ingress_that_comes_right_before_the_first_write_keeps_the_service() {
     project.through(&proxy);
     let mark = project.cluster.mark();
     // The gate has observed it; now it is looked at once more, and then deleted.
-    proxy.add(Rule::each(Fault::Gate).on(("GET", "/services/web")).from(2).times(1));
+    proxy.add(Rule::each(Fault::Gate).on(("GET", "/services/web")).starting_at(2).times(1));
     let applying = project.applying(&[]);
-    proxy.held(1);
+    proxy.wait_until_held(1);
     project.theirs(&leading_to_web(&project));
     proxy.forward_held();
     let reach = format!("it now also affects Ingress {}/web", project.name());
@@ -88,9 +88,9 @@ fn a_volume_that_is_no_longer_kept_right_before_the_first_write_keeps_its_claim(
     let mark = project.cluster.mark();
     // The gate has observed it; now it is looked at once more, and then deleted.
     let looks = ("GET", "/persistentvolumeclaims/data");
-    proxy.add(Rule::each(Fault::Gate).on(looks).from(2).times(1));
+    proxy.add(Rule::each(Fault::Gate).on(looks).starting_at(2).times(1));
     let applying = project.applying(&[]);
-    proxy.held(1);
+    proxy.wait_until_held(1);
     no_longer_kept(&project, &volume);
     proxy.forward_held();
     let class = format!("PersistentVolumeClaim {}/data", project.name());

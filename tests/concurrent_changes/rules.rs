@@ -6,7 +6,7 @@ use super::{PlannedProject, Policy};
 use crate::cli::kube_project::{KubeProject, applies};
 use crate::support::cluster::client::{APPLY, path};
 use crate::support::cluster::random;
-use crate::support::crash::so_many_side_by_side;
+use crate::support::crash::run_parallel_with;
 use crate::support::proxy::{Fault, Rule, writes};
 
 /// A plan that creates the ConfigMap `web`, approved.
@@ -93,7 +93,7 @@ fn a_kind_that_now_has_another_default_gives_another_result() {
 }
 
 #[test]
-fn a_kind_whose_schema_takes_less_refuses_what_was_planned() {
+fn a_stricter_schema_refuses_the_planned_object() {
     let project = PlannedProject(KubeProject::new());
     let kind = Kind::new(&project);
     let widget = kind.widget(&project, &json!({"size": 3}));
@@ -113,7 +113,7 @@ fn a_kind_that_changes_right_before_the_write_is_seen_in_its_answer() {
         (json!({"name": "a"}), adds, 21, "the result differs from the plan at /spec/size"),
         (json!({"size": 30}), takes_less, 20, "should be less than or equal to 10"),
     ];
-    so_many_side_by_side(cases.len(), cases, |(spec, size, code, says)| {
+    run_parallel_with(cases.len(), cases, |(spec, size, code, says)| {
         let project = PlannedProject(KubeProject::new());
         let kind = Kind::new(&project);
         let widget = kind.widget(&project, &spec);
@@ -123,9 +123,9 @@ fn a_kind_that_changes_right_before_the_write_is_seen_in_its_answer() {
         project.approved(&json!([applies(&widget)]));
         let proxy = project.cluster.proxy();
         project.through(&proxy);
-        proxy.add(Rule::each(Fault::Gate).which(writes).times(1));
+        proxy.add(Rule::each(Fault::Gate).filter(writes).times(1));
         let applying = project.applying(&[]);
-        proxy.held(1);
+        proxy.wait_until_held(1);
         kind.defined(&project, &size);
         project.until_dry(&widget, |status, answer| status == 422 || answer["spec"]["size"] == 7);
         proxy.forward_held();

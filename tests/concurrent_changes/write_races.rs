@@ -7,7 +7,7 @@ use super::{PlannedProject, Policy};
 use crate::cli::kube_project::{KubeProject, applies};
 use crate::support::cluster::audit::Event;
 use crate::support::cluster::client::{MERGE, path};
-use crate::support::crash::so_many_side_by_side;
+use crate::support::crash::run_parallel_with;
 use crate::support::proxy::{Fault, Rule, writes};
 
 /// What is asked for, of the ConfigMap `web`, which has `a: 1` unless it is to be created.
@@ -162,13 +162,13 @@ impl Done {
 }
 
 #[test]
-fn whoever_is_faster_than_the_first_write_stops_it_clean() {
-    so_many_side_by_side(3, CASES, |case| meddled(case, false));
+fn losing_the_race_for_the_first_write_fails_cleanly() {
+    run_parallel_with(3, CASES, |case| meddled(case, false));
 }
 
 #[test]
-fn whoever_is_faster_than_a_later_write_stops_it_half_way() {
-    so_many_side_by_side(3, CASES, |case| meddled(case, true));
+fn losing_the_race_for_a_later_write_leaves_a_partial_apply() {
+    run_parallel_with(3, CASES, |case| meddled(case, true));
 }
 
 /// Lets somebody be faster than the write of `web`, which may come after another one.
@@ -202,10 +202,10 @@ fn meddled((asked, done, ends): (Asked, Done, Ends), later: bool) {
     let project = PlannedProject(project);
     let proxy = project.cluster.proxy();
     project.through(&proxy);
-    proxy.add(Rule::each(Fault::Gate).which(writes).from(number).times(1));
+    proxy.add(Rule::each(Fault::Gate).filter(writes).starting_at(number).times(1));
     let mark = project.cluster.mark();
     let applying = project.applying(&[]);
-    proxy.held(1);
+    proxy.wait_until_held(1);
     done.to(&project);
     let there = project.data("web");
     proxy.forward_held();

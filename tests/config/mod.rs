@@ -49,7 +49,7 @@ kind = "local"
     assert_eq!(config.environments[&label("prod")].targets.len(), 3);
     let found = config.target(&label("prod"), &label("manifests")).unwrap();
     let Target::Directory(directory) = found else { panic!("{found:?}") };
-    assert!(directory.takes_everything());
+    assert!(directory.covers_everything());
     assert_eq!(config.ledger, Ledger::default());
     assert!(config.policy.builtin);
     assert_eq!(config.limits.max_bytes, 32 << 20);
@@ -89,7 +89,7 @@ fn a_mistake_is_named_with_its_line_and_the_nearest_key() {
 }
 
 #[test]
-fn a_target_is_a_folder_inside_the_project_that_decides_nothing() {
+fn a_target_must_be_an_unreserved_folder_inside_the_project() {
     let bad = [
         "..",
         "/etc",
@@ -136,7 +136,7 @@ fn folder(lines: &str) -> countersign::config::DirectoryTarget {
 }
 
 #[test]
-fn what_decides_about_plans_is_no_part_of_a_target_that_holds_it() {
+fn trusted_files_are_excluded_from_an_enclosing_target() {
     let rules = "\n[policy]\nbundles = [\"deploy/rules\"]\n";
     let root = folder(&format!("path = \".\"\n{rules}"));
     for path in [
@@ -152,14 +152,14 @@ fn what_decides_about_plans_is_no_part_of_a_target_that_holds_it() {
         "deploy/rules/a.yaml",
         "deploy/Rules/a.yaml",
     ] {
-        assert!(!root.holds(path, false), "{path}");
+        assert!(!root.includes(path, false), "{path}");
     }
     for path in ["web.yaml", "apps/plans/web.yaml", "deploy/web.yaml", "deploy/rules.yaml"] {
-        assert!(root.holds(path, false), "{path}");
+        assert!(root.includes(path, false), "{path}");
     }
     let deploy = folder(&format!("path = \"deploy\"\n{rules}"));
-    assert!(!deploy.holds("rules/a.yaml", false) && !deploy.holds("rules", true));
-    assert!(deploy.holds("plans/a.yaml", false));
+    assert!(!deploy.includes("rules/a.yaml", false) && !deploy.includes("rules", true));
+    assert!(deploy.includes("plans/a.yaml", false));
 }
 
 #[test]
@@ -189,10 +189,10 @@ fn exclude_has_the_meaning_of_a_gitignore() {
     ] {
         let target = folder(&format!("path = \"m\"\nexclude = {patterns}\n"));
         for path in out {
-            assert!(!target.holds(path, false), "{patterns} {path}");
+            assert!(!target.includes(path, false), "{patterns} {path}");
         }
         for path in within {
-            assert!(target.holds(path, false), "{patterns} {path}");
+            assert!(target.includes(path, false), "{patterns} {path}");
         }
     }
     for pattern in ["", " ", "# no", "../other", "./a", "a{b"] {
@@ -227,7 +227,7 @@ fn a_target_that_names_its_namespaces_takes_cluster_scoped_objects_only_if_it_sa
             name: "all".to_owned(),
         };
         assert_eq!(target.covers(&role.clone().into()), cluster, "{lines}");
-        assert_eq!(target.takes_everything(), everything, "{lines}");
+        assert_eq!(target.covers_everything(), everything, "{lines}");
     }
 }
 
@@ -363,7 +363,7 @@ fn parts_that_contradict_themselves_are_named() {
 }
 
 #[test]
-fn a_shared_ledger_needs_few_words() {
+fn a_shared_ledger_has_defaults() {
     let ledger = |lines: &str| {
         let text = format!("name = \"a\"\n[ledger]\n{lines}\n");
         Config::parse(&text).unwrap().ledger

@@ -20,7 +20,7 @@ use crate::support::trust::{keygen, public, run, secret};
 fn a_real_agent_signs_an_envelope() {
     let folder = tempfile::tempdir().unwrap();
     let running = SshAgent::start(folder.path());
-    let agent = Agent::at(&running.socket);
+    let agent = Agent::new(&running.socket);
     assert!(agent.keys().unwrap().keys.is_empty());
 
     let rsa = keygen(folder.path(), "rsa", &["-t", "rsa", "-b", "2048", "-N", ""]);
@@ -63,7 +63,7 @@ fn a_key_for_some_hosts_only_is_an_error_that_says_so() {
     std::fs::write(&hosts, format!("host.example {line}")).unwrap();
     running.add(&key, &["-h", "host.example", "-H", hosts.to_str().unwrap()]);
     let known = PublicKey::from_openssh(&line).unwrap();
-    let signer = Agent::at(&running.socket).signer(&known.fingerprint()).unwrap();
+    let signer = Agent::new(&running.socket).signer(&known.fingerprint()).unwrap();
     let refused = signer.sign(b"message").unwrap_err();
     assert_eq!(refused.key, known.fingerprint());
     assert!(refused.source.to_string().contains("ssh-add -h"), "{}", refused.source);
@@ -81,7 +81,7 @@ fn a_locked_agent_shows_no_keys() {
     let mut lock = Command::new("ssh-add");
     lock.env("SSH_AUTH_SOCK", &running.socket).env("SSH_ASKPASS", &askpass);
     run(lock.env("SSH_ASKPASS_REQUIRE", "force").arg("-x"));
-    match Agent::at(&running.socket).keys() {
+    match Agent::new(&running.socket).keys() {
         Ok(holding) => assert!(holding.keys.is_empty()),
         Err(error) => assert!(matches!(error, AgentError::ListRefused { .. }), "{error}"),
     }
@@ -93,8 +93,8 @@ fn an_agent_that_hangs_is_an_error_in_time() {
     let socket = folder.path().join("hangs.sock");
     let _never_accepts = UnixListener::bind(&socket).unwrap();
     let begun = std::time::Instant::now();
-    let agent = Agent::at(&socket).with_patience(Duration::from_millis(300));
-    assert!(matches!(agent.keys(), Err(AgentError::Silent { .. })));
+    let agent = Agent::new(&socket).with_timeout(Duration::from_millis(300));
+    assert!(matches!(agent.keys(), Err(AgentError::Timeout { .. })));
     assert!(begun.elapsed() < Duration::from_secs(20));
 }
 
@@ -129,13 +129,13 @@ fn string(text: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn an_agent_that_drips_gains_no_time() {
+fn a_slow_response_does_not_extend_the_timeout() {
     let folder = tempfile::tempdir().unwrap();
     let slow = Some(Duration::from_millis(50));
     let socket = answers(folder.path(), "drips", string(&[12; 1_000]), slow);
     let begun = std::time::Instant::now();
-    let agent = Agent::at(&socket).with_patience(Duration::from_millis(400));
-    assert!(matches!(agent.keys(), Err(AgentError::Silent { .. })));
+    let agent = Agent::new(&socket).with_timeout(Duration::from_millis(400));
+    assert!(matches!(agent.keys(), Err(AgentError::Timeout { .. })));
     assert!(begun.elapsed() < Duration::from_secs(20));
 }
 
@@ -143,26 +143,26 @@ fn an_agent_that_drips_gains_no_time() {
 type Wanted = fn(&AgentError) -> bool;
 
 #[test]
-fn answers_that_are_none_are_refused() {
+fn malformed_responses_are_refused() {
     let folder = tempfile::tempdir().unwrap();
     let list = |count: u32, rest: &[u8]| string(&[&[12][..], &count.to_be_bytes(), rest].concat());
     let table: Vec<(Vec<u8>, Wanted)> = vec![
         ((1_u32 << 20).to_be_bytes().to_vec(), |e| matches!(e, AgentError::TooLarge { .. })),
         (u32::MAX.to_be_bytes().to_vec(), |e| matches!(e, AgentError::TooLarge { .. })),
-        (string(b""), |e| matches!(e, AgentError::Answer { .. })),
+        (string(b""), |e| matches!(e, AgentError::InvalidResponse { .. })),
         (string(&[5]), |e| matches!(e, AgentError::ListRefused { .. })),
-        (string(&[6]), |e| matches!(e, AgentError::Answer { .. })),
-        (string(&[12]), |e| matches!(e, AgentError::Answer { .. })),
-        (list(1, b""), |e| matches!(e, AgentError::Answer { .. })),
-        (list(u32::MAX, b""), |e| matches!(e, AgentError::Answer { .. })),
-        (list(0, b"x"), |e| matches!(e, AgentError::Answer { .. })),
-        (list(1, &[0xff; 8]), |e| matches!(e, AgentError::Answer { .. })),
+        (string(&[6]), |e| matches!(e, AgentError::InvalidResponse { .. })),
+        (string(&[12]), |e| matches!(e, AgentError::InvalidResponse { .. })),
+        (list(1, b""), |e| matches!(e, AgentError::InvalidResponse { .. })),
+        (list(u32::MAX, b""), |e| matches!(e, AgentError::InvalidResponse { .. })),
+        (list(0, b"x"), |e| matches!(e, AgentError::InvalidResponse { .. })),
+        (list(1, &[0xff; 8]), |e| matches!(e, AgentError::InvalidResponse { .. })),
         (b"".to_vec(), |e| matches!(e, AgentError::Connection { .. })),
         (vec![0, 0, 0, 9, 12], |e| matches!(e, AgentError::Connection { .. })),
     ];
     for (number, (answer, wanted)) in table.into_iter().enumerate() {
         let socket = answers(folder.path(), &format!("s{number}"), answer.clone(), None);
-        let agent = Agent::at(&socket).with_patience(Duration::from_secs(5));
+        let agent = Agent::new(&socket).with_timeout(Duration::from_secs(5));
         let refused = agent.keys().unwrap_err();
         assert!(wanted(&refused), "{answer:?}: {refused:?}");
     }
@@ -202,7 +202,7 @@ fn a_signature_by_another_key_is_not_believed() {
         ("kind", "rsa-sha2-512", 1, false),
     ] {
         let socket = liar(folder.path(), name, kind, by);
-        let signer = Agent::at(&socket).signer(&public(1).fingerprint()).unwrap();
+        let signer = Agent::new(&socket).signer(&public(1).fingerprint()).unwrap();
         match signer.sign(b"message") {
             Ok(signature) => {
                 assert!(good, "{name}");
@@ -219,7 +219,7 @@ fn a_signature_by_another_key_is_not_believed() {
 #[test]
 fn a_socket_that_others_could_replace_is_refused() {
     let folder = tempfile::tempdir().unwrap();
-    let refused = |path: &Path| match Agent::at(path).keys().unwrap_err() {
+    let refused = |path: &Path| match Agent::new(path).keys().unwrap_err() {
         AgentError::Socket(error) => error,
         other => panic!("{other:?}"),
     };
@@ -239,12 +239,12 @@ fn a_socket_that_others_could_replace_is_refused() {
     }
     for good in [0o700, 0o755, 0o1777] {
         mode(good);
-        assert!(Agent::at(&socket).keys().is_ok(), "{good:o}");
+        assert!(Agent::new(&socket).keys().is_ok(), "{good:o}");
     }
     // Sessions that are resumed find their agent through a link.
     let link = folder.path().join("link");
     std::os::unix::fs::symlink(&socket, &link).unwrap();
-    assert!(Agent::at(&link).keys().is_ok());
+    assert!(Agent::new(&link).keys().is_ok());
 }
 
 #[test]
@@ -253,9 +253,9 @@ fn the_socket_of_another_user_is_refused() {
     let socket = answers(folder.path(), "s", string(&[12, 0, 0, 0, 0]), None);
     // Only root can give a socket away; elsewhere there is none of another user to try.
     if std::os::unix::fs::chown(&socket, Some(65_534), None).is_ok() {
-        let refused = Agent::at(&socket).keys().unwrap_err();
+        let refused = Agent::new(&socket).keys().unwrap_err();
         assert!(matches!(refused, AgentError::Socket(FileError::Exposed { .. })), "{refused:?}");
     } else {
-        assert!(Agent::at(&socket).keys().is_ok());
+        assert!(Agent::new(&socket).keys().is_ok());
     }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use countersign::custody::key_file::{KeyFileError, SecretKey};
-use countersign::custody::passphrase::{self, Unanswered};
+use countersign::custody::passphrase::{self, NoPassphrase};
 use countersign::files::{self, FileError};
 use countersign::trust::key::PublicKey;
 use countersign::trust::sign::Sign as _;
@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 use crate::support::trust::{keygen, public, run};
 
 fn read(path: &Path) -> Result<SecretKey, KeyFileError> {
-    SecretKey::read(path, &mut passphrase::nobody)
+    SecretKey::read(path, &mut passphrase::never_prompt)
 }
 
 fn read_with(path: &Path, passphrase: &str) -> Result<SecretKey, KeyFileError> {
@@ -58,7 +58,7 @@ fn a_wrong_or_missing_passphrase_is_an_error_of_its_own() {
         assert!(matches!(refused, KeyFileError::WrongPassphrase { .. }), "{refused:?}");
     }
     let refused = read(&path).unwrap_err();
-    assert!(matches!(&refused, KeyFileError::Passphrase { source: Unanswered(_), .. }));
+    assert!(matches!(&refused, KeyFileError::Passphrase { source: NoPassphrase(_), .. }));
     // A plain key asks nobody.
     let plain = keygen(folder.path(), "plain", &["-t", "ed25519", "-N", ""]);
     SecretKey::read(&plain, &mut |_| panic!("asked")).unwrap();
@@ -86,10 +86,13 @@ fn a_file_that_others_may_read_or_that_is_no_file_is_refused() {
     run(Command::new("mkfifo").arg("-m").arg("600").arg(&pipe));
     for odd in [&link, &pipe] {
         let refused = read(odd).unwrap_err();
-        assert!(matches!(&refused, KeyFileError::File(FileError::Surprise { .. })), "{refused:?}");
+        assert!(
+            matches!(&refused, KeyFileError::File(FileError::Unsupported { .. })),
+            "{refused:?}"
+        );
     }
     let refused = read(folder.path()).unwrap_err();
-    assert!(matches!(&refused, KeyFileError::File(FileError::Surprise { .. })), "{refused:?}");
+    assert!(matches!(&refused, KeyFileError::File(FileError::Unsupported { .. })), "{refused:?}");
     let refused = read(&folder.path().join("absent")).unwrap_err();
     assert!(matches!(&refused, KeyFileError::File(error) if error.is_absent()));
     let huge = folder.path().join("huge");
@@ -127,7 +130,7 @@ fn other_kinds_and_formats_are_named() {
         assert!(matches!(&refused, KeyFileError::Kind { kind, .. } if kind == wanted), "{refused}");
     }
     let parse = |text: &[u8]| {
-        SecretKey::parse(text, Path::new("SETTING"), &mut passphrase::nobody).unwrap_err()
+        SecretKey::parse(text, Path::new("SETTING"), &mut passphrase::never_prompt).unwrap_err()
     };
     let path = keygen(folder.path(), "key", &["-t", "ed25519", "-N", ""]);
     let text = std::fs::read_to_string(&path).unwrap();
@@ -149,7 +152,7 @@ fn other_kinds_and_formats_are_named() {
 }
 
 #[test]
-fn halves_that_do_not_belong_together_are_refused() {
+fn mismatched_public_and_private_keys_are_refused() {
     use ssh_key::private::{Ed25519Keypair, Ed25519PrivateKey, KeypairData, PrivateKey};
     use ssh_key::public::Ed25519PublicKey;
     let pair = Ed25519Keypair {
@@ -158,9 +161,9 @@ fn halves_that_do_not_belong_together_are_refused() {
     };
     let key = PrivateKey::new(KeypairData::Ed25519(pair), "").unwrap();
     let text = key.to_openssh(ssh_key::LineEnding::LF).unwrap();
-    let refused =
-        SecretKey::parse(text.as_bytes(), Path::new("x"), &mut passphrase::nobody).unwrap_err();
-    assert!(matches!(refused, KeyFileError::Halves { .. }), "{refused:?}");
+    let refused = SecretKey::parse(text.as_bytes(), Path::new("x"), &mut passphrase::never_prompt)
+        .unwrap_err();
+    assert!(matches!(refused, KeyFileError::KeyMismatch { .. }), "{refused:?}");
 }
 
 #[test]

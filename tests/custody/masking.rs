@@ -15,7 +15,7 @@ fn key(byte: u8) -> MaskingKey {
 #[test]
 fn a_mask_differs_by_everything_that_goes_into_it() {
     let mask = |key: &MaskingKey, at: [&str; 3], id: &str, pointer: &str, value: &str| {
-        let plan = key.of_plan(&label(at[0]), &label(at[1]), &label(at[2])).unwrap();
+        let plan = key.for_plan(&label(at[0]), &label(at[1]), &label(at[2])).unwrap();
         plan.mask(&id.parse().unwrap(), &pointer.parse().unwrap(), value.as_bytes()).unwrap()
     };
     let (shop, secret) = (["shop", "prod", "p"], "/Secret/shop/db");
@@ -44,8 +44,8 @@ fn a_mask_differs_by_everything_that_goes_into_it() {
 
 /// Computed with Python's `hmac` from RFC 5869 and the framing in the module: it must never change.
 #[test]
-fn masks_stay_what_they_were() {
-    let plan = key(1).of_plan(&label("shop"), &label("prod"), &label("p")).unwrap();
+fn masks_are_stable() {
+    let plan = key(1).for_plan(&label("shop"), &label("prod"), &label("p")).unwrap();
     let mask = plan
         .mask(&"/Secret/shop/db".parse().unwrap(), &"/data/a".parse().unwrap(), b"\"x\"")
         .unwrap();

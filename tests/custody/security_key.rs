@@ -16,7 +16,7 @@ use countersign::trust::sshsig::NAMESPACE;
 use sha2::{Digest as _, Sha256};
 
 use crate::support::apply::now;
-use crate::support::project::{CommandOutput, Place, Project};
+use crate::support::project::{CommandEnv, CommandOutput, Project};
 use crate::support::trust::{public, secret};
 
 const KIND: &[u8] = b"sk-ssh-ed25519@openssh.com";
@@ -78,13 +78,13 @@ fn approves(flags: u8) -> (Project, CommandOutput) {
     std::fs::create_dir(&ssh).unwrap();
     std::fs::write(ssh.join("id_ed25519_sk.pub"), format!("{} dora\n", line("ssh:"))).unwrap();
     let key = "../home/.ssh/id_ed25519_sk.pub";
-    project.works(&["trust", "add", "dora", "--key", key, "--role", "approver"]);
+    project.run_ok(&["trust", "add", "dora", "--key", key, "--role", "approver"]);
     let project = project.with_plan(crate::support::project::SMALL);
     let socket = project.root().join("agent");
     device(&socket, flags);
     let mut environment: Vec<_> = std::env::vars_os().collect();
     environment.push((OsString::from("SSH_AUTH_SOCK"), socket.into()));
-    let place = Place {
+    let place = CommandEnv {
         directory: project.file(""),
         home: project.root().join("home"),
         state: project.root().join("state"),
@@ -99,11 +99,11 @@ fn approves(flags: u8) -> (Project, CommandOutput) {
 #[test]
 fn a_touched_key_approves_as_ssh_keygen_signs_and_verifies() {
     let (project, said) = approves(1);
-    said.must(Code::Ok);
+    said.assert_code(Code::Ok);
     let status = project.run(&["status", "plans/change"]).out;
     assert!(status.contains("Approvals: 1 of 2: dora (approver)"), "{status}");
 
-    let entries = std::fs::read_dir(project.paper("approvals")).unwrap();
+    let entries = std::fs::read_dir(project.plan_file("approvals")).unwrap();
     let mut files: Vec<_> = entries.map(|entry| entry.unwrap().path()).collect();
     files.sort();
     let [statement, signature] = &files[..] else { panic!("{files:?}") };
@@ -118,12 +118,12 @@ fn a_touched_key_approves_as_ssh_keygen_signs_and_verifies() {
 #[test]
 fn a_signature_without_a_touch_is_refused_and_leaves_nothing() {
     let (project, said) = approves(0);
-    said.must_say(Code::Error, "the signature of the security key does not count");
-    assert!(!project.paper("approvals").exists());
+    said.assert_message(Code::Error, "the signature of the security key does not count");
+    assert!(!project.plan_file("approvals").exists());
 }
 
 #[test]
-fn a_security_key_is_one_for_ssh_and_another_than_the_plain_key_of_its_point() {
+fn a_security_key_differs_from_the_plain_key_with_the_same_point() {
     let key = PublicKey::from_openssh(&line("ssh:")).unwrap();
     assert_eq!(key.to_openssh(), line("ssh:"));
     assert_ne!(key, public(SEED));

@@ -3,17 +3,18 @@
 use std::path::Path;
 
 use countersign::custody::agent::AgentError;
-use countersign::custody::env_key::SettingError;
+use countersign::custody::env_key::EnvKeyError;
 use countersign::custody::key_file::KeyFileError;
 use countersign::custody::passphrase;
 use countersign::custody::signer::{
-    Named, NamedError, Place, Places, SignerError, find, from_setting, resolve,
+    KeyLocation, KeySearchPaths, KeySpec, KeySpecError, SignerError, find_keys, from_env_var,
+    resolve,
 };
 use countersign::trust::key::PublicKey;
 use countersign::trust::sign::Sign as _;
 use zeroize::Zeroizing;
 
-use crate::support::secret::{leaked, spellings};
+use crate::support::secret::{find_leak, malformed_keys};
 use crate::support::ssh_agent::SshAgent;
 use crate::support::trust::{keygen, public};
 
@@ -32,19 +33,19 @@ fn the_one_known_key_is_found_and_two_are_never_chosen_between() {
     keygen(&ssh, "deploy", &["-t", "ed25519", "-N", ""]);
     std::os::unix::fs::symlink("nowhere", ssh.join("id_link.pub")).unwrap();
     std::fs::write(ssh.join("config"), "").unwrap();
-    let places = Places { ssh: Some(&ssh), agent: None };
+    let places = KeySearchPaths { ssh: Some(&ssh), agent: None };
 
-    let found = find(places).unwrap();
-    let listed: Vec<_> = found.candidates.iter().map(|one| one.place.clone()).collect();
-    assert_eq!(listed, [Place::File(home.clone()), Place::File(work.clone())]);
+    let found = find_keys(places).unwrap();
+    let listed: Vec<_> = found.candidates.iter().map(|one| one.location.clone()).collect();
+    assert_eq!(listed, [KeyLocation::File(home.clone()), KeyLocation::File(work.clone())]);
 
     let only = |path: &Path| {
         let key = public_of(path);
         move |other: &PublicKey| *other == key
     };
-    let signer = resolve(None, places, &only(&work), &mut passphrase::nobody).unwrap();
+    let signer = resolve(None, places, &only(&work), &mut passphrase::never_prompt).unwrap();
     assert_eq!(signer.public(), &public_of(&work));
-    assert_eq!(signer.place(), work.to_str().unwrap());
+    assert_eq!(signer.location(), work.to_str().unwrap());
     let mut asked = Vec::new();
     let signer = resolve(None, places, &only(&home), &mut |path: &Path| {
         asked.push(path.to_owned());
@@ -53,12 +54,12 @@ fn the_one_known_key_is_found_and_two_are_never_chosen_between() {
     assert_eq!(signer.unwrap().public(), &public_of(&home));
     assert_eq!(asked, std::slice::from_ref(&home));
 
-    let refused = resolve(None, places, &|_| true, &mut passphrase::nobody).unwrap_err();
+    let refused = resolve(None, places, &|_| true, &mut passphrase::never_prompt).unwrap_err();
     let said = refused.to_string();
     assert!(matches!(refused, SignerError::Several { found } if found.len() == 2));
     assert!(said.contains("id_work") && said.contains("id_ed25519"), "{said}");
 
-    let refused = resolve(None, places, &|_| false, &mut passphrase::nobody).unwrap_err();
+    let refused = resolve(None, places, &|_| false, &mut passphrase::never_prompt).unwrap_err();
     let said = refused.to_string();
     assert!(said.contains("2 Ed25519") && said.contains("SSH_AUTH_SOCK"), "{said}");
 }
@@ -71,22 +72,24 @@ fn a_key_in_the_agent_and_in_a_file_is_one_and_the_agent_signs() {
     let running = SshAgent::start(folder.path());
     let key = keygen(&ssh, "id_ed25519", &["-t", "ed25519", "-N", ""]);
     running.add(&key, &[]);
-    let places = Places { ssh: Some(&ssh), agent: Some(&running.socket) };
-    let signer = resolve(None, places, &|_| true, &mut passphrase::nobody).unwrap();
+    let places = KeySearchPaths { ssh: Some(&ssh), agent: Some(&running.socket) };
+    let signer = resolve(None, places, &|_| true, &mut passphrase::never_prompt).unwrap();
     let name = format!("agent:{}", public_of(&key).fingerprint());
-    assert_eq!(signer.place(), name);
+    assert_eq!(signer.location(), name);
     assert!(signer.public().verify(b"m", &signer.sign(b"m").unwrap()));
 
-    let named: Named = name.parse().unwrap();
-    let signer = resolve(Some(&named), places, &|_| false, &mut passphrase::nobody).unwrap();
+    let named: KeySpec = name.parse().unwrap();
+    let signer = resolve(Some(&named), places, &|_| false, &mut passphrase::never_prompt).unwrap();
     assert_eq!(signer.public(), &public_of(&key));
-    let unknown: Named = format!("agent:{}", public(1).fingerprint()).parse().unwrap();
-    let refused = resolve(Some(&unknown), places, &|_| true, &mut passphrase::nobody).unwrap_err();
+    let unknown: KeySpec = format!("agent:{}", public(1).fingerprint()).parse().unwrap();
+    let refused =
+        resolve(Some(&unknown), places, &|_| true, &mut passphrase::never_prompt).unwrap_err();
     assert!(matches!(refused, SignerError::Agent(AgentError::NoKey { .. })), "{refused:?}");
-    let without = Places { agent: None, ..places };
-    let refused = resolve(Some(&named), without, &|_| true, &mut passphrase::nobody).unwrap_err();
+    let without = KeySearchPaths { agent: None, ..places };
+    let refused =
+        resolve(Some(&named), without, &|_| true, &mut passphrase::never_prompt).unwrap_err();
     assert!(matches!(refused, SignerError::NoAgent(_)));
-    assert!("agent:SHA256:x".parse::<Named>().is_err());
+    assert!("agent:SHA256:x".parse::<KeySpec>().is_err());
 }
 
 #[test]
@@ -95,12 +98,12 @@ fn a_stale_socket_does_not_hide_the_key_files() {
     let key = keygen(folder.path(), "id_ed25519", &["-t", "ed25519", "-N", ""]);
     let stale = folder.path().join("stale.sock");
     drop(std::os::unix::net::UnixListener::bind(&stale).unwrap());
-    let places = Places { ssh: Some(folder.path()), agent: Some(&stale) };
-    let signer = resolve(None, places, &|_| true, &mut passphrase::nobody).unwrap();
+    let places = KeySearchPaths { ssh: Some(folder.path()), agent: Some(&stale) };
+    let signer = resolve(None, places, &|_| true, &mut passphrase::never_prompt).unwrap();
     assert_eq!(signer.public(), &public_of(&key));
     let nowhere = folder.path().join("none");
-    let places = Places { ssh: Some(&nowhere), agent: Some(&stale) };
-    let refused = resolve(None, places, &|_| true, &mut passphrase::nobody).unwrap_err();
+    let places = KeySearchPaths { ssh: Some(&nowhere), agent: Some(&stale) };
+    let refused = resolve(None, places, &|_| true, &mut passphrase::never_prompt).unwrap_err();
     let said = refused.to_string();
     assert!(said.contains("cannot be reached") && said.contains("none is not there"), "{said}");
 }
@@ -111,19 +114,19 @@ fn a_setting_holds_a_key_or_the_path_of_one() {
     let key = keygen(folder.path(), "planner", &["-t", "ed25519", "-N", ""]);
     let text = std::fs::read_to_string(&key).unwrap();
     for value in [text.as_str(), text.trim_end(), key.to_str().unwrap()] {
-        let signer = from_setting("KEY", value, &mut passphrase::nobody).unwrap();
+        let signer = from_env_var("KEY", value, &mut passphrase::never_prompt).unwrap();
         assert_eq!(signer.public(), &public_of(&key));
     }
-    let shown = from_setting("KEY", &text, &mut passphrase::nobody).unwrap();
-    assert_eq!(shown.place(), "KEY");
+    let shown = from_env_var("KEY", &text, &mut passphrase::never_prompt).unwrap();
+    assert_eq!(shown.location(), "KEY");
     let bad = text.replacen("b3BlbnNzaC1rZXk", "b3BlbnNzaC1rZXX", 1);
-    let refused = from_setting("KEY", &bad, &mut passphrase::nobody).unwrap_err();
+    let refused = from_env_var("KEY", &bad, &mut passphrase::never_prompt).unwrap_err();
     assert!(matches!(refused, SignerError::File(KeyFileError::Damaged { .. })), "{refused:?}");
-    let refused = from_setting("KEY", "", &mut passphrase::nobody).unwrap_err();
-    assert!(matches!(refused, SignerError::Setting(SettingError::File { .. })), "{refused:?}");
+    let refused = from_env_var("KEY", "", &mut passphrase::never_prompt).unwrap_err();
+    assert!(matches!(refused, SignerError::Setting(EnvKeyError::File { .. })), "{refused:?}");
     // What a shell or a secret store puts in front.
     for before in ["\n", "\r\n", "  ", "\u{feff}", "\u{feff}\n\t "] {
-        let signer = from_setting("KEY", &format!("{before}{text}"), &mut passphrase::nobody);
+        let signer = from_env_var("KEY", &format!("{before}{text}"), &mut passphrase::never_prompt);
         assert_eq!(signer.unwrap().public(), &public_of(&key), "{before:?}");
     }
 }
@@ -144,11 +147,11 @@ fn a_setting_is_named_and_its_value_never_shown() {
     let folder = tempfile::tempdir().unwrap();
     let key = keygen(folder.path(), "planner", &["-t", "ed25519", "-N", ""]);
     let text = std::fs::read_to_string(&key).unwrap();
-    for (what, value) in spellings(&text) {
-        let refused = from_setting("KEY", &value, &mut passphrase::nobody).unwrap_err();
+    for (what, value) in malformed_keys(&text) {
+        let refused = from_env_var("KEY", &value, &mut passphrase::never_prompt).unwrap_err();
         let said = everything(&refused);
         assert!(said.contains("KEY"), "{what}: {said}");
-        assert_eq!(leaked(&value, &said), None, "{what}: {said}");
+        assert_eq!(find_leak(&value, &said), None, "{what}: {said}");
     }
     // Nor a path, which may be a key in a spelling that nobody thought of.
     let open = folder.path().join("open");
@@ -160,10 +163,10 @@ fn a_setting_is_named_and_its_value_never_shown() {
         (path(""), "is not a plain file"),
         ("../../etc/nothing".to_owned(), "No such file"),
     ] {
-        let refused = from_setting("KEY", &value, &mut passphrase::nobody).unwrap_err();
+        let refused = from_env_var("KEY", &value, &mut passphrase::never_prompt).unwrap_err();
         let said = everything(&refused);
         assert!(said.contains("KEY") && said.contains(why), "{said}");
-        assert_eq!(leaked(&value, &said), None, "{said}");
+        assert_eq!(find_leak(&value, &said), None, "{said}");
     }
 }
 
@@ -172,8 +175,8 @@ fn a_key_in_place_of_its_name_is_refused_and_not_shown() {
     let folder = tempfile::tempdir().unwrap();
     let key = keygen(folder.path(), "id", &["-t", "ed25519", "-N", ""]);
     let text = std::fs::read_to_string(&key).unwrap();
-    for (what, value) in spellings(&text).into_iter().chain([("as it is", text.clone())]) {
-        assert_eq!(value.parse::<Named>(), Err(NamedError::Secret), "{what}");
+    for (what, value) in malformed_keys(&text).into_iter().chain([("as it is", text.clone())]) {
+        assert_eq!(value.parse::<KeySpec>(), Err(KeySpecError::Secret), "{what}");
     }
-    assert!("/home/a/.ssh/a-key-for-the-production-environment".parse::<Named>().is_ok());
+    assert!("/home/a/.ssh/a-key-for-the-production-environment".parse::<KeySpec>().is_ok());
 }

@@ -56,7 +56,7 @@ fn ten_thousand_published_numbers_are_written_as_ecmascript_writes_them() {
     }
     let mut lines = String::new();
     for (index, bits) in bits[..10_000].iter().enumerate() {
-        let text = canonical::float_text(f64::from_bits(*bits));
+        let text = canonical::format_float(f64::from_bits(*bits));
         writeln!(lines, "{bits:x},{text}").unwrap();
         if index + 1 == 1_000 {
             let digest = "be18b62b6f69cdab33a7e0dae0d9cfa869fda80ddc712221570f9f40a5878687";

@@ -3,7 +3,7 @@
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
 
-use countersign::files::{FileError, Folder, Mode, make_folder, open_folder, read_path};
+use countersign::files::{FileError, Folder, Mode, open_folder, open_or_create_folder, read_path};
 
 fn folder() -> (tempfile::TempDir, Folder) {
     let kept = tempfile::tempdir().unwrap();
@@ -21,18 +21,18 @@ fn names(path: &Path) -> Vec<String> {
 }
 
 fn is_surprise<T: std::fmt::Debug>(what: &str, result: Result<T, FileError>) {
-    assert!(matches!(result, Err(FileError::Surprise { .. })), "{what}: {result:?}");
+    assert!(matches!(result, Err(FileError::Unsupported { .. })), "{what}: {result:?}");
 }
 
 #[test]
-fn a_name_is_one_plain_name() {
+fn a_name_must_be_a_single_path_component() {
     let (kept, folder) = folder();
     std::fs::create_dir(kept.path().join("sub")).unwrap();
     std::fs::write(kept.path().join("sub/x"), "1").unwrap();
     let yes = |_: &[u8]| true;
     for name in ["", ".", "..", "a/b", "/x", "sub/x", "../x", "x/", "a\0b", "\0"] {
         is_surprise(name, folder.read(name, 9));
-        is_surprise(name, folder.read_if_there(name, 9));
+        is_surprise(name, folder.read_if_exists(name, 9));
         is_surprise(name, folder.kind(name));
         is_surprise(name, folder.create(name, b"", Mode::Open));
         is_surprise(name, folder.replace(name, b"", Mode::Open));
@@ -40,12 +40,12 @@ fn a_name_is_one_plain_name() {
         is_surprise(name, folder.remove(name));
         is_surprise(name, folder.remove_if(name, 9, &yes));
         is_surprise(name, folder.append(name));
-        is_surprise(name, folder.hold(name));
-        is_surprise(name, folder.try_hold(name));
+        is_surprise(name, folder.lock(name));
+        is_surprise(name, folder.try_lock(name));
     }
     for path in ["..", "sub/..", "sub/../..", "a\0b", "sub/../sub"] {
         is_surprise(path, folder.folder(path));
-        is_surprise(path, folder.folder_made(path));
+        is_surprise(path, folder.ensure_folder(path));
     }
     assert_eq!(names(kept.path()), ["sub"]);
     assert_eq!(names(&kept.path().join("sub")), ["x"]);
@@ -85,7 +85,7 @@ fn a_symlink_is_neither_read_nor_written_through() {
         is_surprise(name, folder.remove(name));
         is_surprise(name, folder.remove_if(name, 9, &yes));
         assert!(folder.append(name).is_err(), "{name}");
-        assert!(folder.hold(name).is_err(), "{name}");
+        assert!(folder.lock(name).is_err(), "{name}");
         let made = folder.create(name, b"2", Mode::Open);
         assert!(matches!(made, Err(FileError::Exists { .. })), "{name}: {made:?}");
         is_surprise(name, read_path(&kept.path().join(name), 9));
@@ -94,7 +94,7 @@ fn a_symlink_is_neither_read_nor_written_through() {
         symlink(to, kept.path().join(name)).unwrap();
         is_surprise(name, folder.folder(name));
         is_surprise(name, folder.folder(&format!("{name}/deeper")));
-        is_surprise(name, folder.folder_made(&format!("{name}/deeper")));
+        is_surprise(name, folder.ensure_folder(&format!("{name}/deeper")));
         is_surprise(name, open_folder(&kept.path().join(name)));
     }
     assert!(folder.entries().is_err());
@@ -118,7 +118,7 @@ fn a_pipe_or_folder_in_place_of_a_file_is_refused_without_waiting() {
         is_surprise(name, folder.remove(name));
         is_surprise(name, folder.remove_if(name, 9, &yes));
         assert!(folder.append(name).is_err(), "{name}");
-        assert!(folder.hold(name).is_err(), "{name}");
+        assert!(folder.lock(name).is_err(), "{name}");
     }
     is_surprise("pipe", folder.folder("pipe"));
     assert_eq!(names(kept.path()), ["pipe", "sub"]);
@@ -180,17 +180,17 @@ fn no_more_is_read_than_allowed() {
     std::fs::write(kept.path().join("x"), "12345").unwrap();
     assert_eq!(folder.read("x", 5).unwrap(), b"12345");
     assert!(matches!(folder.read("x", 4), Err(FileError::TooLarge { most: 4, .. })));
-    assert!(folder.read_if_there("absent", 4).unwrap().is_none());
+    assert!(folder.read_if_exists("absent", 4).unwrap().is_none());
 }
 
 #[test]
-fn a_held_file_is_held_once() {
+fn a_file_lock_is_exclusive() {
     let (_kept, folder) = folder();
-    let held = folder.try_hold("x").unwrap().expect("nobody holds it");
-    assert!(folder.try_hold("x").unwrap().is_none());
+    let held = folder.try_lock("x").unwrap().expect("nobody holds it");
+    assert!(folder.try_lock("x").unwrap().is_none());
     drop(held);
-    drop(folder.hold("x").unwrap());
-    assert!(folder.try_hold("x").unwrap().is_some());
+    drop(folder.lock("x").unwrap());
+    assert!(folder.try_lock("x").unwrap().is_some());
 }
 
 #[test]
@@ -212,16 +212,16 @@ fn a_tagged_temporary_file_is_removed_by_its_tag_alone() {
 }
 
 #[test]
-fn a_made_folder_is_its_owners_alone() {
+fn a_created_folder_is_private() {
     let kept = tempfile::tempdir().unwrap();
     let path = kept.path().join("a/b");
-    drop(make_folder(&path).unwrap());
-    drop(make_folder(&path).unwrap());
+    drop(open_or_create_folder(&path).unwrap());
+    drop(open_or_create_folder(&path).unwrap());
     for path in [&path, path.parent().unwrap()] {
         assert_eq!(std::fs::metadata(path).unwrap().permissions().mode() & 0o777, 0o700);
     }
     std::fs::write(path.join("file"), "").unwrap();
-    assert!(make_folder(&path.join("file")).is_err());
+    assert!(open_or_create_folder(&path.join("file")).is_err());
     symlink(&path, kept.path().join("link")).unwrap();
-    is_surprise("a link", make_folder(&kept.path().join("link")));
+    is_surprise("a link", open_or_create_folder(&kept.path().join("link")));
 }

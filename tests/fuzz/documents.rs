@@ -5,7 +5,7 @@ use countersign::trust::root::TrustRoot;
 use serde_json::Value;
 
 use super::{Target, fuzz};
-use crate::support::trust::{root, spelled};
+use crate::support::trust::{root, serialize_root};
 
 const JSON: &[&str] = &[
     "{",
@@ -100,7 +100,7 @@ pub(crate) fn trust_root() -> Target {
         " ",
         "*",
     ];
-    Target::new(vec![spelled(&root())], words, 300, |input, _| {
+    Target::new(vec![serialize_root(&root())], words, 300, |input, _| {
         let Ok(root) = TrustRoot::parse(input) else { return false };
         let said: Value = serde_json::from_slice(input).unwrap();
         let written: Value = serde_json::from_slice(root.to_bytes()).unwrap();

@@ -59,7 +59,7 @@ pub(crate) fn public_key() -> Target {
     let seeds = vec![line(1).into_bytes(), format!("{} alice@host", line(2)).into_bytes()];
     Target::new(seeds, words, 3_000, |input, _| {
         let Ok(text) = std::str::from_utf8(input) else { return false };
-        let Ok((key, comment)) = PublicKey::with_comment(text) else { return false };
+        let Ok((key, comment)) = PublicKey::from_openssh_with_comment(text) else { return false };
         let written = format!("{} {comment}", key.to_openssh());
         assert!(written.split_whitespace().eq(text.split_whitespace()), "{written}");
         assert_eq!(PublicKey::from_openssh(&key.to_openssh()).unwrap(), key);
@@ -78,7 +78,8 @@ pub(crate) fn key_file() -> Target {
     let seeds = vec![unarmored(&std::fs::read_to_string(path).unwrap())];
     Target::new(seeds, WIRE, 500, |input, _| {
         let text = armored("OPENSSH PRIVATE KEY", input);
-        let read = SecretKey::parse(text.as_bytes(), Path::new("key"), &mut passphrase::nobody);
+        let read =
+            SecretKey::parse(text.as_bytes(), Path::new("key"), &mut passphrase::never_prompt);
         let Ok(key) = read else { return false };
         assert!(key.public().verify(b"message", &key.sign(b"message").unwrap()));
         true
@@ -128,7 +129,7 @@ fn scripted_agent() -> (Agent, mpsc::Sender<Vec<u8>>) {
             let _closed = stream.write_all(&answer);
         }
     });
-    (Agent::at(&socket).with_patience(Duration::from_secs(5)), send)
+    (Agent::new(&socket).with_timeout(Duration::from_secs(5)), send)
 }
 
 fn wire(bytes: &[u8]) -> Vec<u8> {
@@ -143,7 +144,7 @@ fn key_list() -> Vec<u8> {
 }
 
 #[test]
-fn an_agent_may_list_whatever_it_likes() {
+fn arbitrary_agent_key_lists_are_handled() {
     fuzz(&agent_keys());
 }
 
@@ -158,7 +159,7 @@ pub(crate) fn agent_keys() -> Target {
 }
 
 #[test]
-fn a_signature_of_an_agent_counts_only_if_it_is_one() {
+fn only_valid_agent_signatures_are_accepted() {
     fuzz(&agent_signature());
 }
 

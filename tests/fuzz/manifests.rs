@@ -91,7 +91,7 @@ pub(crate) fn yaml_reader() -> Target {
     Target::new(seeds(), YAML, 500, |input, _| {
         let Ok(text) = std::str::from_utf8(input) else { return false };
         for dialect in [Dialect::Strict, Dialect::Proposal, Dialect::Template, Dialect::Deployed] {
-            read::reading_as(text, &Limits::default(), dialect);
+            read::parse_as(text, &Limits::default(), dialect);
         }
         let Ok(documents) = read::documents(text, &Limits::default()) else { return false };
         for document in &documents {

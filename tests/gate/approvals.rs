@@ -6,7 +6,7 @@ use countersign::document::statement::{Approval, Decision, Statement};
 use countersign::trust::envelope::seal;
 use countersign::trust::sign::Sign as _;
 
-use crate::support::apply::{fresh, label, now};
+use crate::support::apply::{label, now, unique_id};
 use crate::support::project::{PLAN, Project, key_of};
 
 /// What spoils an approval by bob.
@@ -15,32 +15,32 @@ type Spoil = fn(&mut Approval);
 /// A planned project with a good approval by alice.
 fn with_alice() -> Project {
     let project = Project::planned();
-    project.put(&key_of("alice"), project.approval("alice"));
+    project.write_approval(&key_of("alice"), project.approval("alice"));
     project
 }
 
 #[test]
 fn two_good_approvals_apply_the_plan_once() {
     let project = Project::approved();
-    project.works(&["verify", "plans/change", "--trusted", ".", "--live"]);
-    project.apply().must(Code::Ok);
+    project.run_ok(&["verify", "plans/change", "--trusted", ".", "--live"]);
+    project.apply().assert_code(Code::Ok);
     let flags = std::fs::read_to_string(project.file("manifests/shop/flags.yaml")).unwrap();
     assert!(flags.contains("beta: \"on\"   # the new checkout"), "{flags}");
-    project.refuses(Code::ApprovalInvalid, "is spent");
+    project.assert_apply_refused(Code::ApprovalInvalid, "is spent");
 }
 
 #[test]
 fn an_approval_more_than_is_needed_is_used_up_too() {
     let project = Project::approved();
-    project.put(&key_of("alice"), project.approval("alice"));
-    project.apply().must(Code::Ok);
-    let rounds = project.ledger().rounds(project.digest()).unwrap();
+    project.write_approval(&key_of("alice"), project.approval("alice"));
+    project.apply().assert_code(Code::Ok);
+    let rounds = project.ledger().attempts(project.digest()).unwrap();
     assert_eq!(rounds.iter().map(|round| round.approvals.len()).collect::<Vec<_>>(), [3]);
 }
 
 #[test]
 fn one_approval_too_few_is_below_quorum() {
-    with_alice().refuses(Code::ApprovalRequired, "1 of 2 required approvals (alice)");
+    with_alice().assert_apply_refused(Code::ApprovalRequired, "1 of 2 required approvals (alice)");
 }
 
 #[test]
@@ -67,8 +67,8 @@ fn an_approval_that_is_not_for_this_plan_these_policies_or_this_time_does_not_co
         let project = with_alice();
         let mut approval = project.approval("bob");
         spoil(&mut approval);
-        project.put(&key_of("bob"), approval);
-        project.refuses(Code::ApprovalInvalid, what);
+        project.write_approval(&key_of("bob"), approval);
+        project.assert_apply_refused(Code::ApprovalInvalid, what);
     }
 }
 
@@ -84,31 +84,31 @@ fn the_ends_of_a_window_and_an_older_trust_root_still_count() {
         let project = with_alice();
         let mut approval = project.approval("bob");
         spoil(&mut approval);
-        project.put(&key_of("bob"), approval);
-        project.verify().must(Code::Ok);
+        project.write_approval(&key_of("bob"), approval);
+        project.verify().assert_code(Code::Ok);
     }
 }
 
 #[test]
-fn an_approval_ends_at_its_second() {
+fn an_approval_expires_at_the_exact_second() {
     let hours = 8 * 3_600;
-    Project::approved().later(hours - 1).verify().must(Code::Ok);
-    Project::approved().later(hours).refuses(Code::ApprovalInvalid, "it expired at");
-    Project::approved().later(-301).refuses(Code::ApprovalInvalid, "from the future");
+    Project::approved().later(hours - 1).verify().assert_code(Code::Ok);
+    Project::approved().later(hours).assert_apply_refused(Code::ApprovalInvalid, "it expired at");
+    Project::approved().later(-301).assert_apply_refused(Code::ApprovalInvalid, "from the future");
 }
 
 #[test]
 fn an_approval_for_another_plan_does_not_count() {
     let project = with_alice();
-    project.put_for(Digest::of(b"other"), &key_of("bob"), project.approval("bob"));
-    project.refuses(Code::ApprovalInvalid, "it is for plan");
+    project.write_approval_for(Digest::of(b"other"), &key_of("bob"), project.approval("bob"));
+    project.assert_apply_refused(Code::ApprovalInvalid, "it is for plan");
 }
 
 #[test]
 fn approvals_of_another_projects_or_environments_plan_do_not_count() {
     for (from, to) in [("project", "mart"), ("environment", "dev"), ("target", "other")] {
         let project = Project::planned();
-        let plan = std::fs::read_to_string(project.paper("plan.json")).unwrap();
+        let plan = std::fs::read_to_string(project.plan_file("plan.json")).unwrap();
         let place = format!("\"{from}\":\"");
         let at = plan.rfind(&place).unwrap() + place.len();
         let end = at + plan[at..].find('"').unwrap();
@@ -116,9 +116,9 @@ fn approvals_of_another_projects_or_environments_plan_do_not_count() {
         assert_ne!(plan, other);
         for person in ["alice", "bob"] {
             let digest = Digest::of(other.as_bytes());
-            project.put_for(digest, &key_of(person), project.approval(person));
+            project.write_approval_for(digest, &key_of(person), project.approval(person));
         }
-        project.refuses(Code::ApprovalInvalid, "it is for plan");
+        project.assert_apply_refused(Code::ApprovalInvalid, "it is for plan");
     }
 }
 
@@ -133,7 +133,7 @@ fn policies_that_changed_after_the_approval_void_it() {
     for change in cases {
         let project = Project::approved();
         change(&project);
-        project.refuses(Code::ApprovalInvalid, "under other policies");
+        project.assert_apply_refused(Code::ApprovalInvalid, "under other policies");
     }
 }
 
@@ -142,72 +142,72 @@ fn what_was_revoked_does_not_count() {
     let project = with_alice();
     let approval = project.approval("bob");
     let id = approval.approval_id.to_string();
-    project.put(&key_of("bob"), approval);
-    project.verify().must(Code::Ok);
-    project.works(&["trust", "revoke", &id]);
-    project.refuses(Code::ApprovalInvalid, &format!("approval {id} is revoked"));
+    project.write_approval(&key_of("bob"), approval);
+    project.verify().assert_code(Code::Ok);
+    project.run_ok(&["trust", "revoke", &id]);
+    project.assert_apply_refused(Code::ApprovalInvalid, &format!("approval {id} is revoked"));
 
     let project = Project::approved();
     let key = key_of("bob").public().fingerprint().to_string();
-    project.works(&["trust", "revoke", &key]);
-    project.refuses(Code::ApprovalInvalid, &format!("key {key} is revoked"));
+    project.run_ok(&["trust", "revoke", &key]);
+    project.assert_apply_refused(Code::ApprovalInvalid, &format!("key {key} is revoked"));
 
     let project = Project::approved();
-    project.works(&["trust", "remove", "bob"]);
-    project.refuses(Code::ApprovalInvalid, "is not in trust.json version 6");
+    project.run_ok(&["trust", "remove", "bob"]);
+    project.assert_apply_refused(Code::ApprovalInvalid, "is not in trust.json version 6");
 }
 
 #[test]
 fn one_person_with_two_keys_is_one_person() {
     let project = with_alice();
-    project.works(&["trust", "add", "alice", "--key", "../keys/alice2.pub", "--role", "approver"]);
-    project.put(&key_of("alice"), project.approval("alice"));
-    project.put(&key_of("alice2"), project.approval("alice"));
-    project.refuses(Code::ApprovalRequired, "1 of 2 required approvals (alice)");
+    project.run_ok(&["trust", "add", "alice", "--key", "../keys/alice2.pub", "--role", "approver"]);
+    project.write_approval(&key_of("alice"), project.approval("alice"));
+    project.write_approval(&key_of("alice2"), project.approval("alice"));
+    project.assert_apply_refused(Code::ApprovalRequired, "1 of 2 required approvals (alice)");
 }
 
 #[test]
 fn one_person_fills_one_place_of_two_roles() {
     let project = Project::planned();
-    project.works(&["trust", "add", "dave", "--key", "../keys/alice2.pub", "--role", "dba"]);
+    project.run_ok(&["trust", "add", "dave", "--key", "../keys/alice2.pub", "--role", "dba"]);
     // A second key, because a role is added together with one.
-    project.works(&["trust", "add", "carol", "--key", "../keys/mallory.pub", "--role", "dba"]);
-    project.works(&["trust", "quorum", "prod", "--require", "approver=1", "--require", "dba=1"]);
-    project.put(&key_of("carol"), project.approval("carol"));
-    project.put(&key_of("mallory"), project.approval("carol"));
-    project.refuses(Code::ApprovalRequired, "1 of 2 required approvals (carol)");
-    project.put(&key_of("alice2"), project.approval("dave"));
-    project.verify().must(Code::Ok);
+    project.run_ok(&["trust", "add", "carol", "--key", "../keys/mallory.pub", "--role", "dba"]);
+    project.run_ok(&["trust", "quorum", "prod", "--require", "approver=1", "--require", "dba=1"]);
+    project.write_approval(&key_of("carol"), project.approval("carol"));
+    project.write_approval(&key_of("mallory"), project.approval("carol"));
+    project.assert_apply_refused(Code::ApprovalRequired, "1 of 2 required approvals (carol)");
+    project.write_approval(&key_of("alice2"), project.approval("dave"));
+    project.verify().assert_code(Code::Ok);
 }
 
 #[test]
-fn whoever_asked_or_answers_for_the_planner_does_not_count() {
+fn the_requester_and_the_planners_owner_do_not_count() {
     let project = with_alice();
-    project.put(&key_of("erin"), project.approval("erin"));
-    project.refuses(Code::ApprovalRequired, "1 of 2 required approvals (alice)");
+    project.write_approval(&key_of("erin"), project.approval("erin"));
+    project.assert_apply_refused(Code::ApprovalRequired, "1 of 2 required approvals (alice)");
 
     let project = Project::new();
     std::fs::write(project.root().join("p.yaml"), crate::support::project::SMALL).unwrap();
-    project.works(&["plan", "-f", "../p.yaml", "--requested-by", "alice"]);
+    project.run_ok(&["plan", "-f", "../p.yaml", "--requested-by", "alice"]);
     for person in ["alice", "bob"] {
-        project.put(&key_of(person), project.approval(person));
+        project.write_approval(&key_of(person), project.approval(person));
     }
-    project.refuses(Code::ApprovalRequired, "1 of 2 required approvals (bob)");
-    project.put(&key_of("carol"), project.approval("carol"));
-    project.verify().must(Code::Ok);
+    project.assert_apply_refused(Code::ApprovalRequired, "1 of 2 required approvals (bob)");
+    project.write_approval(&key_of("carol"), project.approval("carol"));
+    project.verify().assert_code(Code::Ok);
 }
 
 #[test]
 fn machines_and_strangers_do_not_count() {
     for machine in ["planner", "applier"] {
         let project = with_alice();
-        project.put(&project.machine(machine), project.approval(machine));
-        project.refuses(Code::ApprovalInvalid, &format!("{machine} is a machine"));
+        project.write_approval(&project.machine_key(machine), project.approval(machine));
+        project.assert_apply_refused(Code::ApprovalInvalid, &format!("{machine} is a machine"));
     }
     for said in ["mallory", "bob"] {
         let project = with_alice();
-        project.put(&key_of("mallory"), project.approval(said));
-        project.refuses(Code::ApprovalInvalid, "is not in trust.json version 5");
+        project.write_approval(&key_of("mallory"), project.approval(said));
+        project.assert_apply_refused(Code::ApprovalInvalid, "is not in trust.json version 5");
     }
 }
 
@@ -226,14 +226,14 @@ fn an_envelope_that_names_another_key_than_its_signers_is_refused() {
             let sealed = String::from_utf8(sealed).unwrap();
             let spoiled = sealed.replace(&format!("\"keyid\":\"{own}\","), &named);
             assert_ne!(sealed, spoiled);
-            project.put_paper("bob.intoto.json", spoiled.as_bytes());
-            project.refuses(Code::ApprovalInvalid, "bob.intoto.json");
+            project.write_approval_file("bob.intoto.json", spoiled.as_bytes());
+            project.assert_apply_refused(Code::ApprovalInvalid, "bob.intoto.json");
         }
     }
 }
 
 #[test]
-fn a_no_stands_until_the_same_person_takes_it_back() {
+fn a_rejection_holds_until_the_same_person_withdraws_it() {
     let reject = |project: &Project, person: &str, seconds: i64| {
         let mut no = project.approval(person);
         no.decision = Decision::Reject;
@@ -241,22 +241,22 @@ fn a_no_stands_until_the_same_person_takes_it_back() {
         no
     };
     let project = Project::approved();
-    project.put(&key_of("carol"), reject(&project, "carol", -60));
-    project.refuses(Code::ApprovalInvalid, "carol rejected the plan");
+    project.write_approval(&key_of("carol"), reject(&project, "carol", -60));
+    project.assert_apply_refused(Code::ApprovalInvalid, "carol rejected the plan");
     // Neither other policies nor time wear a no out, and at the same second it wins.
     for seconds in [0, -7_200] {
         let project = Project::approved();
         let mut no = reject(&project, "alice", seconds);
         no.expires_at = now().plus_seconds(-1);
         no.policy_digest = Digest::of(b"other");
-        project.put(&key_of("alice"), no);
+        project.write_approval(&key_of("alice"), no);
         match seconds {
-            0 => project.refuses(Code::ApprovalInvalid, "alice rejected the plan"),
+            0 => project.assert_apply_refused(Code::ApprovalInvalid, "alice rejected the plan"),
             _ => assert_eq!(project.verify().code, Code::Ok),
         }
     }
-    project.put(&key_of("carol"), project.approval("carol"));
-    project.verify().must(Code::Ok);
+    project.write_approval(&key_of("carol"), project.approval("carol"));
+    project.verify().assert_code(Code::Ok);
 }
 
 /// A no by carol in a plan that alice and bob approve, made so many seconds from now.
@@ -264,13 +264,13 @@ fn rejected(seconds: i64) -> (Project, Approval) {
     let project = Project::approved();
     let mut no = project.approval("carol");
     (no.decision, no.approved_at) = (Decision::Reject, now().plus_seconds(seconds));
-    project.put(&key_of("carol"), no.clone());
-    project.refuses(Code::ApprovalInvalid, "carol rejected the plan");
+    project.write_approval(&key_of("carol"), no.clone());
+    project.assert_apply_refused(Code::ApprovalInvalid, "carol rejected the plan");
     (project, no)
 }
 
 #[test]
-fn a_no_that_was_taken_back_stays_so_when_the_approval_no_longer_counts() {
+fn a_rejection_stays_withdrawn_after_the_approval_lapses() {
     let lapses: [Spoil; 4] = [
         |a| a.expires_at = now().plus_seconds(-1),
         |a| a.policy_digest = Digest::of(b"other"),
@@ -282,21 +282,24 @@ fn a_no_that_was_taken_back_stays_so_when_the_approval_no_longer_counts() {
         let mut yes = project.approval("carol");
         yes.approved_at = now().plus_seconds(-3_600);
         lapse(&mut yes);
-        project.put(&key_of("carol"), yes);
-        project.verify().must(Code::Ok);
+        project.write_approval(&key_of("carol"), yes);
+        project.verify().assert_code(Code::Ok);
     }
     // Who says no again, says no.
     let (project, no) = rejected(-7_200);
     let mut yes = project.approval("carol");
     (yes.approved_at, yes.expires_at) = (now().plus_seconds(-3_600), now().plus_seconds(-60));
-    project.put(&key_of("carol"), yes);
-    project.verify().must(Code::Ok);
-    project.put(&key_of("carol"), Approval { approval_id: fresh(), approved_at: now(), ..no });
-    project.refuses(Code::ApprovalInvalid, "carol rejected the plan");
+    project.write_approval(&key_of("carol"), yes);
+    project.verify().assert_code(Code::Ok);
+    project.write_approval(
+        &key_of("carol"),
+        Approval { approval_id: unique_id(), approved_at: now(), ..no },
+    );
+    project.assert_apply_refused(Code::ApprovalInvalid, "carol rejected the plan");
 }
 
 #[test]
-fn an_approval_that_lapsed_does_not_count_because_the_no_after_it_was_taken_back() {
+fn withdrawing_a_rejection_does_not_revive_a_lapsed_approval() {
     let project = with_alice();
     let at = |decision, approved: i64, expires: i64| Approval {
         decision,
@@ -305,106 +308,114 @@ fn an_approval_that_lapsed_does_not_count_because_the_no_after_it_was_taken_back
         ..project.approval("bob")
     };
     // The first yes is good for an hour still, but a no came after it.
-    project.put(&key_of("bob"), at(Decision::Approve, -300, 3_600));
-    project.put(&key_of("bob"), at(Decision::Reject, -200, 3_600));
-    project.put(&key_of("bob"), at(Decision::Approve, -100, -1));
-    project.refuses(Code::ApprovalInvalid, "1 of 2 required approvals (alice)");
+    project.write_approval(&key_of("bob"), at(Decision::Approve, -300, 3_600));
+    project.write_approval(&key_of("bob"), at(Decision::Reject, -200, 3_600));
+    project.write_approval(&key_of("bob"), at(Decision::Approve, -100, -1));
+    project.assert_apply_refused(Code::ApprovalInvalid, "1 of 2 required approvals (alice)");
 }
 
 #[test]
-fn only_what_the_same_person_said_of_this_plan_takes_a_no_back() {
+fn withdrawal_needs_the_same_person_and_plan() {
     let later = |project: &Project, person: &str, no: &Approval| Approval {
         approved_at: now().plus_seconds(-60),
         expires_at: now().plus_seconds(-1),
         withdraws: vec![no.approval_id.clone()],
         ..project.approval(person)
     };
-    let refused =
-        |project: &Project| project.refuses(Code::ApprovalInvalid, "carol rejected the plan");
+    let refused = |project: &Project| {
+        project.assert_apply_refused(Code::ApprovalInvalid, "carol rejected the plan")
+    };
     // Somebody else; somebody else in carol's name; carol, about another plan.
     let (project, no) = rejected(-7_200);
-    project.put(&key_of("bob"), later(&project, "bob", &no));
-    project.put(&key_of("mallory"), later(&project, "carol", &no));
-    project.put(&key_of("bob"), later(&project, "carol", &no));
-    project.put_for(Digest::of(b"other"), &key_of("carol"), later(&project, "carol", &no));
+    project.write_approval(&key_of("bob"), later(&project, "bob", &no));
+    project.write_approval(&key_of("mallory"), later(&project, "carol", &no));
+    project.write_approval(&key_of("bob"), later(&project, "carol", &no));
+    project.write_approval_for(
+        Digest::of(b"other"),
+        &key_of("carol"),
+        later(&project, "carol", &no),
+    );
     refused(&project);
     // What is revoked, and what was said before.
     let yes = later(&project, "carol", &no);
-    project.put(&key_of("carol"), yes.clone());
+    project.write_approval(&key_of("carol"), yes.clone());
     assert!(!project.verify().err.contains("rejected"));
-    project.works(&["trust", "revoke", yes.approval_id.as_str()]);
+    project.run_ok(&["trust", "revoke", yes.approval_id.as_str()]);
     refused(&project);
     let (project, _) = rejected(-7_200);
     let mut earlier = project.approval("carol");
     earlier.approved_at = now().plus_seconds(-7_201);
     earlier.expires_at = now().plus_seconds(-1);
-    project.put(&key_of("carol"), earlier);
+    project.write_approval(&key_of("carol"), earlier);
     refused(&project);
 }
 
 #[test]
-fn a_no_from_a_clock_that_is_ahead_can_be_taken_back() {
+fn a_future_dated_rejection_can_be_withdrawn() {
     for ahead in [60, 86_400, 400 * 86_400] {
         let (project, _) = rejected(ahead);
         // An approval that does not name it may as well have been before it.
-        project.put(&key_of("carol"), project.approval("carol"));
-        project.refuses(Code::ApprovalInvalid, "carol rejected the plan");
+        project.write_approval(&key_of("carol"), project.approval("carol"));
+        project.assert_apply_refused(Code::ApprovalInvalid, "carol rejected the plan");
         project.approve("carol");
-        project.verify().must(Code::Ok);
+        project.verify().assert_code(Code::Ok);
         // And it stays so when its time has come.
         let project = project.later(7 * 3_600);
-        project.verify().must(Code::Ok);
+        project.verify().assert_code(Code::Ok);
         let reject = ["reject", PLAN, "--reason", "no", "--key", "../keys/carol"];
-        project.works(&reject);
-        project.refuses(Code::ApprovalInvalid, "carol rejected the plan");
+        project.run_ok(&reject);
+        project.assert_apply_refused(Code::ApprovalInvalid, "carol rejected the plan");
     }
 }
 
 #[test]
-fn a_yes_from_a_clock_that_is_ahead_does_not_outlive_the_no_that_followed_it() {
+fn a_future_dated_approval_does_not_override_a_later_rejection() {
     let project = with_alice();
     let mut yes = project.approval("bob");
     (yes.approved_at, yes.expires_at) = (now().plus_seconds(3_600), now().plus_seconds(7_200));
-    project.put(&key_of("bob"), yes);
-    project.refuses(Code::ApprovalInvalid, "from the future");
-    project.works(&["reject", PLAN, "--reason", "no", "--key", "../keys/bob"]);
+    project.write_approval(&key_of("bob"), yes);
+    project.assert_apply_refused(Code::ApprovalInvalid, "from the future");
+    project.run_ok(&["reject", PLAN, "--reason", "no", "--key", "../keys/bob"]);
     let project = project.later(4_000);
-    project.put(&key_of("alice"), project.approval("alice"));
-    project.refuses(Code::ApprovalInvalid, "bob rejected the plan");
+    project.write_approval(&key_of("alice"), project.approval("alice"));
+    project.assert_apply_refused(Code::ApprovalInvalid, "bob rejected the plan");
 }
 
 #[test]
-fn the_no_of_somebody_who_could_not_say_yes_is_not_counted() {
+fn a_rejection_by_an_ineligible_person_is_ignored() {
     for (person, key) in [("mallory", "mallory"), ("erin", "erin"), ("bob", "mallory")] {
         let project = Project::approved();
         let mut no = project.approval(person);
         no.decision = Decision::Reject;
-        project.put(&key_of(key), no);
-        project.verify().must(Code::Ok);
+        project.write_approval(&key_of(key), no);
+        project.verify().assert_code(Code::Ok);
     }
 }
 
 /// Found by this test: papers were told apart by the id alone, which everybody chooses themselves.
 #[test]
-fn who_reuses_the_id_of_a_no_does_not_hide_it() {
+fn reusing_a_rejections_id_does_not_hide_it() {
     let project = Project::planned();
     let mut no = project.approval("carol");
     no.decision = Decision::Reject;
     for person in ["alice", "bob"] {
         let approval = Approval { approval_id: no.approval_id.clone(), ..project.approval(person) };
-        project.put(&key_of(person), approval);
+        project.write_approval(&key_of(person), approval);
     }
-    project.verify().must(Code::Ok);
-    project.put(&key_of("carol"), no);
-    project.refuses(Code::ApprovalInvalid, "carol rejected the plan");
+    project.verify().assert_code(Code::Ok);
+    project.write_approval(&key_of("carol"), no);
+    project.assert_apply_refused(Code::ApprovalInvalid, "carol rejected the plan");
 }
 
 #[test]
 fn other_statements_are_no_approvals() {
     let project = with_alice();
-    let planner = std::fs::read(project.paper("planner.intoto.json")).unwrap();
-    project.put_paper("bob.intoto.json", &planner);
-    project.refuses(Code::ApprovalInvalid, "predicateType is \"urn:countersign:planner:v1\"");
+    let planner = std::fs::read(project.plan_file("planner.intoto.json")).unwrap();
+    project.write_approval_file("bob.intoto.json", &planner);
+    project.assert_apply_refused(
+        Code::ApprovalInvalid,
+        "predicateType is \"urn:countersign:planner:v1\"",
+    );
 
     let statement = Statement { plan: project.digest(), predicate: project.approval("bob") };
     let good = String::from_utf8(statement.to_bytes().unwrap()).unwrap();
@@ -431,8 +442,8 @@ fn other_statements_are_no_approvals() {
         let spoiled = good.replacen(from, to, 1);
         assert_ne!(good, spoiled, "{from}");
         let sealed = seal(spoiled.as_bytes(), &key_of("bob")).unwrap();
-        project.put_paper("bob.intoto.json", &sealed);
-        project.refuses(Code::ApprovalInvalid, what);
+        project.write_approval_file("bob.intoto.json", &sealed);
+        project.assert_apply_refused(Code::ApprovalInvalid, what);
     }
 }
 
@@ -441,6 +452,6 @@ fn what_is_prepared_and_not_signed_does_not_count() {
     let project = with_alice();
     let digest = project.digest().to_string();
     let bob = ["approve", "plans/change", "--key", "../keys/bob.pub", "--prepare", "--digest"];
-    project.works(&[&bob[..], &[&digest]].concat());
-    project.refuses(Code::ApprovalInvalid, "it is not signed");
+    project.run_ok(&[&bob[..], &[&digest]].concat());
+    project.assert_apply_refused(Code::ApprovalInvalid, "it is not signed");
 }

@@ -3,8 +3,8 @@
 
 use countersign::document::exit_code::Code;
 use countersign::document::statement::{Approval, Statement};
-use countersign::gate::approval::{self, Against, ApprovalFault};
-use countersign::gate::{Attestations, Paper, Refusal, against_trust, planned_by};
+use countersign::gate::approval::{self, ApprovalContext, ApprovalError};
+use countersign::gate::{ApprovalFile, Attestations, Refusal, check_trust_root, verify_planner};
 use countersign::plan::Plan;
 use countersign::trust::root::TrustRoot;
 use countersign::trust::sshsig::NAMESPACE;
@@ -14,9 +14,9 @@ use crate::support::project::Project;
 use crate::support::trust::run;
 
 /// The approval in a paper, if it counts.
-fn judge(paper: &Paper, against: &Against<'_>) -> Result<Approval, ApprovalFault> {
-    let said = approval::said(paper, against)?;
-    approval::counts(&said, against)?;
+fn judge(paper: &ApprovalFile, against: &ApprovalContext<'_>) -> Result<Approval, ApprovalError> {
+    let said = approval::authenticate(paper, against)?;
+    approval::check_validity(&said, against)?;
     Ok(said)
 }
 
@@ -86,17 +86,17 @@ fn refusal_of_plan(bytes: &[u8], papers: &Attestations, root: &TrustRoot) -> Ref
     match Plan::open(bytes.to_vec()) {
         Err(error) => Refusal::Plan(Box::new(error)),
         // Another plan that makes sense, which the planner never signed.
-        Ok(plan) => planned_by(&plan, papers, root).unwrap_err(),
+        Ok(plan) => verify_planner(&plan, papers, root).unwrap_err(),
     }
 }
 
 #[test]
-fn no_byte_of_a_plan_can_be_another() {
+fn any_changed_byte_in_a_plan_is_refused() {
     let project = Project::planned();
-    let (papers, trusted) = (project.papers(), project.trusted());
-    let good = std::fs::read(project.paper("plan.json")).unwrap();
+    let (papers, trusted) = (project.attestations(), project.trusted());
+    let good = std::fs::read(project.plan_file("plan.json")).unwrap();
     let plan = Plan::open(good.clone()).unwrap();
-    planned_by(&plan, &papers, &trusted.root).unwrap();
+    verify_planner(&plan, &papers, &trusted.root).unwrap();
     let mut others = 0;
     for (at, way, bytes) in spoilt(&good) {
         let refusal = refusal_of_plan(&bytes, &papers, &trusted.root);
@@ -112,14 +112,14 @@ fn no_byte_of_a_plan_can_be_another() {
 }
 
 #[test]
-fn no_byte_of_a_planners_statement_can_be_another() {
+fn any_changed_byte_in_a_planner_statement_is_refused() {
     let project = Project::planned();
     let trusted = project.trusted();
-    let plan = Plan::open(std::fs::read(project.paper("plan.json")).unwrap()).unwrap();
-    let good = project.papers().planner.unwrap();
+    let plan = Plan::open(std::fs::read(project.plan_file("plan.json")).unwrap()).unwrap();
+    let good = project.attestations().planner.unwrap();
     let said = |bytes: Vec<u8>| {
         let papers = Attestations { planner: Some(bytes), approvals: Vec::new() };
-        planned_by(&plan, &papers, &trusted.root).map_err(Box::new)
+        verify_planner(&plan, &papers, &trusted.root).map_err(Box::new)
     };
     said(good.clone()).unwrap();
     for (at, way, bytes) in spoilt(&good) {
@@ -133,58 +133,64 @@ fn no_byte_of_a_planners_statement_can_be_another() {
 }
 
 #[test]
-fn no_byte_of_an_approval_can_be_another() {
+fn any_changed_byte_in_an_approval_is_refused() {
     let project = Project::approved();
     let trusted = project.trusted();
-    let against = Against {
+    let against = ApprovalContext {
         plan: project.digest(),
         policy: trusted.bundle.digest(),
         root: &trusted.root,
         now: now(),
         spent: &|_| false,
     };
-    let paper = project.papers().approvals.remove(0);
+    let paper = project.attestations().approvals.remove(0);
     judge(&paper, &against).unwrap();
     for (at, way, bytes) in spoilt(&paper.bytes) {
-        assert!(judge(&Paper { bytes, ..paper.clone() }, &against).is_err(), "{way:?} at {at}");
+        assert!(
+            judge(&ApprovalFile { bytes, ..paper.clone() }, &against).is_err(),
+            "{way:?} at {at}"
+        );
     }
     for (what, bytes) in respelled(&paper.bytes) {
-        assert!(judge(&Paper { bytes, ..paper.clone() }, &against).is_err(), "{what}");
+        assert!(judge(&ApprovalFile { bytes, ..paper.clone() }, &against).is_err(), "{what}");
     }
 }
 
 #[test]
-fn no_byte_of_an_approval_by_ssh_keygen_can_be_another() {
+fn any_changed_byte_in_an_ssh_keygen_approval_is_refused() {
     let project = Project::planned();
     let statement = Statement { plan: project.digest(), predicate: project.approval("bob") };
     let good = statement.to_bytes().unwrap();
-    project.put_paper("bob.json", &good);
+    project.write_approval_file("bob.json", &good);
     let mut command = std::process::Command::new("ssh-keygen");
     command.args(["-q", "-Y", "sign", "-n", NAMESPACE, "-f"]).arg(project.root().join("keys/bob"));
-    run(command.arg(project.paper("approvals/bob.json")));
+    run(command.arg(project.plan_file("approvals/bob.json")));
     let trusted = project.trusted();
-    let against = Against {
+    let against = ApprovalContext {
         plan: project.digest(),
         policy: trusted.bundle.digest(),
         root: &trusted.root,
         now: now(),
         spent: &|_| false,
     };
-    let paper = project.papers().approvals.remove(0);
+    let paper = project.attestations().approvals.remove(0);
     let signature = paper.signature.clone().unwrap();
     let honest = judge(&paper, &against).unwrap();
     assert_eq!(honest, statement.predicate);
     for (at, way, bytes) in spoilt(&good) {
-        assert!(judge(&Paper { bytes, ..paper.clone() }, &against).is_err(), "{way:?} at {at}");
+        assert!(
+            judge(&ApprovalFile { bytes, ..paper.clone() }, &against).is_err(),
+            "{way:?} at {at}"
+        );
     }
     for (at, way, bytes) in spoilt(&signature) {
-        let judged = judge(&Paper { signature: Some(bytes), ..paper.clone() }, &against);
+        let judged = judge(&ApprovalFile { signature: Some(bytes), ..paper.clone() }, &against);
         assert!(judged.is_err(), "{way:?} at {at}");
     }
     for (what, bytes) in respelled(&good) {
         // What was signed has no line feed: two of these are the very bytes.
         let same = bytes == good;
-        let judged = judge(&Paper { bytes, ..paper.clone() }, &against);
+        let judged = judge(&ApprovalFile { bytes, ..paper.clone() }, &against);
         assert_eq!(judged.is_ok(), same, "{what}");
     }
 }
@@ -192,13 +198,13 @@ fn no_byte_of_an_approval_by_ssh_keygen_can_be_another() {
 /// A person may sign whatever bytes they like: another spelling of a statement is none, even with
 /// their own good signature over it.
 #[test]
-fn another_spelling_is_refused_also_where_it_was_signed() {
+fn a_non_canonical_encoding_is_refused_even_if_signed() {
     let project = Project::planned();
     let statement = Statement { plan: project.digest(), predicate: project.approval("bob") };
     let good = statement.to_bytes().unwrap();
     let key = project.root().join("keys/bob");
     let trusted = project.trusted();
-    let against = Against {
+    let against = ApprovalContext {
         plan: project.digest(),
         policy: trusted.bundle.digest(),
         root: &trusted.root,
@@ -207,34 +213,34 @@ fn another_spelling_is_refused_also_where_it_was_signed() {
     };
     let mut refused = 0;
     for (what, bytes) in respelled(&good).into_iter().filter(|(_, bytes)| *bytes != good) {
-        let _first = std::fs::remove_file(project.paper("approvals/bob.json.sig"));
-        project.put_paper("bob.json", &bytes);
+        let _first = std::fs::remove_file(project.plan_file("approvals/bob.json.sig"));
+        project.write_approval_file("bob.json", &bytes);
         let mut command = std::process::Command::new("ssh-keygen");
         command.args(["-q", "-Y", "sign", "-n", NAMESPACE, "-f"]).arg(&key);
-        run(command.arg(project.paper("approvals/bob.json")));
-        let paper = project.papers().approvals.remove(0);
+        run(command.arg(project.plan_file("approvals/bob.json")));
+        let paper = project.attestations().approvals.remove(0);
         let fault = judge(&paper, &against).unwrap_err();
-        assert!(matches!(fault, ApprovalFault::Statement(_)), "{what}: {fault}");
+        assert!(matches!(fault, ApprovalError::Statement(_)), "{what}: {fault}");
         refused += 1;
     }
     assert_eq!(refused, 7);
 }
 
 #[test]
-fn no_byte_of_a_trust_root_that_was_applied_with_can_be_another() {
+fn any_changed_byte_in_a_used_trust_root_is_refused() {
     let project = Project::approved();
-    project.apply().must(Code::Ok);
+    project.apply().assert_code(Code::Ok);
     let ledger = project.ledger();
     let good = std::fs::read(project.file("trust.json")).unwrap();
     let text = std::str::from_utf8(&good).unwrap();
     let version = text.find("\"version\": 5").unwrap() + "\"version\": ".len();
     let load = |bytes: &[u8]| TrustRoot::parse(bytes);
     let applied = load(&good).unwrap();
-    assert!(against_trust(&applied, Some(&ledger), now()).is_empty());
+    assert!(check_trust_root(&applied, Some(&ledger), now()).is_empty());
     let mut loads = 0;
     for (at, way, bytes) in spoilt(&good) {
         let Ok(root) = load(&bytes) else { continue };
-        let refusals = against_trust(&root, Some(&ledger), now());
+        let refusals = check_trust_root(&root, Some(&ledger), now());
         if root == applied {
             // Only white space differs.
             assert!(refusals.is_empty() && root.digest() == applied.digest(), "{way:?} at {at}");
@@ -256,7 +262,7 @@ fn no_byte_of_a_trust_root_that_was_applied_with_can_be_another() {
 /// that changed.
 #[test]
 fn the_program_refuses_spoilt_bytes_with_their_codes() {
-    let approval = std::fs::read_dir(Project::approved().paper("approvals"))
+    let approval = std::fs::read_dir(Project::approved().plan_file("approvals"))
         .unwrap()
         .map(|entry| format!("plans/change/approvals/{}", entry.unwrap().file_name().display()))
         .min()
@@ -278,7 +284,7 @@ fn the_program_refuses_spoilt_bytes_with_their_codes() {
             }
             let project = Project::approved();
             std::fs::write(project.file(&name), spoil(&good, mid, way)).unwrap();
-            project.refuses(code, "");
+            project.assert_apply_refused(code, "");
             let said = project.run(&["-o", "json", "verify", "plans/change", "--trusted", "."]);
             let said: serde_json::Value = serde_json::from_str(&said.out).unwrap();
             assert_eq!(said["code"], code.number(), "{name}: {said}");

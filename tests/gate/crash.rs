@@ -10,7 +10,9 @@ use countersign::document::statement::Outcome;
 use countersign::ledger::AttemptState;
 
 use crate::support::apply::{locked, plan, target};
-use crate::support::crash::{child, folder, killed, side_by_side, undisturbed, watch_steps};
+use crate::support::crash::{
+    child, folder, kill_at_step, run_parallel, run_to_completion, watch_steps,
+};
 use crate::support::project::{PLAN, Project, Snapshot};
 
 const CHILD: &str = "gate::crash::child_applies";
@@ -20,27 +22,27 @@ const CHILD: &str = "gate::crash::child_applies";
 fn child_applies() {
     let project = Project::at(&folder());
     watch_steps();
-    project.apply().must(Code::Ok);
+    project.apply().assert_code(Code::Ok);
 }
 
 /// The steps of an undisturbed run, and the manifests after it.
 fn recorded() -> (Vec<String>, Snapshot) {
     let whole = tempfile::tempdir().unwrap();
-    let project = Project::many_approved().copied_to(whole.path());
-    let steps = undisturbed(child(CHILD, whole.path()), whole.path());
+    let project = Project::many_approved().copy_to(whole.path());
+    let steps = run_to_completion(child(CHILD, whole.path()), whole.path());
     (steps, project.manifests())
 }
 
 #[test]
-fn an_apply_killed_at_any_step_goes_on_to_the_same_bytes() {
+fn an_apply_killed_at_any_step_resumes_to_the_same_bytes() {
     let (steps, after) = recorded();
     assert!(steps.len() > 100, "{steps:?}");
     // Not begun, half-way, and done.
     let seen = [0; 3].map(AtomicUsize::new);
-    side_by_side(1..=steps.len(), |at| {
+    run_parallel(1..=steps.len(), |at| {
         let folder = tempfile::tempdir().unwrap();
-        let project = Project::many_approved().copied_to(folder.path());
-        killed(child(CHILD, folder.path()), at);
+        let project = Project::many_approved().copy_to(folder.path());
+        kill_at_step(child(CHILD, folder.path()), at);
         let step = format!("{at}: {}", steps[at - 1]);
         let plain = project.apply();
         let state = match plain.code {
@@ -68,7 +70,7 @@ fn an_apply_killed_at_any_step_goes_on_to_the_same_bytes() {
 fn whole(project: &Project, after: &Snapshot, step: &str) {
     assert_eq!(project.manifests(), *after, "{step}");
     let ledger = project.ledger();
-    let rounds = ledger.rounds(project.digest()).unwrap();
+    let rounds = ledger.attempts(project.digest()).unwrap();
     let finished =
         rounds.iter().filter(|round| matches!(round.state, AttemptState::Finished { .. })).count();
     assert_eq!(finished, 1, "{step}: {rounds:?}");
@@ -101,23 +103,23 @@ fn outcomes(project: &Project) -> Vec<Outcome> {
 fn killed_after_its_receipt(folder: &Path) -> Project {
     let (steps, _) = recorded();
     let stored = steps.iter().position(|step| step == "create 000000000001.json: done").unwrap();
-    let project = Project::many_approved().copied_to(folder);
-    killed(child(CHILD, folder), stored + 1);
+    let project = Project::many_approved().copy_to(folder);
+    kill_at_step(child(CHILD, folder), stored + 1);
     assert_eq!(outcomes(&project), [Outcome::Applied]);
     project
 }
 
 #[test]
-fn an_apply_killed_after_its_receipt_ends_by_it() {
+fn an_apply_killed_after_its_receipt_keeps_that_outcome() {
     let folder = tempfile::tempdir().unwrap();
     let project = killed_after_its_receipt(folder.path());
-    project.apply().must_say(Code::LockHeld, "--resume");
+    project.apply().assert_message(Code::LockHeld, "--resume");
     let resumed = project.apply_with(&["--resume"]);
-    resumed.must(Code::Ok);
+    resumed.assert_code(Code::Ok);
     assert!(resumed.out.contains("Applied plans/change: 4 files written."), "{}", resumed.out);
     assert_eq!(outcomes(&project), [Outcome::Applied]);
-    assert_eq!(std::fs::read_dir(project.paper("receipts")).unwrap().count(), 1);
-    project.apply_with(&["--resume"]).must(Code::ApprovalInvalid);
+    assert_eq!(std::fs::read_dir(project.plan_file("receipts")).unwrap().count(), 1);
+    project.apply_with(&["--resume"]).assert_code(Code::ApprovalInvalid);
 
     // There is nothing to give up either, whether or not somebody took the lock away before.
     for unlocks in [false, true] {
@@ -125,13 +127,13 @@ fn an_apply_killed_after_its_receipt_ends_by_it() {
         let project = killed_after_its_receipt(folder.path());
         if unlocks {
             let locks = project.ledger().locks().unwrap();
-            project.works(&["ledger", "unlock", locks[0].1.id.as_str()]);
+            project.run_ok(&["ledger", "unlock", locks[0].1.id.as_str()]);
         }
         let said = project.apply_with(&["--abandon", "--reason", "the runner died"]);
-        said.must_say(Code::Error, "nothing to resume or to give up");
+        said.assert_message(Code::Error, "nothing to resume or to give up");
         assert_eq!(outcomes(&project), [Outcome::Applied]);
-        project.apply().must_say(Code::ApprovalInvalid, "is spent");
-        project.works(&["log", PLAN]);
+        project.apply().assert_message(Code::ApprovalInvalid, "is spent");
+        project.run_ok(&["log", PLAN]);
     }
 }
 
@@ -140,29 +142,29 @@ fn an_apply_killed_after_its_receipt_ends_by_it() {
 fn child_gives_up() {
     let project = Project::at(&folder());
     watch_steps();
-    project.apply_with(&["--abandon", "--reason", "the runner died"]).must(Code::Ok);
+    project.apply_with(&["--abandon", "--reason", "the runner died"]).assert_code(Code::Ok);
 }
 
 #[test]
-fn one_that_is_killed_while_it_is_given_up_is_given_up_once() {
+fn a_killed_abandon_is_recorded_once() {
     let half_way = |folder: &Path| {
-        let project = Project::many_approved().copied_to(folder);
-        killed(child(CHILD, folder), recorded_half());
+        let project = Project::many_approved().copy_to(folder);
+        kill_at_step(child(CHILD, folder), recorded_half());
         std::fs::remove_file(folder.join("steps.txt")).unwrap();
         project
     };
     let whole = tempfile::tempdir().unwrap();
     half_way(whole.path());
-    let steps = undisturbed(child("gate::crash::child_gives_up", whole.path()), whole.path());
+    let steps = run_to_completion(child("gate::crash::child_gives_up", whole.path()), whole.path());
     let stored = steps.iter().position(|step| step == "create 000000000001.json: done").unwrap();
-    side_by_side(stored..=steps.len(), |at| {
+    run_parallel(stored..=steps.len(), |at| {
         let folder = tempfile::tempdir().unwrap();
         let project = half_way(folder.path());
-        killed(child("gate::crash::child_gives_up", folder.path()), at);
+        kill_at_step(child("gate::crash::child_gives_up", folder.path()), at);
         let again = project.apply_with(&["--abandon", "--reason", "again"]);
         assert!(matches!(again.code, Code::Ok | Code::Error), "{at}: {}", again.err);
         assert_eq!(outcomes(&project), [Outcome::Abandoned], "{at}");
-        project.apply_with(&["--resume"]).must(Code::ApprovalInvalid);
+        project.apply_with(&["--resume"]).assert_code(Code::ApprovalInvalid);
     });
 }
 
@@ -179,10 +181,10 @@ fn recorded_half() -> usize {
 fn a_killed_apply_can_be_given_up_and_grants_nothing_afterwards() {
     let (steps, _) = recorded();
     let given_up = AtomicUsize::new(0);
-    side_by_side((1..=steps.len()).step_by(9), |at| {
+    run_parallel((1..=steps.len()).step_by(9), |at| {
         let folder = tempfile::tempdir().unwrap();
-        let project = Project::many_approved().copied_to(folder.path());
-        killed(child(CHILD, folder.path()), at);
+        let project = Project::many_approved().copy_to(folder.path());
+        kill_at_step(child(CHILD, folder.path()), at);
         let step = format!("{at}: {}", steps[at - 1]);
         // All that a killed process leaves beside whole files are temporary ones of its own.
         let own = |name: &String| name.contains(".countersign-");

@@ -12,20 +12,20 @@ use crate::support::project::{MANY, PLAN, Project};
 fn an_apply_needs_the_ledger_of_its_own_project() {
     let project = Project::approved();
     std::fs::remove_dir_all(project.ledger_folder()).unwrap();
-    project.refuses(Code::LedgerUnusable, "there is no ledger at");
-    project.verify().must(Code::Ok);
+    project.assert_apply_refused(Code::LedgerUnusable, "there is no ledger at");
+    project.verify().assert_code(Code::Ok);
 
     let project = Project::approved();
     let ledger = project.ledger_folder();
     std::fs::remove_dir_all(&ledger).unwrap();
     std::fs::write(&ledger, "").unwrap();
-    project.refuses(Code::LedgerUnusable, "not a folder");
+    project.assert_apply_refused(Code::LedgerUnusable, "not a folder");
 
     let project = Project::approved();
     let (ledger, aside) = (project.ledger_folder(), project.root().join("aside"));
     std::fs::rename(&ledger, &aside).unwrap();
     std::os::unix::fs::symlink(&aside, &ledger).unwrap();
-    project.refuses(Code::LedgerUnusable, "symlink");
+    project.assert_apply_refused(Code::LedgerUnusable, "symlink");
 
     for (from, to, what) in [
         ("\"shop\"", "\"mart\"", "belongs to project mart, not shop"),
@@ -39,19 +39,19 @@ fn an_apply_needs_the_ledger_of_its_own_project() {
         let spoilt = text.replace(from, to);
         assert_ne!(text, spoilt);
         std::fs::write(&head, spoilt).unwrap();
-        project.refuses(Code::LedgerUnusable, what);
+        project.assert_apply_refused(Code::LedgerUnusable, what);
     }
 }
 
 #[test]
 fn a_ledger_that_was_emptied_does_not_let_approvals_count_again_unseen() {
     let project = Project::approved();
-    project.apply().must(Code::Ok);
+    project.apply().assert_code(Code::Ok);
     std::fs::remove_dir_all(project.ledger_folder()).unwrap();
-    project.refuses(Code::LedgerUnusable, "there is no ledger at");
+    project.assert_apply_refused(Code::LedgerUnusable, "there is no ledger at");
     // Made anew on purpose, it knows nothing; but the target has moved on.
-    project.works(&["ledger", "create"]);
-    project.refuses(Code::PlanStale, "/data/beta is \"on\", was \"off\" when planned");
+    project.run_ok(&["ledger", "create"]);
+    project.assert_apply_refused(Code::PlanStale, "/data/beta is \"on\", was \"off\" when planned");
 }
 
 #[test]
@@ -59,38 +59,38 @@ fn a_file_where_a_folder_must_be_made_fails_before_the_first_write() {
     let project = Project::many_approved();
     std::fs::write(project.file("manifests/other"), "in the way").unwrap();
     let before = project.manifests();
-    project.apply().must_say(Code::ApplyFailedClean, "nothing was changed");
+    project.apply().assert_message(Code::ApplyFailedClean, "nothing was changed");
     assert_eq!(project.manifests(), before);
     std::fs::remove_file(project.file("manifests/other")).unwrap();
-    project.apply_with(&["--resume"]).must(Code::Ok);
+    project.apply_with(&["--resume"]).assert_code(Code::Ok);
 }
 
 #[test]
-fn an_apply_that_changed_nothing_is_in_the_way_of_nothing() {
+fn an_apply_that_changed_nothing_blocks_nothing() {
     let failed = || {
         let project = Project::many_approved();
         std::fs::write(project.file("manifests/other"), "in the way").unwrap();
-        project.apply().must_say(Code::ApplyFailedClean, "the approvals still count");
+        project.apply().assert_message(Code::ApplyFailedClean, "the approvals still count");
         std::fs::remove_file(project.file("manifests/other")).unwrap();
         assert!(project.run(&["status", PLAN]).out.contains("ready"));
         project
     };
-    failed().apply().must(Code::Ok);
+    failed().apply().assert_code(Code::Ok);
     // Another plan of the same name takes its place.
     let project = failed();
     project.edit("../proposal.yaml", "\"on\"", "\"half\"");
-    project.works(&["plan", "-f", "../proposal.yaml", "--requested-by", "erin"]);
-    project.refuses(Code::ApprovalRequired, "0 of 2 required approvals");
-    project.with_approvals().apply().must(Code::Ok);
+    project.run_ok(&["plan", "-f", "../proposal.yaml", "--requested-by", "erin"]);
+    project.assert_apply_refused(Code::ApprovalRequired, "0 of 2 required approvals");
+    project.with_approvals().apply().assert_code(Code::Ok);
 }
 
 #[test]
 fn a_receipt_that_cannot_be_copied_beside_the_plan_is_in_the_ledger() {
     let project = Project::approved();
-    std::fs::write(project.paper("receipts"), "in the way").unwrap();
-    project.apply().must_say(Code::Ok, "The receipt is in the ledger");
-    project.works(&["log"]);
-    project.refuses(Code::ApprovalInvalid, "is spent");
+    std::fs::write(project.plan_file("receipts"), "in the way").unwrap();
+    project.apply().assert_message(Code::Ok, "The receipt is in the ledger");
+    project.run_ok(&["log"]);
+    project.assert_apply_refused(Code::ApprovalInvalid, "is spent");
 }
 
 /// Files may not grow beyond a size: every size at which another write fails.
@@ -103,15 +103,15 @@ fn a_full_disk_leaves_nothing_unexplained() {
     assert_ne!(large, MANY);
     let planned = Project::new().with_plan(&large).with_approvals();
     let undisturbed = tempfile::tempdir().unwrap();
-    let undisturbed = planned.copied_to(undisturbed.path());
-    undisturbed.apply().must(Code::Ok);
+    let undisturbed = planned.copy_to(undisturbed.path());
+    undisturbed.apply().assert_code(Code::Ok);
     let mut codes = std::collections::BTreeSet::new();
     let records = [
         0, 100, 150, 200, 230, 260, 300, 350, 400, 500, 600, 800, 1_000, 1_500, 2_000, 3_000, 6_000,
     ];
     for most in records {
         let folder = tempfile::tempdir().unwrap();
-        let project = planned.copied_to(folder.path());
+        let project = planned.copy_to(folder.path());
         let before = project.manifests();
         let mut child = child("gate::disk::child_on_a_full_disk", folder.path());
         // The limit is on every file, so on a log that the tests write to as well.
@@ -131,12 +131,12 @@ fn a_full_disk_leaves_nothing_unexplained() {
         // With room again, it goes on: from the start, or from where it was.
         let again = project.apply();
         if again.code != Code::Ok {
-            again.must(Code::LockHeld);
-            project.apply_with(&["--resume"]).must(Code::Ok);
+            again.assert_code(Code::LockHeld);
+            project.apply_with(&["--resume"]).assert_code(Code::Ok);
         }
         assert_eq!(project.manifests(), undisturbed.manifests(), "{most}");
-        project.works(&["log", PLAN]);
-        project.apply().must(Code::ApprovalInvalid);
+        project.run_ok(&["log", PLAN]);
+        project.apply().assert_code(Code::ApprovalInvalid);
     }
     let all = [Code::LedgerUnusable, Code::ApplyPartial, Code::Indeterminate];
     assert!(all.iter().all(|code| codes.contains(code)), "{codes:?}");

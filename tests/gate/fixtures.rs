@@ -45,7 +45,7 @@ fn tried(attack: &Path) -> Result<(), String> {
     let code = Code::ALL.into_iter().find(|known| known.name() == code).unwrap();
 
     let project = Project::planned();
-    project.put(&key_of("alice"), project.approval("alice"));
+    project.write_approval(&key_of("alice"), project.approval("alice"));
     for (from, to) in [("manifests", "manifests"), ("policies", "policies"), ("plan", PLAN)] {
         laid_over(attack, from, &project, to);
     }
@@ -80,7 +80,7 @@ fn tried(attack: &Path) -> Result<(), String> {
 /// program, or for a command to the log of a pipeline.
 fn read(attack: &Path, project: &Project, forged: &[&str]) -> Result<(), String> {
     let proposal = attack.join("proposal.yaml");
-    project.works(&["plan", "-f", proposal.to_str().unwrap(), "--requested-by", "erin"]);
+    project.run_ok(&["plan", "-f", proposal.to_str().unwrap(), "--requested-by", "erin"]);
     let reason = std::fs::read_to_string(attack.join("reason")).unwrap();
     let digest = project.digest().to_string();
     let approve = ["approve", PLAN, "--key", "../keys/alice", "--digest", &digest];

@@ -4,7 +4,7 @@
 use countersign::document::canonical;
 use countersign::document::exit_code::Code;
 use countersign::document::ids::Digest;
-use countersign::document::statement::{Planned, Statement};
+use countersign::document::statement::{PlannerPredicate, Statement};
 use countersign::plan::{OpenError, Plan};
 use countersign::trust::envelope::{Envelope, seal};
 use countersign::trust::sign::Sign as _;
@@ -14,23 +14,23 @@ use crate::support::project::{Project, key_of};
 
 /// The plan as a value.
 fn document(project: &Project) -> Value {
-    serde_json::from_slice(&std::fs::read(project.paper("plan.json")).unwrap()).unwrap()
+    serde_json::from_slice(&std::fs::read(project.plan_file("plan.json")).unwrap()).unwrap()
 }
 
 /// Puts another plan in place of the one that is there, with a planner's statement and approvals of
 /// its own.
 fn put(project: &Project, document: &Value) {
     let bytes = canonical::to_bytes(document).unwrap();
-    std::fs::write(project.paper("plan.json"), &bytes).unwrap();
-    let planner = project.machine("planner");
-    let old = std::fs::read(project.paper("planner.intoto.json")).unwrap();
+    std::fs::write(project.plan_file("plan.json"), &bytes).unwrap();
+    let planner = project.machine_key("planner");
+    let old = std::fs::read(project.plan_file("planner.intoto.json")).unwrap();
     let old = Envelope::parse(&old).unwrap().verify(&[planner.public()]).unwrap();
-    let old = Statement::<Planned>::from_bytes(old.payload()).unwrap();
+    let old = Statement::<PlannerPredicate>::from_bytes(old.payload()).unwrap();
     let new = Statement { plan: Digest::of(&bytes), ..old };
     let sealed = seal(&new.to_bytes().unwrap(), &planner).unwrap();
-    std::fs::write(project.paper("planner.intoto.json"), sealed).unwrap();
+    std::fs::write(project.plan_file("planner.intoto.json"), sealed).unwrap();
     for person in ["alice", "bob"] {
-        project.put(&key_of(person), project.approval(person));
+        project.write_approval(&key_of(person), project.approval(person));
     }
 }
 
@@ -48,7 +48,7 @@ fn an_honest_plan_that_is_signed_like_this_passes() {
     let project = Project::planned();
     let honest = document(&project);
     put(&project, &honest);
-    project.apply().must(Code::Ok);
+    project.apply().assert_code(Code::Ok);
 }
 
 #[test]
@@ -97,9 +97,9 @@ fn a_derived_member_that_lies_is_named() {
             _ => start,
         };
         let said = project.apply();
-        let message = said.must(Code::PlanIntegrity);
+        let message = said.assert_code(Code::PlanIntegrity);
         assert!(message.contains(named), "{named}: {message}");
-        project.refuses(Code::PlanIntegrity, "does not follow from the rest of it");
+        project.assert_apply_refused(Code::PlanIntegrity, "does not follow from the rest of it");
     }
 }
 
@@ -139,7 +139,7 @@ fn a_plan_that_contradicts_itself_is_refused_offline() {
     for (at, value, what) in cases {
         let project = Project::planned();
         put(&project, &with(&honest, at, value));
-        project.refuses(Code::PlanIntegrity, what);
+        project.assert_apply_refused(Code::PlanIntegrity, what);
     }
 }
 
@@ -167,8 +167,8 @@ fn an_observed_member_that_lies_is_stale_when_observed_again() {
     for (lie, what) in cases {
         let project = Project::planned();
         put(&project, &lie);
-        project.verify().must(Code::Ok);
-        project.refuses(Code::PlanStale, what);
+        project.verify().assert_code(Code::Ok);
+        project.assert_apply_refused(Code::PlanStale, what);
     }
 }
 
@@ -192,11 +192,11 @@ fn another_target_planner_or_version_is_refused() {
     for (at, value, code, what) in cases {
         let project = Project::planned();
         put(&project, &with(&honest, at, value));
-        project.refuses(code, what);
+        project.assert_apply_refused(code, what);
     }
     let project = Project::planned();
     put(&project, &with(&honest, "/rules", json!(3)));
-    project.refuses(Code::PlanIntegrity, "plan again with this version");
+    project.assert_apply_refused(Code::PlanIntegrity, "plan again with this version");
 }
 
 /// Every node of the document, changed in every way that keeps it JSON: whatever still opens is

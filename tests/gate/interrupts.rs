@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use countersign::cli;
-use countersign::cli::process::World;
+use countersign::cli::process::ProcessContext;
 use countersign::document::exit_code::Code;
 
 use crate::support::apply::now;
@@ -25,7 +25,7 @@ fn stopped(
     let text = |path: &str| project.root().join(path).display().to_string();
     let variables = [("HOME", text("home")), ("COUNTERSIGN_STATE", text("state"))];
     let (mut out, mut err) = (Vec::new(), Vec::new());
-    let mut world = World {
+    let mut world = ProcessContext {
         stdin: &mut std::io::empty(),
         stdout: &mut out,
         stderr: &mut err,
@@ -34,9 +34,9 @@ fn stopped(
         directory: project.root().join("shop"),
         program: env!("CARGO_BIN_EXE_countersign").into(),
         host: "runner".to_owned(),
-        answers: false,
+        interactive: false,
         terminal: false,
-        watched: false,
+        real_streams: false,
         clock: Arc::new(move || {
             if count.fetch_add(1, Ordering::SeqCst) + 1 == at {
                 ask.store(true, Ordering::SeqCst);
@@ -54,7 +54,7 @@ fn stopped(
 }
 
 #[test]
-fn an_interrupt_at_any_moment_is_told_as_what_happened() {
+fn an_interrupt_at_any_moment_is_reported_accurately() {
     let (code, _, readings) = stopped(&Project::many_approved(), 0, &[], || {});
     assert_eq!(code, Code::Ok);
     let mut codes = std::collections::BTreeSet::new();
@@ -67,18 +67,18 @@ fn an_interrupt_at_any_moment_is_told_as_what_happened() {
         match code {
             Code::Ok => {
                 assert!(changed && said.contains("warning: "), "{at}: {said}");
-                project.apply().must(Code::ApprovalInvalid);
+                project.apply().assert_code(Code::ApprovalInvalid);
             }
             Code::Interrupted => {
                 assert!(!changed, "{at}: {said}");
                 // Where it says that nothing was, nothing is: not even an approval is spent.
                 let begun = !said.contains("interrupted; nothing was changed");
                 let more: &[&str] = if begun { &["--resume"] } else { &[] };
-                project.apply_with(more).must(Code::Ok);
+                project.apply_with(more).assert_code(Code::Ok);
             }
             Code::ApplyPartial => {
                 assert!(changed && said.contains("the target HAS changed"), "{at}: {said}");
-                project.apply_with(&["--resume"]).must(Code::Ok);
+                project.apply_with(&["--resume"]).assert_code(Code::Ok);
             }
             other => panic!("{at}: {other:?} {said}"),
         }

@@ -49,9 +49,9 @@ fn a_target_that_changed_since_the_plan_is_stale_and_says_where() {
     for (change, what) in cases {
         let project = Project::approved();
         change(&project);
-        project.refuses(Code::PlanStale, what);
+        project.assert_apply_refused(Code::PlanStale, what);
         let said = project.run(&["verify", PLAN, "--trusted", ".", "--live"]);
-        said.must_say(Code::PlanStale, what);
+        said.assert_message(Code::PlanStale, what);
     }
 }
 
@@ -60,7 +60,7 @@ fn what_others_change_beside_the_plan_does_not_make_it_stale() {
     let project = Project::approved();
     project.edit("manifests/shop/limits.yaml", "\"10\"", "\"11\"");
     std::fs::write(project.file("manifests/notes.txt"), "x").unwrap();
-    project.apply().must(Code::Ok);
+    project.apply().assert_code(Code::Ok);
 }
 
 #[test]
@@ -117,10 +117,10 @@ fn a_target_that_is_declared_otherwise_is_not_the_one_that_was_planned() {
         let project = Project::approved();
         change(&project);
         let before = project.snapshot();
-        project.verify().must_say(code, what);
+        project.verify().assert_message(code, what);
         assert!(project.snapshot() == before, "{what}");
         if project.file("countersign.toml").exists() {
-            project.refuses(code, what);
+            project.assert_apply_refused(code, what);
         }
     }
 }
@@ -131,7 +131,7 @@ fn an_environment_without_a_quorum_refuses() {
     project.edit("countersign.toml", "environments.prod.", "environments.dev.");
     let proposal = crate::support::project::SMALL.replace("environment: prod", "environment: dev");
     let project = project.with_plan(&proposal);
-    project.refuses(Code::TrustInvalid, "no quorum for environment dev");
+    project.assert_apply_refused(Code::TrustInvalid, "no quorum for environment dev");
 }
 
 /// Runs a whole apply of [`Project::many_approved`] in a child, which edits a file at a step.
@@ -148,7 +148,7 @@ fn child_is_meddled_with() {
     let at = std::env::var("COUNTERSIGN_TEST_AT").unwrap();
     let edit = project.file(&std::env::var("COUNTERSIGN_TEST_EDIT").unwrap());
     let once = std::sync::Once::new();
-    failpoints::observe(Box::new(move |step| {
+    failpoints::set_observer(Box::new(move |step| {
         if step == at {
             once.call_once(|| meddle(&edit));
         }
@@ -164,7 +164,7 @@ fn meddle(path: &Path) {
 }
 
 #[test]
-fn a_file_that_changes_after_the_last_look_at_the_whole_is_not_overwritten() {
+fn a_file_changed_after_preflight_is_not_overwritten() {
     let flags = "manifests/shop/flags.yaml";
     let old = "manifests/shop/old.yaml";
     let fresh = "manifests/shop/configmap-fresh.yaml";
@@ -181,26 +181,26 @@ fn a_file_that_changes_after_the_last_look_at_the_whole_is_not_overwritten() {
     ];
     for (at, edited, code) in cases {
         let folder = tempfile::tempdir().unwrap();
-        let project = Project::many_approved().copied_to(folder.path());
+        let project = Project::many_approved().copy_to(folder.path());
         let before = project.manifests();
         let found = meddled(&project, at, edited);
         let said = std::fs::read_to_string(folder.path().join("said.txt")).unwrap_or_default();
         assert_eq!(found, i32::from(code.number()), "{at}, {edited}: {said}");
         assert_eq!(std::fs::read_to_string(project.file(edited)).unwrap(), "# Mine now.\n");
-        let receipts = std::fs::read_dir(project.paper("receipts")).unwrap().count();
+        let receipts = std::fs::read_dir(project.plan_file("receipts")).unwrap().count();
         assert_eq!(receipts, 1, "{at}, {edited}");
-        project.works(&["log", PLAN]);
+        project.run_ok(&["log", PLAN]);
 
         // Until somebody puts it back, no resume begins; then it goes to the end.
-        project.apply_with(&["--resume"]).must(Code::PlanStale);
+        project.apply_with(&["--resume"]).assert_code(Code::PlanStale);
         assert_eq!(std::fs::read_to_string(project.file(edited)).unwrap(), "# Mine now.\n");
         match before.get(edited.trim_start_matches("manifests/")) {
             Some(bytes) => std::fs::write(project.file(edited), bytes).unwrap(),
             None => std::fs::remove_file(project.file(edited)).unwrap(),
         }
-        project.apply_with(&["--resume"]).must(Code::Ok);
+        project.apply_with(&["--resume"]).assert_code(Code::Ok);
         let undisturbed = Project::many_approved();
-        undisturbed.apply().must(Code::Ok);
+        undisturbed.apply().assert_code(Code::Ok);
         assert_eq!(project.manifests(), undisturbed.manifests());
     }
 }

@@ -6,67 +6,75 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use countersign::custody::key_file::SecretKey;
 use countersign::document::exit_code::Code;
 use countersign::document::ids::Digest;
-use countersign::document::statement::{Planned, Statement};
+use countersign::document::statement::{PlannerPredicate, Statement};
 use countersign::trust::envelope::{Envelope, seal};
 use countersign::trust::sign::Sign as _;
 
 use crate::support::apply::{label, now};
 use crate::support::project::{PLAN, Project, SMALL, key_of};
 
-fn statement(project: &Project) -> Statement<Planned> {
-    let sealed = std::fs::read(project.paper("planner.intoto.json")).unwrap();
-    let planner = project.machine("planner");
+fn statement(project: &Project) -> Statement<PlannerPredicate> {
+    let sealed = std::fs::read(project.plan_file("planner.intoto.json")).unwrap();
+    let planner = project.machine_key("planner");
     let opened = Envelope::parse(&sealed).unwrap().verify(&[planner.public()]).unwrap();
     Statement::from_bytes(opened.payload()).unwrap()
 }
 
-fn put(project: &Project, key: &SecretKey, statement: &Statement<Planned>) {
+fn put(project: &Project, key: &SecretKey, statement: &Statement<PlannerPredicate>) {
     let sealed = seal(&statement.to_bytes().unwrap(), key).unwrap();
-    std::fs::write(project.paper("planner.intoto.json"), sealed).unwrap();
+    std::fs::write(project.plan_file("planner.intoto.json"), sealed).unwrap();
 }
 
 #[test]
 fn a_planners_statement_by_anybody_else_or_about_anything_else_is_refused() {
     let project = Project::approved();
-    std::fs::remove_file(project.paper("planner.intoto.json")).unwrap();
-    project.refuses(Code::PlanIntegrity, "planner.intoto.json is missing");
+    std::fs::remove_file(project.plan_file("planner.intoto.json")).unwrap();
+    project.assert_apply_refused(Code::PlanIntegrity, "planner.intoto.json is missing");
 
-    for key in [Project::new().machine("applier"), key_of("alice"), key_of("mallory")] {
+    for key in [Project::new().machine_key("applier"), key_of("alice"), key_of("mallory")] {
         let project = Project::approved();
         // The keys of machines are made anew for each project.
         let honest = statement(&project);
         put(&project, &key, &honest);
-        project.refuses(Code::PlanIntegrity, "is not signed by planner, whom the plan names");
+        project.assert_apply_refused(
+            Code::PlanIntegrity,
+            "is not signed by planner, whom the plan names",
+        );
     }
 
     let project = Project::approved();
     let other = Statement { plan: Digest::of(b"other"), ..statement(&project) };
-    put(&project, &project.machine("planner"), &other);
-    project.refuses(Code::PlanIntegrity, "is about plan");
+    put(&project, &project.machine_key("planner"), &other);
+    project.assert_apply_refused(Code::PlanIntegrity, "is about plan");
 
     let project = Project::approved();
     let mut other = statement(&project);
     other.predicate.principal = label("applier");
-    put(&project, &project.machine("planner"), &other);
-    project.refuses(Code::PlanIntegrity, "applier");
+    put(&project, &project.machine_key("planner"), &other);
+    project.assert_apply_refused(Code::PlanIntegrity, "applier");
 
     let project = Project::approved();
-    let approvals = std::fs::read_dir(project.paper("approvals")).unwrap();
+    let approvals = std::fs::read_dir(project.plan_file("approvals")).unwrap();
     let approval = approvals.map(|entry| entry.unwrap().path()).min().unwrap();
-    std::fs::copy(approval, project.paper("planner.intoto.json")).unwrap();
-    project.refuses(Code::PlanIntegrity, "is not signed by planner, whom the plan names");
+    std::fs::copy(approval, project.plan_file("planner.intoto.json")).unwrap();
+    project
+        .assert_apply_refused(Code::PlanIntegrity, "is not signed by planner, whom the plan names");
 }
 
 #[test]
-fn a_planner_whose_key_or_self_is_gone_planned_nothing() {
+fn a_removed_planner_or_planner_key_invalidates_the_plan() {
     let project = Project::approved();
-    let key = project.machine("planner").public().fingerprint().to_string();
-    project.works(&["trust", "revoke", &key]);
-    project.refuses(Code::PlanIntegrity, "is not signed by planner, whom the plan names");
+    let key = project.machine_key("planner").public().fingerprint().to_string();
+    project.run_ok(&["trust", "revoke", &key]);
+    project
+        .assert_apply_refused(Code::PlanIntegrity, "is not signed by planner, whom the plan names");
 
     let project = Project::approved();
-    project.works(&["trust", "remove", "planner"]);
-    project.refuses(Code::PlanIntegrity, "who is not a `planner` in trust.json version 6");
+    project.run_ok(&["trust", "remove", "planner"]);
+    project.assert_apply_refused(
+        Code::PlanIntegrity,
+        "who is not a `planner` in trust.json version 6",
+    );
 }
 
 #[test]
@@ -76,7 +84,7 @@ fn only_an_applier_applies() {
         let key = format!("../keys/{person}");
         let before = project.snapshot();
         let said = project.apply_with(&["--key", &key]);
-        said.must_say(Code::Error, "trust.json version 5 does not list it for any applier");
+        said.assert_message(Code::Error, "trust.json version 5 does not list it for any applier");
         assert!(project.snapshot() == before);
     }
 }
@@ -96,13 +104,13 @@ fn files_that_are_swapped_after_they_were_read_change_nothing() {
         }
         now()
     });
-    project.apply().must(Code::Ok);
+    project.apply().assert_code(Code::Ok);
     let flags = std::fs::read_to_string(project.file("manifests/shop/flags.yaml")).unwrap();
     assert!(flags.contains("beta: \"on\""), "{flags}");
 }
 
 #[test]
-fn a_chain_of_receipts_that_was_tampered_with_is_told() {
+fn a_tampered_receipt_chain_is_reported() {
     type Spoil = fn(&std::path::Path);
     let cases: [Spoil; 6] = [
         |chain| std::fs::remove_file(chain.join("000000000002.json")).unwrap(),
@@ -126,17 +134,17 @@ fn a_chain_of_receipts_that_was_tampered_with_is_told() {
     ];
     for spoil in cases {
         let project = Project::approved();
-        project.apply().must(Code::Ok);
+        project.apply().assert_code(Code::Ok);
         let second = SMALL.replace("name: change", "name: second").replace("\"on\"", "\"later\"");
         let project = project.with_plan(&second);
         let digest = std::fs::read(project.file("plans/second/plan.json")).unwrap();
         for person in ["alice", "bob"] {
             let digest = Digest::of(&digest).to_string();
             let key = format!("../keys/{person}");
-            project.works(&["approve", "plans/second", "--key", &key, "--digest", &digest]);
+            project.run_ok(&["approve", "plans/second", "--key", &key, "--digest", &digest]);
         }
-        project.works(&["apply", "plans/second", "--trusted", "."]);
-        project.works(&["log"]);
+        project.run_ok(&["apply", "plans/second", "--trusted", "."]);
+        project.run_ok(&["log"]);
         spoil(&project.ledger_folder().join("receipt/prod/manifests"));
         let said = project.run(&["log"]);
         assert_ne!(said.code, Code::Ok, "{}", said.out);

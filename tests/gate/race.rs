@@ -28,7 +28,7 @@ fn child_races() {
 
 fn race(processes: usize) -> (Project, tempfile::TempDir) {
     let folder = tempfile::tempdir().unwrap();
-    let project = Project::many_approved().copied_to(folder.path());
+    let project = Project::many_approved().copy_to(folder.path());
     let start = || child(CHILD, folder.path()).stderr(Stdio::piped()).spawn().unwrap();
     let children: Vec<_> = (0..processes).map(|_| start()).collect();
     std::thread::sleep(Duration::from_millis(300));
@@ -48,9 +48,9 @@ fn race(processes: usize) -> (Project, tempfile::TempDir) {
 }
 
 #[test]
-fn of_applies_at_once_one_wins() {
+fn one_of_several_concurrent_applies_wins() {
     let undisturbed = Project::many_approved();
-    undisturbed.apply().must(Code::Ok);
+    undisturbed.apply().assert_code(Code::Ok);
     for processes in [2, 2, 2, 8, 8] {
         let (project, _folder) = race(processes);
         assert_eq!(project.manifests(), undisturbed.manifests());
@@ -58,6 +58,6 @@ fn of_applies_at_once_one_wins() {
         assert!(ledger.locks.is_empty());
         assert_eq!(ledger.chains[0].length, 1);
         assert_eq!(ledger.plans[0].rounds.len(), 1);
-        project.works(&["log", PLAN]);
+        project.run_ok(&["log", PLAN]);
     }
 }

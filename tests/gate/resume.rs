@@ -4,7 +4,7 @@
 use countersign::document::exit_code::Code;
 use countersign::document::ids::Digest;
 
-use crate::support::crash::{child, killed, undisturbed};
+use crate::support::crash::{child, kill_at_step, run_to_completion};
 use crate::support::project::{CommandOutput, PLAN, Project, SMALL};
 
 const CHILD: &str = "gate::crash::child_applies";
@@ -12,12 +12,12 @@ const CHILD: &str = "gate::crash::child_applies";
 /// A project whose apply was killed when two of its four files had been written.
 fn half_way(folder: &tempfile::TempDir) -> Project {
     let whole = tempfile::tempdir().unwrap();
-    Project::many_approved().copied_to(whole.path());
-    let steps = undisturbed(child(CHILD, whole.path()), whole.path());
+    Project::many_approved().copy_to(whole.path());
+    let steps = run_to_completion(child(CHILD, whole.path()), whole.path());
     let first = steps.iter().position(|step| step == "replace flags.yaml: done");
     let first = first.unwrap_or_else(|| panic!("{steps:#?}"));
-    let project = Project::many_approved().copied_to(folder.path());
-    killed(child(CHILD, folder.path()), first + 1);
+    let project = Project::many_approved().copy_to(folder.path());
+    kill_at_step(child(CHILD, folder.path()), first + 1);
     let flags = std::fs::read_to_string(project.file("manifests/shop/flags.yaml")).unwrap();
     assert!(flags.contains("beta: \"on\""), "{flags}");
     project
@@ -42,11 +42,11 @@ fn what_changed_the_meaning_of_the_plan_meanwhile_stops_a_resume() {
     ] {
         std::fs::write(&intruder, text).unwrap();
         let before = project.manifests();
-        project.apply_with(&["--resume"]).must_say(Code::PlanStale, said);
+        project.apply_with(&["--resume"]).assert_message(Code::PlanStale, said);
         assert_eq!(project.manifests(), before);
     }
     std::fs::remove_file(&intruder).unwrap();
-    project.apply_with(&["--resume"]).must(Code::Ok);
+    project.apply_with(&["--resume"]).assert_code(Code::Ok);
     let flags = std::fs::read_to_string(project.file("manifests/shop/flags.yaml")).unwrap();
     assert!(flags.contains("beta: \"on\""), "{flags}");
     assert!(!project.file("manifests/shop/old.yaml").exists());
@@ -58,46 +58,46 @@ fn a_file_that_is_neither_before_nor_after_stops_a_resume() {
     let project = half_way(&folder);
     project.edit("manifests/shop/flags.yaml", "\"on\"", "\"perhaps\"");
     let before = project.manifests();
-    project.apply_with(&["--resume"]).must_say(Code::PlanStale, "beta");
+    project.apply_with(&["--resume"]).assert_message(Code::PlanStale, "beta");
     assert_eq!(project.manifests(), before);
 }
 
 /// Killed, unlocked and overtaken by another plan, it has left two of its files behind.
 #[test]
-fn that_nothing_was_changed_is_said_only_where_no_apply_is_half_way() {
+fn no_changes_is_never_claimed_during_a_partial_apply() {
     let folder = tempfile::tempdir().unwrap();
     let project = half_way(&folder);
     let lock = project.ledger().locks().unwrap()[0].1.id.clone();
-    project.works(&["ledger", "unlock", lock.as_str()]);
+    project.run_ok(&["ledger", "unlock", lock.as_str()]);
     let plan = project.digest().to_string();
     let half_way = format!("an apply of plan {}… was begun and is not finished", &plan[..8]);
     // Another plan changes a file that the first has written.
     let other = SMALL.replace("name: change", "name: other").replace("\"on\"", "\"half\"");
     std::fs::write(project.root().join("other.yaml"), other).unwrap();
-    project.works(&["plan", "-f", "../other.yaml", "--requested-by", "erin"]);
+    project.run_ok(&["plan", "-f", "../other.yaml", "--requested-by", "erin"]);
     let digest = Digest::of(&std::fs::read(project.file("plans/other/plan.json")).unwrap());
     for person in ["alice", "bob"] {
         let key = format!("../keys/{person}");
-        project.works(&["approve", "plans/other", "--key", &key, "--digest", &digest.to_string()]);
+        project.run_ok(&["approve", "plans/other", "--key", &key, "--digest", &digest.to_string()]);
     }
     project.edit("manifests/shop/flags.yaml", "\"on\"", "\"maybe\"");
     let apply = ["apply", "plans/other", "--trusted", "."];
     let stale = |said: CommandOutput| {
-        said.must_say(Code::PlanStale, "is stale; this run changed nothing");
-        said.must_say(Code::PlanStale, &half_way);
+        said.assert_message(Code::PlanStale, "is stale; this run changed nothing");
+        said.assert_message(Code::PlanStale, &half_way);
         assert!(!said.err.contains("nothing was changed"), "{}", said.err);
     };
     stale(project.run(&apply));
     project.edit("manifests/shop/flags.yaml", "\"maybe\"", "\"on\"");
-    project.works(&apply);
+    project.run_ok(&apply);
     stale(project.apply_with(&["--resume"]));
     // Given up, it is in nobody's way, and nothing more is said of it.
-    project.works(&["apply", PLAN, "--trusted", ".", "--abandon", "--reason", "overtaken"]);
+    project.run_ok(&["apply", PLAN, "--trusted", ".", "--abandon", "--reason", "overtaken"]);
     let (name, again) = ("plans/other/receipts", ["plan", "-f", "../other.yaml", "--name", "more"]);
     assert!(project.file(name).exists());
     project.edit("../other.yaml", "\"half\"", "\"full\"");
     project.edit("../other.yaml", "name: other", "name: more");
-    project.works(&again);
+    project.run_ok(&again);
     project.edit("manifests/shop/flags.yaml", "\"half\"", "\"maybe\"");
     let said = project.run(&["verify", "plans/more", "--trusted", ".", "--live"]);
     assert!(said.err.contains("is stale; nothing was changed"), "{}", said.err);
@@ -108,7 +108,7 @@ fn giving_up_says_what_was_written_and_leaves_no_temporary_file() {
     let folder = tempfile::tempdir().unwrap();
     let project = half_way(&folder);
     let said = project.apply_with(&["--abandon", "--reason", "the runner died"]);
-    said.must(Code::Ok);
+    said.assert_code(Code::Ok);
     assert!(said.out.contains("2 written, 2 not"), "{}", said.out);
     let log = project.run(&["log", PLAN, "-o", "json"]);
     let receipts: serde_json::Value = serde_json::from_str(&log.out).unwrap();
@@ -121,45 +121,43 @@ fn giving_up_says_what_was_written_and_leaves_no_temporary_file() {
     assert!(fates.contains(&("shop/flags.yaml", "already-written")), "{fates:?}");
     assert_eq!(fates.iter().filter(|(_, fate)| *fate == "not-written").count(), 2, "{fates:?}");
     assert!(project.manifests().keys().all(|name| !name.contains(".countersign-")));
-    project.apply().must(Code::ApprovalInvalid);
+    project.apply().assert_code(Code::ApprovalInvalid);
 }
 
 #[test]
 fn a_clock_that_was_set_back_lets_nothing_count_again() {
     let project = Project::approved();
-    project.apply().must(Code::Ok);
+    project.apply().assert_code(Code::Ok);
     // Another plan of the same target, approved by a clock that is an hour behind.
     std::fs::remove_dir_all(project.file(PLAN)).unwrap();
     let project = project.later(-3_600);
     project.edit("../proposal.yaml", "\"on\"", "\"half\"");
-    project.works(&["plan", "-f", "../proposal.yaml", "--requested-by", "erin"]);
+    project.run_ok(&["plan", "-f", "../proposal.yaml", "--requested-by", "erin"]);
     let project = project.with_approvals();
     let before = project.manifests();
-    project.apply().must_say(Code::LedgerUnusable, "correct this machine's clock");
-    project
-        .apply()
-        .must_say(Code::LedgerUnusable, "the last applier's clock was ahead");
+    project.apply().assert_message(Code::LedgerUnusable, "correct this machine's clock");
+    project.apply().assert_message(Code::LedgerUnusable, "the last applier's clock was ahead");
     assert_eq!(project.manifests(), before);
-    project.later(0).apply().must(Code::Ok);
+    project.later(0).apply().assert_code(Code::Ok);
 }
 
 #[test]
-fn a_live_look_is_told_beside_what_is_missing() {
+fn the_live_check_is_reported_alongside_missing_approvals() {
     let project = Project::planned();
     project.edit("manifests/shop/flags.yaml", "\"off\"", "\"perhaps\"");
     let said = project.run(&["verify", PLAN, "--trusted", ".", "--live"]);
-    said.must_say(Code::ApprovalRequired, "also: plan");
-    said.must_say(Code::ApprovalRequired, "[plan_stale]");
+    said.assert_message(Code::ApprovalRequired, "also: plan");
+    said.assert_message(Code::ApprovalRequired, "[plan_stale]");
 }
 
 #[test]
-fn what_cannot_be_read_is_to_be_mended_and_not_planned_again() {
+fn a_read_error_suggests_a_fix_rather_than_replanning() {
     let project = Project::approved();
     let deep = project.file("manifests/deep");
     std::fs::create_dir_all(deep.join(["d"; 70].join("/"))).unwrap();
-    project.apply().must_say(Code::Error, "fix what cannot be read");
+    project.apply().assert_message(Code::Error, "fix what cannot be read");
     std::fs::remove_dir_all(deep).unwrap();
-    project.apply().must(Code::Ok);
+    project.apply().assert_code(Code::Ok);
     let again = project.run(&["reject", PLAN, "--reason", "late", "--key", "../keys/alice"]);
-    again.must_say(Code::Ok, "An apply of plans/change was begun at");
+    again.assert_message(Code::Ok, "An apply of plans/change was begun at");
 }

@@ -11,14 +11,14 @@ use crate::support::project::{Project, SMALL, key_of};
 /// A project that was applied once with version 5, and has a second plan that waits.
 fn applied_once() -> Project {
     let project = Project::approved();
-    project.apply().must(Code::Ok);
+    project.apply().assert_code(Code::Ok);
     let second = SMALL.replace("name: change", "name: second").replace("\"on\"", "\"later\"");
     let project = project.with_plan(&second);
     let digest = std::fs::read(project.file("plans/second/plan.json")).unwrap();
     let digest = countersign::document::ids::Digest::of(&digest).to_string();
     for person in ["alice", "bob"] {
         let key = format!("../keys/{person}");
-        project.works(&["approve", "plans/second", "--key", &key, "--digest", &digest]);
+        project.run_ok(&["approve", "plans/second", "--key", &key, "--digest", &digest]);
     }
     project
 }
@@ -27,16 +27,16 @@ fn applied_once() -> Project {
 fn refuses_second(project: &Project, what: &str) {
     let before = project.snapshot();
     let said = project.run(&["apply", "plans/second", "--trusted", "."]);
-    said.must_say(Code::TrustInvalid, what);
+    said.assert_message(Code::TrustInvalid, what);
     assert!(project.snapshot() == before, "{what}");
 }
 
 #[test]
-fn a_trust_root_that_an_apply_has_passed_is_refused() {
+fn a_trust_root_older_than_one_already_used_is_refused() {
     let project = applied_once();
     let old = std::fs::read(project.file("trust.json")).unwrap();
-    project.works(&["trust", "renew", "--days", "100"]);
-    project.works(&["apply", "plans/second", "--trusted", "."]);
+    project.run_ok(&["trust", "renew", "--days", "100"]);
+    project.run_ok(&["apply", "plans/second", "--trusted", "."]);
     std::fs::write(project.file("trust.json"), old).unwrap();
     refuses_second(&project, "is version 5, but an apply has already seen version 6");
 }
@@ -52,9 +52,9 @@ fn a_trust_root_of_the_same_version_and_other_bytes_is_refused() {
 fn looking_at_a_branch_with_another_trust_root_records_nothing() {
     let project = Project::approved();
     project.edit("trust.json", "\"version\": 5", "\"version\": 9");
-    project.verify().must(Code::Ok);
+    project.verify().assert_code(Code::Ok);
     project.edit("trust.json", "\"version\": 9", "\"version\": 5");
-    project.apply().must(Code::Ok);
+    project.apply().assert_code(Code::Ok);
 }
 
 #[test]
@@ -66,13 +66,13 @@ fn a_trust_root_past_its_end_is_refused_to_the_second() {
     let text = std::fs::read_to_string(project.file("trust.json")).unwrap();
     assert!(text.contains(end), "{text}");
     std::fs::write(project.root().join("p.yaml"), SMALL).unwrap();
-    project.works(&["plan", "-f", "../p.yaml", "--requested-by", "erin"]);
+    project.run_ok(&["plan", "-f", "../p.yaml", "--requested-by", "erin"]);
     for person in ["alice", "bob"] {
-        project.put(&key_of(person), project.approval(person));
+        project.write_approval(&key_of(person), project.approval(person));
     }
-    project.refuses(Code::TrustInvalid, "trust.json version 5 expired at");
+    project.assert_apply_refused(Code::TrustInvalid, "trust.json version 5 expired at");
     let project = project.with_clock(|| now().plus_seconds(-1));
-    project.verify().must(Code::Ok);
+    project.verify().assert_code(Code::Ok);
 }
 
 #[test]
@@ -89,14 +89,14 @@ fn a_trust_root_that_does_not_load_is_refused() {
     for (from, to, what) in cases {
         let project = Project::approved();
         project.edit("trust.json", from, to);
-        project.refuses(Code::TrustInvalid, what);
+        project.assert_apply_refused(Code::TrustInvalid, what);
     }
     for name in ["trust.json", "countersign.toml"] {
         let project = Project::approved();
         let aside = project.root().join("aside");
         std::fs::rename(project.file(name), &aside).unwrap();
         std::os::unix::fs::symlink(&aside, project.file(name)).unwrap();
-        project.refuses(Code::TrustInvalid, "is a symlink");
+        project.assert_apply_refused(Code::TrustInvalid, "is a symlink");
     }
 }
 
@@ -115,9 +115,11 @@ fn a_trust_root_that_changes_while_the_gate_runs_is_refused() {
             now()
         });
         let before = project.manifests();
-        project.apply().must_say(Code::TrustInvalid, "changed while this apply was being checked");
+        project
+            .apply()
+            .assert_message(Code::TrustInvalid, "changed while this apply was being checked");
         assert_eq!(project.manifests(), before);
-        project.verify().must(Code::Ok);
+        project.verify().assert_code(Code::Ok);
         assert!(project.ledger().describe().unwrap().locks.is_empty());
     }
 }
@@ -127,7 +129,7 @@ fn a_trust_root_that_changes_while_the_gate_runs_is_refused() {
 fn nothing_is_written_once_the_approvals_ran_out() {
     let end = 8 * 3_600;
     let undisturbed = Project::many_approved();
-    undisturbed.apply().must(Code::Ok);
+    undisturbed.apply().assert_code(Code::Ok);
     let mut codes = Vec::new();
     for last in 0..20 {
         let project = Project::many_approved();
@@ -150,11 +152,13 @@ fn nothing_is_written_once_the_approvals_ran_out() {
                 assert!(said.err.contains("no write begins after that"), "{}", said.err);
                 // Too late to resume with what ran out; fresh ones are as good.
                 let project = project.later(end);
-                project.apply_with(&["--resume"]).must_say(Code::ApprovalInvalid, "it expired at");
+                project
+                    .apply_with(&["--resume"])
+                    .assert_message(Code::ApprovalInvalid, "it expired at");
                 for person in ["alice", "bob"] {
                     project.approve(person);
                 }
-                project.apply_with(&["--resume"]).must(Code::Ok);
+                project.apply_with(&["--resume"]).assert_code(Code::Ok);
                 assert_eq!(project.manifests(), undisturbed.manifests(), "{last}");
             }
             Code::Ok => {
@@ -170,11 +174,11 @@ fn nothing_is_written_once_the_approvals_ran_out() {
 }
 
 #[test]
-fn of_two_edits_at_once_one_stands_and_the_other_says_so() {
+fn one_of_two_concurrent_edits_wins_and_the_other_fails() {
     let project = Project::new();
     let path = project.file("trust.json");
     let other = Project::new();
-    other.works(&["trust", "remove", "carol"]);
+    other.run_ok(&["trust", "remove", "carol"]);
     let theirs = std::fs::read(other.file("trust.json")).unwrap();
     let (to, bytes) = (path.clone(), theirs.clone());
     // The clock is read between the reading of trust.json and its writing.
@@ -183,18 +187,19 @@ fn of_two_edits_at_once_one_stands_and_the_other_says_so() {
         now()
     });
     let said = meddled.run(&["trust", "renew", "--days", "30"]);
-    said.must_say(Code::TrustInvalid, "trust.json changed meanwhile; run it again");
+    said.assert_message(Code::TrustInvalid, "trust.json changed meanwhile; run it again");
     assert_eq!(std::fs::read(&path).unwrap(), theirs);
-    meddled.works(&["trust", "renew", "--days", "30"]);
+    meddled.run_ok(&["trust", "renew", "--days", "30"]);
     assert_ne!(std::fs::read(&path).unwrap(), theirs);
 }
 
 #[test]
 fn a_plan_that_nobody_of_the_trust_root_requested_is_refused() {
     let project = Project::planned();
-    project.works(&["plan", "-f", "../proposal.yaml", "--requested-by", "carol"]);
+    project.run_ok(&["plan", "-f", "../proposal.yaml", "--requested-by", "carol"]);
     project.approve("alice");
     project.approve("bob");
-    project.works(&["trust", "remove", "carol"]);
-    project.refuses(Code::TrustInvalid, "requested by carol, who is not in trust.json");
+    project.run_ok(&["trust", "remove", "carol"]);
+    project
+        .assert_apply_refused(Code::TrustInvalid, "requested by carol, who is not in trust.json");
 }

@@ -1,7 +1,7 @@
 //! Commits and what is in them.
 
 use countersign::git::{
-    Edit, EntryKind, GitError, NewCommit, ObjectId, Person, RefName, Repository,
+    CommitAuthor, Edit, EntryKind, GitError, NewCommit, ObjectId, RefName, Repository,
 };
 
 use crate::support::git::*;
@@ -11,15 +11,15 @@ pub(crate) fn put(path: &str, bytes: &[u8]) -> Edit {
 }
 
 pub(crate) fn new(parent: Option<&ObjectId>, edits: Vec<Edit>) -> NewCommit<'_> {
-    let author = Person { name: "countersign".to_owned(), address: "host".to_owned() };
+    let author = CommitAuthor { name: "countersign".to_owned(), address: "host".to_owned() };
     NewCommit { parent, edits, author, message: "Why\n\nAnd more".to_owned() }
 }
 
 #[test]
 fn a_commit_holds_its_edits_and_all_else_of_its_parent() {
     for format in ["sha1", "sha256"] {
-        let server = Server::of(format);
-        let repository = server.cloned("one");
+        let server = Server::with_object_format(format);
+        let repository = server.open_clone("one");
         let main = repository.resolve(&RefName::branch("main").unwrap()).unwrap().unwrap();
         assert_eq!(Some(&main), repository.head().unwrap().as_ref());
         let run = Edit::Put { path: "bin/run".to_owned(), bytes: b"#!".to_vec(), executable: true };
@@ -58,7 +58,7 @@ fn a_commit_holds_its_edits_and_all_else_of_its_parent() {
 #[test]
 fn a_commit_touches_no_branch_no_index_and_no_file() {
     let server = Server::new();
-    let repository = server.cloned("one");
+    let repository = server.open_clone("one");
     let folder = server.folder.path().join("one");
     std::fs::write(folder.join("README"), "changed\n").unwrap();
     std::fs::write(folder.join("staged"), "").unwrap();
@@ -86,7 +86,7 @@ fn a_commit_touches_no_branch_no_index_and_no_file() {
 #[test]
 fn a_path_that_leads_out_of_a_tree_is_refused() {
     let server = Server::new();
-    let repository = server.cloned("one");
+    let repository = server.open_clone("one");
     for path in ["", "/a", "../a", "a/../b", ".git/config", "a//b", "a\0b"] {
         let made = repository.commit(&new(None, vec![put(path, b"x")]));
         assert!(matches!(made, Err(GitError::Name { .. })), "{path:?}: {made:?}");
@@ -96,7 +96,7 @@ fn a_path_that_leads_out_of_a_tree_is_refused() {
 #[test]
 fn more_bytes_than_are_wanted_are_an_error() {
     let server = Server::new();
-    let repository = server.cloned("one");
+    let repository = server.open_clone("one");
     let made = repository.commit(&new(None, vec![put("big", &vec![b'x'; 1 << 20])])).unwrap();
     assert_eq!(repository.blobs(&made.blobs, 1 << 20).unwrap()[0].as_ref().unwrap().len(), 1 << 20);
     let read = repository.blobs(&made.blobs, 1 << 10);
@@ -110,7 +110,7 @@ fn a_linked_work_tree_a_bare_repository_and_a_folder_inside_are_the_same_reposit
     git(&folder, &["worktree", "add", "--quiet", "-b", "side", "../linked"]);
     std::fs::create_dir(folder.join("sub")).unwrap();
     let linked = server.folder.path().join("linked");
-    let open = |path: &std::path::Path| Repository::open(path, server.surroundings()).unwrap();
+    let open = |path: &std::path::Path| Repository::open(path, server.git_environment()).unwrap();
     let common = folder.join(".git").canonicalize().unwrap();
     for path in [&folder, &folder.join("sub"), &linked] {
         let repository = open(path);
@@ -121,5 +121,5 @@ fn a_linked_work_tree_a_bare_repository_and_a_folder_inside_are_the_same_reposit
     assert_eq!(open(&linked).head_branch().unwrap(), Some(RefName::branch("side").unwrap()));
     assert!(open(&server.bare()).head().unwrap().is_some());
     let outside = tempfile::tempdir().unwrap();
-    assert!(Repository::open(outside.path(), server.surroundings()).is_err());
+    assert!(Repository::open(outside.path(), server.git_environment()).is_err());
 }

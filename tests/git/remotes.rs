@@ -1,7 +1,7 @@
 //! Fetches and pushes, and the result for each ref.
 
 use countersign::git::{
-    Depth, GitError, ObjectId, PushError, Pushed, RefName, RefUpdate, Refspec, Repository,
+    Depth, GitError, ObjectId, PushError, RefName, RefPushStatus, RefUpdate, Refspec, Repository,
 };
 
 use super::objects::{new, put};
@@ -24,43 +24,43 @@ fn on_top(repository: &Repository, text: &str) -> ObjectId {
 #[test]
 fn a_push_says_what_became_of_each_ref() {
     let server = Server::new();
-    let repository = server.cloned("one");
+    let repository = server.open_clone("one");
     let main = repository.head().unwrap().unwrap();
     let (one, other) = (on_top(&repository, "one"), on_top(&repository, "other"));
     let push = |updates: &[RefUpdate], atomic| repository.push(&origin(), updates, atomic).unwrap();
-    assert_eq!(push(&[update("ledger", None, &one)], true), [Pushed::Taken]);
-    assert_eq!(push(&[update("ledger", None, &other)], true), [Pushed::Moved]);
-    assert_eq!(push(&[update("ledger", Some(&main), &other)], false), [Pushed::Moved]);
+    assert_eq!(push(&[update("ledger", None, &one)], true), [RefPushStatus::Accepted]);
+    assert_eq!(push(&[update("ledger", None, &other)], true), [RefPushStatus::Moved]);
+    assert_eq!(push(&[update("ledger", Some(&main), &other)], false), [RefPushStatus::Moved]);
     // What is there already needs no lease.
-    assert_eq!(push(&[update("ledger", None, &one)], true), [Pushed::Taken]);
+    assert_eq!(push(&[update("ledger", None, &one)], true), [RefPushStatus::Accepted]);
     let both = [update("ledger", Some(&main), &other), update("main", Some(&main), &one)];
-    assert_eq!(push(&both, true), [Pushed::Moved, Pushed::Withheld]);
+    assert_eq!(push(&both, true), [RefPushStatus::Moved, RefPushStatus::Aborted]);
     assert_eq!(server.tip("main"), main.as_str());
-    assert_eq!(push(&both, false), [Pushed::Moved, Pushed::Taken]);
+    assert_eq!(push(&both, false), [RefPushStatus::Moved, RefPushStatus::Accepted]);
     let both = [update("ledger", Some(&one), &other), update("main", Some(&one), &other)];
-    assert_eq!(push(&both, true), [Pushed::Taken, Pushed::Taken]);
+    assert_eq!(push(&both, true), [RefPushStatus::Accepted, RefPushStatus::Accepted]);
     assert_eq!((server.tip("main"), server.tip("ledger")), (other.to_string(), other.to_string()));
 }
 
 #[test]
 fn a_refusal_is_in_the_words_of_the_remote() {
     let server = Server::new();
-    let repository = server.cloned("one");
+    let repository = server.open_clone("one");
     let main = repository.head().unwrap().unwrap();
     let one = on_top(&repository, "one");
     server.hook("update", "case $1 in *ledger) echo \"ask the \\033[31mowners\" >&2; exit 1; esac");
     let both = [update("main", Some(&main), &one), update("ledger", None, &one)];
     let ends = repository.push(&origin(), &both, true).unwrap();
     assert!(
-        matches!(&ends[1], Pushed::Refused(said) if said.contains("hook declined; ask the \\u{1b}[31mowners")),
+        matches!(&ends[1], RefPushStatus::Refused(said) if said.contains("hook declined; ask the \\u{1b}[31mowners")),
         "{ends:?}"
     );
-    assert_eq!(ends[0], Pushed::Withheld);
+    assert_eq!(ends[0], RefPushStatus::Aborted);
     assert_eq!((server.tip("main"), server.tip("ledger")), (main.to_string(), String::new()));
     server.hook("pre-receive", "echo protected >&2; exit 1");
     let ends = repository.push(&origin(), &both[..1], false).unwrap();
     assert!(
-        matches!(&ends[0], Pushed::Refused(said) if said.contains("pre-receive hook declined; protected")),
+        matches!(&ends[0], RefPushStatus::Refused(said) if said.contains("pre-receive hook declined; protected")),
         "{ends:?}"
     );
 }
@@ -68,7 +68,7 @@ fn a_refusal_is_in_the_words_of_the_remote() {
 #[test]
 fn a_remote_without_atomic_pushes_is_not_sent_anything() {
     let server = Server::new();
-    let repository = server.cloned("one");
+    let repository = server.open_clone("one");
     git(&server.bare(), &["config", "receive.advertiseAtomic", "false"]);
     let one = on_top(&repository, "one");
     match repository.push(&origin(), &[update("ledger", None, &one)], true) {
@@ -83,7 +83,7 @@ fn a_remote_without_atomic_pushes_is_not_sent_anything() {
 #[test]
 fn a_remote_that_is_not_there_was_sent_nothing() {
     let server = Server::new();
-    let repository = server.cloned("one");
+    let repository = server.open_clone("one");
     let one = on_top(&repository, "one");
     std::fs::rename(server.bare(), server.folder.path().join("elsewhere")).unwrap();
     let pushed = repository.push(&origin(), &[update("ledger", None, &one)], true);
@@ -93,9 +93,9 @@ fn a_remote_that_is_not_there_was_sent_nothing() {
 #[test]
 fn a_fetch_moves_the_named_ref_and_nothing_else() {
     let server = Server::new();
-    let repository = server.cloned("one");
+    let repository = server.open_clone("one");
     let folder = server.folder.path().join("one");
-    let other = server.cloned("other");
+    let other = server.open_clone("other");
     let main = other.head().unwrap().unwrap();
     let one = on_top(&other, "one");
     let orphan = other.commit(&new(None, vec![put("head.json", b"{}")])).unwrap().commit;
@@ -121,7 +121,7 @@ fn a_fetch_moves_the_named_ref_and_nothing_else() {
 #[test]
 fn a_shallow_clone_gets_all_of_one_branch_and_stays_shallow_elsewhere() {
     let server = Server::new();
-    let other = server.cloned("other");
+    let other = server.open_clone("other");
     let mut parent = None;
     for number in 0..5 {
         let bytes = number.to_string();
@@ -134,19 +134,19 @@ fn a_shallow_clone_gets_all_of_one_branch_and_stays_shallow_elsewhere() {
     let count = |folder: &std::path::Path, of: &str| git(folder, &["rev-list", "--count", of]);
     for (name, options, depth) in [
         ("one-branch", &["--depth=1"][..], Depth::Missing),
-        ("all-branches", &["--depth=1", "--no-single-branch"][..], Depth::Whole),
+        ("all-branches", &["--depth=1", "--no-single-branch"][..], Depth::Full),
     ] {
         let folder = server.clone(name, options);
-        let repository = Repository::open(&folder, server.surroundings()).unwrap();
+        let repository = Repository::open(&folder, server.git_environment()).unwrap();
         assert!(repository.is_shallow());
         repository.fetch(&origin(), &spec, depth).unwrap();
         assert_eq!(count(&folder, "refs/countersign/ledger"), "5", "{name}");
         assert_eq!(count(&folder, "HEAD"), "1", "{name}");
     }
     let folder = server.clone("full", &[]);
-    let repository = Repository::open(&folder, server.surroundings()).unwrap();
+    let repository = Repository::open(&folder, server.git_environment()).unwrap();
     repository.fetch(&origin(), &spec, Depth::Missing).unwrap();
-    assert!(!Repository::open(&folder, server.surroundings()).unwrap().is_shallow());
+    assert!(!Repository::open(&folder, server.git_environment()).unwrap().is_shallow());
     assert_eq!(
         (count(&folder, "HEAD"), count(&folder, "refs/countersign/ledger")),
         ("3".into(), "5".into())
@@ -156,7 +156,7 @@ fn a_shallow_clone_gets_all_of_one_branch_and_stays_shallow_elsewhere() {
 #[test]
 fn an_address_that_would_run_a_command_is_refused() {
     let server = Server::new();
-    let repository = server.cloned("one");
+    let repository = server.open_clone("one");
     let folder = server.folder.path().join("one");
     let ran = server.folder.path().join("ran");
     let address = format!("ext::sh -c touch% {}", ran.display());
@@ -174,7 +174,7 @@ fn an_address_that_would_run_a_command_is_refused() {
 #[test]
 fn a_password_in_an_address_is_never_shown() {
     let server = Server::new();
-    let repository = server.cloned("one");
+    let repository = server.open_clone("one");
     let folder = server.folder.path().join("one");
     // Nothing listens there.
     git(&folder, &["remote", "set-url", "origin", "http://user:secret@127.0.0.1:9/x?key=secret"]);

@@ -22,7 +22,7 @@ fn hanging(server: &Server) -> std::path::PathBuf {
         "trap '' TERM\necho $$ > {0}.new\nmv {0}.new {0}\nwhile :; do sleep 1; done",
         pid.display()
     );
-    script_at(&server.folder.path().join("ssh"), &script);
+    write_script(&server.folder.path().join("ssh"), &script);
     folder
 }
 
@@ -44,14 +44,14 @@ fn is_alive(server: &Server) -> bool {
 fn a_remote_that_hangs_ends_at_the_deadline_with_nothing_left_running() {
     let server = Server::new();
     let folder = hanging(&server);
-    let mut surroundings = server.surroundings();
-    surroundings.patience = Duration::from_secs(2);
+    let mut surroundings = server.git_environment();
+    surroundings.timeout = Duration::from_secs(2);
     let ssh = server.folder.path().join("ssh");
     surroundings.environment.push(("GIT_SSH_COMMAND".into(), ssh.into()));
     let repository = Repository::open(&folder, surroundings).unwrap();
     let began = Instant::now();
     let error = repository.fetch(&origin(), &spec(), Depth::Missing).unwrap_err();
-    assert!(matches!(error, GitError::Late { .. }), "{error}");
+    assert!(matches!(error, GitError::Timeout { .. }), "{error}");
     assert!(began.elapsed() < Duration::from_secs(20));
     if cfg!(target_os = "linux") {
         assert!(!is_alive(&server));
@@ -62,7 +62,7 @@ fn a_remote_that_hangs_ends_at_the_deadline_with_nothing_left_running() {
 fn an_interrupt_ends_git_and_all_it_started() {
     let server = Server::new();
     let folder = hanging(&server);
-    let mut surroundings = server.surroundings();
+    let mut surroundings = server.git_environment();
     let asked = Arc::new(AtomicBool::new(false));
     let asks = Arc::clone(&asked);
     surroundings.interrupted = Arc::new(move || asks.load(Ordering::SeqCst));
@@ -95,8 +95,8 @@ fn a_connection_that_stays_open_for_others_keeps_nobody_waiting() {
         server.bare().display()
     );
     let ssh = server.folder.path().join("ssh");
-    script_at(&ssh, &script);
-    let mut surroundings = server.surroundings();
+    write_script(&ssh, &script);
+    let mut surroundings = server.git_environment();
     surroundings.environment.push(("GIT_SSH_COMMAND".into(), ssh.into()));
     let repository = Repository::open(&folder, surroundings).unwrap();
     let began = Instant::now();
@@ -105,10 +105,10 @@ fn a_connection_that_stays_open_for_others_keeps_nobody_waiting() {
 }
 
 #[test]
-fn variables_that_lead_git_elsewhere_lead_nowhere() {
+fn variables_that_redirect_git_are_ignored() {
     let server = Server::new();
     let folder = server.clone("one", &[]);
-    let mut surroundings = server.surroundings();
+    let mut surroundings = server.git_environment();
     for name in [
         "GIT_DIR",
         "GIT_WORK_TREE",
@@ -137,20 +137,20 @@ fn no_hook_of_the_clone_runs() {
     std::fs::create_dir(&hooks).unwrap();
     for hook in ["pre-push", "reference-transaction", "post-update", "pre-auto-gc"] {
         for place in [&hooks, &folder.join(".git/hooks")] {
-            script_at(&place.join(hook), &format!("touch {}\nexit 1", ran.display()));
+            write_script(&place.join(hook), &format!("touch {}\nexit 1", ran.display()));
         }
     }
     for settings in [&[][..], &["config", "core.hooksPath", "own-hooks"][..]] {
         if !settings.is_empty() {
             git(&folder, settings);
         }
-        let repository = Repository::open(&folder, server.surroundings()).unwrap();
+        let repository = Repository::open(&folder, server.git_environment()).unwrap();
         repository.fetch(&origin(), &spec(), Depth::Missing).unwrap();
         let head = repository.head().unwrap().unwrap();
         let name = RefName::branch(&format!("made-{}", settings.len())).unwrap();
         let update = countersign::git::RefUpdate { name, expected: None, new: head };
         let ends = repository.push(&origin(), &[update], true).unwrap();
-        assert_eq!(ends, [countersign::git::Pushed::Taken]);
+        assert_eq!(ends, [countersign::git::RefPushStatus::Accepted]);
     }
     assert!(!ran.exists());
 }
@@ -158,7 +158,7 @@ fn no_hook_of_the_clone_runs() {
 #[test]
 fn a_program_that_is_not_there_is_named() {
     let server = Server::new();
-    let mut surroundings = server.surroundings();
+    let mut surroundings = server.git_environment();
     surroundings.program = "/nowhere/git".into();
     let error = Repository::open(&server.bare(), surroundings).unwrap_err();
     assert_eq!(error.to_string(), "/nowhere/git cannot be run");

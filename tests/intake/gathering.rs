@@ -58,7 +58,7 @@ impl Read for Endless {
 fn the_limit_is_of_all_input_and_no_more_is_read() {
     let limits = Limits { max_bytes: 1000, ..Limits::default() };
     let mut endless = Endless(0);
-    let found = gather(&[Input::Standard], &mut endless, &limits);
+    let found = gather(&[Input::Stdin], &mut endless, &limits);
     assert!(matches!(found, Err(GatherError::TooLarge { most: 1000 })), "{found:?}");
     assert!(endless.0 < 100_000);
     let folder = tempfile::tempdir().unwrap();
@@ -81,6 +81,6 @@ fn standard_input_is_named_once() {
     let mut text: &[u8] = b"kind: Proposal";
     let sources = gather(&[Input::from("-")], &mut text, &Limits::default()).unwrap();
     assert_eq!(sources, [Source { name: "-".to_owned(), bytes: b"kind: Proposal".to_vec() }]);
-    let twice = gather(&[Input::Standard, Input::Standard], &mut text, &Limits::default());
-    assert!(matches!(twice, Err(GatherError::Twice)), "{twice:?}");
+    let twice = gather(&[Input::Stdin, Input::Stdin], &mut text, &Limits::default());
+    assert!(matches!(twice, Err(GatherError::DuplicateStdin)), "{twice:?}");
 }

@@ -3,7 +3,7 @@
 
 use countersign::config::Limits;
 use countersign::document::operation::{Action, Consent, StackBody};
-use countersign::intake::{AsStack, Defaults, Intake, IntakeError, Source, read};
+use countersign::intake::{Defaults, Intake, IntakeError, Source, StackOptions, read};
 use countersign::manifest::diagnostic::Problem;
 use serde_json::{Value, json};
 
@@ -34,16 +34,16 @@ Resources:
       Queues: [!Ref Queue]
 ";
 
-fn as_stack(parameters: Option<&str>) -> AsStack {
+fn as_stack(parameters: Option<&str>) -> StackOptions {
     let parameters = parameters
         .map(|text| Source { name: "parameters.json".to_owned(), bytes: text.as_bytes().to_vec() });
     let capabilities = vec!["CAPABILITY_IAM".to_owned()];
     let name = "shop-edge".to_owned();
     let tags = Default::default();
-    AsStack { name, parameters, tags, capabilities, replace: Consent::Allowed }
+    StackOptions { name, parameters, tags, capabilities, replace: Consent::Allowed }
 }
 
-fn given(template: &str, stack: AsStack) -> Result<Intake, IntakeError> {
+fn given(template: &str, stack: StackOptions) -> Result<Intake, IntakeError> {
     read(&[source(template)], &Defaults { stack: Some(stack), ..filled() }, &Limits::default())
 }
 
@@ -155,7 +155,7 @@ fn parameters_that_cannot_be_used_are_refused_in_their_file() {
         (json!("Size=3"), "where parameters are expected"),
     ] {
         let error = given(TEMPLATE, as_stack(Some(&text.to_string()))).unwrap_err();
-        let found: Vec<String> = error.problems.iter().map(Problem::with_hint).collect();
+        let found: Vec<String> = error.problems.iter().map(Problem::to_string_with_hint).collect();
         assert!(found.iter().any(|one| one.contains(message)), "{text}: {found:?}");
         assert!(
             found.iter().all(|one| one.starts_with("parameters.json") && !one.contains("hunter2")),
@@ -166,10 +166,10 @@ fn parameters_that_cannot_be_used_are_refused_in_their_file() {
 }
 
 #[test]
-fn a_file_of_parameters_that_sets_nothing_is_told_of() {
+fn a_parameter_file_that_sets_nothing_is_reported() {
     for text in ["", "\n", "# later\n", "null"] {
         let error = given(TEMPLATE, as_stack(Some(text))).unwrap_err();
-        let found: Vec<String> = error.problems.iter().map(Problem::with_hint).collect();
+        let found: Vec<String> = error.problems.iter().map(Problem::to_string_with_hint).collect();
         let said = "parameters.json: line 1, column 1: the parameters file is empty (leave `--parameters` out, or name the correct file)";
         assert!(found.iter().any(|one| one == said), "{text:?}: {found:?}");
     }
@@ -181,7 +181,7 @@ fn a_file_of_parameters_that_sets_nothing_is_told_of() {
 }
 
 #[test]
-fn what_floats_is_told_apart_from_what_is_wrong() {
+fn deploy_time_values_are_distinguished_from_errors() {
     let macros = "Transform: [Mine]\nResources:\n  Q: {Type: AWS::SQS::Queue}\n";
     let error = given(macros, as_stack(None)).unwrap_err();
     assert!(error.floats, "{error}");
@@ -214,15 +214,15 @@ fn tags_are_read_in_templates_alone() {
 
 #[test]
 fn a_template_without_a_stack_and_a_stack_without_a_template_say_what_is_missing() {
-    assert!(problems(TEMPLATE)[0].with_hint().contains("give `--stack NAME`"));
+    assert!(problems(TEMPLATE)[0].to_string_with_hint().contains("give `--stack NAME`"));
     let json = json!({"Resources": {"Q": {"Type": "AWS::SQS::Queue"}}}).to_string();
-    assert!(problems(json.as_str())[0].with_hint().contains("give `--stack NAME`"));
+    assert!(problems(json.as_str())[0].to_string_with_hint().contains("give `--stack NAME`"));
     let manifest = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a, namespace: b}\n";
     let found = given(manifest, as_stack(None)).unwrap_err();
     assert!(found.to_string().contains("leave `--stack` out"), "{found}");
     let error = given(
         "Resources: {Q: {Type: AWS::SQS::Queue}}\n",
-        AsStack { name: "-a".to_owned(), ..as_stack(None) },
+        StackOptions { name: "-a".to_owned(), ..as_stack(None) },
     );
     assert!(error.unwrap_err().to_string().contains("is not the name of a stack"));
 }

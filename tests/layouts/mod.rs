@@ -40,7 +40,11 @@ fn outcome(layout: &Path) -> String {
     );
     let source = Source { name: "change.yaml".to_owned(), bytes: proposal.into_bytes() };
     let only = Some((label("prod"), label("m")));
-    let defaults = Defaults { only, places: config.places_objects(), ..defaults("a") };
+    let defaults = Defaults {
+        only_target: only,
+        has_default_namespace: config.has_default_namespace(),
+        ..defaults("a")
+    };
     let limits = Limits::default();
     let proposal = read(&[source], &defaults, &limits).unwrap().proposal;
     let observed = match observe(proposal, &layout.join("repo"), target, &limits) {

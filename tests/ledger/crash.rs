@@ -6,13 +6,13 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use countersign::document::statement::Outcome;
-use countersign::ledger::local::Local;
-use countersign::ledger::{ApprovalUse, AttemptState, Home, Ledger, LedgerError};
+use countersign::ledger::local::LocalStore;
+use countersign::ledger::{ApprovalUse, AttemptState, Ledger, LedgerBackend, LedgerError};
 
 use super::kinds::{Ground, Kind, opened_by};
 use super::local::temporaries;
 use crate::support::apply::*;
-use crate::support::crash::{folder, killed, side_by_side, undisturbed, watch_steps};
+use crate::support::crash::{folder, kill_at_step, run_parallel, run_to_completion, watch_steps};
 
 const CHILD: &str = "ledger::crash::child_applies";
 const LEASE: Duration = Duration::from_secs(6);
@@ -44,11 +44,11 @@ fn a_round_in_a_namespace_killed_at_any_step_is_resumed_from_another_machine() {
 
 fn killed_at_every_step(kind: Kind) -> Vec<String> {
     let whole = Ground::with_ledger(kind, LEASE);
-    let steps = undisturbed(whole.child(CHILD), whole.folder.path());
+    let steps = run_to_completion(whole.child(CHILD), whole.folder.path());
     let seen = Mutex::new([0; 3]);
-    side_by_side(1..=steps.len(), |at| {
+    run_parallel(1..=steps.len(), |at| {
         let ground = Ground::with_ledger(kind, LEASE);
-        killed(ground.child(CHILD), at);
+        kill_at_step(ground.child(CHILD), at);
         let state = after(&ground, &format!("{at}: {}", steps[at - 1]));
         seen.lock().unwrap()[state] += 1;
     });
@@ -65,7 +65,7 @@ fn child_applies() {
     let lock = locked(&ledger, "main", plan("a"), false);
     let spent = spend(&ledger, lock, &ids(&[10, 11]), id(100), false).unwrap();
     let recorded = ledger.begin(&spent, "web.yaml", None, Some(plan("x"))).unwrap();
-    ledger.done(&spent, recorded.written()).unwrap();
+    ledger.record_done(&spent, recorded.written()).unwrap();
     finish(&ledger, spent, Outcome::Applied).unwrap();
 }
 
@@ -100,7 +100,7 @@ fn after(ground: &Ground, step: &str) -> usize {
     };
     // The runner that was killed goes on too, in whatever it left behind.
     let ledger = ground.open("runner");
-    let rounds = ledger.rounds(plan("a")).unwrap();
+    let rounds = ledger.attempts(plan("a")).unwrap();
     let finished =
         rounds.iter().filter(|round| matches!(round.state, AttemptState::Finished { .. })).count();
     assert_eq!(finished, 1, "{step}: {rounds:?}");
@@ -116,12 +116,12 @@ fn a_ledger_killed_while_it_is_made_is_there_or_can_be_made() {
     const CHILD: &str = "ledger::crash::child_creates";
     let whole = tempfile::tempdir().unwrap();
     let child = |folder: &Path| crate::support::crash::child(CHILD, folder);
-    let steps = undisturbed(child(whole.path()), whole.path());
+    let steps = run_to_completion(child(whole.path()), whole.path());
     for at in 1..=steps.len() {
         let folder = tempfile::tempdir().unwrap();
-        killed(child(folder.path()), at);
+        kill_at_step(child(folder.path()), at);
         let path = folder.path().join("ledger");
-        let store = || Home::local(Local::open(&path).unwrap());
+        let store = || LedgerBackend::local(LocalStore::open(&path).unwrap());
         match Ledger::open(store(), &label("shop")) {
             Ok(ledger) => assert_eq!(*ledger.id(), id(1), "{at}"),
             Err(LedgerError::Missing(_)) => {
@@ -136,5 +136,5 @@ fn a_ledger_killed_while_it_is_made_is_there_or_can_be_made() {
 #[ignore = "run by a_ledger_killed_while_it_is_made_is_there_or_can_be_made"]
 fn child_creates() {
     watch_steps();
-    drop(local_created(&folder().join("ledger")));
+    drop(create_local_ledger(&folder().join("ledger")));
 }

@@ -7,11 +7,11 @@ use countersign::document::exit_code::Code;
 use countersign::document::statement::Outcome;
 use countersign::error_chain;
 use countersign::ledger::store::StoreError;
-use countersign::ledger::{ApprovalUse, Home, Ledger, LedgerError, Round};
+use countersign::ledger::{ApplyAttempt, ApprovalUse, Ledger, LedgerBackend, LedgerError};
 
 use crate::support::apply::*;
-use crate::support::crash::so_many_side_by_side;
-use crate::support::proxy::{Fault, Kind, Proxy, Rule};
+use crate::support::crash::run_parallel_with;
+use crate::support::proxy::{Fault, Proxy, RequestPattern, Rule};
 
 /// How long a store waits where a fault makes it wait, and where none does.
 const SHORT: Duration = Duration::from_secs(3);
@@ -35,11 +35,11 @@ pub(crate) struct Patience {
 pub(crate) struct Far {
     pub(crate) proxy: Proxy,
     /// Another home over the place, as another process has it; through the proxy, or past it.
-    pub(crate) open: Box<dyn Fn(bool, Patience) -> Result<Home, StoreError> + Send + Sync>,
+    pub(crate) open: Box<dyn Fn(bool, Patience) -> Result<LedgerBackend, StoreError> + Send + Sync>,
     /// The home in which the ledger is made, where it is opened by another way than others.
-    pub(crate) create: Option<Box<dyn Fn(Patience) -> Home + Send + Sync>>,
+    pub(crate) create: Option<Box<dyn Fn(Patience) -> LedgerBackend + Send + Sync>>,
     /// The requests that write records.
-    pub(crate) writes: Kind,
+    pub(crate) writes: RequestPattern,
     /// How a request is cut off such that it cannot land.
     pub(crate) cut: Fault,
     /// How long it waits where no fault makes it wait: not for ever, if it sends again all the while
@@ -180,7 +180,7 @@ const TABLE: [Row; 17] = [
         name: "a write lands, its answer is cut off, one more request passes, and then none",
         breaks: |far| {
             far.proxy.add(each(Fault::CutAfter).on(far.writes).times(1));
-            far.proxy.add(each(far.cut).after(far.writes).from(2));
+            far.proxy.add(each(far.cut).after(far.writes).starting_at(2));
         },
         at: &[Step::Spend],
         ends: Ends::Unknown,
@@ -219,7 +219,7 @@ const TABLE: [Row; 17] = [
 /// Runs every fault of the table at each of its steps.
 pub(crate) fn every_fault_at_its_steps(place: impl Fn() -> Far + Send + Sync) {
     let cases = TABLE.iter().flat_map(|row| row.at.iter().map(move |step| (row, *step)));
-    so_many_side_by_side(AT_A_TIME, cases, |(row, step)| {
+    run_parallel_with(AT_A_TIME, cases, |(row, step)| {
         let met = (0..BEGINS).any(|_| Case { far: place(), row, step }.met());
         assert!(met, "{}, at {step:?}: it was never reached", row.name);
     });
@@ -257,7 +257,7 @@ impl Case<'_> {
                 assert!(happened != Some(false), "{about}: it worked, and did not happen");
             }
             Some((at, error)) => {
-                let said = error_chain::line(error);
+                let said = error_chain::to_line(error);
                 if (*at as usize) < self.step as usize && self.row.answer == SHORT {
                     return false;
                 }
@@ -301,13 +301,13 @@ impl Case<'_> {
             let answer = self.row.answer.min(self.far.long);
             let patience = Patience { answer, lease: LEASE };
             let home = (self.far.open)(true, patience)
-                .map_err(|error| LedgerError::store(error, "the place"))?;
+                .map_err(|error| LedgerError::from_store(error, "the place"))?;
             let ledger = Ledger::open(home, &label("shop"))?;
             next(Step::Lock);
             let (plan, approval) = of();
-            let lock = ledger.lock(&target("main"), plan, fresh(), holder(), false)?;
+            let lock = ledger.lock(&target("main"), plan, unique_id(), holder(), false)?;
             next(Step::Spend);
-            let spent = spend(&ledger, lock, &ids(&[approval]), fresh(), false)?;
+            let spent = spend(&ledger, lock, &ids(&[approval]), unique_id(), false)?;
             next(Step::Finish);
             finish(&ledger, spent, Outcome::Applied)?;
             Ok(())
@@ -323,14 +323,14 @@ impl Case<'_> {
             match self.straight().and_then(|ledger| self.happened(&ledger)) {
                 Ok(happened) => return happened,
                 Err(LedgerError::Unusable { .. }) if begun.elapsed() < SHORT => {}
-                Err(error) => panic!("{}", error_chain::line(&error)),
+                Err(error) => panic!("{}", error_chain::to_line(&error)),
             }
         }
     }
 
     /// `None` for a step that leaves nothing in the ledger.
     fn happened(&self, ledger: &Ledger) -> Result<Option<bool>, LedgerError> {
-        let rounds = ledger.rounds(of().0)?;
+        let rounds = ledger.attempts(of().0)?;
         Ok(match self.step {
             Step::Open => None,
             Step::Lock => Some(!rounds.is_empty() || !ledger.locks()?.is_empty()),
@@ -345,16 +345,17 @@ impl Case<'_> {
         let patience = Patience { answer: self.far.long, lease: LEASE };
         let home = (self.far.open)(true, patience).unwrap();
         let ledger = Ledger::open(home, &label("shop")).unwrap();
-        let is_open = |rounds: &[Round]| rounds.last().is_some_and(|round| round.state.is_open());
-        let lock = lock(&ledger, "main", plan, is_open(&ledger.rounds(plan).unwrap()));
-        let lock = lock.unwrap_or_else(|error| panic!("{about}: {}", error_chain::line(&error)));
+        let is_open =
+            |rounds: &[ApplyAttempt]| rounds.last().is_some_and(|round| round.state.is_open());
+        let lock = lock(&ledger, "main", plan, is_open(&ledger.attempts(plan).unwrap()));
+        let lock = lock.unwrap_or_else(|error| panic!("{about}: {}", error_chain::to_line(&error)));
         // The lock ends a round whose receipt is stored.
-        let rounds = ledger.rounds(plan).unwrap();
+        let rounds = ledger.attempts(plan).unwrap();
         let begun = is_open(&rounds);
-        let spent = spend(&ledger, lock, &ids(&[approval]), fresh(), begun);
+        let spent = spend(&ledger, lock, &ids(&[approval]), unique_id(), begun);
         if rounds.is_empty() || begun {
             let spent =
-                spent.unwrap_or_else(|error| panic!("{about}: {}", error_chain::line(&error)));
+                spent.unwrap_or_else(|error| panic!("{about}: {}", error_chain::to_line(&error)));
             finish(&ledger, spent, Outcome::Applied).unwrap();
         } else {
             // It had been applied; nothing is left to be done.
@@ -366,14 +367,14 @@ impl Case<'_> {
     /// The ledger as it stands, read past the proxy.
     fn straight(&self) -> Result<Ledger, LedgerError> {
         let home = (self.far.open)(false, Patience { answer: self.far.long, lease: LEASE });
-        let home = home.map_err(|error| LedgerError::store(error, "the place"))?;
+        let home = home.map_err(|error| LedgerError::from_store(error, "the place"))?;
         Ledger::open(home, &label("shop"))
     }
 
     fn ended_once(&self, about: &str) {
         let (plan, approval) = of();
         let ledger = self.straight().unwrap();
-        let rounds = ledger.rounds(plan).unwrap();
+        let rounds = ledger.attempts(plan).unwrap();
         let finished = rounds.iter().filter(|round| is_finished(round)).count();
         assert_eq!(finished, 1, "{about}: {rounds:?}");
         assert!(rounds.iter().all(|round| !round.state.is_open()), "{about}: {rounds:?}");
@@ -386,6 +387,6 @@ impl Case<'_> {
     }
 }
 
-fn is_finished(round: &Round) -> bool {
+fn is_finished(round: &ApplyAttempt) -> bool {
     matches!(round.state, countersign::ledger::AttemptState::Finished { .. })
 }

@@ -10,17 +10,17 @@ use base64::engine::general_purpose::STANDARD;
 use countersign::document::exit_code::Code;
 use countersign::document::statement::Outcome;
 use countersign::error_chain;
-use countersign::git::{Repository, Surroundings};
-use countersign::ledger::git::{Git, GitPlace};
-use countersign::ledger::store::{Along, StoreError};
-use countersign::ledger::{Home, Ledger, LedgerError};
+use countersign::git::{GitEnvironment, Repository};
+use countersign::ledger::git::{GitLocation, GitStore};
+use countersign::ledger::store::{BranchUpdate, StoreError};
+use countersign::ledger::{Ledger, LedgerBackend, LedgerError};
 
 use super::faults::{Far, LONG, Patience, every_fault_at_its_steps};
 use super::git::{BRANCH, at};
 use super::suite::Place;
 use crate::support::apply::*;
-use crate::support::git::{Server, git, script_at};
-use crate::support::git_http::{GitHttp, GitRequest, Rights};
+use crate::support::git::{Server, git, write_script};
+use crate::support::git_http::{AccessRules, GitHttp, GitRequest};
 use crate::support::proxy::{Fault, Proxy, Rule};
 
 const PASSWORD: &str = "hunter-of-two";
@@ -33,7 +33,7 @@ struct Remote {
 }
 
 impl Remote {
-    fn new(rights: Rights) -> Self {
+    fn new(rights: AccessRules) -> Self {
         let server = Server::new();
         let http = GitHttp::serve(server.folder.path(), rights);
         Self { server, http, clones: AtomicUsize::new(0) }
@@ -63,20 +63,21 @@ impl Remote {
     }
 
     fn repository(&self, clone: &Path) -> Repository {
-        Repository::open(clone, self.server.surroundings()).unwrap()
+        Repository::open(clone, self.server.git_environment()).unwrap()
     }
 
     fn open(&self, clone: &Path) -> Result<Ledger, LedgerError> {
-        let opened = Git::open(&self.repository(clone), at(BRANCH));
-        let store = opened.map_err(|error| LedgerError::store(error, "the place"))?;
-        Ledger::open(Home::shared(Arc::new(store)), &label("shop"))
+        let opened = GitStore::open(&self.repository(clone), at(BRANCH));
+        let store = opened.map_err(|error| LedgerError::from_store(error, "the place"))?;
+        Ledger::open(LedgerBackend::shared(Arc::new(store)), &label("shop"))
     }
 
     /// The ledger, made past the server.
     fn create(&self) {
         let clone = self.clone(&self.server.address());
-        let store = Git::create(&self.repository(&clone), at(BRANCH)).unwrap();
-        Ledger::create(Home::shared(Arc::new(store)), &label("shop"), id(1), now()).unwrap();
+        let store = GitStore::create(&self.repository(&clone), at(BRANCH)).unwrap();
+        Ledger::create(LedgerBackend::shared(Arc::new(store)), &label("shop"), id(1), now())
+            .unwrap();
     }
 
     /// The ledger as it stands, read past the server.
@@ -86,10 +87,12 @@ impl Remote {
 }
 
 fn place() -> Place {
-    let remote = Remote::new(Rights::open());
+    let remote = Remote::new(AccessRules::open());
     let open = move || {
         let clone = remote.clone(&remote.url());
-        Home::shared(Arc::new(Git::create(&remote.repository(&clone), at(BRANCH)).unwrap()))
+        LedgerBackend::shared(Arc::new(
+            GitStore::create(&remote.repository(&clone), at(BRANCH)).unwrap(),
+        ))
     };
     Place { open: Box::new(open), folder: tempfile::tempdir().unwrap() }
 }
@@ -99,22 +102,23 @@ suite!(place());
 /// A branch of its own for each ledger, behind a proxy of its own.
 fn far(remote: &Arc<Remote>) -> Far {
     let number = remote.clones.fetch_add(1, Ordering::SeqCst);
-    let proxy = Proxy::before(remote.http.address());
+    let proxy = Proxy::new(remote.http.address());
     let through = format!("http://{}/remote.git", proxy.address());
     let straight = remote.server.address();
     let branch = format!("ledger-{number}");
     let repository = {
         let remote = Arc::clone(remote);
         move |url: &str, patience: Duration| {
-            let surroundings = Surroundings { patience, ..remote.server.surroundings() };
+            let surroundings =
+                GitEnvironment { timeout: patience, ..remote.server.git_environment() };
             Repository::open(&remote.empty(url), surroundings).unwrap()
         }
     };
     let store = move |url: &str, Patience { answer, lease }: Patience, new: bool| {
-        let place = GitPlace { lease, ..at(&branch) };
+        let place = GitLocation { lease, ..at(&branch) };
         let repository = repository(url, answer);
-        let open = if new { Git::create } else { Git::open };
-        Ok::<_, StoreError>(Home::shared(Arc::new(open(&repository, place)?)))
+        let open = if new { GitStore::create } else { GitStore::open };
+        Ok::<_, StoreError>(LedgerBackend::shared(Arc::new(open(&repository, place)?)))
     };
     let store = Arc::new(store);
     let (same, address) = (Arc::clone(&store), straight.clone());
@@ -132,20 +136,20 @@ fn far(remote: &Arc<Remote>) -> Far {
 
 #[test]
 fn no_fault_of_the_network_spends_twice_or_hides_what_happened() {
-    let remote = Arc::new(Remote::new(Rights::open()));
+    let remote = Arc::new(Remote::new(AccessRules::open()));
     every_fault_at_its_steps(|| far(&remote));
 }
 
 /// An apply's whole work with the ledger.
 fn apply(ledger: &Ledger) -> Result<(), LedgerError> {
-    let lock = ledger.lock(&target("main"), plan("a"), fresh(), holder(), false)?;
-    let spent = spend(ledger, lock, &ids(&[10, 11]), fresh(), false)?;
+    let lock = ledger.lock(&target("main"), plan("a"), unique_id(), holder(), false)?;
+    let spent = spend(ledger, lock, &ids(&[10, 11]), unique_id(), false)?;
     finish(ledger, spent, Outcome::Applied).map(|_| ())
 }
 
 #[test]
 fn an_apply_asks_the_server_nine_times() {
-    let remote = Remote::new(Rights::open());
+    let remote = Remote::new(AccessRules::open());
     // A clone that has nothing of the ledger, as a checkout in a pipeline.
     let clone = remote.clone(&remote.url());
     remote.create();
@@ -164,33 +168,33 @@ fn an_apply_asks_the_server_nine_times() {
 
 #[test]
 fn a_commit_that_goes_along_is_found_where_its_answer_was_cut_off() {
-    let remote = Remote::new(Rights::open());
+    let remote = Remote::new(AccessRules::open());
     remote.create();
-    let proxy = Proxy::before(remote.http.address());
+    let proxy = Proxy::new(remote.http.address());
     let clone = remote.clone(&format!("http://{}/remote.git", proxy.address()));
     let ledger = remote.open(&clone).unwrap();
     let from = git(&clone, &["rev-parse", "HEAD"]);
     git(&clone, &["commit", "--quiet", "--allow-empty", "-m", "What was applied"]);
     let to = git(&clone, &["rev-parse", "HEAD"]);
-    let lock = ledger.lock(&target("main"), plan("a"), fresh(), holder(), false).unwrap();
-    let spent = spend(&ledger, lock, &ids(&[10]), fresh(), false).unwrap();
+    let lock = ledger.lock(&target("main"), plan("a"), unique_id(), holder(), false).unwrap();
+    let spent = spend(&ledger, lock, &ids(&[10]), unique_id(), false).unwrap();
     let apply_id = spent.apply_id().clone();
     let receipt = receipt(spent.lock(), &apply_id, Outcome::Applied, Vec::new());
-    let along = Along { branch: "main".to_owned(), from, to: to.clone() };
+    let along = BranchUpdate { branch: "main".to_owned(), from, to: to.clone() };
     proxy.add(Rule::each(Fault::CutAfter).on(("POST", "git-receive-pack")).times(1));
     ledger.finish(spent, &envelope(&receipt), Some(along)).unwrap();
     assert_eq!(remote.server.tip("main"), to);
-    let rounds = remote.straight().rounds(plan("a")).unwrap();
+    let rounds = remote.straight().attempts(plan("a")).unwrap();
     assert!(rounds.iter().all(|round| !round.state.is_open()), "{rounds:?}");
 }
 
 #[test]
 fn credentials_are_the_ones_that_git_has() {
-    let remote = Remote::new(Rights::login("robot", PASSWORD));
+    let remote = Remote::new(AccessRules::login("robot", PASSWORD));
     remote.create();
     let header = format!("AUTHORIZATION: basic {}", STANDARD.encode(format!("robot:{PASSWORD}")));
     let helper = remote.server.folder.path().join("helper");
-    script_at(&helper, &format!("echo username=robot\necho password={PASSWORD}"));
+    write_script(&helper, &format!("echo username=robot\necho password={PASSWORD}"));
     let key = format!("http.http://{}/.extraheader", remote.http.address());
     let login = format!("http://robot:{PASSWORD}@{}/remote.git", remote.http.address());
     // As a checkout in a pipeline leaves it, as people have it, and as nobody should.
@@ -204,10 +208,10 @@ fn credentials_are_the_ones_that_git_has() {
         git(&clone, &["config", name, value]);
         let ledger = remote.open(&clone).unwrap();
         let plan = plan(&number.to_string());
-        let lock = ledger.lock(&target("main"), plan, fresh(), holder(), false).unwrap();
-        let spent = spend(&ledger, lock, &ids(&[number]), fresh(), false).unwrap();
+        let lock = ledger.lock(&target("main"), plan, unique_id(), holder(), false).unwrap();
+        let spent = spend(&ledger, lock, &ids(&[number]), unique_id(), false).unwrap();
         finish(&ledger, spent, Outcome::Applied).unwrap();
-        let said = format!("{ledger:?} {}", ledger.place());
+        let said = format!("{ledger:?} {}", ledger.location());
         assert!(!said.contains(PASSWORD), "{said}");
     }
     let history = git(&remote.server.bare(), &["log", "--format=fuller", "-p", BRANCH]);
@@ -218,7 +222,7 @@ fn credentials_are_the_ones_that_git_has() {
 #[track_caller]
 fn refused<T: std::fmt::Debug>(refused: Result<T, LedgerError>, wanted: &str) {
     let error = refused.unwrap_err();
-    let said = error_chain::line(&error);
+    let said = error_chain::to_line(&error);
     assert!(matches!(error, LedgerError::Unusable { .. }), "{error:?}");
     assert_eq!(error.code(), Code::LedgerUnusable);
     assert!(said.contains(wanted), "{wanted:?} is not in: {said}");
@@ -229,8 +233,8 @@ fn refused<T: std::fmt::Debug>(refused: Result<T, LedgerError>, wanted: &str) {
 }
 
 #[test]
-fn whoever_is_not_let_in_is_told_so_without_the_password() {
-    let remote = Remote::new(Rights::login("robot", PASSWORD));
+fn an_authentication_failure_is_reported_without_the_password() {
+    let remote = Remote::new(AccessRules::login("robot", PASSWORD));
     remote.create();
     let clone = remote.clone(&remote.url());
     refused(remote.open(&clone), "could not read Username");
@@ -254,7 +258,7 @@ fn whoever_is_not_let_in_is_told_so_without_the_password() {
 
 #[test]
 fn a_server_that_takes_no_pushes_refuses_the_lock() {
-    let remote = Remote::new(Rights { push: false, ..Rights::open() });
+    let remote = Remote::new(AccessRules { push: false, ..AccessRules::open() });
     remote.create();
     let before = remote.server.tip(BRANCH);
     let ledger = remote.open(&remote.clone(&remote.url())).unwrap();
@@ -264,7 +268,7 @@ fn a_server_that_takes_no_pushes_refuses_the_lock() {
 
 #[test]
 fn a_hook_of_the_server_that_refuses_is_quoted_and_the_apply_works_without_it() {
-    let remote = Remote::new(Rights::open());
+    let remote = Remote::new(AccessRules::open());
     remote.create();
     let ledger = remote.open(&remote.clone(&remote.url())).unwrap();
     // It lets the lock pass and no spend.
@@ -275,9 +279,9 @@ fn a_hook_of_the_server_that_refuses_is_quoted_and_the_apply_works_without_it() 
     );
     refused(apply(&ledger), "no spends on Fridays");
     let found = remote.straight();
-    assert!(found.rounds(plan("a")).unwrap().is_empty());
+    assert!(found.attempts(plan("a")).unwrap().is_empty());
     assert!(found.locks().unwrap().is_empty(), "a refused spend gives its lock back");
     std::fs::remove_file(remote.server.bare().join("hooks/pre-receive")).unwrap();
     apply(&ledger).unwrap();
-    assert_eq!(remote.straight().rounds(plan("a")).unwrap().len(), 1);
+    assert_eq!(remote.straight().attempts(plan("a")).unwrap().len(), 1);
 }

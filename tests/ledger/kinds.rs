@@ -5,17 +5,17 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-use countersign::git::{Person, Repository};
-use countersign::ledger::git::{Git, GitPlace};
-use countersign::ledger::kubernetes::Namespace;
-use countersign::ledger::local::Local;
-use countersign::ledger::object_store::Objects;
-use countersign::ledger::{Home, Ledger};
+use countersign::git::{CommitAuthor, Repository};
+use countersign::ledger::git::{GitLocation, GitStore};
+use countersign::ledger::kubernetes::NamespaceStore;
+use countersign::ledger::local::LocalStore;
+use countersign::ledger::object_store::BucketStore;
+use countersign::ledger::{Ledger, LedgerBackend};
 
 use crate::support::apply::*;
 use crate::support::cluster;
 use crate::support::crash::child;
-use crate::support::git::{Server, cloned, surroundings};
+use crate::support::git::{Server, ensure_clone, git_environment};
 use crate::support::localstack;
 
 const KIND: &str = "COUNTERSIGN_TEST_KIND";
@@ -56,7 +56,7 @@ impl Ground {
         let folder = match kind {
             Kind::Local => {
                 let folder = tempfile::tempdir().unwrap();
-                drop(Local::create(&folder.path().join("ledger")).unwrap());
+                drop(LocalStore::create(&folder.path().join("ledger")).unwrap());
                 folder
             }
             Kind::Git | Kind::OneClone => Server::new().folder,
@@ -67,7 +67,7 @@ impl Ground {
             }
             Kind::Kubernetes => {
                 let folder = tempfile::tempdir().unwrap();
-                let (namespace, user) = cluster::ledger::granted();
+                let (namespace, user) = cluster::ledger::ledger_namespace_and_user();
                 user.kubeconfig(folder.path());
                 std::fs::write(folder.path().join(NAMESPACE), namespace.name()).unwrap();
                 folder
@@ -99,10 +99,10 @@ impl Ground {
         if self.kind == Kind::Object {
             let address = localstack::address();
             assert!(!address.is_empty());
-            child.envs(localstack::for_children());
+            child.envs(localstack::child_env());
         }
         if self.kind == Kind::Kubernetes {
-            child.envs(cluster::for_children());
+            child.envs(cluster::child_env());
         }
     }
 }
@@ -117,35 +117,37 @@ pub(crate) fn opened_by(runner: &str) -> Ledger {
     Ledger::open(home, &label("shop")).unwrap()
 }
 
-fn home(kind: Kind, folder: &Path, runner: &str, lease: Duration) -> Home {
+fn home(kind: Kind, folder: &Path, runner: &str, lease: Duration) -> LedgerBackend {
     match kind {
-        Kind::Local => Home::local(Local::open(&folder.join("ledger")).unwrap()),
+        Kind::Local => LedgerBackend::local(LocalStore::open(&folder.join("ledger")).unwrap()),
         Kind::Git | Kind::OneClone => {
             let clone = if kind == Kind::Git { runner } else { "everybody" };
-            let mut surroundings = surroundings(folder);
-            surroundings.patience = Duration::from_secs(120);
-            let repository = Repository::open(&cloned(folder, clone), surroundings).unwrap();
-            let place = GitPlace {
+            let mut surroundings = git_environment(folder);
+            surroundings.timeout = Duration::from_secs(120);
+            let repository = Repository::open(&ensure_clone(folder, clone), surroundings).unwrap();
+            let place = GitLocation {
                 remote: "origin".to_owned(),
                 branch: "countersign-ledger".to_owned(),
-                author: Person { name: "countersign".to_owned(), address: runner.to_owned() },
+                author: CommitAuthor { name: "countersign".to_owned(), address: runner.to_owned() },
                 lease,
             };
-            Home::shared(Arc::new(Git::create(&repository, place).unwrap()))
+            LedgerBackend::shared(Arc::new(GitStore::create(&repository, place).unwrap()))
         }
         Kind::Object => {
             let url = std::fs::read_to_string(folder.join(BUCKET)).unwrap();
-            let mut bucket = localstack::at(&url);
+            let mut bucket = localstack::bucket_at(&url);
             bucket.lease = lease;
-            bucket.patience = Duration::from_secs(120);
-            Home::shared(Arc::new(Objects::open(&bucket, &localstack::credentials).unwrap()))
+            bucket.timeout = Duration::from_secs(120);
+            LedgerBackend::shared(Arc::new(
+                BucketStore::open(&bucket, &localstack::credentials).unwrap(),
+            ))
         }
         Kind::Kubernetes => {
             let namespace = std::fs::read_to_string(folder.join(NAMESPACE)).unwrap();
             let mut location = cluster::ledger::location(folder.join("kubeconfig"), &namespace);
             location.lease = lease;
-            location.access.patience = Duration::from_secs(120);
-            Home::shared(Arc::new(Namespace::open(&location).unwrap()))
+            location.access.timeout = Duration::from_secs(120);
+            LedgerBackend::shared(Arc::new(NamespaceStore::open(&location).unwrap()))
         }
     }
 }

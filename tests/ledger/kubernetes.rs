@@ -4,14 +4,14 @@
 use std::sync::Arc;
 
 use countersign::error_chain;
-use countersign::ledger::kubernetes::{Location, Namespace, NamespaceError};
+use countersign::ledger::kubernetes::{Location, NamespaceError, NamespaceStore};
 use countersign::ledger::store::{Change, Name, Put, Store as _, StoreError};
-use countersign::ledger::{Home, Ledger, LedgerError};
+use countersign::ledger::{Ledger, LedgerBackend, LedgerError};
 use serde_json::{Value, json};
 
 use super::suite::{Place, read, write};
 use crate::support::apply::*;
-use crate::support::cluster::ledger::{grant, granted, location};
+use crate::support::cluster::ledger::{grant, ledger_namespace_and_user, location};
 use crate::support::cluster::user::User;
 use crate::support::cluster::{self, cluster};
 
@@ -30,17 +30,17 @@ struct Ground {
 impl Ground {
     /// A namespace with nothing in it.
     fn new() -> Self {
-        let (namespace, user) = granted();
+        let (namespace, user) = ledger_namespace_and_user();
         let folder = tempfile::tempdir().unwrap();
         let location = location(user.kubeconfig(folder.path()), namespace.name());
         Self { location, namespace, user, folder }
     }
 
-    fn store(&self) -> Namespace {
-        Namespace::open(&self.location).unwrap()
+    fn store(&self) -> NamespaceStore {
+        NamespaceStore::open(&self.location).unwrap()
     }
 
-    fn home(&self) -> Home {
+    fn home(&self) -> LedgerBackend {
         home(&self.location)
     }
 
@@ -63,8 +63,8 @@ impl Ground {
     }
 }
 
-fn home(location: &Location) -> Home {
-    Home::shared(Arc::new(Namespace::open(location).unwrap()))
+fn home(location: &Location) -> LedgerBackend {
+    LedgerBackend::shared(Arc::new(NamespaceStore::open(location).unwrap()))
 }
 
 fn place() -> Place {
@@ -84,7 +84,7 @@ fn put(text: &str, bytes: &[u8]) -> Put {
 
 /// What an error says, with its causes.
 fn said(error: &StoreError) -> String {
-    error_chain::line(error)
+    error_chain::to_line(error)
 }
 
 /// The reason why a store cannot be used.

@@ -3,25 +3,25 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use countersign::ledger::Home;
-use countersign::ledger::kubernetes::{Location, Namespace};
+use countersign::ledger::LedgerBackend;
+use countersign::ledger::kubernetes::{Location, NamespaceStore};
 
 use super::faults::{Far, Patience, every_fault_at_its_steps};
 use crate::support::cluster::cluster;
-use crate::support::cluster::ledger::{granted, location};
+use crate::support::cluster::ledger::{ledger_namespace_and_user, location};
 use crate::support::proxy::Fault;
 
 fn far() -> Far {
     let proxy = cluster().proxy();
-    let (namespace, user) = granted();
+    let (namespace, user) = ledger_namespace_and_user();
     let folders = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
     let straight = location(user.kubeconfig(folders[0].path()), namespace.name());
-    let through = location(user.kubeconfig_by(folders[1].path(), &proxy), namespace.name());
+    let through = location(user.kubeconfig_via(folders[1].path(), &proxy), namespace.name());
     let open = move |by_proxy, Patience { answer, lease }: Patience| {
         let _kept = &folders;
         let mut location: Location = if by_proxy { through.clone() } else { straight.clone() };
-        (location.access.patience, location.lease) = (answer, lease);
-        Ok(Home::shared(Arc::new(Namespace::open(&location)?)))
+        (location.access.timeout, location.lease) = (answer, lease);
+        Ok(LedgerBackend::shared(Arc::new(NamespaceStore::open(&location)?)))
     };
     Far {
         proxy,

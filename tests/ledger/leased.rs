@@ -6,9 +6,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use countersign::document::statement::Outcome;
-use countersign::ledger::local::Local;
-use countersign::ledger::store::{Change, Found, Liveness, Name, Put, Store, StoreError, Version};
-use countersign::ledger::{Home, LedgerError, Life};
+use countersign::ledger::local::LocalStore;
+use countersign::ledger::store::{
+    Change, Liveness, Name, Put, Store, StoreError, StoredRecord, Version,
+};
+use countersign::ledger::{HolderStatus, LedgerBackend, LedgerError};
 
 use super::suite::{LEASE, Place};
 use crate::support::apply::*;
@@ -19,17 +21,17 @@ const SLOW: &str = "slow.yaml";
 /// A folder that is used as if nothing could be held in it.
 #[derive(Debug)]
 struct Leased {
-    folder: Local,
+    folder: LocalStore,
     lease: Duration,
     away: Arc<AtomicBool>,
     deaf: Arc<AtomicBool>,
 }
 
 impl Store for Leased {
-    fn place(&self) -> String {
-        self.folder.place()
+    fn location(&self) -> String {
+        self.folder.location()
     }
-    fn read(&self, names: &[Name]) -> Result<Vec<Option<Found>>, StoreError> {
+    fn read(&self, names: &[Name]) -> Result<Vec<Option<StoredRecord>>, StoreError> {
         self.folder.read(names)
     }
     fn names(&self, prefix: &Name) -> Result<Vec<Name>, StoreError> {
@@ -42,11 +44,11 @@ impl Store for Leased {
             return self.folder.write(change);
         }
         if self.away.load(Ordering::SeqCst) {
-            return Err(StoreError::Unusable { place: self.place(), source: "away".into() });
+            return Err(StoreError::Unusable { place: self.location(), source: "away".into() });
         }
         let written = self.folder.write(change);
         if self.deaf.load(Ordering::SeqCst) {
-            return Err(StoreError::Unknown { place: self.place(), source: "deaf".into() });
+            return Err(StoreError::Unknown { place: self.location(), source: "deaf".into() });
         }
         written
     }
@@ -72,8 +74,8 @@ fn place_of(lease: Duration, away: &Arc<AtomicBool>, deaf: &Arc<AtomicBool>) -> 
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("shared/shop");
     let home = move || {
-        let (folder, away) = (Local::create(&path).unwrap(), Arc::clone(&away));
-        Home::shared(Arc::new(Leased { folder, lease, away, deaf: Arc::clone(&deaf) }))
+        let (folder, away) = (LocalStore::create(&path).unwrap(), Arc::clone(&away));
+        LedgerBackend::shared(Arc::new(Leased { folder, lease, away, deaf: Arc::clone(&deaf) }))
     };
     Place { open: Box::new(home), folder }
 }
@@ -91,12 +93,12 @@ fn a_living_holder_keeps_its_lock_for_many_leases() {
         |ledger: &countersign::ledger::Ledger| ledger.locks().unwrap()[0].1.lease.unwrap().renewals;
     assert!(renewals(&ledger) >= 4, "{}", renewals(&ledger));
     for resume in [false, true] {
-        let other = place.opened().lock(&target("main"), plan("a"), fresh(), holder(), resume);
+        let other = place.opened().lock(&target("main"), plan("a"), unique_id(), holder(), resume);
         let life = match &other {
-            Err(LedgerError::Held(held)) => held.life,
+            Err(LedgerError::Held(held)) => held.holder_status,
             other => panic!("{resume}: {other:?}"),
         };
-        assert_eq!(life, if resume { Life::Alive } else { Life::Unknown });
+        assert_eq!(life, if resume { HolderStatus::Alive } else { HolderStatus::Unknown });
     }
     ledger.begin(&spent, "web.yaml", None, None).unwrap();
     finish(&ledger, spent, Outcome::Applied).unwrap();
@@ -106,7 +108,7 @@ fn a_living_holder_keeps_its_lock_for_many_leases() {
 }
 
 #[test]
-fn whoever_waits_for_a_lease_is_told_whose_and_how_long() {
+fn waiting_for_a_lease_reports_holder_and_duration() {
     let place = place_with(Duration::from_millis(1600), &Arc::default());
     let ledger = place.created();
     // Its process is gone, and nobody gives it back.
@@ -116,10 +118,11 @@ fn whoever_waits_for_a_lease_is_told_whose_and_how_long() {
     drop(spent);
     let told = Arc::new(std::sync::Mutex::new(Vec::new()));
     let heard = Arc::clone(&told);
-    let home = (place.open)()
-        .telling(Arc::new(move |text: &str| heard.lock().unwrap().push(text.to_owned())));
+    let home = (place.open)().with_wait_callback(Arc::new(move |text: &str| {
+        heard.lock().unwrap().push(text.to_owned())
+    }));
     let other = countersign::ledger::Ledger::open(home, &label("shop")).unwrap();
-    other.lock(&target("main"), plan("a"), fresh(), holder(), true).unwrap();
+    other.lock(&target("main"), plan("a"), unique_id(), holder(), true).unwrap();
     let told = told.lock().unwrap().clone();
     let [told] = told.as_slice() else { panic!("{told:?}") };
     assert!(told.starts_with("waiting up to 2 s to see whether applier is still"), "{told}");
@@ -135,32 +138,33 @@ fn a_holder_that_ended_half_way_is_not_waited_for_unless_a_write_may_still_land(
         let spent = spend(&ledger, lock, &ids(&[10]), id(100), false).unwrap();
         finish(&ledger, spent, outcome).unwrap();
         let heard = Arc::clone(&told);
-        let home = (place.open)()
-            .telling(Arc::new(move |text: &str| heard.lock().unwrap().push(text.to_owned())));
+        let home = (place.open)().with_wait_callback(Arc::new(move |text: &str| {
+            heard.lock().unwrap().push(text.to_owned())
+        }));
         let other = countersign::ledger::Ledger::open(home, &label("shop")).unwrap();
         // The target is half-way all the same: it is for this plan only.
-        let stranger = other.lock(&target("main"), plan("b"), fresh(), holder(), true);
-        let life = if waited == 0 { Life::Gone } else { Life::Unknown };
+        let stranger = other.lock(&target("main"), plan("b"), unique_id(), holder(), true);
+        let life = if waited == 0 { HolderStatus::Gone } else { HolderStatus::Unknown };
         assert!(
-            matches!(&stranger, Err(LedgerError::Held(held)) if held.life == life),
+            matches!(&stranger, Err(LedgerError::Held(held)) if held.holder_status == life),
             "{stranger:?}"
         );
-        let refused = other.lock(&target("main"), plan("a"), fresh(), holder(), true).unwrap();
+        let refused = other.lock(&target("main"), plan("a"), unique_id(), holder(), true).unwrap();
         assert_eq!(told.lock().unwrap().len(), waited, "{outcome:?}");
         // Nor is a resume that was refused.
         other.release(refused).unwrap();
         assert!(other.locks().unwrap()[0].1.lease.unwrap().has_ended());
-        drop(other.lock(&target("main"), plan("a"), fresh(), holder(), true).unwrap());
+        drop(other.lock(&target("main"), plan("a"), unique_id(), holder(), true).unwrap());
         assert_eq!(told.lock().unwrap().len(), waited, "{outcome:?}");
         // One that is killed is waited for.
-        drop(other.lock(&target("main"), plan("a"), fresh(), holder(), true).unwrap());
+        drop(other.lock(&target("main"), plan("a"), unique_id(), holder(), true).unwrap());
         assert_eq!(told.lock().unwrap().len(), waited + 1, "{outcome:?}");
         told.lock().unwrap().clear();
     }
 }
 
 #[test]
-fn whoever_unlocks_is_told_where_the_holder_ends_half_way_meanwhile() {
+fn unlock_reports_a_holder_that_stopped_half_way_meanwhile() {
     let place = place_with(Duration::from_millis(1600), &Arc::default());
     let (ledger, other) = (place.created(), place.opened());
     let lock = locked(&ledger, "main", plan("a"), false);
@@ -171,7 +175,9 @@ fn whoever_unlocks_is_told_where_the_holder_ends_half_way_meanwhile() {
         std::thread::sleep(Duration::from_millis(200));
         finish(&ledger, spent, Outcome::Partial).unwrap();
         let ended = unlocking.join().unwrap();
-        assert!(matches!(&ended, Err(LedgerError::Held(held)) if held.life == Life::Gone));
+        assert!(
+            matches!(&ended, Err(LedgerError::Held(held)) if held.holder_status == HolderStatus::Gone)
+        );
     });
     // Whoever knows that may do it.
     other.unlock(&lock_id).unwrap();
@@ -205,7 +211,7 @@ fn a_write_that_was_recorded_too_late_is_not_made() {
     for (number, together) in [(10, false), (11, true)] {
         away.store(false, Ordering::SeqCst);
         let lock = locked(&ledger, &format!("t{number}"), plan(&format!("{number}")), false);
-        let spent = spend(&ledger, lock, &ids(&[number]), fresh(), false).unwrap();
+        let spent = spend(&ledger, lock, &ids(&[number]), unique_id(), false).unwrap();
         away.store(true, Ordering::SeqCst);
         let begun = match together {
             false => ledger.begin(&spent, SLOW, None, None).map(drop),
@@ -225,7 +231,7 @@ fn a_lock_that_is_given_back_while_it_is_renewed_is_free() {
         let (name, plan) = (format!("t{number}"), plan(&number.to_string()));
         let lock = locked(&ledger, &name, plan, false);
         // On a busy machine the lease is over before that.
-        if let Ok(spent) = spend(&ledger, lock, &ids(&[number]), fresh(), false)
+        if let Ok(spent) = spend(&ledger, lock, &ids(&[number]), unique_id(), false)
             && finish(&ledger, spent, Outcome::Applied).is_ok()
         {
             given_back += 1;
@@ -239,7 +245,7 @@ fn a_lock_that_is_given_back_while_it_is_renewed_is_free() {
 
 /// A renewal that landed without an answer leaves a lock whose record is not as its holder knows it.
 #[test]
-fn a_renewal_without_an_answer_is_found_to_be_ones_own() {
+fn an_unacknowledged_renewal_is_recognized_as_our_own() {
     let deaf = Arc::<AtomicBool>::default();
     for last in [false, true] {
         let place = place_that_loses_answers(Duration::from_millis(900), &deaf);
@@ -270,15 +276,17 @@ fn a_clock_that_is_wrong_by_a_day_decides_nothing() {
             since: now().plus_seconds(seconds),
             ..holder()
         };
-        let lock = ledger.lock(&target("main"), plan("a"), fresh(), at(of_holder), false).unwrap();
+        let lock =
+            ledger.lock(&target("main"), plan("a"), unique_id(), at(of_holder), false).unwrap();
         let other = place.opened();
-        let refused = other.lock(&target("main"), plan("b"), fresh(), at(of_other), false);
+        let refused = other.lock(&target("main"), plan("b"), unique_id(), at(of_other), false);
         match &refused {
-            Err(LedgerError::Held(held)) => assert_eq!(held.life, Life::Alive),
+            Err(LedgerError::Held(held)) => assert_eq!(held.holder_status, HolderStatus::Alive),
             other => panic!("{of_holder} {of_other}: {other:?}"),
         }
         drop(lock);
-        let taken = other.lock(&target("main"), plan("b"), fresh(), at(of_other), false).unwrap();
+        let taken =
+            other.lock(&target("main"), plan("b"), unique_id(), at(of_other), false).unwrap();
         other.release(taken).unwrap();
     }
 }

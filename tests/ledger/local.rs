@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use countersign::ledger::local::Local;
-use countersign::ledger::store::{Holds as _, Store as _, StoreError};
-use countersign::ledger::{Home, Ledger, LedgerError};
+use countersign::ledger::local::LocalStore;
+use countersign::ledger::store::{ProcessLocks as _, Store as _, StoreError};
+use countersign::ledger::{Ledger, LedgerBackend, LedgerError};
 
 use super::suite::Place;
 use crate::support::apply::*;
@@ -13,37 +13,40 @@ use crate::support::crash::{child, folder, unprivileged};
 fn place() -> Place {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("state/shop");
-    Place { open: Box::new(move || Home::local(Local::create(&path).unwrap())), folder }
+    Place {
+        open: Box::new(move || LedgerBackend::local(LocalStore::create(&path).unwrap())),
+        folder,
+    }
 }
 
 suite!(place());
 
 #[test]
-fn a_hold_is_had_once() {
+fn a_file_lock_is_exclusive() {
     let folder = tempfile::tempdir().unwrap();
-    let store = || Local::create(&folder.path().join("ledger")).unwrap();
+    let store = || LocalStore::create(&folder.path().join("ledger")).unwrap();
     let (one, other) = (store(), store());
     let name = |text: &str| text.parse().unwrap();
-    let held = one.hold(&name("prod/main")).unwrap().expect("nobody has it");
-    assert!(one.hold(&name("prod/main")).unwrap().is_none());
-    assert!(other.hold(&name("prod/main")).unwrap().is_none());
-    assert!(other.hold(&name("prod/other")).unwrap().is_some());
+    let held = one.try_lock(&name("prod/main")).unwrap().expect("nobody has it");
+    assert!(one.try_lock(&name("prod/main")).unwrap().is_none());
+    assert!(other.try_lock(&name("prod/main")).unwrap().is_none());
+    assert!(other.try_lock(&name("prod/other")).unwrap().is_some());
     drop(held);
-    assert!(other.hold(&name("prod/main")).unwrap().is_some());
+    assert!(other.try_lock(&name("prod/main")).unwrap().is_some());
 }
 
 #[test]
 fn a_folder_that_is_not_there_is_a_missing_ledger() {
     let place = place();
     let path = place.folder.path().join("nowhere");
-    assert!(matches!(Local::open(&path), Err(StoreError::Missing(_))));
+    assert!(matches!(LocalStore::open(&path), Err(StoreError::Missing(_))));
 }
 
 #[test]
 fn others_cannot_read_the_folder() {
     use std::os::unix::fs::PermissionsExt as _;
     let folder = tempfile::tempdir().unwrap();
-    drop(local_created(&folder.path().join("ledger")));
+    drop(create_local_ledger(&folder.path().join("ledger")));
     let mode = |path: &str| {
         let found = std::fs::metadata(folder.path().join(path)).unwrap();
         found.permissions().mode() & 0o777
@@ -56,13 +59,13 @@ fn a_folder_that_others_may_change_is_no_ledger() {
     use std::os::unix::fs::PermissionsExt as _;
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("ledger");
-    drop(local_created(&path));
+    drop(create_local_ledger(&path));
     let mode = |bits| {
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(bits)).unwrap();
     };
     for exposed in [0o770, 0o702, 0o777, 0o1777] {
         mode(exposed);
-        for refused in [Local::open(&path), Local::create(&path)] {
+        for refused in [LocalStore::open(&path), LocalStore::create(&path)] {
             let error = refused.unwrap_err();
             let StoreError::Unusable { place, source } = &error else { panic!("{error}") };
             assert_eq!(*place, path.display().to_string());
@@ -70,14 +73,14 @@ fn a_folder_that_others_may_change_is_no_ledger() {
         }
     }
     mode(0o755);
-    Local::open(&path).unwrap();
+    LocalStore::open(&path).unwrap();
 }
 
 #[test]
 fn a_symlink_anywhere_in_the_ledger_is_refused() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("ledger");
-    let ledger = local_created(&path);
+    let ledger = create_local_ledger(&path);
     let outside = folder.path().join("outside");
     std::fs::create_dir(&outside).unwrap();
     for place in ["plan", "approval", "journal", "lock", "hold", "receipt", "write.hold"] {
@@ -102,16 +105,16 @@ fn a_symlink_anywhere_in_the_ledger_is_refused() {
     whole_apply(&ledger).unwrap();
     let linked = folder.path().join("linked");
     std::os::unix::fs::symlink(&path, &linked).unwrap();
-    assert!(matches!(Local::open(&linked), Err(StoreError::Unusable { .. })));
+    assert!(matches!(LocalStore::open(&linked), Err(StoreError::Unusable { .. })));
 }
 
 /// One apply with ids of its own.
 fn whole_apply(ledger: &Ledger) -> Result<(), LedgerError> {
-    let (plan, approval) = (plan(fresh().as_str()), fresh());
-    let lock = ledger.lock(&target("main"), plan, fresh(), holder(), false)?;
-    let spent = spend(ledger, lock, &[approval].into(), fresh(), false)?;
+    let (plan, approval) = (plan(unique_id().as_str()), unique_id());
+    let lock = ledger.lock(&target("main"), plan, unique_id(), holder(), false)?;
+    let spent = spend(ledger, lock, &[approval].into(), unique_id(), false)?;
     let recorded = ledger.begin(&spent, "web.yaml", None, None)?;
-    ledger.done(&spent, recorded.written())?;
+    ledger.record_done(&spent, recorded.written())?;
     finish(ledger, spent, countersign::document::statement::Outcome::Applied).map(|_| ())
 }
 
@@ -119,7 +122,7 @@ fn whole_apply(ledger: &Ledger) -> Result<(), LedgerError> {
 fn a_ledger_whose_folder_was_taken_away_says_where_and_why() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("ledger");
-    let ledger = local_created(&path);
+    let ledger = create_local_ledger(&path);
     std::fs::remove_dir_all(&path).unwrap();
     match whole_apply(&ledger) {
         Err(error @ LedgerError::Unusable { .. }) => {
@@ -136,13 +139,13 @@ fn a_ledger_whose_folder_was_taken_away_says_where_and_why() {
 fn a_full_disk_spends_nothing_or_can_be_resumed() {
     for most in [0, 1, 60, 120, 200, 250, 300, 400] {
         let folder = tempfile::tempdir().unwrap();
-        drop(local_created(&folder.path().join("ledger")));
+        drop(create_local_ledger(&folder.path().join("ledger")));
         let status = child("ledger::local::child_on_a_full_disk", folder.path())
             .env("COUNTERSIGN_TEST_MOST", most.to_string())
             .status()
             .unwrap();
         assert!(status.success(), "{most}: {status}");
-        let ledger = local(&folder.path().join("ledger"));
+        let ledger = open_local_ledger(&folder.path().join("ledger"));
         ledger.describe().unwrap();
         assert_eq!(temporaries(folder.path()), 0, "{most}: a full disk is not made fuller");
         let lock = locked(&ledger, "main", plan("a"), true);
@@ -155,14 +158,14 @@ fn a_full_disk_spends_nothing_or_can_be_resumed() {
 #[ignore = "run by a_full_disk_spends_nothing_or_can_be_resumed"]
 fn child_on_a_full_disk() {
     let most: u64 = std::env::var("COUNTERSIGN_TEST_MOST").unwrap().parse().unwrap();
-    let ledger = local(&folder().join("ledger"));
+    let ledger = open_local_ledger(&folder().join("ledger"));
     // SIGXFSZ would end the process; with a handler, the write fails instead.
     let seen = std::sync::Arc::new(std::sync::atomic::AtomicBool::new(false));
     signal_hook::flag::register(rustix::process::Signal::XFSZ.as_raw(), seen).unwrap();
     let limit = rustix::process::Rlimit { current: Some(most), maximum: Some(most) };
     rustix::process::setrlimit(rustix::process::Resource::Fsize, limit).unwrap();
     let result = ledger
-        .lock(&target("main"), plan("a"), fresh(), holder(), false)
+        .lock(&target("main"), plan("a"), unique_id(), holder(), false)
         .and_then(|lock| spend(&ledger, lock, &ids(&[10, 11]), id(100), false))
         .and_then(|spent| ledger.begin(&spent, &"x".repeat(400), None, None).map(|_| ()));
     match result {
@@ -190,7 +193,7 @@ pub(crate) fn temporaries(folder: &Path) -> usize {
 fn a_line_that_was_cut_short_is_not_read() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("ledger");
-    let ledger = local_created(&path);
+    let ledger = create_local_ledger(&path);
     let lock = locked(&ledger, "main", plan("a"), false);
     let spent = spend(&ledger, lock, &ids(&[10]), id(100), false).unwrap();
     ledger.begin(&spent, "web.yaml", None, None).unwrap();
@@ -208,12 +211,12 @@ fn a_line_that_was_cut_short_is_not_read() {
 fn what_others_leave_in_the_folder_is_no_record() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("ledger");
-    let ledger = local_created(&path);
+    let ledger = create_local_ledger(&path);
     std::fs::create_dir(path.join("plan")).unwrap();
     std::fs::write(path.join("plan/.countersign-00.tmp"), "x").unwrap();
     std::fs::write(path.join("plan/README"), "x").unwrap();
     std::fs::write(path.join("plan/A b.json"), "x").unwrap();
-    let store = Local::open(&path).unwrap();
+    let store = LocalStore::open(&path).unwrap();
     assert!(store.names(&"plan".parse().unwrap()).unwrap().is_empty());
     whole_apply(&ledger).unwrap();
     assert_eq!(temporaries(&path), 0, "the next lock clears up");
@@ -224,7 +227,7 @@ fn what_others_leave_in_the_folder_is_no_record() {
 fn a_read_only_ledger_is_read_and_not_written() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("ledger");
-    let ledger = local_created(&path);
+    let ledger = create_local_ledger(&path);
     whole_apply(&ledger).unwrap();
     set_mode(folder.path(), 0o555, 0o444);
     let status = unprivileged("ledger::local::child_reads_only", folder.path()).status().unwrap();
@@ -249,7 +252,7 @@ fn set_mode(path: &Path, folders: u32, files: u32) {
 #[test]
 #[ignore = "run by a_read_only_ledger_is_read_and_not_written"]
 fn child_reads_only() {
-    let ledger = local(&folder().join("ledger"));
+    let ledger = open_local_ledger(&folder().join("ledger"));
     assert_eq!(ledger.describe().unwrap().plans.len(), 1);
     match whole_apply(&ledger) {
         Err(LedgerError::Unusable { source, .. }) => {
@@ -258,6 +261,6 @@ fn child_reads_only() {
         }
         other => panic!("{other:?}"),
     }
-    let made = Local::create(&folder().join("another"));
+    let made = LocalStore::create(&folder().join("another"));
     assert!(matches!(made, Err(StoreError::Unusable { .. })), "{made:?}");
 }

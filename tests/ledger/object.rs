@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use countersign::error_chain;
-use countersign::ledger::object_store::{Bucket, ObjectError, Objects};
-use countersign::ledger::store::{Along, Change, Name, Put, StoreError};
-use countersign::ledger::{Home, Ledger, LedgerError};
+use countersign::ledger::object_store::{Bucket, BucketStore, ObjectError};
+use countersign::ledger::store::{BranchUpdate, Change, Name, Put, StoreError};
+use countersign::ledger::{Ledger, LedgerBackend, LedgerError};
 
 use super::suite::{Place, read, write};
 use crate::support::apply::*;
@@ -16,12 +16,12 @@ mod location;
 mod network;
 
 /// A home over this bucket.
-pub(crate) fn home(bucket: &Bucket) -> Home {
-    Home::shared(Arc::new(objects(bucket)))
+pub(crate) fn home(bucket: &Bucket) -> LedgerBackend {
+    LedgerBackend::shared(Arc::new(objects(bucket)))
 }
 
-pub(crate) fn objects(bucket: &Bucket) -> Objects {
-    Objects::open(bucket, &credentials).unwrap()
+pub(crate) fn objects(bucket: &Bucket) -> BucketStore {
+    BucketStore::open(bucket, &credentials).unwrap()
 }
 
 /// A place whose bucket is there.
@@ -51,7 +51,7 @@ fn key(bucket: &Bucket, rest: &str) -> String {
 
 /// What an error says, with its causes.
 fn said(error: &StoreError) -> String {
-    error_chain::line(error)
+    error_chain::to_line(error)
 }
 
 /// The reason why a store cannot be used.
@@ -125,7 +125,7 @@ fn a_listing_of_several_pages_is_whole() {
     let home = home(&bucket);
     let names: Vec<_> = (0..1100).map(|number| name(&format!("plan/{number:04}"))).collect();
     let puts = names.iter().map(|name| put(name.as_str(), b"{}")).collect();
-    let change = Change { why: "Many".to_owned(), steps: vec![puts], along: None };
+    let change = Change { message: "Many".to_owned(), steps: vec![puts], branch_update: None };
     assert_eq!(home.store().write(&change).unwrap().len(), 1100);
     assert_eq!(home.store().names(&name("plan")).unwrap(), names);
     let found = home.store().read(&names).unwrap();
@@ -136,8 +136,10 @@ fn a_listing_of_several_pages_is_whole() {
 fn a_change_that_goes_with_a_branch_is_refused_before_anything_is_written() {
     let bucket = bucket();
     let home = home(&bucket);
-    let along = Along { branch: "main".to_owned(), from: "0".repeat(40), to: "1".repeat(40) };
-    let change = Change { along: Some(along), ..Change::of("Both", put("plan/a", b"1")) };
+    let along =
+        BranchUpdate { branch: "main".to_owned(), from: "0".repeat(40), to: "1".repeat(40) };
+    let change =
+        Change { branch_update: Some(along), ..Change::single("Both", put("plan/a", b"1")) };
     match home.store().write(&change) {
         Err(StoreError::Branch { branch, .. }) => assert_eq!(branch, "main"),
         other => panic!("{other:?}"),

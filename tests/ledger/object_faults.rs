@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use countersign::ledger::Home;
-use countersign::ledger::object_store::{Bucket, Objects};
+use countersign::ledger::LedgerBackend;
+use countersign::ledger::object_store::{Bucket, BucketStore};
 
 use super::faults::{Far, LONG, Patience, every_fault_at_its_steps};
 use crate::support::localstack::{address, bucket, credentials};
@@ -11,13 +11,13 @@ use crate::support::proxy::{Fault, Proxy};
 
 fn far() -> Far {
     let server = address().strip_prefix("http://").unwrap().parse().unwrap();
-    let proxy = Proxy::before(server);
+    let proxy = Proxy::new(server);
     let straight = bucket();
     let through =
         Bucket { endpoint: Some(format!("http://{}", proxy.address())), ..straight.clone() };
     let open = move |through: &Bucket, Patience { answer, lease }: Patience| {
-        let bucket = Bucket { patience: answer, lease, ..through.clone() };
-        Ok(Home::shared(Arc::new(Objects::open(&bucket, &credentials)?)))
+        let bucket = Bucket { timeout: answer, lease, ..through.clone() };
+        Ok(LedgerBackend::shared(Arc::new(BucketStore::open(&bucket, &credentials)?)))
     };
     Far {
         proxy,

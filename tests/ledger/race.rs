@@ -107,9 +107,9 @@ fn one(ledger: &Ledger, round: usize, number: usize) -> Result<(), LedgerError> 
     let of_its_own = if round.is_multiple_of(2) { 0 } else { number };
     let plan = plan(&format!("{round} {of_its_own}"));
     let target = target(&format!("t{of_its_own}"));
-    let lock = ledger.lock(&target, plan, fresh(), holder(), false)?;
+    let lock = ledger.lock(&target, plan, unique_id(), holder(), false)?;
     let approvals = ids(&[u64::try_from(round).unwrap()]);
-    let spent = spend(ledger, lock, &approvals, fresh(), false)?;
+    let spent = spend(ledger, lock, &approvals, unique_id(), false)?;
     finish(ledger, spent, Outcome::Applied)?;
     Ok(())
 }

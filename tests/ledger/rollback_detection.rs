@@ -4,9 +4,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use countersign::document::statement::Outcome;
-use countersign::files::{make_folder, open_folder};
+use countersign::files::{open_folder, open_or_create_folder};
 use countersign::ledger::store::Store as _;
-use countersign::ledger::{ApprovalUse, Home, Ledger, LedgerError, Memory};
+use countersign::ledger::{ApprovalUse, Ledger, LedgerBackend, LedgerError, RollbackGuard};
 
 use super::git::store;
 use super::leased;
@@ -15,10 +15,12 @@ use crate::support::apply::*;
 use crate::support::git::Server;
 
 /// The home with the memory of this machine.
-fn remembered(place: &Place, machine: &Path) -> Home {
+fn remembered(place: &Place, machine: &Path) -> LedgerBackend {
     let home = (place.open)();
-    let shown = home.store().place();
-    home.remembered(Memory::open(make_folder(machine).unwrap(), &shown).unwrap())
+    let shown = home.store().location();
+    home.with_rollback_guard(
+        RollbackGuard::open(open_or_create_folder(machine).unwrap(), &shown).unwrap(),
+    )
 }
 
 fn opened(place: &Place, machine: &Path) -> Result<Ledger, LedgerError> {
@@ -37,8 +39,8 @@ fn rewound<T: std::fmt::Debug>(result: Result<T, LedgerError>, part: &str) {
 
 /// One whole apply of plan `name`.
 fn apply(ledger: &Ledger, name: &str, approval: u64) -> Result<(), LedgerError> {
-    let lock = ledger.lock(&target("main"), plan(name), fresh(), holder(), false)?;
-    let spent = spend(ledger, lock, &ids(&[approval]), fresh(), false)?;
+    let lock = ledger.lock(&target("main"), plan(name), unique_id(), holder(), false)?;
+    let spent = spend(ledger, lock, &ids(&[approval]), unique_id(), false)?;
     finish(ledger, spent, Outcome::Applied).map(drop)
 }
 
@@ -67,8 +69,8 @@ fn a_ledger_that_was_deleted_or_made_anew_is_refused_until_it_is_forgotten() {
     rewound(again, "is gone");
     Ledger::create((place.open)(), &label("shop"), id(2), now()).unwrap();
     rewound(opened(&place, &machine), "it was ledger");
-    let shown = (place.open)().store().place();
-    Memory::open(open_folder(&machine).unwrap(), &shown).unwrap().forget().unwrap();
+    let shown = (place.open)().store().location();
+    RollbackGuard::open(open_folder(&machine).unwrap(), &shown).unwrap().forget().unwrap();
     opened(&place, &machine).unwrap();
 }
 
@@ -96,13 +98,13 @@ fn a_record_that_was_moved_back_is_refused_and_nothing_is_spent_twice() {
         let ledger = opened(&place, &machine).unwrap();
         rewound(apply(&ledger, "a", 10), said);
         let looked = ledger
-            .rounds(plan("a"))
-            .and(ledger.trust_seen().map(drop))
+            .attempts(plan("a"))
+            .and(ledger.latest_trust().map(drop))
             .and(ledger.receipts(&target("main")).map(drop));
         rewound(looked, said);
         std::fs::remove_dir_all(&records).unwrap();
         copied(&newer, &records);
-        opened(&place, &machine).unwrap().rounds(plan("a")).unwrap();
+        opened(&place, &machine).unwrap().attempts(plan("a")).unwrap();
     }
     // All of it at once, as a backup does it.
     std::fs::remove_dir_all(&records).unwrap();
@@ -147,7 +149,8 @@ fn a_round_that_ended_is_not_resumed_from_an_older_record() {
         match abandoned {
             false => drop(finish(&first, spent, Outcome::Applied).unwrap()),
             true => {
-                let (lock_id, previous) = (spent.lock().id().clone(), spent.lock().previous());
+                let (lock_id, previous) =
+                    (spent.lock().id().clone(), spent.lock().previous_receipt());
                 drop(spent);
                 assert!(previous.is_none());
                 ledger.unlock(&lock_id).unwrap();
@@ -160,7 +163,7 @@ fn a_round_that_ended_is_not_resumed_from_an_older_record() {
             apply(&place.opened(), &format!("other-{number}"), 50 + number).unwrap();
         }
         std::fs::write(&record, begun).unwrap();
-        let again = open().lock(&target("main"), plan("a"), fresh(), holder(), true);
+        let again = open().lock(&target("main"), plan("a"), unique_id(), holder(), true);
         match again {
             Err(LedgerError::Damaged { .. }) if !remembers => {}
             Err(LedgerError::Rewound { .. }) if remembers => {}
@@ -200,55 +203,63 @@ fn what_another_process_of_the_machine_saw_meanwhile_is_no_rewind() {
     let server = Server::new();
     let machine = server.folder.path().join("machine");
     let home = |clone: &str| {
-        let clone = crate::support::git::cloned(server.folder.path(), clone);
-        Home::shared(Arc::new(store(&clone, &server)))
+        let clone = crate::support::git::ensure_clone(server.folder.path(), clone);
+        LedgerBackend::shared(Arc::new(store(&clone, &server)))
     };
-    let remembered = |home: Home| {
-        let shown = home.store().place();
-        home.remembered(Memory::open(make_folder(&machine).unwrap(), &shown).unwrap())
+    let remembered = |home: LedgerBackend| {
+        let shown = home.store().location();
+        home.with_rollback_guard(
+            RollbackGuard::open(open_or_create_folder(&machine).unwrap(), &shown).unwrap(),
+        )
     };
-    let open = |home: Home| Ledger::open(remembered(home), &label("shop"));
+    let open = |home: LedgerBackend| Ledger::open(remembered(home), &label("shop"));
     drop(Ledger::create(remembered(home("one")), &label("shop"), id(1), now()).unwrap());
     for (number, clone) in [(0, "one"), (1, "two")] {
         // Fetched before the other one wrote, remembered after it.
         let fetched = home(clone);
         apply(&open(home("one")).unwrap(), &format!("a{number}"), 10 + number).unwrap();
         let late = open(fetched).unwrap();
-        late.rounds(plan(&format!("a{number}"))).unwrap();
+        late.attempts(plan(&format!("a{number}"))).unwrap();
         // Opened before the other one wrote, and told of it by what both remember.
         let ledger = open(home(clone)).unwrap();
         apply(&open(home("one")).unwrap(), &format!("b{number}"), 20 + number).unwrap();
-        let lock =
-            ledger.lock(&target("other"), plan(&format!("c{number}")), fresh(), holder(), false);
-        let spent = spend(&ledger, lock.unwrap(), &ids(&[30 + number]), fresh(), false).unwrap();
+        let lock = ledger.lock(
+            &target("other"),
+            plan(&format!("c{number}")),
+            unique_id(),
+            holder(),
+            false,
+        );
+        let spent =
+            spend(&ledger, lock.unwrap(), &ids(&[30 + number]), unique_id(), false).unwrap();
         finish(&ledger, spent, Outcome::Applied).unwrap();
         ledger.receipts(&target("main")).unwrap();
-        ledger.rounds(plan(&format!("b{number}"))).unwrap();
+        ledger.attempts(plan(&format!("b{number}"))).unwrap();
     }
 }
 
 /// As above, where the one that knows less only looks.
 #[test]
-fn a_look_that_is_older_than_what_the_machine_remembers_is_no_rewind() {
+fn an_outdated_read_is_not_a_rollback() {
     let server = Server::new();
     let machine = server.folder.path().join("machine");
     let open = || {
-        let clone = crate::support::git::cloned(server.folder.path(), "one");
+        let clone = crate::support::git::ensure_clone(server.folder.path(), "one");
         let git = store(&clone, &server);
-        let shown = git.place();
-        let home = Home::shared(Arc::new(git));
-        let seen = Memory::open(make_folder(&machine).unwrap(), &shown).unwrap();
+        let shown = git.location();
+        let home = LedgerBackend::shared(Arc::new(git));
+        let seen = RollbackGuard::open(open_or_create_folder(&machine).unwrap(), &shown).unwrap();
         (home, seen)
     };
     let (home, seen) = open();
-    drop(Ledger::create(home.remembered(seen), &label("shop"), id(1), now()).unwrap());
+    drop(Ledger::create(home.with_rollback_guard(seen), &label("shop"), id(1), now()).unwrap());
     let (home, seen) = open();
     let (other, other_seen) = open();
-    let other = Ledger::open(other.remembered(other_seen), &label("shop")).unwrap();
+    let other = Ledger::open(other.with_rollback_guard(other_seen), &label("shop")).unwrap();
     apply(&other, "a", 10).unwrap();
     // It had read what the machine remembered before that, and merges what it remembers now.
-    let late = Ledger::open(home.remembered(seen), &label("shop")).unwrap();
-    late.rounds(plan("a")).unwrap();
-    late.trust_seen().unwrap();
+    let late = Ledger::open(home.with_rollback_guard(seen), &label("shop")).unwrap();
+    late.attempts(plan("a")).unwrap();
+    late.latest_trust().unwrap();
     late.receipts(&target("main")).unwrap();
 }

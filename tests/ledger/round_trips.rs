@@ -4,16 +4,18 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use countersign::document::statement::Outcome;
-use countersign::ledger::local::Local;
-use countersign::ledger::store::{Change, Found, Liveness, Name, Store, StoreError, Version};
-use countersign::ledger::{Home, Ledger};
+use countersign::ledger::local::LocalStore;
+use countersign::ledger::store::{
+    Change, Liveness, Name, Store, StoreError, StoredRecord, Version,
+};
+use countersign::ledger::{Ledger, LedgerBackend};
 
 use crate::support::apply::*;
 
 /// Writes down what it is asked.
 #[derive(Debug)]
 struct Counted {
-    folder: Local,
+    folder: LocalStore,
     asked: Arc<Mutex<Vec<String>>>,
 }
 
@@ -30,14 +32,14 @@ fn kind(name: &Name) -> String {
 }
 
 impl Store for Counted {
-    fn place(&self) -> String {
-        self.folder.place()
+    fn location(&self) -> String {
+        self.folder.location()
     }
     fn refresh(&self) -> Result<(), StoreError> {
         self.note("refresh", std::iter::empty());
         Ok(())
     }
-    fn read(&self, names: &[Name]) -> Result<Vec<Option<Found>>, StoreError> {
+    fn read(&self, names: &[Name]) -> Result<Vec<Option<StoredRecord>>, StoreError> {
         self.note("read", names.iter().map(kind));
         self.folder.read(names)
     }
@@ -63,18 +65,18 @@ impl Store for Counted {
 fn an_apply_asks_its_store_as_seldom_as_is_safe() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("ledger");
-    drop(local_created(&path));
+    drop(create_local_ledger(&path));
     let asked = Arc::<Mutex<Vec<String>>>::default();
-    let store = Counted { folder: Local::open(&path).unwrap(), asked: Arc::clone(&asked) };
-    let journals = Local::create(&folder.path().join("journals")).unwrap();
-    let home = Home::shared(Arc::new(store)).with_journals(journals);
+    let store = Counted { folder: LocalStore::open(&path).unwrap(), asked: Arc::clone(&asked) };
+    let journals = LocalStore::create(&folder.path().join("journals")).unwrap();
+    let home = LedgerBackend::shared(Arc::new(store)).with_journals(journals);
     let since = || std::mem::take(&mut *asked.lock().unwrap());
 
     let ledger = Ledger::open(home, &label("shop")).unwrap();
     assert_eq!(since(), ["read head"]);
     for (number, receipt_before) in [(10, false), (11, true)] {
         let plan = plan(&number.to_string());
-        ledger.trust_seen().unwrap();
+        ledger.latest_trust().unwrap();
         ledger.approval_use(plan, &id(number)).unwrap();
         assert_eq!(since(), ["read trust", "read approval, plan"]);
         let lock = locked(&ledger, "main", plan, false);
@@ -82,14 +84,15 @@ fn an_apply_asks_its_store_as_seldom_as_is_safe() {
         locks.extend(receipt_before.then_some("read receipt"));
         locks.push("write lock");
         assert_eq!(since(), locks);
-        let spent = spend(&ledger, lock, &ids(&[number, number + 100]), fresh(), false).unwrap();
+        let spent =
+            spend(&ledger, lock, &ids(&[number, number + 100]), unique_id(), false).unwrap();
         assert_eq!(since(), ["write lock + approval + approval + trust, plan"]);
         // However many files: the journal of files of this machine is on this machine.
         let items: Vec<_> = (0..1000).map(|at| format!("{at}.yaml")).collect();
         for some in items.chunks(64) {
             let some = some.iter().map(|item| (item.as_str(), None, None));
             for recorded in ledger.begin_all(&spent, some).unwrap() {
-                ledger.done(&spent, recorded.written()).unwrap();
+                ledger.record_done(&spent, recorded.written()).unwrap();
             }
         }
         assert!(since().is_empty());
@@ -104,10 +107,10 @@ fn an_apply_asks_its_store_as_seldom_as_is_safe() {
 fn a_shared_journal_is_written_once_for_writes_that_begin_together() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("ledger");
-    drop(local_created(&path));
+    drop(create_local_ledger(&path));
     let asked = Arc::<Mutex<Vec<String>>>::default();
-    let store = Counted { folder: Local::open(&path).unwrap(), asked: Arc::clone(&asked) };
-    let ledger = Ledger::open(Home::shared(Arc::new(store)), &label("shop")).unwrap();
+    let store = Counted { folder: LocalStore::open(&path).unwrap(), asked: Arc::clone(&asked) };
+    let ledger = Ledger::open(LedgerBackend::shared(Arc::new(store)), &label("shop")).unwrap();
     let lock = locked(&ledger, "main", plan("a"), false);
     let spent = spend(&ledger, lock, &ids(&[10]), id(100), false).unwrap();
     asked.lock().unwrap().clear();
@@ -115,7 +118,7 @@ fn a_shared_journal_is_written_once_for_writes_that_begin_together() {
     let recorded = ledger.begin_all(&spent, items).unwrap();
     assert_eq!(*asked.lock().unwrap(), ["write journal"]);
     for one in recorded {
-        ledger.done(&spent, one.written()).unwrap();
+        ledger.record_done(&spent, one.written()).unwrap();
     }
     assert_eq!(asked.lock().unwrap().len(), 1, "what is done is noted with what begins next");
     finish(&ledger, spent, Outcome::Applied).unwrap();
@@ -127,10 +130,10 @@ fn a_shared_journal_is_written_once_for_writes_that_begin_together() {
 fn a_long_page_of_a_journal_is_several_records_without_a_gap() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("ledger");
-    drop(local_created(&path));
+    drop(create_local_ledger(&path));
     let asked = Arc::<Mutex<Vec<String>>>::default();
-    let store = Counted { folder: Local::open(&path).unwrap(), asked: Arc::clone(&asked) };
-    let ledger = Ledger::open(Home::shared(Arc::new(store)), &label("shop")).unwrap();
+    let store = Counted { folder: LocalStore::open(&path).unwrap(), asked: Arc::clone(&asked) };
+    let ledger = Ledger::open(LedgerBackend::shared(Arc::new(store)), &label("shop")).unwrap();
     let lock = locked(&ledger, "main", plan("a"), false);
     let spent = spend(&ledger, lock, &ids(&[10]), id(100), false).unwrap();
     asked.lock().unwrap().clear();

@@ -1,9 +1,10 @@
 //! Ledger behaviour common to all backends. Each test takes a backend and opens stores in it.
 
 use countersign::document::statement::Outcome;
-use countersign::ledger::store::{Change, Found, Name, Put, StoreError, Version};
+use countersign::ledger::store::{Change, Name, Put, StoreError, StoredRecord, Version};
 use countersign::ledger::{
-    ApprovalUse, AttemptState, Damage, Home, Ledger, LedgerError, Life, Line,
+    ApprovalUse, AttemptState, Damage, HolderStatus, JournalLine, Ledger, LedgerBackend,
+    LedgerError,
 };
 
 use crate::support::apply::*;
@@ -17,7 +18,7 @@ pub(crate) use trust::*;
 /// A place for one ledger; every call of `open` gives another home over it, as another process
 /// has it.
 pub(crate) struct Place {
-    pub(crate) open: Box<dyn Fn() -> Home>,
+    pub(crate) open: Box<dyn Fn() -> LedgerBackend>,
     pub(crate) folder: tempfile::TempDir,
 }
 
@@ -25,7 +26,7 @@ pub(crate) struct Place {
 pub(crate) const LEASE: std::time::Duration = std::time::Duration::from_secs(6);
 
 impl Place {
-    fn home(&self) -> Home {
+    fn home(&self) -> LedgerBackend {
         (self.open)()
     }
     pub(crate) fn created(&self) -> Ledger {
@@ -37,20 +38,20 @@ impl Place {
 }
 
 /// One record as it stands now.
-pub(crate) fn read(home: &Home, name: &Name) -> Option<Found> {
+pub(crate) fn read(home: &LedgerBackend, name: &Name) -> Option<StoredRecord> {
     home.store().refresh().unwrap();
     home.store().read(std::slice::from_ref(name)).unwrap().pop().unwrap()
 }
 
 /// Writes one record.
 pub(crate) fn write(
-    home: &Home,
+    home: &LedgerBackend,
     name: &Name,
     bytes: &[u8],
     expected: Option<&Version>,
 ) -> Result<Version, StoreError> {
     let put = Put { name: name.clone(), bytes: bytes.to_vec(), expected: expected.cloned() };
-    Ok(home.store().write(&Change::of("A test", put))?.remove(0))
+    Ok(home.store().write(&Change::single("A test", put))?.remove(0))
 }
 
 /// Every test of this suite for one kind of home.
@@ -116,7 +117,7 @@ pub(crate) fn a_ledger_of_another_format_or_with_unknown_members_refuses(place: 
     drop(place.created());
     let store = place.home();
     let head = name("head");
-    let Found { bytes, version } = read(&store, &head).unwrap();
+    let StoredRecord { bytes, version } = read(&store, &head).unwrap();
     let text = String::from_utf8(bytes).unwrap();
     let newer = text.replace("\"format\":2", "\"extra\":0,\"format\":3");
     let version = write(&store, &head, newer.as_bytes(), Some(&version)).unwrap();
@@ -145,7 +146,7 @@ pub(crate) fn a_locked_target_refuses_everybody_else(place: &Place) {
         let other = place.opened();
         match other.lock(&target("main"), plan(digest), id(9), holder(), resume) {
             Err(LedgerError::Held(held)) => {
-                assert_eq!(held.life, Life::Alive, "{digest} {resume}");
+                assert_eq!(held.holder_status, HolderStatus::Alive, "{digest} {resume}");
                 assert_eq!((held.lock.id, held.lock.plan), (lock.id().clone(), plan("a")));
             }
             other => panic!("{digest} {resume}: {other:?}"),
@@ -167,12 +168,12 @@ pub(crate) fn a_living_holder_cannot_be_unlocked_or_resumed(place: &Place) {
     let lock_id = lock.id().clone();
     let other = place.opened();
     assert!(
-        matches!(other.unlock(&lock_id), Err(LedgerError::Held(held)) if held.life == Life::Alive)
+        matches!(other.unlock(&lock_id), Err(LedgerError::Held(held)) if held.holder_status == HolderStatus::Alive)
     );
     assert!(matches!(other.unlock(&id(77)), Err(LedgerError::NoLock(_))));
     drop(lock);
     let unlocked = other.unlock(&lock_id).unwrap();
-    assert_eq!((unlocked.target, unlocked.life), (target("main"), Life::Gone));
+    assert_eq!((unlocked.target, unlocked.holder_status), (target("main"), HolderStatus::Gone));
     assert!(matches!(other.unlock(&lock_id), Err(LedgerError::NoLock(_))));
     drop(locked(&other, "main", plan("b"), false));
 }
@@ -185,7 +186,10 @@ pub(crate) fn a_dead_holder_is_resumed_by_the_same_plan_only(place: &Place) {
     for (digest, resume) in [("a", false), ("b", false), ("b", true)] {
         match ledger.lock(&target("main"), plan(digest), id(9), holder(), resume) {
             Err(LedgerError::Held(held)) => {
-                assert!(matches!(held.life, Life::Gone | Life::Unknown), "{digest} {resume}");
+                assert!(
+                    matches!(held.holder_status, HolderStatus::Gone | HolderStatus::Unknown),
+                    "{digest} {resume}"
+                );
             }
             other => panic!("{digest} {resume}: {other:?}"),
         }
@@ -219,7 +223,7 @@ pub(crate) fn all_approvals_are_spent_or_none(place: &Place) {
     for free in [9, 11] {
         assert_eq!(ledger.approval_use(plan("b"), &id(free)).unwrap(), ApprovalUse::Unspent);
     }
-    assert!(ledger.rounds(plan("b")).unwrap().is_empty());
+    assert!(ledger.attempts(plan("b")).unwrap().is_empty());
     assert!(ledger.locks().unwrap().is_empty(), "a refused spend gives its lock back");
     let lock = locked(&ledger, "other", plan("b"), false);
     let spent = spend(&ledger, lock, &ids(&[9, 11]), id(102), false).unwrap();
@@ -294,7 +298,7 @@ pub(crate) fn a_resumed_round_counts_its_own_approvals_and_fresh_ones(place: &Pl
     assert_eq!(spent.resumes(), [id(100), id(101)]);
     assert_eq!(*spent.approvals(), ids(&[10, 11, 12]));
     finish(&ledger, spent, Outcome::Applied).unwrap();
-    let rounds = ledger.rounds(plan("a")).unwrap();
+    let rounds = ledger.attempts(plan("a")).unwrap();
     let states: Vec<_> = rounds.iter().map(|round| round.state.is_open()).collect();
     assert_eq!(states, [false; 3]);
     for approval in [10, 11, 12] {
@@ -321,7 +325,7 @@ pub(crate) fn a_partial_apply_keeps_its_lock_and_a_clean_failure_does_not(place:
         let locks = ledger.locks().unwrap();
         let kept = locks.iter().any(|(locked, _)| *locked == target(&name));
         assert_eq!(kept, keeps, "{outcome:?}");
-        assert_eq!(ledger.rounds(plan).unwrap()[0].state.is_open(), open, "{outcome:?}");
+        assert_eq!(ledger.attempts(plan).unwrap()[0].state.is_open(), open, "{outcome:?}");
         if open {
             let lock = locked(&ledger, &name, plan, true);
             let spent = spend(&ledger, lock, &approvals, id(200 + number), true).unwrap();
@@ -348,15 +352,15 @@ pub(crate) fn what_was_begun_is_in_the_journal_and_known_to_the_resume(place: &P
     let spent = spend(&ledger, lock, &ids(&[10]), id(100), false).unwrap();
     let (old, new) = (Some(plan("old")), Some(plan("new")));
     let recorded = ledger.begin(&spent, "web.yaml", old, new).unwrap();
-    let begun = Line::Begun { item: "web.yaml".to_owned(), before: old, after: new };
+    let begun = JournalLine::Begun { item: "web.yaml".to_owned(), before: old, after: new };
     assert_eq!(place.opened().journal_lines(&id(100)).unwrap(), std::slice::from_ref(&begun));
-    ledger.done(&spent, recorded.written()).unwrap();
+    ledger.record_done(&spent, recorded.written()).unwrap();
     let cut_short = ledger.begin(&spent, "db.yaml", None, new).unwrap();
     assert_eq!(cut_short.item(), "db.yaml");
     drop(spent);
     let lines = ledger.journal_lines(&id(100)).unwrap();
     assert_eq!(lines.len(), 3);
-    assert_eq!(lines[..2], [begun, Line::Done { item: "web.yaml".to_owned() }]);
+    assert_eq!(lines[..2], [begun, JournalLine::Done { item: "web.yaml".to_owned() }]);
     let lock = locked(&ledger, "main", plan("a"), true);
     let spent = spend(&ledger, lock, &ids(&[10]), id(101), true).unwrap();
     let begun: Vec<_> = spent.begun_before().iter().collect();
@@ -380,7 +384,7 @@ pub(crate) fn an_abandoned_round_is_over_and_its_target_free(place: &Place) {
     assert!(matches!(wrong, Err(LedgerError::Receipt(_))), "{wrong:?}");
     abandon("a", 92, Outcome::Abandoned).unwrap();
     assert!(ledger.locks().unwrap().is_empty());
-    let rounds = ledger.rounds(plan("a")).unwrap();
+    let rounds = ledger.attempts(plan("a")).unwrap();
     assert!(
         matches!(rounds[1].state, AttemptState::Finished { outcome: Outcome::Abandoned, .. }),
         "{rounds:?}"
@@ -421,7 +425,7 @@ pub(crate) fn a_receipt_that_does_not_belong_is_refused(place: &Place) {
         let refused = ledger.finish(spent, &envelope(&bad), None);
         assert!(matches!(refused, Err(LedgerError::Receipt(_))), "{what}: {refused:?}");
         assert_eq!(ledger.receipts(&name).unwrap().len(), 1, "{what}");
-        let rounds = ledger.rounds(plan(name.target.as_str())).unwrap();
+        let rounds = ledger.attempts(plan(name.target.as_str())).unwrap();
         assert!(rounds[0].state.is_open(), "{what}");
         let locks = ledger.locks().unwrap();
         assert!(locks.iter().any(|(target, _)| *target == name), "{what}");
@@ -443,7 +447,7 @@ pub(crate) fn a_chain_with_a_missing_receipt_is_damaged(place: &Place) {
     let chain = ledger.receipts(&target("main")).unwrap();
     assert_eq!(chain[1].statement.predicate.previous, chain[0].digest.to_string());
     let lock = locked(&ledger, "main", plan("next"), false);
-    assert_eq!(lock.previous(), Some(chain[1].digest));
+    assert_eq!(lock.previous_receipt(), Some(chain[1].digest));
     ledger.release(lock).unwrap();
     // The second receipt alone, in the place of the first of another target.
     let alone = name("receipt/prod/alone/000000000001");
@@ -474,7 +478,7 @@ pub(crate) fn a_record_under_another_name_is_damaged(place: &Place) {
             "{result:?}"
         );
     };
-    damaged(ledger.rounds(plan("b")).map(|_| ()));
+    damaged(ledger.attempts(plan("b")).map(|_| ()));
     damaged(ledger.approval_use(plan("a"), &id(11)).map(|_| ()));
     damaged(ledger.lock(&target("other"), plan("c"), id(9), holder(), false).map(|_| ()));
     damaged(ledger.describe().map(|_| ()));

@@ -101,13 +101,13 @@ proptest! {
             Dialect::Kubernetes, Dialect::Strict, Dialect::Proposal, Dialect::Template, Dialect::Deployed,
         ];
         for dialect in dialects {
-            let reading = read::reading_as(&text, &Limits::default(), dialect);
+            let reading = read::parse_as(&text, &Limits::default(), dialect);
             let mut end = 0;
             for document in &reading.documents {
                 prop_assert_eq!(document.span.start, end);
                 end = document.span.end;
                 check(&text, &document.node);
-                for dead in &document.replaced {
+                for dead in &document.overridden {
                     prop_assert!(text.get(dead.clone()).is_some());
                 }
             }
@@ -117,7 +117,7 @@ proptest! {
 
     #[test]
     fn what_is_read_strictly_means_the_same_to_kubernetes(text in texts()) {
-        let strict = read::reading(&text, &Limits::default());
+        let strict = read::parse_strict(&text, &Limits::default());
         if strict.problems.is_empty() {
             let values = |documents: Vec<read::Document>| -> Vec<_> {
                 documents.into_iter().map(|document| document.value).collect()

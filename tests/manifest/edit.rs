@@ -26,7 +26,7 @@ fn put(text: &str, index: usize, change: impl FnOnce(&mut Value)) -> (String, u3
 }
 
 #[test]
-fn scalars_change_where_they_stand() {
+fn scalars_are_edited_in_place() {
     let (after, lost) = put(FILE, 0, |v| {
         v["data"]["one"] = json!("yes");
         v["data"]["two"] = json!("it's");
@@ -42,7 +42,7 @@ fn scalars_change_where_they_stand() {
 }
 
 #[test]
-fn members_and_items_come_and_go_alone() {
+fn adding_or_removing_entries_touches_nothing_else() {
     let (after, lost) = put(FILE, 0, |v| {
         v["data"]["four"] = json!("x: y");
         v["data"].as_object_mut().unwrap().remove("two");

@@ -12,7 +12,7 @@ fn object(api: &str, kind: &str, namespace: &str) -> Value {
 }
 
 #[test]
-fn a_known_kind_in_other_letters_is_refused() {
+fn a_known_kind_in_the_wrong_case_is_refused() {
     for (api, kind, known) in [
         ("v1", "secret", "Secret"),
         ("v1", "SECRET", "Secret"),

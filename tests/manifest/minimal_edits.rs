@@ -271,7 +271,7 @@ const LISTS: &str = "spec:
 ";
 
 #[test]
-fn items_come_and_go_alone() {
+fn adding_or_removing_items_touches_nothing_else() {
     let lists = |change: fn(&mut Value)| with(LISTS, |document| change(&mut document["spec"]));
     let edits: [(Change, &str, &str); 23] = [
         (
@@ -550,7 +550,7 @@ fn every_field_changes_on_its_own_line_and_changes_back() {
 }
 
 #[test]
-fn what_goes_takes_its_own_lines_and_no_other() {
+fn a_removal_deletes_only_its_own_lines() {
     for text in manifests() {
         let [document] = documents(&text).try_into().unwrap();
         let mut all = Vec::new();

@@ -13,7 +13,7 @@ fn values(text: &str) -> Vec<Value> {
 
 /// What is wrong with a text that somebody wrote to have it planned.
 fn first_problem(text: &str) -> String {
-    let problems = read::reading(text, &Limits::default()).problems;
+    let problems = read::parse_strict(text, &Limits::default()).problems;
     format!("{} ({})", problems[0], problems[0].hint)
 }
 
@@ -70,7 +70,10 @@ fn hazards_are_refused_by_name_and_place_with_what_to_write() {
         ("y: a\n", "(write \"true\", or \"y\" if that is meant)"),
         ("1.10: a\n", "not a text (write \"1.1\", or \"1.10\" if that is meant)"),
         ("~: a\n", "a name of a member that is not a text"),
-        ("a: &x {b: 1}\nc: {b: 2, <<: *x}\n", "`<<` merges the key `b`, which is already set above"),
+        (
+            "a: &x {b: 1}\nc: {b: 2, <<: *x}\n",
+            "`<<` merges the key `b`, which is already set above",
+        ),
         ("a: &x {b: 1}\nc: {<<: *x, <<: *x}\n", "duplicate key"),
         ("a: &x [1]\n<<: *x\n", "`<<` with what is no map"),
         ("a: [fd00::]\n", "a colon right before a bracket"),
@@ -95,14 +98,14 @@ fn what_every_reader_takes_for_the_same_is_read_strictly_too() {
         ("d: {80: a, true: b}\n", json!({"80": "a", "true": "b"})),
         ("%YAML 1.2\n---\nd: 1.0\n", json!(1)),
     ] {
-        let documents = read::reading(text, &Limits::default()).complete().unwrap();
+        let documents = read::parse_strict(text, &Limits::default()).into_result().unwrap();
         assert_eq!(documents[0].value["d"], value, "{text}");
     }
 }
 
 #[test]
 fn all_problems_of_a_text_come_at_once() {
-    let problems = read::reading("a: no\nb: yes\nc: 0755\n", &Limits::default()).problems;
+    let problems = read::parse_strict("a: no\nb: yes\nc: 0755\n", &Limits::default()).problems;
     assert_eq!(problems.len(), 3);
 }
 
@@ -197,7 +200,7 @@ proptest! {
         prop_assert_eq!(values(&text), std::slice::from_ref(&value), "{}", text);
         let flow = format!("{}\n", emit::flow(&value));
         prop_assert_eq!(values(&flow), std::slice::from_ref(&value), "{}", flow);
-        let strict = read::reading(&text, &Limits::default()).complete().unwrap();
+        let strict = read::parse_strict(&text, &Limits::default()).into_result().unwrap();
         prop_assert_eq!(&strict[0].value, &value);
     }
 }

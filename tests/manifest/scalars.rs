@@ -1,7 +1,7 @@
 //! Scalars that we write or read as strings are also strings to other YAML parsers.
 
 use countersign::manifest::emit;
-use countersign::manifest::scalar::{Plain, plain};
+use countersign::manifest::scalar::{PlainScalar, parse_plain};
 use proptest::prelude::*;
 
 /// Whether a rough reader, more generous than any one that exists, takes a plain scalar for a text.
@@ -72,15 +72,22 @@ fn what_a_go_reader_takes_for_a_number_is_refused_by_name_and_written_in_quotes(
         "0x_1F", "0_x1F", "0_b1", "017", "0_17", "08", "1_0", "1__0", "1_", "-_1", "+_1", "1e3",
         "1E3", "1_e3", "1e_3", ".5_0", "._5", "1:30", "1_0:30", "2001-1-1",
     ] {
-        assert!(matches!(plain(text), Plain::Ambiguous(_)), "{text}: {:?}", plain(text));
+        assert!(
+            matches!(parse_plain(text), PlainScalar::Ambiguous(_)),
+            "{text}: {:?}",
+            parse_plain(text)
+        );
         assert!(quoted(text), "{text}");
     }
     for text in ["0x1F", ".5", "-.5", "1.", "+1", "12", "1.5e+3"] {
-        assert!(matches!(plain(text), Plain::Value(serde_json::Value::Number(_))), "{text}");
+        assert!(
+            matches!(parse_plain(text), PlainScalar::Value(serde_json::Value::Number(_))),
+            "{text}"
+        );
         assert!(quoted(text), "{text}");
     }
     for text in ["+.inf", "-.INF", ".NaN"] {
-        assert_eq!(plain(text), Plain::Unrepresentable, "{text}");
+        assert_eq!(parse_plain(text), PlainScalar::Unrepresentable, "{text}");
         assert!(quoted(text), "{text}");
     }
 }
@@ -122,7 +129,7 @@ fn a_text_that_begins_like_a_number_is_written_in_quotes_unless_it_is_a_quantity
         "_a", "a1", "no-cache", "/8",
     ] {
         assert_eq!(emit::scalar_text(text, false), text);
-        assert_eq!(plain(text), Plain::Value(text.into()), "{text}");
+        assert_eq!(parse_plain(text), PlainScalar::Value(text.into()), "{text}");
     }
 }
 
@@ -150,7 +157,7 @@ proptest! {
 
     #[test]
     fn what_is_read_as_a_text_is_one_to_another_reader(text in like_a_number()) {
-        let here = plain(&text) == Plain::Value(text.as_str().into());
+        let here = parse_plain(&text) == PlainScalar::Value(text.as_str().into());
         prop_assert!(!here || rough_text(&text), "{}", text);
     }
 }

@@ -37,7 +37,7 @@ fn said(object: &Value) -> Vec<String> {
 }
 
 #[test]
-fn what_an_api_server_refuses_is_told_with_the_way_out() {
+fn schema_errors_are_reported_with_a_hint() {
     assert_eq!(said(&deployment()), [""; 0]);
     let container = "/spec/template/spec/containers/0";
     for (at, value, wanted) in [
@@ -150,7 +150,7 @@ fn what_was_wrong_before_is_not_the_fault_of_a_change() {
 }
 
 #[test]
-fn every_fixture_is_what_its_kind_says() {
+fn every_fixture_matches_its_schema() {
     let mut folders = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures")];
     let mut objects = 0;
     while let Some(folder) = folders.pop() {
@@ -163,7 +163,7 @@ fn every_fixture_is_what_its_kind_says() {
                 }
             } else if object::is_manifest_name(&name) {
                 let text = std::fs::read_to_string(&path).unwrap();
-                for document in read::reading(&text, &Limits::default()).documents {
+                for document in read::parse_strict(&text, &Limits::default()).documents {
                     let found = said(&document.value);
                     assert_eq!(found, [""; 0], "{}", path.display());
                     objects += 1;

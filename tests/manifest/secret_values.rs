@@ -1,6 +1,8 @@
 //! Secret values of a file are never in a plan, and an apply puts back what the file had.
 
-use countersign::manifest::secret_values::{SecretError, kept, mask, mask_edit, restore};
+use countersign::manifest::secret_values::{
+    SecretError, ensure_none_added, mask, mask_edit, restore,
+};
 use countersign::manifest::{Limits, read};
 
 const FILE: &str = "\
@@ -70,7 +72,7 @@ stringData: {certificate: (secret 4)}
 fn a_value_cannot_be_moved_or_added() {
     let before = masked(FILE).unwrap();
     let documents = |text: &str| read::documents(text, &Limits::default()).unwrap();
-    assert_eq!(kept(&documents(&before), &documents(&before)), Ok(()));
+    assert_eq!(ensure_none_added(&documents(&before), &documents(&before)), Ok(()));
     for (what, after) in [
         ("another key", before.replace("password: (secret", "token: (secret")),
         ("another value", before.replace("password: (secret 2)", "password: bmV3")),
@@ -78,7 +80,7 @@ fn a_value_cannot_be_moved_or_added() {
         ("an empty value that gets one", before.replace("empty: \"\"", "empty: (secret 2)")),
     ] {
         assert_ne!(after, before, "{what}");
-        let refused = kept(&documents(&before), &documents(&after));
+        let refused = ensure_none_added(&documents(&before), &documents(&after));
         assert!(matches!(refused, Err(SecretError::Added { .. })), "{what}: {refused:?}");
     }
     // A placeholder elsewhere is text, and never turns into a value.
@@ -147,7 +149,7 @@ configMapGenerator:
     let (before, after) = mask_edit(Some(file), Some(&wanted)).unwrap();
     assert_eq!((before.unwrap(), after.unwrap()), (text.clone(), planned.clone()));
     let documents = |text: &str| read::documents(text, &Limits::default()).unwrap();
-    assert_eq!(kept(&documents(&text), &documents(&planned)), Ok(()));
+    assert_eq!(ensure_none_added(&documents(&text), &documents(&planned)), Ok(()));
     for changed in ["user=canary-other", "user=canary-user\n  - more=canary"] {
         let after = file.replace("user=canary-user", changed);
         let refused = mask_edit(Some(file), Some(&after)).unwrap_err();

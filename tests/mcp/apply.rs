@@ -81,7 +81,7 @@ fn without_the_appliers_key_it_is_not_offered() {
     assert_eq!(listed["result"]["tools"].as_array().unwrap().len(), 6);
     client.leaves();
     let said = project.run(&["mcp", "--apply"]);
-    said.must_say(Code::Usage, "`--trusted DIR` is required");
+    said.assert_message(Code::Usage, "`--trusted DIR` is required");
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn an_apply_goes_on_when_nobody_waits_for_it() {
     let applied = |project: &Project| project.run(&["status", "plans/change"]).out;
     let mut client = Client::with(&project, &APPLY);
     // Nothing can be recorded meanwhile, so the apply takes long.
-    let writing = open_folder(&project.ledger_folder()).unwrap().hold("write.hold").unwrap();
+    let writing = open_folder(&project.ledger_folder()).unwrap().lock("write.hold").unwrap();
     let begun = Instant::now();
     let text = client.works("plan_apply", &order(&project));
     assert!(begun.elapsed() < Duration::from_secs(10));

@@ -71,7 +71,7 @@ impl Drop for Http {
 const LIST: &str = r#"{"jsonrpc": "2.0", "id": 1, "method": "tools/list"}"#;
 
 #[test]
-fn only_who_has_the_token_is_answered_and_no_page_of_the_web() {
+fn requests_without_the_token_or_from_web_pages_are_refused() {
     let server = Http::of(&Project::planned());
     let own = format!("http://127.0.0.1:{}", server.port);
     let other_port = "http://127.0.0.1:1";

@@ -132,7 +132,7 @@ fn an_agent_proposes_people_approve_and_it_follows() {
     project.approve("alice");
     project.approve("bob");
     assert!(state(&mut client).starts_with("plans/change: ready"));
-    project.apply().must(Code::Ok);
+    project.apply().assert_code(Code::Ok);
     assert!(state(&mut client).starts_with("plans/change: applied"));
     assert!(client.works("plan_review", &json!({"plan": "change"})).contains("It was applied"));
     let receipts = client.works("receipt_read", &json!({"plan": "change"}));
@@ -194,7 +194,11 @@ fn an_agent_gets_no_further_than_the_tools() {
         assert_eq!(answer["error"]["code"], -32602, "{answer}");
     }
     for file in ["../secret.yaml", "/etc/hostname", "link.yaml", "manifests/../../secret.yaml"] {
-        client.refuses("plan_propose", &json!({"files": [file]}), "is not a path within the project");
+        client.refuses(
+            "plan_propose",
+            &json!({"files": [file]}),
+            "is not a path within the project",
+        );
     }
     for plan in ["../change", "plans/change", "/", ""] {
         client.refuses("plan_review", &json!({"plan": plan}), "invalid arguments");
@@ -232,7 +236,7 @@ fn no_answer_has_a_secret_of_the_project_or_of_a_proposal() {
         ("receipt_read", json!({})),
     ] {
         let (text, _) = client.call(tool, &arguments);
-        assert_eq!(canary.is_in(text.as_bytes()), None, "{tool} {arguments}: {text}");
+        assert_eq!(canary.find_in(text.as_bytes()), None, "{tool} {arguments}: {text}");
     }
     client.leaves();
 }
@@ -274,7 +278,7 @@ fn each_client_is_told_how_to_start_it() {
         ("vscode", "/servers/countersign"),
     ] {
         let said = project.run(&["mcp", "--print-config", client]);
-        said.must(Code::Ok);
+        said.assert_code(Code::Ok);
         let config: Value = serde_json::from_str(&said.out).unwrap();
         let server = config.pointer(pointer).unwrap();
         let arguments = server["args"].as_array().unwrap();

@@ -27,7 +27,7 @@ fn speaks(client: impl Fn() -> Command) {
 }
 
 #[test]
-fn in_python() {
+fn the_python_client_works() {
     speaks(|| {
         let mut command = Command::new(python());
         command.arg(here("tests/mcp/client.py"));
@@ -36,7 +36,7 @@ fn in_python() {
 }
 
 #[test]
-fn in_typescript() {
+fn the_typescript_client_works() {
     let installed = here(".cache/mcp");
     assert!(installed.join("installed.json").exists(), "run tests/mcp/install once");
     let own = installed.join("node/bin/node");

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use countersign::config::Limits;
 use countersign::document::operation::{Action, Patch, PatchBody, ResourceRef};
-use countersign::targets::directory::model::{Budget, result_of};
+use countersign::targets::directory::model::{PatchBudget, evaluate_action};
 use countersign::targets::directory::preview::Tree;
 
 use super::{configmap, observed, project, said, target};
@@ -48,7 +48,7 @@ fn secret_values_in_a_list_with_a_name_are_seen() {
 }
 
 #[test]
-fn an_object_with_items_is_none() {
+fn a_document_with_items_is_not_an_object() {
     for (kind, items) in [
         ("ConfigMap", format!("items: [{BINDING}]")),
         ("ConfigMap", "items: []".to_owned()),
@@ -97,17 +97,19 @@ fn no_operation_brings_items() {
         patch(Patch::Operations(json!([{"op": "move", "from": "/data", "path": "/items"}]))),
         patch(Patch::Operations(json!([{"op": "copy", "from": "/data", "path": "/items"}]))),
     ] {
-        let found = result_of(&action, &before, None, &mut Budget::default()).unwrap_err();
+        let found =
+            evaluate_action(&action, &before, None, &mut PatchBudget::default()).unwrap_err();
         assert!(found.contains("ConfigMap has a top-level `items`"), "{action:?}: {found}");
     }
     let named = json!({"apiVersion": "v1", "kind": "ConfigMapList",
         "metadata": {"name": "a", "namespace": "s"}, "items": [binding]});
-    let found = result_of(&Action::Apply(named), &json!(null), None, &mut Budget::default());
+    let found =
+        evaluate_action(&Action::Apply(named), &json!(null), None, &mut PatchBudget::default());
     assert!(found.unwrap_err().contains("is a list, not an object"));
 }
 
 #[test]
-fn items_deeper_in_an_object_are_its_own_matter() {
+fn nested_items_are_ordinary_fields() {
     let text = configmap("a", "x") + "  items: \"1\"\n";
     assert_eq!(tree(&text).unwrap(), ["/ConfigMap/s/a"]);
 }

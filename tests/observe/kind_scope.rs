@@ -95,7 +95,7 @@ fn a_limited_target_takes_no_kind_of_unknown_form() {
 }
 
 #[test]
-fn no_definition_decides_about_a_kind_of_kubernetes_itself() {
+fn a_crd_cannot_override_a_builtin_kind() {
     let lie = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: clusterroles.rbac.authorization.k8s.io}, spec: {group: rbac.authorization.k8s.io, scope: Namespaced, names: {plural: clusterroles, kind: ClusterRole}}}";
     let role =
         "{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: all}}";

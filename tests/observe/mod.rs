@@ -14,7 +14,7 @@ use countersign::document::ids::Label;
 use countersign::target::Observed;
 use countersign::targets::directory::preview::{ObserveError, observe};
 
-use crate::support::proposal::proposed;
+use crate::support::proposal::parse_proposal;
 
 fn label(text: &str) -> Label {
     text.parse().unwrap()
@@ -63,7 +63,7 @@ fn observed(
     let text = format!(
         "apiVersion: countersign/v1\nkind: Proposal\nname: one\nenvironment: prod\ntarget: m\noperations:\n{operations}"
     );
-    let proposal = proposed("a", text);
+    let proposal = parse_proposal("a", text);
     observe(proposal, project, target, &Limits::default())
 }
 

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use countersign::document::operation::{
     Action, DeleteBody, Patch, PatchBody, Propagation, ResourceRef,
 };
-use countersign::targets::directory::model::{Budget, result_of};
+use countersign::targets::directory::model::{PatchBudget, evaluate_action};
 use serde_json::{Value, json};
 
 fn resource() -> ResourceRef {
@@ -23,7 +23,7 @@ fn patched(data: Value, operations: Vec<Value>) -> (Result<Value, String>, Durat
     let patch = Patch::Operations(Value::Array(operations));
     let action = Action::Patch(PatchBody { resource: resource(), patch });
     let start = Instant::now();
-    (result_of(&action, &object(data), None, &mut Budget::default()), start.elapsed())
+    (evaluate_action(&action, &object(data), None, &mut PatchBudget::default()), start.elapsed())
 }
 
 fn nested(levels: usize) -> Value {
@@ -47,9 +47,10 @@ fn the_budget_is_of_all_patches_of_a_plan() {
     let patch = Patch::Operations(operations);
     let action = Action::Patch(PatchBody { resource: resource(), patch });
     let before = object(json!({"a": "y".repeat(1 << 20)}));
-    let mut budget = Budget::default();
-    let done =
-        (0..1000).take_while(|_| result_of(&action, &before, None, &mut budget).is_ok()).count();
+    let mut budget = PatchBudget::default();
+    let done = (0..1000)
+        .take_while(|_| evaluate_action(&action, &before, None, &mut budget).is_ok())
+        .count();
     assert!((30..32).contains(&done), "{done}");
 }
 
@@ -85,14 +86,16 @@ fn nothing_nests_deeper_than_a_body_may() {
         assert!(found.contains("would nest deeper than 56 levels"), "{operations:?}: {found}");
     }
     let whole = Action::Apply(object(nested(56)));
-    let found = result_of(&whole, &Value::Null, None, &mut Budget::default()).unwrap_err();
+    let found =
+        evaluate_action(&whole, &Value::Null, None, &mut PatchBudget::default()).unwrap_err();
     assert!(found.contains("would nest deeper than 56 levels"), "{found}");
     let merge = Patch::Merge(json!({"data": nested(56)}));
     let merge = Action::Patch(PatchBody { resource: resource(), patch: merge });
-    let found = result_of(&merge, &object(json!({})), None, &mut Budget::default()).unwrap_err();
+    let found =
+        evaluate_action(&merge, &object(json!({})), None, &mut PatchBudget::default()).unwrap_err();
     assert!(found.contains("would nest deeper than 56 levels"), "{found}");
     let whole = Action::Apply(object(nested(55)));
-    assert!(result_of(&whole, &Value::Null, None, &mut Budget::default()).is_ok());
+    assert!(evaluate_action(&whole, &Value::Null, None, &mut PatchBudget::default()).is_ok());
 }
 
 #[test]
@@ -149,14 +152,14 @@ fn inserting_at_the_front_of_a_long_list_is_bounded() {
 }
 
 #[test]
-fn a_folder_cannot_say_that_dependents_stay() {
+fn a_folder_target_cannot_orphan_dependents() {
     for (propagation, good) in [
         (Propagation::Background, true),
         (Propagation::Foreground, true),
         (Propagation::Orphan, false),
     ] {
         let action = Action::Delete(DeleteBody { resource: resource(), propagation });
-        let found = result_of(&action, &object(json!({})), None, &mut Budget::default());
+        let found = evaluate_action(&action, &object(json!({})), None, &mut PatchBudget::default());
         assert_eq!(found.is_ok(), good, "{propagation:?}: {found:?}");
         if let Err(message) = found {
             assert!(message.contains("leave `propagation: Orphan` out"), "{message}");

@@ -91,7 +91,7 @@ fn the_folder_itself_is_no_symlink_and_there() {
 }
 
 #[test]
-fn an_object_that_stands_twice_is_in_the_way_only_if_it_changes() {
+fn a_duplicate_object_is_an_error_only_if_it_changes() {
     let other = configmap("a", "x").replace("apiVersion: v1", "apiVersion: v2");
     for second in [configmap("a", "x"), other] {
         let folder = project(&[
@@ -99,7 +99,9 @@ fn an_object_that_stands_twice_is_in_the_way_only_if_it_changes() {
             ("b/a.yaml", &second),
         ]);
         let refused = said(&observed(folder.path(), &target(""), &patch("a")).unwrap_err());
-        assert!(refused.contains("ConfigMap s/a is defined in b/a.yaml (line 1) and z.yaml (line "));
+        assert!(
+            refused.contains("ConfigMap s/a is defined in b/a.yaml (line 1) and z.yaml (line ")
+        );
         assert!(
             refused.contains("`path` of target m") && refused.contains("`exclude`"),
             "{refused}"
@@ -130,14 +132,14 @@ fn a_file_that_cannot_be_read_is_named_if_it_speaks_of_what_changes() {
     ] {
         let folder = project(&[("it.yaml", &configmap("web", "x")), (path, text)]);
         let seen = observed(folder.path(), &target(""), &patch("web")).unwrap();
-        let unread = &seen.surroundings.unread_files;
+        let unread = &seen.other_objects.unread_files;
         assert_eq!(unread.len(), 1, "{text:?}: {unread:?}");
         assert_eq!(unread[0].path, path);
         assert!(unread[0].cause.contains(cause), "{text:?}: {unread:?}");
         // The same file says nothing of another object.
         let folder = project(&[("it.yaml", &configmap("other", "x")), (path, text)]);
         let seen = observed(folder.path(), &target(""), &patch("other")).unwrap();
-        assert_eq!(seen.surroundings.unread_files, [], "{text:?}");
+        assert_eq!(seen.other_objects.unread_files, [], "{text:?}");
     }
     // By the labels that it selects by, too; and a symlink by its name.
     let service = "apiVersion: v1\nkind: Service\nmetadata: {name: front, namespace: s}\nspec: {selector: {app: shop-web, tier: v1}}\n";
@@ -150,7 +152,7 @@ fn a_file_that_cannot_be_read_is_named_if_it_speaks_of_what_changes() {
     symlink("../else.yaml", folder.path().join("m/else.yaml")).unwrap();
     let patch = "- patch:\n    resource: {apiVersion: v1, kind: Service, namespace: s, name: front}\n    merge: {spec: {type: NodePort}}\n";
     let seen = observed(folder.path(), &target(""), patch).unwrap();
-    let unread: Vec<_> = seen.surroundings.unread_files.iter().map(|one| &*one.path).collect();
+    let unread: Vec<_> = seen.other_objects.unread_files.iter().map(|one| &*one.path).collect();
     assert_eq!(unread, ["link.yaml", "values.yaml"]);
 }
 
@@ -167,7 +169,7 @@ fn a_patch_of_kustomize_is_no_second_object() {
     ]);
     let seen = observed(folder.path(), &target(""), &patch("a")).unwrap();
     assert_eq!(seen.files.keys().collect::<Vec<_>>(), ["base/a.yaml"]);
-    let [unread] = &*seen.surroundings.unread_files else { panic!() };
+    let [unread] = &*seen.other_objects.unread_files else { panic!() };
     assert_eq!(unread.path, "prod/a.yaml");
     assert!(unread.cause.contains("prod/kustomization.yaml"), "{}", unread.cause);
     // Where the target is the overlay alone, its patch is what there is to change.

@@ -91,7 +91,7 @@ resource "terraform_data" "run" {
 }
 
 #[test]
-fn a_module_whose_tag_was_moved_is_another_one() {
+fn a_moved_module_tag_makes_the_plan_stale() {
     let world = World::new("tofu", "");
     let module = world.shop.path("module");
     std::fs::create_dir(&module).unwrap();

@@ -47,7 +47,7 @@ fn a_provider_without_an_entry_in_the_lock_file_is_refused() {
 }
 
 #[test]
-fn what_is_wrong_with_a_module_is_told_with_its_place() {
+fn a_module_error_is_reported_with_its_location() {
     for program in usual() {
         let world = World::new(program, "");
         world.module("variable \"size\" {}\n");

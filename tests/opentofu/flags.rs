@@ -13,7 +13,7 @@ fn flags(world: &World, plan: &str, address: &str) -> Value {
 }
 
 #[test]
-fn what_moves_is_taken_over_or_let_go_is_no_deletion() {
+fn moves_imports_and_forgets_are_not_deletions() {
     for program in programs() {
         let world = World::new(program, &[one("a"), one("b")].concat());
         world.applied();
@@ -38,7 +38,7 @@ fn what_moves_is_taken_over_or_let_go_is_no_deletion() {
 }
 
 #[test]
-fn a_new_address_without_a_moved_block_is_told() {
+fn a_rename_without_a_moved_block_is_flagged() {
     let world = World::new("tofu", &one("a"));
     world.applied();
     world.module("resource \"shelf_file\" \"z\" {\n  name = \"a\"\n}\n");
@@ -53,7 +53,7 @@ fn a_new_address_without_a_moved_block_is_told() {
 }
 
 #[test]
-fn an_override_file_and_a_second_spelling_are_told() {
+fn override_and_shadowing_files_are_flagged() {
     let world = World::new("tofu", &one("a"));
     world.write("main_override.tf", "resource \"shelf_file\" \"a\" {\n  content = \"other\"\n}\n");
     let plan = world.planned();
@@ -66,7 +66,7 @@ fn an_override_file_and_a_second_spelling_are_told() {
 }
 
 #[test]
-fn a_secret_that_loses_its_mark_is_told() {
+fn an_unmarked_secret_is_flagged() {
     let module = |mark: &str| {
         format!(
             "variable \"a\" {{\n  default   = \"plain\"\n  sensitive = {mark}\n}}\nresource \"shelf_file\" \"a\" {{\n  name    = \"a\"\n  content = var.a\n}}\n"
@@ -121,7 +121,7 @@ fn what_the_module_protects_is_refused() {
 }
 
 #[test]
-fn whoever_depends_on_what_goes_is_in_the_radius() {
+fn dependents_of_a_deleted_resource_are_in_the_blast_radius() {
     let module = |name: &str| {
         format!(
             "resource \"shelf_file\" \"db\" {{\n  name = \"{name}\"\n}}\nlocals {{\n  url = shelf_file.db.name\n}}\nresource \"shelf_file\" \"app\" {{\n  name   = \"app\"\n  labels = {{ a = \"b\" }}\n  depends_on = [shelf_file.db]\n}}\nresource \"shelf_file\" \"far\" {{\n  name = \"far\"\n  kind = shelf_file.app.name\n}}\n"

@@ -236,12 +236,12 @@ impl Drop for World {
             return;
         }
         let (canary, told) = (Canary::new(&[CANARY]), self.shop.told());
-        assert_eq!(canary.is_in(told.as_bytes()), None, "{told}");
+        assert_eq!(canary.find_in(told.as_bytes()), None, "{told}");
         // The state has them, as with the program alone, and so have the files that the test wrote.
         for folder in ["shop/plans", "state"] {
             let folder = self.shop.path(folder);
             if folder.is_dir() {
-                let (files, _) = canary.files(&folder);
+                let (files, _) = canary.scan_files(&folder);
                 assert!(files.is_empty(), "{files:?} in {}", folder.display());
             }
         }

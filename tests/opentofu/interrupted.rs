@@ -51,7 +51,7 @@ fn child_of(parent: &Child) -> Pid {
 }
 
 #[test]
-fn whoever_is_interrupted_leaves_a_whole_state_and_can_go_on() {
+fn an_interrupted_apply_leaves_a_valid_state_and_can_be_resumed() {
     for program in usual() {
         for signal in [Signal::INT, Signal::TERM] {
             let server = StateServer::start();
@@ -95,18 +95,18 @@ fn what_a_killed_program_made_is_not_made_twice() {
 }
 
 #[test]
-fn a_state_that_could_not_be_stored_is_stored_by_whoever_goes_on() {
+fn an_unsaved_state_is_saved_on_resume() {
     for program in programs() {
         let server = StateServer::start();
         let world = remote(program, &server, &slow(1000));
         let plan = world.approved();
         let child = world.applying(&plan);
         wait_for("file", || world.shelf("one").is_some());
-        server.refuses(true);
+        server.set_reject_writes(true);
         world.shop.waited(&["apply"], child).exits(25).says(&["errored.tfstate"]);
         let kept = world.shop.names("state/opentofu");
         assert!(kept.iter().any(|name| name.ends_with("errored.tfstate")), "{kept:?}");
-        server.refuses(false);
+        server.set_reject_writes(false);
         server.unlock();
         world.apply(&plan, &["--resume"]).exits(0);
         let kept = world.shop.names("state/opentofu");
@@ -116,7 +116,7 @@ fn a_state_that_could_not_be_stored_is_stored_by_whoever_goes_on() {
 }
 
 #[test]
-fn the_lock_of_somebody_else_is_told_with_who_has_it() {
+fn a_foreign_lock_is_reported_with_its_holder() {
     let server = StateServer::start();
     let world = remote("tofu", &server, &slow(0));
     let plan = world.approved();
@@ -128,7 +128,7 @@ fn the_lock_of_somebody_else_is_told_with_who_has_it() {
 }
 
 #[test]
-fn what_failed_is_told_and_the_rest_can_be_made() {
+fn a_failure_is_reported_and_the_rest_can_be_applied() {
     for program in usual() {
         let world = World::new(program, "resource \"terraform_data\" \"first\" {}\n");
         // A first apply would have made a state, if nothing else.

@@ -242,7 +242,7 @@ fn the_plan_of_a_request_is_checked_merged_and_applied() {
 }
 
 #[test]
-fn nothing_is_planned_in_a_sandbox_where_there_is_none() {
+fn sandboxed_planning_fails_if_no_sandbox_is_available() {
     let world = World::new("tofu", ONE);
     let bin = world.shop.path("without");
     std::fs::create_dir(&bin).unwrap();

@@ -19,7 +19,7 @@ fn state(world: &World) -> (String, String) {
 }
 
 #[test]
-fn what_is_not_as_the_branch_has_it_is_refused_before_the_lock() {
+fn a_checkout_that_differs_from_the_branch_is_refused_before_locking() {
     let link = "git config core.symlinks false\n\
                 id=$(printf web.yaml | git hash-object -w --stdin)\n\
                 git update-index --add --cacheinfo 120000,$id,manifests/shop/config.yaml\n\
@@ -309,7 +309,7 @@ fn a_branch_that_moved_meanwhile_gets_nothing_and_neither_does_the_ledger() {
 }
 
 #[test]
-fn a_remote_that_refuses_is_heard() {
+fn a_rejected_push_is_reported() {
     let world = World::new();
     world.approved_on_main();
     let before = world.remote(&["rev-parse", "main"]);
@@ -406,7 +406,7 @@ fn an_apply_that_stopped_half_way_commits_nothing_and_is_ended_from_a_fresh_clon
 }
 
 #[test]
-fn a_landing_whose_answer_was_lost_is_found_in_the_remote() {
+fn a_push_with_a_lost_response_is_found_on_the_remote() {
     let world = World::new();
     world.approved_on_main();
     let before = world.head("main");

@@ -28,7 +28,7 @@ fn an_apply_killed_at_any_step_is_ended_from_a_fresh_clone_with_one_commit() {
     let whole = World::new();
     whole.approved_on_main();
     let undisturbed = whole.again();
-    let steps = crash::undisturbed(child(&undisturbed), &undisturbed.path("."));
+    let steps = crash::run_to_completion(child(&undisturbed), &undisturbed.path("."));
     assert_eq!(undisturbed.applies().len(), 1);
     // Of what is written on this machine, each file once: a fresh clone sees nothing of it.
     let chosen =
@@ -36,9 +36,9 @@ fn an_apply_killed_at_any_step_is_ended_from_a_fresh_clone_with_one_commit() {
     let chosen: Vec<usize> =
         steps.iter().enumerate().filter(chosen).map(|(at, _)| at + 1).collect();
     assert!(chosen.len() > 15, "{steps:?}");
-    crash::side_by_side(chosen, |at| {
+    crash::run_parallel(chosen, |at| {
         let world = whole.again();
-        if !crash::killed_if_reached(child(&world), at) {
+        if !crash::kill_at_step_if_reached(child(&world), at) {
             return;
         }
         let landed = world.applies().len();

@@ -1,8 +1,8 @@
 //! A change in both pipelines: proposed, planned, approved, merged and applied once.
 
-use super::runner::{Event, Service, run};
 use super::harness::{BRANCH, World};
-use crate::support::crash::side_by_side;
+use super::runner::{Event, Service, run};
+use crate::support::crash::run_parallel;
 
 const SERVICES: [Service; 2] = [Service::GitHub, Service::GitLab];
 
@@ -135,7 +135,7 @@ fn a_runner_that_dies_at_any_push_is_followed_by_a_run_that_ends_its_work() {
     let cases = whole.iter().flat_map(|case| hooks.map(|hook| (case, hook)));
     let words = ["Lock", "Spend", "Record"];
     let cases = cases.flat_map(|(case, hook)| words.map(|word| (case, hook, word)));
-    side_by_side(cases.collect::<Vec<_>>(), |((service, (world, event)), hook, word)| {
+    run_parallel(cases.collect::<Vec<_>>(), |((service, (world, event)), hook, word)| {
         let world = world.again();
         world.dies_at(hook, word);
         let died = run(&world, *service, "apply", event, "dies");

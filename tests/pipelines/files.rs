@@ -122,7 +122,7 @@ fn no_run_is_forgotten_and_none_is_cut_off() {
 }
 
 #[test]
-fn nothing_that_somebody_chose_stands_in_a_script() {
+fn no_user_input_is_interpolated_into_a_script() {
     for workflow in [request(), merged()] {
         for (name, job) in jobs(&workflow) {
             for step in steps(job) {
@@ -183,7 +183,7 @@ fn secrets_reach_only_the_step_that_needs_them() {
 }
 
 #[test]
-fn trust_never_comes_from_what_is_judged() {
+fn trust_never_comes_from_the_checkout_under_review() {
     let script = text("ci/countersign");
     for command in ["plan -f", "verify \"", "apply \""] {
         let uses: Vec<_> = script

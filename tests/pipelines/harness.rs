@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use countersign::cli;
-use countersign::cli::process::World as Surroundings;
+use countersign::cli::process::ProcessContext as Surroundings;
 use countersign::clock::Instant;
 use countersign::document::exit_code::Code;
 
@@ -134,9 +134,9 @@ impl World {
             directory: home.join("shop"),
             program: env!("CARGO_BIN_EXE_countersign").into(),
             host: "runner".to_owned(),
-            answers: false,
+            interactive: false,
             terminal: false,
-            watched: false,
+            real_streams: false,
             clock: Arc::new(clock),
             passphrase: |_| Err(std::io::Error::other("nobody answers")),
             interrupted: Arc::new(AtomicBool::new(false)),

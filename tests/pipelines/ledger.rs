@@ -29,7 +29,7 @@ fn a_lock_is_shown_with_its_holder_and_lease() {
 }
 
 #[test]
-fn a_ledger_that_is_gone_is_not_made_anew_without_a_word() {
+fn a_deleted_ledger_is_not_silently_recreated() {
     let world = World::new();
     world.approved_on_main();
     world.remote(&["update-ref", "-d", "refs/heads/countersign-ledger"]);
@@ -45,9 +45,7 @@ fn no_hint_about_a_branch_speaks_of_a_folder_alone() {
     let world = World::new();
     let show = "countersign ledger show";
     let other = "sed -i 's/^name = .*/name = \"other\"/' countersign.toml";
-    fresh(&world, &format!("{other} && {show}"))
-        .exits(18)
-        .says("location in countersign.toml");
+    fresh(&world, &format!("{other} && {show}")).exits(18).says("location in countersign.toml");
     world.alice("git checkout -q countersign.toml");
     world.remote(&["update-ref", "refs/heads/countersign-ledger", "refs/heads/main"]);
     fresh(&world, show).exits(18).says("it is no ledger").says("reach, read and write it");

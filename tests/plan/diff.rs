@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use serde_json::{Map, Value, json};
 
 #[test]
-fn a_field_change_is_as_small_as_can_be_said() {
+fn a_field_diff_is_minimal() {
     let web = |image: &str| json!({"name": "web", "image": image});
     let side = || json!({"name": "side", "image": "s:1"});
     for (before, after, changes) in [
@@ -74,9 +74,9 @@ fn a_text_diff_is_what_diff_u_writes() {
             "--- a/x\n+++ b/x\n@@ -2,7 +2,6 @@\n 2\n 3\n 4\n-5\n 6\n 7\n 8\n",
         ),
     ] {
-        assert_eq!(diff::text(before, after, "x"), wanted);
+        assert_eq!(diff::unified(before, after, "x"), wanted);
     }
-    let quoted = diff::text(None, Some("a\n"), "a \"b\nc");
+    let quoted = diff::unified(None, Some("a\n"), "a \"b\nc");
     assert!(quoted.starts_with("--- /dev/null\n+++ \"b/a \\042b\\012c\"\n@@"), "{quoted}");
 }
 
@@ -91,7 +91,7 @@ fn git_applies_a_text_diff() {
     std::fs::write(&path, &before).unwrap();
     std::fs::write(
         folder.path().join("x.diff"),
-        diff::text(Some(&before), Some(&after), "web.yaml"),
+        diff::unified(Some(&before), Some(&after), "web.yaml"),
     )
     .unwrap();
     let done = Command::new("git")
@@ -194,7 +194,7 @@ proptest! {
             out.extend(lines[at..start].iter().copied());
             at = start;
             for line in hunk.lines {
-                let text = format!("{}{}", line.text, if line.unended { "" } else { "\n" });
+                let text = format!("{}{}", line.text, if line.missing_newline { "" } else { "\n" });
                 if line.side != Side::After {
                     prop_assert_eq!(lines[at], text.as_str());
                     at += 1;

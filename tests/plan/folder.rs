@@ -9,7 +9,7 @@ use countersign::plan::Plan;
 use countersign::targets::directory::preview::{Tree, observe};
 use serde_json::json;
 
-use crate::support::proposal::proposed;
+use crate::support::proposal::parse_proposal;
 
 fn target(path: &str) -> DirectoryTarget {
     serde_json::from_value(json!({"path": path})).unwrap()
@@ -48,7 +48,8 @@ fn effect(project: &Path, operation: &str) -> Effect {
     let text = format!(
         "apiVersion: countersign/v1\nkind: Proposal\nname: one\nenvironment: prod\ntarget: m\noperations:\n{operation}"
     );
-    let observed = observe(proposed("a", text), project, &target("m"), &Limits::default()).unwrap();
+    let observed =
+        observe(parse_proposal("a", text), project, &target("m"), &Limits::default()).unwrap();
     let plan = Plan::make(observed).unwrap();
     Plan::open(plan.bytes().to_vec()).unwrap();
     plan.document().effect.clone()

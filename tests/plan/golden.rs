@@ -38,10 +38,10 @@ fn plan(bytes: Vec<u8>, name: Option<&str>) -> Plan {
         name: name.map(label),
         environment: None,
         target: None,
-        only: Some((label("prod"), label("manifests"))),
+        only_target: Some((label("prod"), label("manifests"))),
         requested_by: None,
         stack: None,
-        places: false,
+        has_default_namespace: false,
         wait: None,
         namespace: None,
         not_secret: Default::default(),
@@ -58,7 +58,7 @@ fn plan(bytes: Vec<u8>, name: Option<&str>) -> Plan {
 }
 
 #[test]
-fn the_bytes_of_plans_are_those_of_these_rules() {
+fn plan_digests_match_the_pinned_values() {
     assert_eq!(RULES, 2);
     let file = |name: &str| {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/proposals");

@@ -156,7 +156,7 @@ proptest! {
         prop_assert_eq!(plan.bytes(), twin.bytes());
         let again = Plan::open(plan.bytes().to_vec()).unwrap();
         prop_assert_eq!(again.document(), plan.document());
-        prop_assert_eq!(again.judgements(), plan.judgements());
+        prop_assert_eq!(again.assessments(), plan.assessments());
         prop_assert_eq!(again.digest(), plan.digest());
     }
 

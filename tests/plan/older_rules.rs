@@ -28,7 +28,7 @@ fn forged(edits: &[(&str, Value)]) -> Vec<u8> {
 fn it_opens_with_its_own_digest() {
     let plan = Plan::open(PLAN.to_vec()).unwrap();
     assert_eq!((plan.bytes(), plan.digest()), (PLAN, Digest::of(PLAN)));
-    assert!(plan.is_of_older_rules());
+    assert!(plan.uses_older_rules());
     assert!(plan.document().effect.complete);
     let files = plan.files_in_order();
     assert_eq!(files.len(), 1);
@@ -48,7 +48,7 @@ fn the_worse_class_counts() {
     let effect = &plan.document().effect;
     assert_eq!(effect.changes[0].class, Class::Outage);
     assert_eq!((effect.impact.by_class[&Class::Outage], effect.impact.dependents.len()), (1, 1));
-    assert_eq!(plan.judgements()[0].class, Class::Outage);
+    assert_eq!(plan.assessments()[0].class, Class::Outage);
 
     let worse = Plan::open(forged(&[("/effect/changes/0/class", json!("data-loss"))])).unwrap();
     assert_eq!(worse.document().effect.changes[0].class, Class::DataLoss);

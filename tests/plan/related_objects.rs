@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign::document::effect::{Because, Class, Preview, PreviewState, TargetIdentity};
 use countersign::document::operation::ResourceRef;
-use countersign::objects::observed::{ObservedChange, ResourceList, Surroundings};
+use countersign::objects::observed::{ObservedChange, RelatedObjects, ResourceList};
 use countersign::plan::{MakeError, Plan};
 use countersign::target::Observed;
 use serde_json::{Value, json};
@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 /// What a cluster said about one operation.
 fn observed(operation: Value, before: Value, after: Value) -> Observed {
     let object = if after.is_null() { &before } else { &after };
-    let resource = ResourceRef::of(object).unwrap();
+    let resource = ResourceRef::from_object(object).unwrap();
     let guard = match before.is_null() {
         true => BTreeMap::new(),
         false => BTreeMap::from([("uid".to_owned(), "u".to_owned())]),
@@ -55,7 +55,7 @@ fn observed(operation: Value, before: Value, after: Value) -> Observed {
         stack: None,
         module: None,
         masking: "0123456789abcdef".to_owned(),
-        surroundings: Surroundings::default(),
+        other_objects: RelatedObjects::default(),
         related: None,
     }
 }
@@ -69,8 +69,10 @@ fn secret(members: &Value) -> Value {
     object
 }
 
-fn nothing(_: &BTreeSet<ResourceList>) -> Result<Surroundings, countersign::target::ObserveError> {
-    Ok(Surroundings::default())
+fn nothing(
+    _: &BTreeSet<ResourceList>,
+) -> Result<RelatedObjects, countersign::target::ObserveError> {
+    Ok(RelatedObjects::default())
 }
 
 #[test]
@@ -80,7 +82,7 @@ fn a_plan_that_would_hold_a_secret_value_is_not_made() {
     let asked = json!({"apply": secret(&json!({"data": {"password": {"$secret": "db"}}}))});
     let before = secret(&json!({"data": {"password": mask}}));
     let make = |before: &Value, after: &Value| {
-        Plan::make_around(observed(asked.clone(), before.clone(), after.clone()), nothing)
+        Plan::make_with_related(observed(asked.clone(), before.clone(), after.clone()), nothing)
     };
     for after in [
         json!({"data": {"password": mask}}),
@@ -104,7 +106,7 @@ fn a_plan_that_would_hold_a_secret_value_is_not_made() {
         let bare = secret(&bare);
         for (before, after) in [(&before, &bare), (&bare, &before), (&Value::Null, &bare)] {
             let error = make(before, after).unwrap_err();
-            let said = format!("{} {error:?}", countersign::error_chain::line(&error));
+            let said = format!("{} {error:?}", countersign::error_chain::to_line(&error));
             assert!(matches!(error, MakeError::Derive(_)), "{said}");
             assert!(said.contains("a plan holds masks only"), "{said}");
             assert!(!said.contains("Y2FuYXJ5"), "{said}");
@@ -113,7 +115,7 @@ fn a_plan_that_would_hold_a_secret_value_is_not_made() {
 }
 
 #[test]
-fn what_is_read_around_a_plan_is_asked_for_step_by_step() {
+fn related_objects_are_requested_incrementally() {
     let meta = json!({"namespace": "shop", "name": "web"});
     let labels = json!({"app": "web"});
     let web = |image: &str| {
@@ -127,9 +129,9 @@ fn what_is_read_around_a_plan_is_asked_for_step_by_step() {
         "metadata": meta, "spec": {"defaultBackend": {"service": {"name": "web"}}}});
     let live = [service, ingress];
     let look = |lists: &BTreeSet<ResourceList>, refused: &str| {
-        let mut found = Surroundings::default();
+        let mut found = RelatedObjects::default();
         for object in &live {
-            let id = ResourceRef::of(object).unwrap().id();
+            let id = ResourceRef::from_object(object).unwrap().id();
             let wanted = |list: &&ResourceList| (&list.group, &list.kind) == (&id.group, &id.kind);
             match lists.iter().find(wanted) {
                 Some(list) if id.kind == refused => {
@@ -147,7 +149,7 @@ fn what_is_read_around_a_plan_is_asked_for_step_by_step() {
     let asked =
         || observed(json!({"apply": web("b@sha256:0")}), web("a@sha256:0"), web("b@sha256:0"));
     let mut steps = 0;
-    let plan = Plan::make_around(asked(), |lists| {
+    let plan = Plan::make_with_related(asked(), |lists| {
         steps += 1;
         look(lists, "")
     });
@@ -160,7 +162,7 @@ fn what_is_read_around_a_plan_is_asked_for_step_by_step() {
     Plan::open(plan.bytes().to_vec()).unwrap();
     // The Services of the Deployment, then what needs them.
     assert_eq!(steps, 2);
-    let plan = Plan::make_around(asked(), |lists| look(lists, "Ingress")).unwrap();
+    let plan = Plan::make_with_related(asked(), |lists| look(lists, "Ingress")).unwrap();
     let effect = &plan.document().effect;
     assert_eq!(effect.impact.unresolved, ["list Ingress: forbidden"]);
     assert!(!effect.complete);

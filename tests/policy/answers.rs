@@ -35,7 +35,7 @@ require_approval contains {"msg": "two of them", "role": "dba", "count": 2} if t
 }
 
 #[test]
-fn a_plan_that_no_rule_minds_passes() {
+fn a_plan_without_findings_passes() {
     let rules = "package main\ndeny contains \"x\" if input.effect.impact.delete > 0\n";
     let verdict = verdict_of(&[("main.rego", rules)]).unwrap();
     assert!(verdict.passes() && verdict.warn.is_empty() && verdict.rules == 1);
@@ -69,9 +69,21 @@ fn an_answer_of_another_shape_is_an_error_that_names_the_rule() {
         ("require_approval", "{\"msg\": \"x\"}", "names no `role`"),
         ("require_approval", "{\"msg\": \"x\", \"role\": \"\"}", "DNS label"),
         ("require_approval", "{\"msg\": \"x\", \"role\": \"a\", \"count\": 0}", "positive integer"),
-        ("require_approval", "{\"msg\": \"x\", \"role\": \"a\", \"count\": 1.5}", "positive integer"),
-        ("require_approval", "{\"msg\": \"x\", \"role\": \"a\", \"count\": \"2\"}", "positive integer"),
-        ("require_approval", "{\"msg\": \"x\", \"role\": \"a\", \"count\": -1}", "positive integer"),
+        (
+            "require_approval",
+            "{\"msg\": \"x\", \"role\": \"a\", \"count\": 1.5}",
+            "positive integer",
+        ),
+        (
+            "require_approval",
+            "{\"msg\": \"x\", \"role\": \"a\", \"count\": \"2\"}",
+            "positive integer",
+        ),
+        (
+            "require_approval",
+            "{\"msg\": \"x\", \"role\": \"a\", \"count\": -1}",
+            "positive integer",
+        ),
         ("require_approval", "{\"role\": \"a\", \"count\": 1}", "missing or empty"),
     ] {
         let rules = format!("package main\n\n{kind} contains x if x := {answer}\n");

@@ -14,7 +14,7 @@ use countersign::policy::verdict::Verdict;
 use countersign::targets::directory::preview::observe;
 use serde_json::{Value, json};
 
-use super::{folder, judge, limits, program};
+use super::{evaluate_bytes, folder, limits, program};
 
 /// Rules that no plan of a folder can meet: nobody else manages fields of a file.
 const OF_CLUSTERS: [&str; 4] =
@@ -154,9 +154,9 @@ fn copy(from: &Path, to: &Path) {
 
 fn verdict(plan: &Plan, settings: &Value) -> Verdict {
     let files = folder(&[("settings.json", &json!({"settings": settings}).to_string())]);
-    let users = BundleFolder::of_plans("p", open_folder(files.path()).unwrap());
+    let users = BundleFolder::for_plans("p", open_folder(files.path()).unwrap());
     let bundle = Bundle::load(true, &[users]).unwrap();
-    judge(program(), &bundle, plan.bytes(), limits()).unwrap()
+    evaluate_bytes(program(), &bundle, plan.bytes(), limits()).unwrap()
 }
 
 /// Every rule that speaks, as `deny destruction.data_loss`.
@@ -360,7 +360,7 @@ fn every_rule_decides_plans_that_were_made_here() {
 }
 
 #[test]
-fn no_rule_is_left_out_of_that() {
+fn every_builtin_rule_has_a_test_case() {
     let tried: BTreeSet<&str> =
         cases().iter().map(|case| case.0.split_once(' ').unwrap().1).collect();
     let mut rules = BTreeSet::new();

@@ -4,7 +4,7 @@ use countersign::document::canonical;
 use countersign::document::ids::Digest;
 use countersign::files::open_folder;
 use countersign::policy::bundle::{Bundle, BundleError, BundleFolder};
-use countersign::policy::evaluate::judge;
+use countersign::policy::evaluate::evaluate_bytes;
 use countersign::policy::{ENGINE_NAME, ENGINE_VERSION};
 use serde_json::json;
 
@@ -33,14 +33,16 @@ fn a_symlink_is_refused_wherever_it_points() {
     for target in ["/etc/hostname", "main.rego", "/nowhere"] {
         let files = folder(&[("main.rego", RULE)]);
         std::os::unix::fs::symlink(target, files.path().join("more.rego")).unwrap();
-        let loaded =
-            Bundle::load(false, &[BundleFolder::of_plans("p", open_folder(files.path()).unwrap())]);
+        let loaded = Bundle::load(
+            false,
+            &[BundleFolder::for_plans("p", open_folder(files.path()).unwrap())],
+        );
         assert!(matches!(loaded, Err(BundleError::File { .. })), "{target}: {loaded:?}");
     }
     let files = folder(&[("main.rego", RULE), ("real/x.rego", RULE)]);
     std::os::unix::fs::symlink("real", files.path().join("linked")).unwrap();
     assert!(
-        Bundle::load(false, &[BundleFolder::of_plans("p", open_folder(files.path()).unwrap())])
+        Bundle::load(false, &[BundleFolder::for_plans("p", open_folder(files.path()).unwrap())])
             .is_err()
     );
 }
@@ -48,7 +50,7 @@ fn a_symlink_is_refused_wherever_it_points() {
 #[test]
 fn a_name_for_a_bundle_is_free_and_used_once() {
     let files = folder(&[("main.rego", RULE)]);
-    let open = |name: &str| BundleFolder::of_plans(name, open_folder(files.path()).unwrap());
+    let open = |name: &str| BundleFolder::for_plans(name, open_folder(files.path()).unwrap());
     for names in [&["builtin"][..], &["engine"], &[""], &["a\nb"], &["a", "a"]] {
         let folders: Vec<_> = names.iter().map(|name| open(name)).collect();
         let loaded = Bundle::load(false, &folders);
@@ -79,12 +81,12 @@ fn data_is_read_strictly() {
     let bytes = folder(&[("main.rego", RULE)]);
     std::fs::write(bytes.path().join("d.json"), b"{\"a\":\"\xff\"}").unwrap();
     let loaded =
-        Bundle::load(false, &[BundleFolder::of_plans("p", open_folder(bytes.path()).unwrap())]);
+        Bundle::load(false, &[BundleFolder::for_plans("p", open_folder(bytes.path()).unwrap())]);
     assert!(loaded.unwrap_err().to_string().contains("p/d.json:1: not UTF-8"));
 }
 
 #[test]
-fn data_of_two_files_never_meets() {
+fn data_from_two_files_cannot_overlap() {
     let error = refused(&[("a.json", "{\"x\":{\"y\":1}}"), ("b.json", "{\"x\":{\"y\":1}}")]);
     assert!(error.contains("p/b.json: data.x.y is set by another file too"), "{error}");
     load(&[("a.json", "{\"x\":{\"y\":1}}"), ("x/b.json", "{\"z\":1}"), ("m.rego", RULE)]).unwrap();
@@ -96,7 +98,7 @@ fn data_of_two_files_never_meets() {
 fn settings_are_overridden_by_name_and_type_or_not_at_all() {
     let load = |text: &str| {
         let files = folder(&[("settings.yaml", text)]);
-        Bundle::load(true, &[BundleFolder::of_plans("p", open_folder(files.path()).unwrap())])
+        Bundle::load(true, &[BundleFolder::for_plans("p", open_folder(files.path()).unwrap())])
     };
     load("settings: {max_deletes: 9, destroy_allowed: [\"/Secret/shop/old\"]}\n").unwrap();
     for (text, says) in [
@@ -123,7 +125,7 @@ fn settings_are_overridden_by_name_and_type_or_not_at_all() {
         ("b.json", "{\"settings\":{\"max_deletes\":1}}"),
     ]);
     let twice =
-        Bundle::load(true, &[BundleFolder::of_plans("p", open_folder(files.path()).unwrap())]);
+        Bundle::load(true, &[BundleFolder::for_plans("p", open_folder(files.path()).unwrap())]);
     assert!(twice.unwrap_err().to_string().contains("more than one file"));
 }
 
@@ -131,12 +133,12 @@ fn settings_are_overridden_by_name_and_type_or_not_at_all() {
 fn a_setting_that_is_overridden_decides() {
     let files = folder(&[("s.json", "{\"settings\":{\"max_changes\":0}}")]);
     let bundle =
-        Bundle::load(true, &[BundleFolder::of_plans("p", open_folder(files.path()).unwrap())]);
+        Bundle::load(true, &[BundleFolder::for_plans("p", open_folder(files.path()).unwrap())]);
     let plan = small_plan().to_string();
-    let verdict = judge(program(), &bundle.unwrap(), plan.as_bytes(), limits()).unwrap();
+    let verdict = evaluate_bytes(program(), &bundle.unwrap(), plan.as_bytes(), limits()).unwrap();
     assert_eq!(verdict.deny[0].rule, "countersign.blast_radius.too_many_changes");
     let bundle = Bundle::load(true, &[]).unwrap();
-    let verdict = judge(program(), &bundle, plan.as_bytes(), limits()).unwrap();
+    let verdict = evaluate_bytes(program(), &bundle, plan.as_bytes(), limits()).unwrap();
     assert!(verdict.passes() && verdict.rules > 12, "{verdict:?}");
 }
 
@@ -171,7 +173,7 @@ fn the_digest_changes_with_every_file_and_with_nothing_else() {
     let files = folder(&[("m.rego", RULE)]);
     let named = |builtin: bool, name: &str| {
         let folder = open_folder(files.path()).unwrap();
-        Bundle::load(builtin, &[BundleFolder::of_plans(name, folder)]).unwrap().digest()
+        Bundle::load(builtin, &[BundleFolder::for_plans(name, folder)]).unwrap().digest()
     };
     assert_ne!(named(false, "p"), named(false, "q"));
     assert_ne!(named(false, "p"), named(true, "p"));
@@ -188,12 +190,12 @@ fn the_order_in_which_bundles_are_named_changes_nothing() {
         let folders: Vec<_> = folders
             .iter()
             .map(|(name, folder)| {
-                BundleFolder::of_plans(*name, open_folder(folder.path()).unwrap())
+                BundleFolder::for_plans(*name, open_folder(folder.path()).unwrap())
             })
             .collect();
         let bundle = Bundle::load(true, &folders).unwrap();
         let plan = small_plan().to_string();
-        let verdict = judge(program(), &bundle, plan.as_bytes(), limits()).unwrap();
+        let verdict = evaluate_bytes(program(), &bundle, plan.as_bytes(), limits()).unwrap();
         canonical::to_bytes(&verdict).unwrap()
     };
     let first = judged(&[("a", &one), ("b", &two)]);

@@ -21,7 +21,7 @@ fn refused_body(body: &str, says: &[&str]) {
 }
 
 #[test]
-fn nothing_to_ask_is_an_error() {
+fn a_bundle_without_rules_to_evaluate_is_an_error() {
     for rules in
         ["package main\n", "package main\nallow if true\n", "package main\ndefault allow := true\n"]
     {
@@ -43,7 +43,7 @@ fn text_that_is_no_rego_is_refused_with_its_line() {
 }
 
 #[test]
-fn a_name_that_is_nearly_one_that_is_asked_is_refused() {
+fn a_misspelled_rule_name_is_refused() {
     for name in [
         "Deny",
         "DENY",
@@ -66,7 +66,10 @@ fn a_name_that_is_nearly_one_that_is_asked_is_refused() {
     ] {
         let rules =
             format!("package main\ndeny contains \"x\" if false\n{name} contains \"x\" if true\n");
-        refused(&[("main.rego", &rules)], &["p/main.rego:3", &format!("nothing evaluates `{name}`")]);
+        refused(
+            &[("main.rego", &rules)],
+            &["p/main.rego:3", &format!("nothing evaluates `{name}`")],
+        );
     }
     for name in ["destroys", "deny_list_size", "warmth", "dense"] {
         let rules = format!("package main\ndeny contains \"x\" if {name} > 1\n{name} := 2\n");
@@ -218,7 +221,7 @@ fn a_long_chain_of_rules_is_no_danger_to_the_check() {
 }
 
 #[test]
-fn what_the_plan_does_not_decide_cannot_be_asked() {
+fn nondeterministic_functions_are_refused() {
     for call in [
         "time.now_ns() > 0",
         "http.send({\"method\": \"get\", \"url\": \"http://127.0.0.1/\"}).status_code == 200",
@@ -241,7 +244,7 @@ fn what_the_plan_does_not_decide_cannot_be_asked() {
 }
 
 #[test]
-fn data_never_stands_where_a_rule_does() {
+fn data_cannot_shadow_a_rule() {
     let rules = "package team.main\ndeny contains \"a\" if true\nhelper := 3\n";
     for data in [
         "{\"team\": {\"main\": {\"deny\": []}}}",
@@ -270,7 +273,10 @@ fn reserved_packages_are_refused() {
         let rules = format!("package {package}\ndeny contains \"x\" if true\n");
         refused(&[("m.rego", &rules)], &["p/m.rego:1"]);
     }
-    refused(&[("m.rego", "package a[\"b c\"]\ndeny contains \"x\" if true\n")], &["not an identifier"]);
+    refused(
+        &[("m.rego", "package a[\"b c\"]\ndeny contains \"x\" if true\n")],
+        &["not an identifier"],
+    );
     let target = "package main\n__target__ := \"x\"\ndeny contains \"x\" if true\n";
     refused(&[("m.rego", target)], &["m.rego"]);
 }
@@ -335,7 +341,7 @@ fn a_comparison_that_is_never_true_is_refused() {
 }
 
 #[test]
-fn data_that_nothing_reads_is_told() {
+fn unused_data_is_reported() {
     let reads = rule("msg := \"x\"\n\tcount(input.effect.changes) > limits.changes");
     let data = r#"{"limits": {"changes": 9}, "teams": ["sre"]}"#;
     let verdict = verdict_of(&[("m.rego", &reads), ("data.json", data)]).unwrap();

@@ -5,7 +5,7 @@ use std::path::Path;
 use countersign::config::PolicyInput;
 use countersign::files::open_folder;
 use countersign::policy::bundle::{Bundle, BundleError, BundleFolder};
-use countersign::policy::evaluate::{PolicyError, judge};
+use countersign::policy::evaluate::{PolicyError, evaluate_bytes};
 use countersign::policy::test::{Outcome, run_tests};
 use countersign::policy::verdict::Verdict;
 use serde_json::{Value, json};
@@ -59,7 +59,7 @@ fn two() -> String {
 }
 
 fn verdict_on(plan: &str, files: &[(&str, &str)]) -> Result<Verdict, PolicyError> {
-    judge(program(), &load(files).unwrap(), plan.as_bytes(), limits())
+    evaluate_bytes(program(), &load(files).unwrap(), plan.as_bytes(), limits())
 }
 
 fn said(verdict: &Verdict) -> Vec<String> {
@@ -222,7 +222,7 @@ fn only_the_packages_that_are_named_are_asked() {
     let asked = |namespaces: &[&str]| {
         let bundle = Bundle::load(false, &[objects("p", folder.path(), namespaces)]).unwrap();
         let one = plan(&[deployment("web", &json!({}))]);
-        let verdict = judge(program(), &bundle, one.as_bytes(), limits()).unwrap();
+        let verdict = evaluate_bytes(program(), &bundle, one.as_bytes(), limits()).unwrap();
         let messages = verdict.deny.into_iter().map(|finding| finding.message);
         (messages.collect::<Vec<String>>().join(" "), bundle.digest())
     };
@@ -246,11 +246,11 @@ fn rules_for_plans_and_for_objects_do_not_meet() {
     let of_objects =
         folder(&[("a.rego", "package main\ndeny[msg] { msg := input.kind }\nlimits = 3\n")]);
     let data = folder(&[("a.json", "{\"unread\": 1}")]);
-    let plain = BundleFolder::of_plans("a", open_folder(of_plans.path()).unwrap());
+    let plain = BundleFolder::for_plans("a", open_folder(of_plans.path()).unwrap());
     let folders = [plain, objects("b", of_objects.path(), &[]), objects("c", data.path(), &[])];
     let bundle = Bundle::load(true, &folders).unwrap();
     let one = plan(&[deployment("web", &json!({}))]);
-    let verdict = judge(program(), &bundle, one.as_bytes(), limits()).unwrap();
+    let verdict = evaluate_bytes(program(), &bundle, one.as_bytes(), limits()).unwrap();
     let own = said(&verdict).into_iter().filter(|line| !line.contains("countersign"));
     assert_eq!(
         own.collect::<Vec<String>>(),

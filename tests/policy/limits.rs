@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use countersign::policy::evaluate::{PolicyError, WorkerLimits, judge};
+use countersign::policy::evaluate::{PolicyError, WorkerLimits, evaluate_bytes};
 
 use super::{limits, load, program, small_plan, verdict_of};
 
@@ -12,7 +12,7 @@ const RULE: &str = "package main\ndeny contains \"x\" if false\n";
 
 fn asked(program: &Path, limits: WorkerLimits) -> PolicyError {
     let bundle = load(&[("m.rego", RULE)]).unwrap();
-    judge(program, &bundle, small_plan().to_string().as_bytes(), limits).unwrap_err()
+    evaluate_bytes(program, &bundle, small_plan().to_string().as_bytes(), limits).unwrap_err()
 }
 
 #[test]
@@ -21,19 +21,20 @@ fn a_loop_without_end_is_stopped() {
     let bundle = load(&[("m.rego", rules)]).unwrap();
     let limits = WorkerLimits { cpu_seconds: 1, ..limits() };
     let started = Instant::now();
-    let error = judge(program(), &bundle, small_plan().to_string().as_bytes(), limits).unwrap_err();
+    let error = evaluate_bytes(program(), &bundle, small_plan().to_string().as_bytes(), limits)
+        .unwrap_err();
     assert!(started.elapsed() < Duration::from_secs(15), "{:?}", started.elapsed());
     match error {
         PolicyError::Refused(problems) => {
             assert!(problems[0].message.contains("took too long"), "{problems:?}");
         }
-        PolicyError::Processor { seconds: 1 } => {}
+        PolicyError::CpuLimit { seconds: 1 } => {}
         other => panic!("{other:?}"),
     }
 }
 
 #[test]
-fn a_range_without_measure_is_refused() {
+fn a_huge_range_is_refused() {
     for call in ["numbers.range(1, 60000000)", "numbers.range_step(0, 9000000000, 1)"] {
         let rules = format!("package main\ndeny contains \"x\" if count({call}) > 5\n");
         match verdict_of(&[("m.rego", &rules)]) {
@@ -47,7 +48,7 @@ fn a_range_without_measure_is_refused() {
 }
 
 #[test]
-fn memory_without_measure_ends_the_worker() {
+fn excessive_memory_use_kills_the_worker() {
     let rules = "package main
 s0 := concat(\"\", [\"0123456789abcdef\" | some _ in numbers.range(1, 1000000)])
 s1 := concat(\"\", [s0 | some _ in numbers.range(1, 1000)])
@@ -55,7 +56,8 @@ deny contains \"x\" if count(s1) > 5
 ";
     let bundle = load(&[("m.rego", rules)]).unwrap();
     let limits = WorkerLimits { memory_bytes: 256 << 20, cpu_seconds: 20, wall_seconds: 40 };
-    let error = judge(program(), &bundle, small_plan().to_string().as_bytes(), limits).unwrap_err();
+    let error = evaluate_bytes(program(), &bundle, small_plan().to_string().as_bytes(), limits)
+        .unwrap_err();
     assert!(matches!(error, PolicyError::Signal { .. }), "{error:?}");
     assert!(error.to_string().contains("memory"), "{error}");
 }
@@ -70,7 +72,8 @@ deny contains \"y\" if count(net.cidr_expand(\"10.0.0.0/4\")) > 5
     let bundle = load(&[("m.rego", rules)]).unwrap();
     let limits = WorkerLimits { cpu_seconds: 1, memory_bytes: 1 << 30, wall_seconds: 20 };
     let started = Instant::now();
-    let error = judge(program(), &bundle, small_plan().to_string().as_bytes(), limits).unwrap_err();
+    let error = evaluate_bytes(program(), &bundle, small_plan().to_string().as_bytes(), limits)
+        .unwrap_err();
     assert!(started.elapsed() < Duration::from_secs(18), "{error:?}");
 }
 
@@ -85,12 +88,12 @@ fn a_program_that_is_no_worker_never_gives_a_verdict() {
     };
     let short = WorkerLimits { wall_seconds: 1, ..limits() };
     assert!(matches!(asked(Path::new("/bin/false"), short), PolicyError::Code { code: 1, .. }));
-    assert!(matches!(asked(Path::new("/bin/true"), short), PolicyError::Silent));
+    assert!(matches!(asked(Path::new("/bin/true"), short), PolicyError::EmptyResponse));
     assert!(matches!(asked(Path::new("/nowhere/countersign"), short), PolicyError::Start { .. }));
     let garbage = script("garbage", "cat > /dev/null; echo yes");
-    assert!(matches!(asked(&garbage, limits()), PolicyError::Garbage(_)));
+    assert!(matches!(asked(&garbage, limits()), PolicyError::InvalidResponse(_)));
     let half = script("half", "cat > /dev/null; printf '{\"judged\":{\"deny\":[],\"warn\":[]'");
-    assert!(matches!(asked(&half, limits()), PolicyError::Garbage(_)));
+    assert!(matches!(asked(&half, limits()), PolicyError::InvalidResponse(_)));
     let other = script("other", "cat > /dev/null; printf '{\"tested\":[]}'");
     assert!(matches!(asked(&other, limits()), PolicyError::Mismatch));
     // A good answer is worth nothing from a worker that then fails.
@@ -121,7 +124,7 @@ fn a_program_that_never_ends_is_ended_with_all_that_it_started() {
         let started = Instant::now();
         let error = asked(&path, limits);
         assert!(started.elapsed() < Duration::from_secs(10), "{name}: {:?}", started.elapsed());
-        assert!(matches!(error, PolicyError::Time { seconds: 1 }), "{name}: {error:?}");
+        assert!(matches!(error, PolicyError::Timeout { seconds: 1 }), "{name}: {error:?}");
     }
 }
 
@@ -129,7 +132,7 @@ fn a_program_that_never_ends_is_ended_with_all_that_it_started() {
 fn a_plan_that_is_no_json_is_an_error() {
     let bundle = load(&[("m.rego", RULE)]).unwrap();
     for plan in [&b""[..], b"{", b"\xff", b"{\"a\":1}x"] {
-        let error = judge(program(), &bundle, plan, limits()).unwrap_err();
+        let error = evaluate_bytes(program(), &bundle, plan, limits()).unwrap_err();
         assert!(matches!(error, PolicyError::Refused(_)), "{plan:?}: {error:?}");
     }
 }

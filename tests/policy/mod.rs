@@ -13,7 +13,7 @@ use std::path::Path;
 
 use countersign::files::open_folder;
 use countersign::policy::bundle::{Bundle, BundleError, BundleFolder};
-use countersign::policy::evaluate::{PolicyError, WorkerLimits, judge};
+use countersign::policy::evaluate::{PolicyError, WorkerLimits, evaluate_bytes};
 use countersign::policy::verdict::Verdict;
 use serde_json::{Value, json};
 
@@ -41,12 +41,12 @@ fn folder(files: &[(&str, &str)]) -> tempfile::TempDir {
 /// A bundle `p` of these files alone.
 fn load(files: &[(&str, &str)]) -> Result<Bundle, BundleError> {
     let folder = folder(files);
-    Bundle::load(false, &[BundleFolder::of_plans("p", open_folder(folder.path()).unwrap())])
+    Bundle::load(false, &[BundleFolder::for_plans("p", open_folder(folder.path()).unwrap())])
 }
 
 /// What these files say of a small plan.
 fn verdict_of(files: &[(&str, &str)]) -> Result<Verdict, PolicyError> {
-    judge(program(), &load(files).unwrap(), small_plan().to_string().as_bytes(), limits())
+    evaluate_bytes(program(), &load(files).unwrap(), small_plan().to_string().as_bytes(), limits())
 }
 
 /// Every problem with these files, as text.

@@ -14,7 +14,7 @@ use super::{folder, limits, load, program};
 fn every_file_in_policies_is_embedded() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("policies");
     let bundle =
-        Bundle::load(false, &[BundleFolder::of_plans("policies", open_folder(&path).unwrap())]);
+        Bundle::load(false, &[BundleFolder::for_plans("policies", open_folder(&path).unwrap())]);
     let bundle = bundle.unwrap();
     let found: Vec<(&str, &str)> =
         bundle.files().iter().map(|file| (file.path.as_str(), file.text.as_str())).collect();
@@ -118,7 +118,7 @@ fn a_bundle_that_is_refused_runs_no_tests() {
 fn beside_a_users_bundle_the_built_in_tests_are_not_run() {
     let files = folder(&[("m.rego", RULE), ("m_test.rego", "package t\ntest_x if true\n")]);
     let bundle =
-        Bundle::load(true, &[BundleFolder::of_plans("p", open_folder(files.path()).unwrap())]);
+        Bundle::load(true, &[BundleFolder::for_plans("p", open_folder(files.path()).unwrap())]);
     let report = run_tests(program(), &bundle.unwrap(), limits()).unwrap();
     assert_eq!(report.tests.len(), 1);
 }

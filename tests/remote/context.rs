@@ -8,7 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use countersign::document::ids::Digest;
 use countersign::targets::kubernetes::client::{
-    Access, Cluster, ConnectError, Failure, Identity, Unanswered,
+    ApiError, Cluster, ClusterConfig, ClusterIdentity, ConnectError, NoResponseError,
 };
 use rcgen::{KeyPair, PublicKeyData as _};
 use serde_json::{Value, json};
@@ -23,20 +23,20 @@ use crate::support::tunnel::Tunnel;
 /// What must stand nowhere.
 const CANARY: &str = "canary-5b1f";
 
-fn identity(connection: &Cluster) -> Result<Identity, Failure> {
+fn identity(connection: &Cluster) -> Result<ClusterIdentity, ApiError> {
     let asked = connection.clone();
     connection.run(async move { asked.identity().await }).unwrap()
 }
 
-fn user(connection: &Cluster) -> Result<String, Failure> {
+fn user(connection: &Cluster) -> Result<String, ApiError> {
     let asked = connection.clone();
     connection.run(async move { asked.user().await }).unwrap()
 }
 
-fn unanswered(failure: Failure) -> Box<Unanswered> {
+fn unanswered(failure: ApiError) -> Box<NoResponseError> {
     match failure {
-        Failure::Unanswered(unanswered) => unanswered,
-        Failure::Refused(refused) => panic!("{refused}"),
+        ApiError::Unanswered(unanswered) => unanswered,
+        ApiError::Refused(refused) => panic!("{refused}"),
     }
 }
 
@@ -53,14 +53,14 @@ fn write(folder: &Path, name: &str, config: &Value) -> PathBuf {
 }
 
 /// The kubeconfig of a user, changed.
-fn changed(folder: &Path, user: &User, change: impl FnOnce(&mut Value)) -> Access {
+fn changed(folder: &Path, user: &User, change: impl FnOnce(&mut Value)) -> ClusterConfig {
     let served = cluster();
     let mut config = user.kubeconfig_value(served.server(), served.ca_pem());
     change(&mut config);
     access(write(folder, "kubeconfig", &config))
 }
 
-fn error(access: &Access, pinned: Option<&str>) -> ConnectError {
+fn error(access: &ClusterConfig, pinned: Option<&str>) -> ConnectError {
     match Cluster::connect(access, pinned) {
         Ok(connection) => panic!("{connection:?}"),
         Err(error) => error,
@@ -69,7 +69,7 @@ fn error(access: &Access, pinned: Option<&str>) -> ConnectError {
 
 /// Everything that an error says, to people and to programmers.
 fn told(error: &(impl std::error::Error + 'static)) -> String {
-    format!("{} {error:?} {error:#?}", countersign::error_chain::line(error))
+    format!("{} {error:?} {error:#?}", countersign::error_chain::to_line(error))
 }
 
 #[test]
@@ -86,18 +86,18 @@ fn of_two_kubeconfigs_the_first_wins_and_one_that_is_not_there_is_passed_over() 
     let two = write(folder.path(), "two", &other);
     let absent = folder.path().join("absent");
     let kubeconfig = vec![absent.clone(), one.clone(), two.clone()];
-    let both = Access { kubeconfig, ..access(PathBuf::new()) };
+    let both = ClusterConfig { kubeconfig, ..access(PathBuf::new()) };
     let connection = Cluster::connect(&both, None).unwrap();
     assert_eq!(connection.server(), served.server());
     assert_eq!((user(&connection).unwrap().as_str(), connection.namespace()), (first.name(), None));
-    let alone = Access { kubeconfig: vec![one], ..both.clone() };
+    let alone = ClusterConfig { kubeconfig: vec![one], ..both.clone() };
     let message = error(&alone, None).to_string();
     assert!(message.ends_with("which no kubeconfig has"), "{message}");
-    let reverse = Access { kubeconfig: vec![two], ..both.clone() };
+    let reverse = ClusterConfig { kubeconfig: vec![two], ..both.clone() };
     assert_eq!(Cluster::connect(&reverse, None).unwrap().namespace(), Some("never"));
-    let none = Access { kubeconfig: vec![absent], ..both };
+    let none = ClusterConfig { kubeconfig: vec![absent], ..both };
     let error = error(&none, None);
-    assert!(matches!(error, ConnectError::Nothing { .. }), "{error}");
+    assert!(matches!(error, ConnectError::NoKubeconfig { .. }), "{error}");
     assert!(error.to_string().contains("/absent"), "{error}");
 }
 
@@ -177,13 +177,13 @@ fn a_server_that_the_pinned_authority_did_not_sign_is_not_believed() {
     assert!(several.contains("names several certificate authorities"), "{several}");
     assert!(several.contains(&digest(&other)), "{several}");
     // Somebody between, who holds the same answers and another key.
-    let between = served.proxy_shown_by(&other);
+    let between = served.proxy_signed_by(&other);
     let user = served.user();
     let through =
         access(user.kubeconfig_to(folder.path(), &server(between.address()), served.ca_pem()));
     let lost = unanswered(identity(&Cluster::connect(&through, None).unwrap()).unwrap_err());
     assert!(lost.untrusted && lost.unsent, "{lost}");
-    assert_eq!(between.take_seen(), []);
+    assert_eq!(between.take_requests(), []);
 }
 
 fn server(address: std::net::SocketAddr) -> String {
@@ -292,7 +292,7 @@ fn a_kubeconfig_that_cannot_be_read_is_named_and_not_quoted() {
 }
 
 /// A credential plugin beside the kubeconfig.
-fn plugin(folder: &Path, script: &str) -> Access {
+fn plugin(folder: &Path, script: &str) -> ClusterConfig {
     let path = folder.join("plugin");
     fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
     fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
@@ -412,7 +412,7 @@ fn a_proxy_lets_tls_through_and_its_password_is_shown_nowhere() {
 fn a_copy_of_a_cluster_has_its_uid_and_is_told_by_its_authority() {
     let (served, folder, other) = (cluster(), tempfile::tempdir().unwrap(), Authority::new());
     // The same objects behind another authority, as where a backup was restored.
-    let copy = served.proxy_shown_by(&other);
+    let copy = served.proxy_signed_by(&other);
     let config = served.user().kubeconfig_to(folder.path(), &server(copy.address()), other.pem());
     let found = Cluster::connect(&access(config.clone()), None).unwrap();
     assert!(user(&found).is_ok(), "it answers");

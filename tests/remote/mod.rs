@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use countersign::targets::kubernetes::client::{
-    Access, Cluster, Failure, Kind, Kinds, Place, Proxies,
+    ApiError, Cluster, ClusterConfig, Kind, ObjectRef, Proxies, ServedKinds,
 };
 use serde_json::Value;
 
@@ -20,13 +20,13 @@ use crate::support::cluster::user::User;
 
 const PATIENCE: Duration = Duration::from_secs(20);
 
-fn access(kubeconfig: PathBuf) -> Access {
-    Access {
+fn access(kubeconfig: PathBuf) -> ClusterConfig {
+    ClusterConfig {
         kubeconfig: vec![kubeconfig],
         context: "prod".to_owned(),
-        patience: PATIENCE,
+        timeout: PATIENCE,
         proxies: Proxies::default(),
-        pod: None,
+        in_cluster: None,
     }
 }
 
@@ -36,12 +36,12 @@ fn connect(user: &User) -> Cluster {
     Cluster::connect(&access(user.kubeconfig(folder.path())), None).unwrap()
 }
 
-fn kinds(cluster: &Cluster) -> std::sync::Arc<Kinds> {
+fn kinds(cluster: &Cluster) -> std::sync::Arc<ServedKinds> {
     let asked = cluster.clone();
     cluster.run(async move { asked.kinds().await }).unwrap().unwrap()
 }
 
-fn get(cluster: &Cluster, place: Place) -> Result<Option<Value>, Failure> {
+fn get(cluster: &Cluster, place: ObjectRef) -> Result<Option<Value>, ApiError> {
     let asked = cluster.clone();
     cluster.run(async move { asked.get(&place).await }).unwrap()
 }
@@ -63,6 +63,6 @@ fn config_map() -> Kind {
     kind("", "v1", "ConfigMap", "configmaps")
 }
 
-fn place(kind: Kind, namespace: &str, name: &str) -> Place {
-    Place { kind, namespace: namespace.to_owned(), name: name.to_owned() }
+fn place(kind: Kind, namespace: &str, name: &str) -> ObjectRef {
+    ObjectRef { kind, namespace: namespace.to_owned(), name: name.to_owned() }
 }

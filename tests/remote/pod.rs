@@ -2,7 +2,9 @@
 
 use std::path::Path;
 
-use countersign::targets::kubernetes::client::{Access, Cluster, ConnectError, Pod, Proxies};
+use countersign::targets::kubernetes::client::{
+    Cluster, ClusterConfig, ConnectError, InClusterConfig, Proxies,
+};
 use serde_json::json;
 
 use super::{PATIENCE, config_map, get, place};
@@ -19,22 +21,22 @@ fn token(namespace: &Namespace) -> String {
 }
 
 /// The files of its account, and a way by them alone.
-fn given(namespace: &Namespace, folder: &Path, token: &str) -> Access {
+fn given(namespace: &Namespace, folder: &Path, token: &str) -> ClusterConfig {
     std::fs::write(folder.join("token"), token).unwrap();
     std::fs::write(folder.join("ca.crt"), cluster().ca_pem()).unwrap();
     std::fs::write(folder.join("namespace"), namespace.name()).unwrap();
     let address = cluster().address();
-    let pod = Pod {
+    let pod = InClusterConfig {
         host: address.ip().to_string(),
         port: address.port().to_string(),
         account: folder.to_owned(),
     };
-    Access {
+    ClusterConfig {
         kubeconfig: vec![folder.join("absent")],
         context: "prod".to_owned(),
-        patience: PATIENCE,
+        timeout: PATIENCE,
         proxies: Proxies::default(),
-        pod: Some(pod),
+        in_cluster: Some(pod),
     }
 }
 
@@ -70,13 +72,13 @@ fn a_pod_speaks_to_its_cluster_by_its_service_account() {
     assert!(matches!(foreign, Err(ConnectError::Authority { .. })), "{foreign:?}");
     std::fs::remove_file(folder.path().join("token")).unwrap();
     let none = Cluster::connect(&access, None);
-    assert!(matches!(none, Err(ConnectError::Nothing { .. })), "{none:?}");
+    assert!(matches!(none, Err(ConnectError::NoKubeconfig { .. })), "{none:?}");
 }
 
 #[test]
 fn an_environment_without_an_api_server_is_no_pod() {
     let of = |host: Option<&str>, port: Option<&str>| {
-        Pod::of(|name| match name {
+        InClusterConfig::from_env(|name| match name {
             "KUBERNETES_SERVICE_HOST" => host.map(str::to_owned),
             "KUBERNETES_SERVICE_PORT" => port.map(str::to_owned),
             _ => None,

@@ -1,6 +1,8 @@
 //! Queries for the cluster's identity, kinds, lists and permissions.
 
-use countersign::targets::kubernetes::client::{Call, Change, Cluster, Permission, Reason, Writer};
+use countersign::targets::kubernetes::client::{
+    Cluster, Mutation, ObjectRequest, Permission, StatusReason, Writer,
+};
 use serde_json::{Value, json};
 
 use super::{access, config_map, connect, get, kind, kinds, place};
@@ -44,13 +46,14 @@ fn every_kind_is_known_with_its_plural_and_scope() {
     assert!(kinds.find("apps/v1", "Scale").is_none());
     assert!(kinds.find("v1", "Nothing").is_none());
     assert_eq!(kinds.preferred("autoscaling", "HorizontalPodAutoscaler").unwrap().version, "v2");
-    let autoscalers = kinds.each().filter(|one| one.kind == "HorizontalPodAutoscaler").count();
+    let autoscalers =
+        kinds.iter_preferred().filter(|one| one.kind == "HorizontalPodAutoscaler").count();
     assert_eq!(autoscalers, 1);
 }
 
 #[test]
 fn an_api_server_that_does_not_answer_leaves_all_other_kinds_known() {
-    let served = Served::alone();
+    let served = Served::dedicated();
     let connection = connect(&served.administrator());
     served.admin().apply(&json!({
         "apiVersion": "v1", "kind": "Service",
@@ -69,7 +72,7 @@ fn an_api_server_that_does_not_answer_leaves_all_other_kinds_known() {
     let found = connection
         .run(async move {
             loop {
-                let kinds = asked.kinds_again().await.unwrap();
+                let kinds = asked.refresh_kinds().await.unwrap();
                 assert!(kinds.find("v1", "Pod").is_some());
                 assert!(kinds.find("dead.example.invalid/v1", "Any").is_none());
                 if kinds.unavailable().next().is_some() {
@@ -90,7 +93,7 @@ fn a_long_list_comes_in_pages_and_whole_even_where_the_server_loses_its_place() 
     served.grant(&user, Some(namespace.name()), &rules);
     let path = namespace.path("configmaps");
     user.client().wait_for(&path, "the grant", |list| list["items"].is_array());
-    let kubeconfig = user.kubeconfig_by(folder.path(), &proxy);
+    let kubeconfig = user.kubeconfig_via(folder.path(), &proxy);
     let connection = Cluster::connect(&access(kubeconfig), None).unwrap();
     let (asked, name) = (connection.clone(), namespace.name().to_owned());
     let making = async move {
@@ -99,20 +102,20 @@ fn a_long_list_comes_in_pages_and_whole_even_where_the_server_loses_its_place() 
             let body = json!({"apiVersion": "v1", "kind": "ConfigMap",
                 "metadata": {"name": object, "namespace": name}});
             let place = place(config_map(), &name, &object);
-            let call = Call { place, change: Change::Create(body) };
+            let call = ObjectRequest { place, change: Mutation::Create(body) };
             async move {
                 Writer::of(&connection).commit(call).await.unwrap();
                 number
             }
         };
-        asked.side_by_side((0..1_100).collect(), 16, make).await
+        asked.map_concurrently((0..1_100).collect(), 16, make).await
     };
     assert_eq!(
         connection.run(making).unwrap(),
         (0..1_100).collect::<Vec<_>>(),
         "in the order of the items"
     );
-    proxy.take_seen();
+    proxy.take_requests();
     let made: Vec<_> = (0..1_100).map(|number| format!("map-{number:04}")).collect();
     for (lost, requests) in [(0, 3), (2, 7)] {
         let lose = Rule::each(Fault::Status(410, None)).on(("GET", "continue="));
@@ -127,7 +130,7 @@ fn a_long_list_comes_in_pages_and_whole_even_where_the_server_loses_its_place() 
         // A controller puts one of its own into every namespace.
         let names: Vec<_> = names.filter(|name| *name != "kube-root-ca.crt").collect();
         assert_eq!(names, made);
-        let seen = proxy.take_seen();
+        let seen = proxy.take_requests();
         assert_eq!(seen.len(), requests, "{seen:?}");
         assert!(seen.iter().all(|one| one.target.contains("limit=500")), "{seen:?}");
     }
@@ -135,8 +138,8 @@ fn a_long_list_comes_in_pages_and_whole_even_where_the_server_loses_its_place() 
     let (asked, name) = (connection.clone(), namespace.name().to_owned());
     let listing = async move { asked.list(&config_map(), &name).await };
     let failure = connection.run(listing).unwrap().unwrap_err();
-    assert_eq!(failure.reason(), Some(&Reason::Expired));
-    assert_eq!(proxy.take_seen().len(), 4, "not for ever");
+    assert_eq!(failure.reason(), Some(&StatusReason::Expired));
+    assert_eq!(proxy.take_requests().len(), 4, "not for ever");
 }
 
 #[test]
@@ -161,7 +164,7 @@ fn a_list_of_the_whole_cluster_and_one_of_a_kind_without_namespace() {
         [kind("example.invalid", "v1", "Widget", "widgets"), kind("apps", "v1", "X", "xs")]
     {
         let failure = list(unserved, &name).unwrap_err();
-        assert_eq!(failure.reason(), Some(&Reason::KindAbsent));
+        assert_eq!(failure.reason(), Some(&StatusReason::KindAbsent));
     }
 }
 
@@ -185,7 +188,7 @@ fn an_object_that_is_not_there_is_none_for_whatever_reason() {
         assert_eq!(get(&connection, absent.clone()).unwrap(), None, "{absent:?}");
     }
     let failure = get(&connect(&served.user()), place(config_map(), name, "here")).unwrap_err();
-    assert_eq!(failure.reason(), Some(&Reason::Forbidden));
+    assert_eq!(failure.reason(), Some(&StatusReason::Forbidden));
     assert_eq!(
         failure.to_string(),
         format!("get ConfigMap {name}/here: a permission is missing (403)")
@@ -225,6 +228,7 @@ fn the_permissions_that_are_missing_are_named() {
     ];
     let connection = connect(&user);
     let (asked, all) = (connection.clone(), [&granted[..], &missing[..]].concat());
-    let lacking = connection.run(async move { asked.lacking(all).await }).unwrap().unwrap();
+    let lacking =
+        connection.run(async move { asked.missing_permissions(all).await }).unwrap().unwrap();
     assert_eq!(lacking, missing);
 }

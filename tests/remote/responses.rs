@@ -2,7 +2,8 @@
 
 use countersign::document::operation::Propagation;
 use countersign::targets::kubernetes::client::{
-    Answer, Call, Change, Cluster, Failure, Kind, Managed, Reason, Refused, Writer,
+    ApiError, ApiResponse, Cluster, Kind, ManagedFields, Mutation, ObjectRequest, StatusError,
+    StatusReason, Writer,
 };
 use serde_json::{Value, json};
 
@@ -22,26 +23,26 @@ impl Case {
         Self { connection: connect(&served.administrator()), namespace: served.namespace(prefix) }
     }
 
-    fn call(&self, kind: Kind, name: &str, change: Change) -> Call {
+    fn call(&self, kind: Kind, name: &str, change: Mutation) -> ObjectRequest {
         let namespace = if kind.namespaced { self.namespace.name() } else { "" };
-        Call { place: place(kind, namespace, name), change }
+        ObjectRequest { place: place(kind, namespace, name), change }
     }
 
-    fn dry_run(&self, call: Call) -> Result<Answer, Failure> {
+    fn dry_run(&self, call: ObjectRequest) -> Result<ApiResponse, ApiError> {
         let asked = self.connection.clone();
-        self.connection.run(async move { asked.dry_run().ask(call).await }).unwrap()
+        self.connection.run(async move { asked.dry_run().send(call).await }).unwrap()
     }
 
-    fn commit(&self, call: Call) -> Result<Answer, Failure> {
+    fn commit(&self, call: ObjectRequest) -> Result<ApiResponse, ApiError> {
         let writer = Writer::of(&self.connection);
         self.connection.run(async move { writer.commit(call).await }).unwrap()
     }
 
     /// Both must be refused alike.
     #[track_caller]
-    fn refused(&self, call: Call) -> Box<Refused> {
-        let refused = |answer: Result<Answer, Failure>| match answer {
-            Err(Failure::Refused(refused)) => refused,
+    fn refused(&self, call: ObjectRequest) -> Box<StatusError> {
+        let refused = |answer: Result<ApiResponse, ApiError>| match answer {
+            Err(ApiError::Refused(refused)) => refused,
             other => panic!("{other:?}"),
         };
         let (previewed, committed) =
@@ -63,8 +64,8 @@ impl Case {
     }
 }
 
-fn apply(body: Value) -> Change {
-    Change::Apply { body, force: false }
+fn apply(body: Value) -> Mutation {
+    Mutation::Apply { body, force: false }
 }
 
 fn map_body(metadata: Value, data: Value) -> Value {
@@ -92,10 +93,10 @@ fn a_dry_run_changes_nothing_and_a_commit_once() {
     assert_eq!(here(), None);
     let made = case.commit(create()).unwrap().object;
     assert_eq!(here().as_ref(), Some(&made));
-    assert_eq!(Managed::of(&made).entries[0].manager, "countersign");
-    assert_eq!(Managed::of(&made).entries[0].fields, ["/data/a".parse().unwrap()]);
-    assert_eq!(case.refused(create()).reason, Reason::Changed, "it is there already");
-    let delete = |uid: &Value, version: &str| Change::Delete {
+    assert_eq!(ManagedFields::from_object(&made).entries[0].manager, "countersign");
+    assert_eq!(ManagedFields::from_object(&made).entries[0].fields, ["/data/a".parse().unwrap()]);
+    assert_eq!(case.refused(create()).reason, StatusReason::Changed, "it is there already");
+    let delete = |uid: &Value, version: &str| Mutation::Delete {
         uid: text(uid),
         resource_version: version.to_owned(),
         propagation: Propagation::Background,
@@ -104,18 +105,19 @@ fn a_dry_run_changes_nothing_and_a_commit_once() {
     let gone = case.call(config_map(), "new", delete(uid, &version));
     case.dry_run(gone.clone()).unwrap();
     assert_eq!(here().as_ref(), Some(&made), "the dry run of a deletion deletes nothing");
-    for (uid, version, reason) in
-        [(uid, "1", Reason::Changed), (&json!("other"), version.as_str(), Reason::OtherObject)]
-    {
+    for (uid, version, reason) in [
+        (uid, "1", StatusReason::Changed),
+        (&json!("other"), version.as_str(), StatusReason::OtherObject),
+    ] {
         let stale = case.call(config_map(), "new", delete(uid, version));
         assert_eq!(case.refused(stale).reason, reason);
     }
     case.commit(gone.clone()).unwrap();
-    assert!(matches!(case.refused(gone).reason, Reason::Absent));
+    assert!(matches!(case.refused(gone).reason, StatusReason::Absent));
 }
 
 #[test]
-fn what_was_read_must_still_be_so() {
+fn stale_preconditions_are_refused() {
     let case = Case::new("stale");
     let read = case.map("flags");
     let (uid, version) =
@@ -129,24 +131,24 @@ fn what_was_read_must_still_be_so() {
     };
     let call = |change| case.call(config_map(), "flags", change);
     case.dry_run(call(apply(with(&uid, &version)))).unwrap();
-    case.dry_run(call(Change::Merge(with(&uid, &version)))).unwrap();
+    case.dry_run(call(Mutation::Merge(with(&uid, &version)))).unwrap();
     for (body, reason) in [
-        (with(&uid, "1"), Reason::Changed),
-        (with(other, &version), Reason::OtherObject),
-        (with(other, "1"), Reason::Changed),
+        (with(&uid, "1"), StatusReason::Changed),
+        (with(other, &version), StatusReason::OtherObject),
+        (with(other, "1"), StatusReason::Changed),
     ] {
         assert_eq!(case.refused(call(apply(body.clone()))).reason, reason, "{body}");
-        assert_eq!(case.refused(call(Change::Merge(body.clone()))).reason, reason, "{body}");
+        assert_eq!(case.refused(call(Mutation::Merge(body.clone()))).reason, reason, "{body}");
     }
     let absent = map_body(json!({"name": "no", "uid": uid, "resourceVersion": version}), json!({}));
     let absent = case.call(config_map(), "no", apply(absent));
-    assert_eq!(case.refused(absent).reason, Reason::OtherObject);
-    let replace = case.call(config_map(), "flags", Change::Replace(with(&uid, "1")));
-    assert_eq!(case.refused(replace).reason, Reason::Changed);
-    let create = Change::Create(map_body(json!({"name": "flags"}), json!({})));
-    assert_eq!(case.refused(case.call(config_map(), "flags", create)).reason, Reason::Exists);
+    assert_eq!(case.refused(absent).reason, StatusReason::OtherObject);
+    let replace = case.call(config_map(), "flags", Mutation::Replace(with(&uid, "1")));
+    assert_eq!(case.refused(replace).reason, StatusReason::Changed);
+    let create = Mutation::Create(map_body(json!({"name": "flags"}), json!({})));
+    assert_eq!(case.refused(case.call(config_map(), "flags", create)).reason, StatusReason::Exists);
     let operations = |version: &str| {
-        Change::Operations(json!([
+        Mutation::JsonPatch(json!([
             {"op": "test", "path": "/metadata/uid", "value": uid},
             {"op": "test", "path": "/metadata/resourceVersion", "value": version},
             {"op": "replace", "path": "/data/a", "value": "2"},
@@ -154,7 +156,7 @@ fn what_was_read_must_still_be_so() {
     };
     case.dry_run(call(operations(&version))).unwrap();
     // The server gives no cause.
-    assert_eq!(case.refused(call(operations("1"))).reason, Reason::Invalid);
+    assert_eq!(case.refused(call(operations("1"))).reason, StatusReason::Invalid);
 }
 
 #[test]
@@ -170,15 +172,15 @@ fn fields_of_other_managers_are_listed_with_their_managers() {
     let live = case.made(body(0, "i:1"));
     let call = case.call(deployment(), "web", apply(body(1, "i:2")));
     let refused = case.refused(call);
-    let Reason::Conflict(fields) = &refused.reason else { panic!("{refused:?}") };
+    let StatusReason::Conflict(fields) = &refused.reason else { panic!("{refused:?}") };
     let image = ".spec.template.spec.containers[name=\"web\"].image";
     let ours = |field: &str| (field.to_owned(), "kubectl".to_owned());
     assert_eq!(fields, &[ours(".spec.replicas"), ours(image)]);
-    let pointer = Managed::pointer(image, &live);
+    let pointer = ManagedFields::pointer(image, &live);
     assert_eq!(pointer.as_str(), "/spec/template/spec/containers/0/image");
-    let owned = &Managed::of(&live).entries[0];
+    let owned = &ManagedFields::from_object(&live).entries[0];
     assert!(owned.fields.contains(&pointer), "{owned:?}");
-    let forced = Change::Apply { body: body(1, "i:2"), force: true };
+    let forced = Mutation::Apply { body: body(1, "i:2"), force: true };
     case.dry_run(case.call(deployment(), "web", forced)).unwrap();
     // Through a subresource, by an update.
     let path = format!("{}/scale", case.namespace.path_of("apps/v1", "deployments/web"));
@@ -191,7 +193,7 @@ fn fields_of_other_managers_are_listed_with_their_managers() {
         cluster().admin().patch(&format!("{path}?fieldManager=the%20%22scaler%22"), merge, &put);
     assert_eq!(status, 200, "{answer}");
     let refused = case.refused(case.call(deployment(), "web", apply(body(1, "i:1"))));
-    let Reason::Conflict(fields) = &refused.reason else { panic!("{refused:?}") };
+    let StatusReason::Conflict(fields) = &refused.reason else { panic!("{refused:?}") };
     assert!(
         fields.contains(&(".spec.replicas".to_owned(), "the \"scaler\"".to_owned())),
         "{fields:?}"
@@ -201,7 +203,7 @@ fn fields_of_other_managers_are_listed_with_their_managers() {
 #[test]
 fn what_is_not_there_is_named() {
     let case = Case::new("absent");
-    let in_namespace = |namespace: &str, kind: Kind| Call {
+    let in_namespace = |namespace: &str, kind: Kind| ObjectRequest {
         place: place(kind.clone(), namespace, "x"),
         change: apply(json!({
             "apiVersion": if kind.group.is_empty() { kind.version.clone() }
@@ -211,21 +213,24 @@ fn what_is_not_there_is_named() {
     };
     let here = case.namespace.name();
     for (call, reason) in [
-        (in_namespace("no-such", config_map()), Reason::NamespaceAbsent),
+        (in_namespace("no-such", config_map()), StatusReason::NamespaceAbsent),
         (
             in_namespace(here, kind("example.invalid", "v1", "Widget", "widgets")),
-            Reason::KindAbsent,
+            StatusReason::KindAbsent,
         ),
-        (in_namespace(here, kind("apps", "v1", "Nothing", "nothings")), Reason::KindAbsent),
-        (in_namespace(here, kind("apps", "v9", "Deployment", "deployments")), Reason::KindAbsent),
-        (case.call(config_map(), "x", Change::Merge(json!({"data": {}}))), Reason::Absent),
+        (in_namespace(here, kind("apps", "v1", "Nothing", "nothings")), StatusReason::KindAbsent),
+        (
+            in_namespace(here, kind("apps", "v9", "Deployment", "deployments")),
+            StatusReason::KindAbsent,
+        ),
+        (case.call(config_map(), "x", Mutation::Merge(json!({"data": {}}))), StatusReason::Absent),
         (
             case.call(
                 kind("", "v1", "Namespace", "namespaces"),
                 "no-such",
-                Change::Merge(json!({"metadata": {"labels": {}}})),
+                Mutation::Merge(json!({"metadata": {"labels": {}}})),
             ),
-            Reason::Absent,
+            StatusReason::Absent,
         ),
     ] {
         let refused = case.refused(call);
@@ -239,7 +244,7 @@ fn fields_that_cannot_be_changed_are_told_from_what_is_not_valid() {
     let labels = json!({"app": "web"});
     let pod = json!({"containers": [{"name": "c", "image": "i:1"}]});
     let template = json!({"metadata": {"labels": labels}, "spec": pod});
-    let force = |body: Value| Change::Apply { body, force: true };
+    let force = |body: Value| Mutation::Apply { body, force: true };
     let name = format!("fixed-{}", crate::support::cluster::random());
     let cases: Vec<(Kind, Value, &str, Value, &str)> = vec![
         (
@@ -339,7 +344,7 @@ fn fields_that_cannot_be_changed_are_told_from_what_is_not_valid() {
             place = &mut place[segment];
         }
         let refused = case.refused(case.call(kind.clone(), &name, force(body)));
-        let Reason::Immutable(fields) = &refused.reason else {
+        let StatusReason::Immutable(fields) = &refused.reason else {
             panic!("{}: {:?}", kind.kind, refused)
         };
         assert_eq!(fields[0].as_str(), field, "{refused:?}");
@@ -353,11 +358,14 @@ fn fields_that_cannot_be_changed_are_told_from_what_is_not_valid() {
     let quoting = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "q"},
         "spec": {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels},
             "spec": {"containers": [{"name": "field is immutable", "image": "i"}]}}}});
-    assert_eq!(case.refused(case.call(deployment(), "q", apply(quoting))).reason, Reason::Invalid);
+    assert_eq!(
+        case.refused(case.call(deployment(), "q", apply(quoting))).reason,
+        StatusReason::Invalid
+    );
 }
 
 #[test]
-fn what_has_not_the_form_of_its_kind_is_no_failure_of_the_server() {
+fn a_schema_mismatch_is_not_a_server_failure() {
     let case = Case::new("form");
     let body = |change: Value| {
         let mut body = map_body(json!({"name": "x"}), json!({"a": "1"}));
@@ -376,16 +384,16 @@ fn what_has_not_the_form_of_its_kind_is_no_failure_of_the_server() {
         ),
     ] {
         let refused = case.refused(call);
-        assert_eq!(refused.reason, Reason::Malformed, "{refused:?}");
+        assert_eq!(refused.reason, StatusReason::Malformed, "{refused:?}");
     }
     case.map("flags");
-    let unknown = Change::Merge(json!({"dta": {"a": "9"}}));
+    let unknown = Mutation::Merge(json!({"dta": {"a": "9"}}));
     let refused = case.refused(case.call(config_map(), "flags", unknown));
-    assert_eq!(refused.reason, Reason::Invalid);
+    assert_eq!(refused.reason, StatusReason::Invalid);
     // So the message is for whoever knows the secrets to show.
     assert!(!refused.to_string().contains("flags\\"), "{refused}");
     let invalid = body(json!({"data": {"not a key": "1"}}));
-    assert_eq!(case.refused(invalid).reason, Reason::Invalid);
+    assert_eq!(case.refused(invalid).reason, StatusReason::Invalid);
 }
 
 #[test]
@@ -397,7 +405,7 @@ fn a_missing_permission_is_told_from_an_admission_rule() {
     let map = || map_body(json!({"name": "x", "resourceVersion": "1"}), json!({"bad": "1"}));
     let call = || case.call(config_map(), "x", apply(map()));
     let refused = stranger.refused(call());
-    assert_eq!(refused.reason, Reason::Forbidden);
+    assert_eq!(refused.reason, StatusReason::Forbidden);
     assert!(refused.message.contains("cannot patch resource \"configmaps\""), "{refused:?}");
     let admin = served.admin();
     // What keeps the namespace for a while after it was deleted.
@@ -409,7 +417,7 @@ fn a_missing_permission_is_told_from_an_admission_rule() {
     let quota = case.namespace.path("resourcequotas/few");
     admin.wait_for(&quota, "its status", |quota| quota["status"]["hard"].is_object());
     let refused = case.refused(case.call(kind("", "v1", "Secret", "secrets"), "s", apply(secret)));
-    assert_eq!((&refused.reason, refused.status), (&Reason::Denied, 403));
+    assert_eq!((&refused.reason, refused.status), (&StatusReason::Denied, 403));
     let name = case.namespace.name();
     admin.apply(&json!({"apiVersion": "admissionregistration.k8s.io/v1",
         "kind": "ValidatingAdmissionPolicy", "metadata": {"name": name}, "spec": {
@@ -424,11 +432,11 @@ fn a_missing_permission_is_told_from_an_admission_rule() {
     let refused = loop {
         match case.dry_run(call()) {
             Ok(_) => std::thread::sleep(std::time::Duration::from_millis(50)),
-            Err(Failure::Refused(refused)) => break refused,
+            Err(ApiError::Refused(refused)) => break refused,
             Err(other) => panic!("{other}"),
         }
     };
-    assert_eq!((&refused.reason, refused.status), (&Reason::Denied, 422), "{refused:?}");
+    assert_eq!((&refused.reason, refused.status), (&StatusReason::Denied, 422), "{refused:?}");
     for kind in ["validatingadmissionpolicybindings", "validatingadmissionpolicies"] {
         let path = format!("/apis/admissionregistration.k8s.io/v1/{kind}/{name}");
         assert_eq!(admin.delete(&path, &Value::Null).0, 200);
@@ -437,13 +445,13 @@ fn a_missing_permission_is_told_from_an_admission_rule() {
     admin.delete(&format!("/api/v1/namespaces/{name}"), &Value::Null);
     let late = map_body(json!({"name": "late", "resourceVersion": "1"}), json!({}));
     let refused = case.refused(case.call(config_map(), "late", apply(late)));
-    assert_eq!((&refused.reason, refused.status), (&Reason::NamespaceEnding, 403));
+    assert_eq!((&refused.reason, refused.status), (&StatusReason::NamespaceEnding, 403));
     let held = json!({"metadata": {"finalizers": null}});
     admin.patch(&case.namespace.path("configmaps/held"), "application/merge-patch+json", &held);
 }
 
 #[test]
-fn a_stranger_is_nobody() {
+fn an_unknown_user_is_unauthenticated() {
     let served = cluster();
     let folder = tempfile::tempdir().unwrap();
     let user = served.user();
@@ -453,7 +461,7 @@ fn a_stranger_is_nobody() {
     std::fs::write(&path, config.to_string()).unwrap();
     let connection = Cluster::connect(&super::access(path), None).unwrap();
     let failure = get(&connection, place(config_map(), "default", "x")).unwrap_err();
-    assert_eq!(failure.reason(), Some(&Reason::Unauthorized));
+    assert_eq!(failure.reason(), Some(&StatusReason::Unauthorized));
     assert!(!format!("{failure:?}").contains("not-one-of-them"));
 }
 

@@ -70,7 +70,7 @@ fn a_chart_is_built_with_the_values_of_files_and_of_an_application() {
     let shop = with(TEMPLATE);
     shop.project.edit("values/prod.yaml", "large", "huge");
     shop.project.edit("apps/shop.yaml", "tag: \"2\"", "tag: \"3\"");
-    shop.project.works(&["plan", "--trusted", "."]);
+    shop.project.run_ok(&["plan", "--trusted", "."]);
     let document = shop.opened("feature-more-flags");
     let [change] = &document.effect.changes[..] else { panic!("{:?}", document.effect.changes) };
     let wanted = serde_json::json!({
@@ -85,7 +85,7 @@ fn a_value_that_is_made_up_each_time_cannot_be_approved() {
     let shop = with(&random);
     shop.project.edit("values/prod.yaml", "large", "huge");
     let said = shop.project.run(&["plan", "--trusted", "."]);
-    said.must_say(Code::Error, "shop/configmap-web.yaml comes out differently each time");
+    said.assert_message(Code::Error, "shop/configmap-web.yaml comes out differently each time");
 }
 
 #[test]
@@ -96,6 +96,6 @@ fn a_chart_that_lacks_its_dependencies_is_not_completed_from_elsewhere() {
     let chart = shop.read("charts/shop/Chart.yaml");
     shop.write("charts/shop/Chart.yaml", &format!("{chart}{more}"));
     let said = shop.project.run(&["plan", "--trusted", "."]);
-    said.must_say(Code::Error, "helm failed");
+    said.assert_message(Code::Error, "helm failed");
     assert!(said.err.contains("db") && said.err.contains("in `charts/`"), "{}", said.err);
 }

@@ -21,13 +21,13 @@ fn plan(shop: &Shop) -> crate::support::project::CommandOutput {
 fn is_seen(shop: &Shop, file: &str, from: &str, to: &str) {
     shop.project.edit(file, from, to);
     shop.commit("Edited");
-    shop.verify().must_say(Code::ApprovalRequired, "no plan in this pull request covers it");
+    shop.verify().assert_message(Code::ApprovalRequired, "no plan in this pull request covers it");
     shop.project
         .run(&["plan", "--trusted", ".", "--base", "main", "--requested-by", "erin"])
-        .must(Code::Ok);
+        .assert_code(Code::Ok);
     shop.approve(NAME);
     shop.commit("Approved");
-    shop.verify().must(Code::Ok);
+    shop.verify().assert_code(Code::Ok);
 }
 
 #[test]
@@ -74,15 +74,14 @@ fn a_namespace_may_have_the_name_of_a_reserved_folder() {
 }
 
 #[test]
-fn rules_and_what_is_built_are_two_requests() {
+fn rules_and_rendered_output_need_separate_pull_requests() {
     let shop = shop(PROD, &FILES);
     shop.project.edit("base/web.yaml", "web:1", "web:2");
-    plan(&shop).must(Code::Ok);
+    plan(&shop).assert_code(Code::Ok);
     shop.approve(NAME);
     shop.write("countersign.toml", &format!("{}\n# changed\n", shop.read("countersign.toml")));
     shop.commit("Both");
-    shop.verify()
-        .must_say(Code::NotApplyable, "changes both the rules and a target");
+    shop.verify().assert_message(Code::NotApplyable, "changes both the rules and a target");
 }
 
 #[test]
@@ -101,11 +100,11 @@ fn a_submodule_is_refused_where_something_is_built_from_it() {
     shop.git(&add);
     // It is no part of the overlay yet.
     shop.project.edit("base/web.yaml", "web:1", "web:2");
-    plan(&shop).must(Code::Ok);
+    plan(&shop).assert_code(Code::Ok);
     shop.write("overlays/prod/kustomization.yaml", "resources: [../../vendor]\n");
-    plan(&shop).must_say(Code::Error, "vendor is a submodule");
+    plan(&shop).assert_message(Code::Error, "vendor is a submodule");
     shop.commit("A submodule");
-    shop.verify().must_say(Code::Error, "vendor is a submodule");
+    shop.verify().assert_message(Code::Error, "vendor is a submodule");
 }
 
 #[test]
@@ -131,7 +130,7 @@ fn a_project_in_a_subfolder_sees_a_base_outside_of_it() {
     let infra = shop.project.file("infra");
     let verify = ["verify", "--request", "--trusted", "../../trusted/infra"];
     run_in(&shop, &infra, &verify)
-        .must_say(Code::ApprovalRequired, "Deployment shop/web built for prod/shop: no plan");
+        .assert_message(Code::ApprovalRequired, "Deployment shop/web built for prod/shop: no plan");
 }
 
 #[test]
@@ -145,7 +144,7 @@ fn what_is_no_part_of_an_overlay_stops_no_plan() {
     git(&shop.project.file("clone"), &["add", "--all"]);
     git(&shop.project.file("clone"), &["commit", "--quiet", "--message", "a"]);
     shop.project.edit("base/web.yaml", "web:1", "web:2");
-    plan(&shop).must(Code::Ok);
+    plan(&shop).assert_code(Code::Ok);
     assert_eq!(shop.opened(NAME).effect.changes.len(), 1);
 }
 
@@ -160,27 +159,27 @@ fn line_ends_are_those_of_the_repository() {
     shop.git(&["branch", "--force", "main"]);
     git(&shop.project.root().join("trusted"), &["checkout", "--quiet", "--detach", "main"]);
     shop.write("base/a.txt", "two\r\n");
-    plan(&shop).must(Code::Ok);
+    plan(&shop).assert_code(Code::Ok);
     assert!(!shop.read(&format!("plans/{NAME}/plan.json")).contains("\\r"));
     shop.approve(NAME);
     shop.commit("Approved");
-    shop.verify().must(Code::Ok);
+    shop.verify().assert_code(Code::Ok);
 }
 
 #[test]
-fn a_base_that_could_not_be_built_can_be_mended() {
+fn a_broken_base_can_be_fixed() {
     let broken = "resources: [https://example.org/web.yaml]\n";
     let files = [("base/kustomization.yaml", broken), FILES[1], FILES[2]];
     let shop = shop(PROD, &files);
     shop.write("notes.md", "Nothing of it\n");
     shop.commit("Notes");
-    shop.verify().must(Code::Ok);
+    shop.verify().assert_code(Code::Ok);
     shop.write("base/kustomization.yaml", BASE);
-    plan(&shop).must(Code::Ok);
+    plan(&shop).assert_code(Code::Ok);
     assert_eq!(shop.opened(NAME).effect.impact.create, 1);
     shop.approve(NAME);
     shop.commit("Approved");
-    shop.verify().must(Code::Ok);
+    shop.verify().assert_code(Code::Ok);
 }
 
 #[test]
@@ -188,14 +187,14 @@ fn an_overlay_without_its_kustomization_is_not_taken_for_a_deletion() {
     let files = [&FILES[..], &[("overlays/prod/extra.yaml", WEB)]].concat();
     let shop = shop(PROD, &files);
     std::fs::remove_file(shop.project.file("overlays/prod/kustomization.yaml")).unwrap();
-    plan(&shop).must_say(Code::Error, "overlays/prod has no kustomization.yaml");
+    plan(&shop).assert_message(Code::Error, "overlays/prod has no kustomization.yaml");
 }
 
 #[test]
 fn files_that_something_is_built_from_can_be_named() {
     let shop = shop(PROD, &FILES);
     shop.project.edit("base/web.yaml", "web:1", "web:2");
-    shop.project.works(&["plan", "--trusted", ".", "-f", "base/web.yaml"]);
+    shop.project.run_ok(&["plan", "--trusted", ".", "-f", "base/web.yaml"]);
     assert_eq!(shop.opened(NAME).effect.changes.len(), 1);
 }
 
@@ -203,7 +202,7 @@ fn files_that_something_is_built_from_can_be_named() {
 fn a_fork_is_built_once_somebody_has_read_its_commit() {
     let shop = shop(PROD, &FILES);
     shop.project.edit("base/web.yaml", "web:1", "web:2");
-    plan(&shop).must(Code::Ok);
+    plan(&shop).assert_code(Code::Ok);
     shop.approve(NAME);
     shop.commit("Approved");
     let event = shop.project.root().join("event.json");
@@ -216,7 +215,7 @@ fn a_fork_is_built_once_somebody_has_read_its_commit() {
     };
     let head = shop.git(&["rev-parse", "HEAD"]);
     let base = shop.git(&["rev-parse", "main"]);
-    request(&[]).must_say(Code::NotApplyable, "which comes from a fork");
-    request(&["--allow", base.trim()]).must_say(Code::NotApplyable, "--allow names");
-    request(&["--allow", head.trim()]).must(Code::Ok);
+    request(&[]).assert_message(Code::NotApplyable, "which comes from a fork");
+    request(&["--allow", base.trim()]).assert_message(Code::NotApplyable, "--allow names");
+    request(&["--allow", head.trim()]).assert_code(Code::Ok);
 }

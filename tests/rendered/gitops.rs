@@ -17,7 +17,7 @@ fn targets(files: &[(&str, &str)]) -> Vec<(String, String, Vec<String>)> {
         std::fs::write(path, text).unwrap();
     }
     let said = project.run(&["init", "--gitops"]);
-    said.must(Code::Ok);
+    said.assert_code(Code::Ok);
     let config = Config::parse(&format!("name = \"shop\"\n{}", said.out)).unwrap();
     let mut found: Vec<_> = config
         .environments
@@ -125,5 +125,5 @@ spec:
     let web = ("charts/web".to_owned(), "Helm".to_owned(), values);
     assert_eq!(found, [plain("apps/prod", "Kustomize"), web]);
     let none = Project::new();
-    none.run(&["init", "--gitops"]).must_say(Code::Error, "deploys a folder of this project");
+    none.run(&["init", "--gitops"]).assert_message(Code::Error, "deploys a folder of this project");
 }

@@ -34,14 +34,15 @@ fn nothing_from_outside_of_the_repository_is_built() {
         let text =
             format!("{}\n{entry}\n", if entry.starts_with("resources") { "" } else { OVERLAY });
         shop.write("overlays/prod/kustomization.yaml", &text);
-        plan(&shop).must_say(Code::Error, because);
+        plan(&shop).assert_message(Code::Error, because);
     }
     shop.git(&["checkout", "--quiet", "."]);
     std::os::unix::fs::symlink("../../secret.yaml", shop.project.file("base/link.yaml")).unwrap();
     shop.write("base/kustomization.yaml", "resources: [web.yaml, link.yaml]\n");
     shop.commit("A link that leaves");
     shop.write("overlays/prod/kustomization.yaml", &OVERLAY.replace('3', "4"));
-    plan(&shop).must_say(Code::Error, "base/link.yaml is a symlink that leaves the repository");
+    plan(&shop)
+        .assert_message(Code::Error, "base/link.yaml is a symlink that leaves the repository");
 }
 
 #[test]
@@ -50,7 +51,7 @@ fn a_file_from_outside_of_its_folder_is_refused_as_kustomize_refuses_it() {
     let shop = shop(PROD, &files);
     std::fs::remove_file(shop.project.file("base/web.yaml")).unwrap();
     std::os::unix::fs::symlink("../shared/web.yaml", shop.project.file("base/web.yaml")).unwrap();
-    plan(&shop).must_say(Code::Error, "is not in or below");
+    plan(&shop).assert_message(Code::Error, "is not in or below");
 }
 
 #[test]
@@ -62,8 +63,8 @@ fn a_generator_that_needs_a_plugin_is_refused_with_the_reason_alone() {
     let text = format!("{OVERLAY}\ngenerators: [secrets.yaml]\n{old}");
     shop.write("overlays/prod/kustomization.yaml", &text);
     let run = plan(&shop);
-    run.must_say(Code::Error, "kubectl failed: loading generator plugins");
-    run.must_say(Code::Error, "plugins such as ksops are disabled");
+    run.assert_message(Code::Error, "kubectl failed: loading generator plugins");
+    run.assert_message(Code::Error, "plugins such as ksops are disabled");
 }
 
 /// A shop where `kubectl` is this script.
@@ -82,19 +83,19 @@ fn with_script(script: &str) -> Shop {
 fn a_program_that_is_missing_fails_or_never_stops_printing_is_named() {
     let missing = with_script("");
     std::fs::remove_file(missing.project.root().join("bin/kubectl")).unwrap();
-    plan(&missing).must_say(Code::Error, "kubectl is not installed");
+    plan(&missing).assert_message(Code::Error, "kubectl is not installed");
     let fails = with_script("echo 'no such thing' >&2; exit 3");
-    plan(&fails).must_say(Code::Error, "kubectl failed: no such thing");
+    plan(&fails).assert_message(Code::Error, "kubectl failed: no such thing");
     let endless = with_script("yes 'a: b'");
     let limit = "\n[limits]\nmax-tree-bytes = 10000000\n";
     endless.write("countersign.toml", &(endless.read("countersign.toml") + limit));
-    plan(&endless).must_say(Code::Error, "kubectl prints more than 10000000 bytes");
+    plan(&endless).assert_message(Code::Error, "kubectl prints more than 10000000 bytes");
 }
 
 #[test]
 fn a_program_sees_no_variable_and_no_home_of_the_user() {
     let shop = with_script("env > \"$HOME/../../../seen\"; echo 'no' >&2; exit 1");
-    plan(&shop).must(Code::Error);
+    plan(&shop).assert_code(Code::Error);
     let seen = std::fs::read_to_string(shop.project.root().join("seen")).unwrap();
     let home = shop.project.root().join("home").display().to_string();
     assert!(!seen.contains(&home) && !seen.contains("CARGO"), "{seen}");
@@ -108,9 +109,9 @@ fn reading_a_plan_builds_nothing_and_a_request_cannot_ask_for_it() {
     shop.write("countersign.toml", &shop.read("countersign.toml").replace("overlays/prod", "base"));
     shop.project
         .run(&["plan"])
-        .must_say(Code::Error, "target shop is built by Kustomize from base");
+        .assert_message(Code::Error, "target shop is built by Kustomize from base");
     shop.git(&["checkout", "--quiet", "countersign.toml"]);
-    plan(&shop).must(Code::Ok);
+    plan(&shop).assert_code(Code::Ok);
     let marked = with_script("touch \"$HOME/../../../ran\"; exit 1");
     for entry in ["plans", "base"] {
         let (from, to) = (shop.project.file(entry), marked.project.file(""));

@@ -18,10 +18,10 @@ fn plan(shop: &Shop, more: &[&str]) -> CommandOutput {
 #[test]
 fn what_an_edit_of_the_base_builds_is_planned_approved_merged_and_recorded() {
     let shop = shop(PROD, &FILES);
-    plan(&shop, &[]).must(Code::Ok);
+    plan(&shop, &[]).assert_code(Code::Ok);
     assert!(!shop.project.file("plans").exists());
     shop.project.edit("base/web.yaml", "web:1", "web:2");
-    plan(&shop, &[]).must(Code::Ok);
+    plan(&shop, &[]).assert_code(Code::Ok);
     let document = shop.opened(NAME);
     let [change] = &document.effect.changes[..] else { panic!("{:?}", document.effect.changes) };
     assert_eq!(
@@ -38,11 +38,11 @@ fn what_an_edit_of_the_base_builds_is_planned_approved_merged_and_recorded() {
     assert!(String::from_utf8(payload.unwrap()).unwrap().contains("kustomize v"));
 
     shop.commit("Planned");
-    shop.verify().must_say(Code::ApprovalRequired, "is not approved");
+    shop.verify().assert_message(Code::ApprovalRequired, "is not approved");
     shop.approve(NAME);
     shop.commit("Approved");
     let said = shop.verify();
-    said.must(Code::Ok);
+    said.assert_code(Code::Ok);
     assert!(
         said.out.contains("Deployment shop/web built for prod/shop  as approved"),
         "{}",
@@ -64,32 +64,32 @@ fn what_an_edit_of_the_base_builds_is_planned_approved_merged_and_recorded() {
         .arg(before.join("plans"))
         .status();
     assert!(copied.unwrap().success());
-    apply(&before).must_say(Code::PlanStale, "the edits are not in this checkout");
+    apply(&before).assert_message(Code::PlanStale, "the edits are not in this checkout");
     let said = apply(&merged);
-    said.must(Code::Ok);
+    said.assert_code(Code::Ok);
     assert!(said.out.contains("was written already"), "{}", said.out);
-    apply(&merged).must_say(Code::ApprovalInvalid, "spent");
+    apply(&merged).assert_message(Code::ApprovalInvalid, "spent");
 }
 
 #[test]
 fn a_request_may_build_nothing_else_than_was_approved() {
     let shop = shop(PROD, &FILES);
     shop.project.edit("overlays/prod/kustomization.yaml", "count: 3", "count: 4");
-    plan(&shop, &[]).must(Code::Ok);
+    plan(&shop, &[]).assert_code(Code::Ok);
     shop.approve(NAME);
     shop.commit("Approved");
-    shop.verify().must(Code::Ok);
+    shop.verify().assert_code(Code::Ok);
     // A comment builds the same.
     shop.write("base/web.yaml", &format!("# The shop's pages\n{WEB}"));
     shop.commit("Comment");
-    shop.verify().must(Code::Ok);
+    shop.verify().assert_code(Code::Ok);
     shop.project.edit("base/web.yaml", "web:1", "web:9");
     shop.commit("Another image");
-    shop.verify().must_say(Code::PlanStale, "it differs from plan");
+    shop.verify().assert_message(Code::PlanStale, "it differs from plan");
     shop.git(&["reset", "--quiet", "--hard", "HEAD^"]);
     shop.write("overlays/prod/kustomization.yaml", &format!("{OVERLAY}namePrefix: x-\n"));
     shop.commit("Other names");
-    shop.verify().must_say(Code::PlanStale, "Deployment shop/web built for prod/shop");
+    shop.verify().assert_message(Code::PlanStale, "Deployment shop/web built for prod/shop");
 }
 
 #[test]
@@ -99,13 +99,13 @@ fn a_base_that_environments_share_needs_a_plan_for_each() {
     let files = [&FILES[..], &[("overlays/test/kustomization.yaml", &overlay)]].concat();
     let shop = shop(&targets, &files);
     shop.project.edit("base/web.yaml", "web:1", "web:2");
-    plan(&shop, &["--env", "prod"]).must(Code::Ok);
+    plan(&shop, &["--env", "prod"]).assert_code(Code::Ok);
     let name = format!("{NAME}-prod-shop");
     shop.approve(&name);
     shop.commit("One of them");
     shop.verify()
-        .must_say(Code::ApprovalRequired, "Deployment shop/web built for test/shop: no plan");
-    plan(&shop, &["--env", "test", "--base", "main"]).must(Code::Ok);
+        .assert_message(Code::ApprovalRequired, "Deployment shop/web built for test/shop: no plan");
+    plan(&shop, &["--env", "test", "--base", "main"]).assert_code(Code::Ok);
     assert_eq!(
         shop.opened(&format!("{NAME}-test-shop")).effect.changes[0].after["spec"]["replicas"],
         1
@@ -117,11 +117,11 @@ fn a_new_overlay_is_created_and_one_that_goes_is_deleted() {
     let files = [&FILES[..2], &[("overlays/README", "")]].concat();
     let shop = shop(PROD, &files);
     shop.write("overlays/prod/kustomization.yaml", OVERLAY);
-    plan(&shop, &[]).must(Code::Ok);
+    plan(&shop, &[]).assert_code(Code::Ok);
     assert_eq!(shop.opened(NAME).effect.impact.create, 1);
     shop.commit("New");
     std::fs::remove_dir_all(shop.project.file("overlays/prod")).unwrap();
-    plan(&shop, &["--name", "gone"]).must(Code::Ok);
+    plan(&shop, &["--name", "gone"]).assert_code(Code::Ok);
     assert_eq!(shop.opened("gone").effect.impact.delete, 1);
 }
 
@@ -138,10 +138,10 @@ fn secret_values_stay_out_of_the_plan() {
         "name: login,",
         "name: login, options: {labels: {a: b}},",
     );
-    plan(&shop, &[]).must(Code::Ok);
+    plan(&shop, &[]).assert_code(Code::Ok);
     let plan = shop.read(&format!("plans/{NAME}/plan.json"));
     assert!(!plan.contains("hunter2") && !plan.contains("aHVudGVyMg=="), "{plan}");
     shop.approve(NAME);
     shop.commit("Approved");
-    shop.verify().must(Code::Ok);
+    shop.verify().assert_code(Code::Ok);
 }

@@ -16,10 +16,10 @@ fn merged_edits_spend_their_approvals_and_nothing_is_written() {
     let before = std::fs::metadata(merged.join(FLAGS)).unwrap().modified().unwrap();
     let line = ["apply", &format!("plans/{NAME}"), "--trusted", "../trusted", "-o", "json"];
     let said = run_in(&shop, &merged, &line);
-    said.must(Code::Ok);
+    said.assert_code(Code::Ok);
     assert!(said.out.contains("\"already-written\""), "{}", said.out);
     assert_eq!(std::fs::metadata(merged.join(FLAGS)).unwrap().modified().unwrap(), before);
-    run_in(&shop, &merged, &line).must(Code::Ok.max(Code::ApprovalInvalid));
+    run_in(&shop, &merged, &line).assert_code(Code::Ok.max(Code::ApprovalInvalid));
 }
 
 #[test]
@@ -31,7 +31,7 @@ fn edits_that_are_not_merged_are_written_as_they_were_read() {
     shop.approve(NAME);
     shop.git(&["checkout", "--quiet", "manifests"]);
     assert_ne!(shop.read(FLAGS), edited);
-    shop.project.works(&["apply", &format!("plans/{NAME}"), "--trusted", "../trusted"]);
+    shop.project.run_ok(&["apply", &format!("plans/{NAME}"), "--trusted", "../trusted"]);
     assert_eq!(shop.read(FLAGS), edited);
 }
 
@@ -43,5 +43,5 @@ fn any_other_text_is_stale() {
     shop.approve(NAME);
     shop.write(FLAGS, &format!("{}# more\n", shop.read(FLAGS)));
     let said = shop.project.run(&["apply", &format!("plans/{NAME}"), "--trusted", "../trusted"]);
-    said.must_say(Code::PlanStale, "neither the text before the edit nor the edited one");
+    said.assert_message(Code::PlanStale, "neither the text before the edit nor the edited one");
 }

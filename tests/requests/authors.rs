@@ -25,11 +25,11 @@ fn say_logins(shop: &Shop, person: &str) {
 }
 
 #[test]
-fn the_event_says_who_asks_and_not_the_plan() {
+fn the_author_comes_from_the_event_not_the_plan() {
     let shop = Shop::approved();
-    ci(&shop, &shop.path(), &opened_by(&shop, "erin"), &["request"]).must(Code::Ok);
+    ci(&shop, &shop.path(), &opened_by(&shop, "erin"), &["request"]).assert_code(Code::Ok);
     let said = ci(&shop, &shop.path(), &opened_by(&shop, "Alice"), &["request"]);
-    said.must_say(Code::ApprovalRequired, "1 of 2 required approvals");
+    said.assert_message(Code::ApprovalRequired, "1 of 2 required approvals");
 }
 
 #[test]
@@ -37,7 +37,7 @@ fn a_login_that_nobody_knows_may_be_that_of_an_approver() {
     let shop = Shop::approved();
     let event = opened_by(&shop, "alice-smith");
     let said = ci(&shop, &shop.path(), &event, &["request"]);
-    said.must_say(Code::ApprovalRequired, "approved it, and may be alice-smith, who asks");
+    said.assert_message(Code::ApprovalRequired, "approved it, and may be alice-smith, who asks");
 }
 
 #[test]
@@ -45,8 +45,8 @@ fn a_known_login_is_that_person() {
     let shop = Shop::approved();
     say_logins(&shop, "alice");
     let said = ci(&shop, &shop.path(), &opened_by(&shop, "alice-smith"), &["request"]);
-    said.must_say(Code::ApprovalRequired, "1 of 2 required approvals");
+    said.assert_message(Code::ApprovalRequired, "1 of 2 required approvals");
     let shop = Shop::approved();
     say_logins(&shop, "erin");
-    ci(&shop, &shop.path(), &opened_by(&shop, "alice-smith"), &["request"]).must(Code::Ok);
+    ci(&shop, &shop.path(), &opened_by(&shop, "alice-smith"), &["request"]).assert_code(Code::Ok);
 }

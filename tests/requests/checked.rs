@@ -9,29 +9,29 @@ use crate::support::git::git;
 #[test]
 fn a_request_passes_with_the_change_that_was_approved_and_no_other() {
     let shop = Shop::new();
-    shop.verify().must(Code::Ok);
+    shop.verify().assert_code(Code::Ok);
     shop.edit();
     shop.commit("Edited");
-    shop.verify().must_say(Code::ApprovalRequired, "no plan in this pull request covers it");
+    shop.verify().assert_message(Code::ApprovalRequired, "no plan in this pull request covers it");
     shop.plan(&["--base", "main"]);
     shop.commit("Planned");
-    shop.verify().must_say(Code::ApprovalRequired, "is not approved");
+    shop.verify().assert_message(Code::ApprovalRequired, "is not approved");
     shop.approve(NAME);
     shop.commit("Approved");
     let said = shop.verify();
-    said.must(Code::Ok);
+    said.assert_code(Code::Ok);
     assert!(said.out.contains("as approved in plans/feature-more-flags"), "{}", said.out);
     // One more line, and one more file.
     shop.write(FLAGS, &format!("{}# more\n", shop.read(FLAGS)));
     shop.commit("More");
-    shop.verify().must_say(Code::PlanStale, "it differs from plan");
+    shop.verify().assert_message(Code::PlanStale, "it differs from plan");
     shop.git(&["reset", "--quiet", "--hard", "HEAD^"]);
     shop.write("manifests/notes/README", "Read me.\n");
     shop.commit("Notes");
-    shop.verify().must_say(Code::ApprovalRequired, "manifests/notes/README: no plan");
+    shop.verify().assert_message(Code::ApprovalRequired, "manifests/notes/README: no plan");
     let report = ["verify", "--request", "--trusted", "../trusted", "--report-only"];
     let said = shop.project.run(&report);
-    said.must(Code::Ok);
+    said.assert_code(Code::Ok);
     assert!(said.out.contains("manifests/notes/README"), "{}", said.out);
 }
 
@@ -44,7 +44,7 @@ fn a_part_of_a_plan_is_not_what_was_approved() {
     shop.approve(NAME);
     shop.git(&["checkout", "--quiet", "manifests/shop/old.yaml"]);
     shop.commit("Half of it");
-    shop.verify().must_say(Code::PlanStale, "also changes manifests/shop/old.yaml");
+    shop.verify().assert_message(Code::PlanStale, "also changes manifests/shop/old.yaml");
 }
 
 #[test]
@@ -64,18 +64,18 @@ fn rules_are_changed_by_requests_of_their_own() {
     ] {
         shop.write(rule, &text);
         shop.commit("Other rules");
-        shop.verify().must_say(Code::NotApplyable, &format!("it changes {rule}"));
+        shop.verify().assert_message(Code::NotApplyable, &format!("it changes {rule}"));
         shop.git(&["reset", "--quiet", "--hard", "HEAD^"]);
     }
     // What the request says about itself does not count.
     shop.git(&["reset", "--quiet", "--hard", "main"]);
     shop.write("countersign.toml", &format!("{config}\n# other\n"));
     shop.commit("Rules alone");
-    shop.verify().must(Code::Ok);
+    shop.verify().assert_code(Code::Ok);
     // After these, no request could be checked.
     shop.write("countersign.toml", "name = \"other");
     shop.commit("Broken rules");
-    shop.verify().must_say(Code::TrustInvalid, "would break all later checks");
+    shop.verify().assert_message(Code::TrustInvalid, "would break all later checks");
 }
 
 #[test]
@@ -91,17 +91,17 @@ fn the_merge_counts_and_not_the_branch() {
     let text = std::fs::read_to_string(&old).unwrap();
     std::fs::write(&old, text.replace("a: b", "a: z")).unwrap();
     git(&trusted, &["commit", "--quiet", "--all", "--message", "Another file"]);
-    shop.verify().must(Code::Ok);
+    shop.verify().assert_code(Code::Ok);
     // And one that changed the same file in another place.
     let flags = trusted.join(FLAGS);
     let text = std::fs::read_to_string(&flags).unwrap();
     std::fs::write(&flags, format!("# First.\n{text}")).unwrap();
     git(&trusted, &["commit", "--quiet", "--all", "--message", "The same file"]);
-    shop.verify().must_say(Code::PlanStale, "it differs from plan");
+    shop.verify().assert_message(Code::PlanStale, "it differs from plan");
     // In the same place: Git itself finds that.
     std::fs::write(&flags, text.replace("off", "maybe")).unwrap();
     git(&trusted, &["commit", "--quiet", "--all", "--message", "The same line"]);
-    shop.verify().must_say(Code::Error, "cannot be merged");
+    shop.verify().assert_message(Code::Error, "cannot be merged");
 }
 
 #[test]
@@ -129,27 +129,27 @@ fn excluded_files_count_and_exempt_ones_do_not() {
     shop.project.edit(FLAGS, "# Switches of the shop.", "# All switches.");
     shop.commit("Words");
     let said = shop.verify();
-    said.must(Code::Ok);
+    said.assert_code(Code::Ok);
     assert!(said.out.contains("manifests/README.md  needs no plan"), "{}", said.out);
     shop.write("manifests/charts/values.yaml", "replicas: 3\n");
     shop.commit("Values");
-    shop.verify().must_say(Code::ApprovalRequired, "manifests/charts/values.yaml: no plan");
+    shop.verify().assert_message(Code::ApprovalRequired, "manifests/charts/values.yaml: no plan");
     shop.git(&["reset", "--soft", "HEAD^"]);
     shop.plan(&[]);
     shop.approve(NAME);
     shop.commit("Values, approved");
-    shop.verify().must(Code::Ok);
+    shop.verify().assert_code(Code::Ok);
 }
 
 #[test]
 fn without_its_ledger_and_its_base_nothing_passes() {
     let shop = Shop::new();
     let own = shop.project.run(&["verify", "--request", "--trusted", "."]);
-    own.must_say(Code::Usage, "the checkout of the request itself");
+    own.assert_message(Code::Usage, "the checkout of the request itself");
     shop.edit();
     shop.plan(&[]);
     shop.approve(NAME);
     shop.commit("Approved");
     std::fs::remove_dir_all(shop.project.root().join("state/ledgers")).unwrap();
-    shop.verify().must(Code::LedgerUnusable);
+    shop.verify().assert_code(Code::LedgerUnusable);
 }

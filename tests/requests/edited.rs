@@ -14,7 +14,7 @@ fn an_edit_that_leaves_no_manifest_is_refused_with_its_line() {
     ] {
         shop.project.edit(FLAGS, from, to);
         let said = shop.project.run(&["plan"]);
-        said.must_say(Code::Error, what);
+        said.assert_message(Code::Error, what);
         assert!(said.err.contains("line "), "{}", said.err);
         assert!(!shop.project.file("plans").exists());
         shop.git(&["checkout", "--quiet", "manifests"]);
@@ -34,7 +34,7 @@ fn the_list_of_a_kustomization_goes_with_its_files() {
     let old = shop.read("manifests/shop/old.yaml");
     std::fs::remove_file(shop.project.file("manifests/shop/old.yaml")).unwrap();
     let said = shop.project.run(&["plan"]);
-    said.must_say(Code::Error, "manifests/shop/kustomization.yaml lists old.yaml");
+    said.assert_message(Code::Error, "manifests/shop/kustomization.yaml lists old.yaml");
     shop.write("manifests/shop/kustomization.yaml", &list.replace("- old.yaml\n", ""));
     shop.write("manifests/shop/new.yaml", &old.replace("name: old", "name: new"));
     let said = shop.plan(&[]);
@@ -57,11 +57,11 @@ fn a_later_edit_has_a_plan_of_its_own() {
     assert_eq!(shop.opened(&second).effect.files[0].path, "shop/old.yaml");
     shop.approve(&second);
     shop.commit("One more, approved");
-    shop.verify().must(Code::Ok);
+    shop.verify().assert_code(Code::Ok);
     // A request has one change of each file.
     shop.project.edit(FLAGS, "it works", "it works well");
     let said = shop.project.run(&["plan"]);
-    said.must_say(
+    said.assert_message(
         Code::Error,
         &format!("{FLAGS} was edited again since").replace("manifests/", ""),
     );

@@ -28,12 +28,12 @@ fn a_link_or_a_submodule_cannot_stand_for_a_targets_folder() {
     std::fs::rename(shop.project.file("manifests"), shop.project.file("other")).unwrap();
     symlink("other", shop.project.file("manifests")).unwrap();
     shop.commit("A link");
-    shop.verify().must_say(Code::ApprovalRequired, "manifests is a symlink");
+    shop.verify().assert_message(Code::ApprovalRequired, "manifests is a symlink");
     shop.git(&["rm", "--quiet", "--cached", "manifests"]);
     let module = format!("160000,{},manifests", "1".repeat(40));
     shop.git(&["update-index", "--add", "--cacheinfo", &module]);
     shop.git(&["commit", "--quiet", "--message", "A submodule"]);
-    shop.verify().must_say(Code::ApprovalRequired, "manifests is a submodule");
+    shop.verify().assert_message(Code::ApprovalRequired, "manifests is a submodule");
 }
 
 #[test]
@@ -41,9 +41,9 @@ fn manifests_beneath_plans_are_deployed_with_a_target_that_is_the_whole_project(
     let shop = Shop::new();
     shop.write("plans/x/evil.yaml", EVIL);
     shop.commit("A manifest in another place");
-    shop.verify().must(Code::Ok);
+    shop.verify().assert_code(Code::Ok);
     on_main(&shop, "countersign.toml", |text| text.replace("path = \"manifests\"", "path = \".\""));
-    shop.verify().must_say(Code::ApprovalRequired, "plans/x/evil.yaml: it is a manifest");
+    shop.verify().assert_message(Code::ApprovalRequired, "plans/x/evil.yaml: it is a manifest");
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn an_approved_plan_of_an_edit_that_was_taken_back_is_not_applied() {
     let shop = Shop::approved();
     shop.git(&["checkout", "--quiet", "main", "--", "manifests"]);
     shop.commit("Taken back");
-    shop.verify().must_say(Code::PlanStale, "edits it, and the request does not");
+    shop.verify().assert_message(Code::PlanStale, "edits it, and the request does not");
 }
 
 #[test]
@@ -61,7 +61,10 @@ fn a_protected_branch_that_moved_back_is_checked_like_any_push() {
     let new = git(&merged, &["rev-parse", "HEAD"]);
     git(&merged, &["reset", "--quiet", "--hard", "HEAD^1"]);
     let said = ci(&shop, &merged, &json!({"before": new}), &["merged"]);
-    said.must_say(Code::ApprovalRequired, &format!("{FLAGS}: no plan in this pull request covers it"));
+    said.assert_message(
+        Code::ApprovalRequired,
+        &format!("{FLAGS}: no plan in this pull request covers it"),
+    );
 }
 
 #[test]
@@ -83,12 +86,12 @@ fn gitlab_compares_with_the_tip_of_the_protected_branch() {
         ("CI_COMMIT_SHA", &head),
     ];
     run(&shop, &shop.path(), &request, &["ci", "request"])
-        .must_say(Code::PlanStale, "it differs from plan");
+        .assert_message(Code::PlanStale, "it differs from plan");
     // A pipeline of the fork has the fork's copy of the ledger.
     let fork = [&request[..6], &[("CI_PROJECT_PATH", "fork/web")], &request[7..]].concat();
     let fork = [&fork[..], &[("CI_MERGE_REQUEST_PROJECT_PATH", "shop/web")]].concat();
     run(&shop, &shop.path(), &fork, &["ci", "request"])
-        .must_say(Code::NotApplyable, "this pipeline runs in a fork");
+        .assert_message(Code::NotApplyable, "this pipeline runs in a fork");
 }
 
 #[test]
@@ -109,11 +112,11 @@ fn a_push_of_signatures_overwrites_nothing() {
     let bytes = std::fs::read(shop.project.file(&format!("plans/{NAME}/plan.json"))).unwrap();
     let digest = countersign::document::ids::Digest::of(&bytes).to_string();
     let line = ["approve", "--key", "../keys/alice", "--digest", &digest, "--push"];
-    shop.project.run(&line).must_say(Code::Error, "somebody else pushed to branch");
+    shop.project.run(&line).assert_message(Code::Error, "somebody else pushed to branch");
     assert_eq!(tip(), newest);
     // The signature is not lost: the next push has it.
     shop.git(&["pull", "--quiet", "--rebase"]);
-    shop.project.works(&["approve", "--key", "../keys/alice", "--push"]);
+    shop.project.run_ok(&["approve", "--key", "../keys/alice", "--push"]);
     let pushed = git(&remote, &["ls-tree", "-r", "--name-only", "feature/More_Flags"]);
     assert!(pushed.contains(&format!("plans/{NAME}/approvals/alice-")), "{pushed}");
     assert!(git(&remote, &["log", "--format=%s", "feature/More_Flags"]).contains("Hours of work"));
@@ -128,7 +131,7 @@ fn a_merge_queue_checks_and_plans_nothing() {
         "base_sha": base, "base_ref": "refs/heads/main", "head_sha": head,
         "head_ref": "refs/heads/gh-readonly-queue/main/pr-1",
     }});
-    ci(&shop, &shop.path(), &group, &["request"]).must(Code::Ok);
+    ci(&shop, &shop.path(), &group, &["request"]).assert_code(Code::Ok);
     assert!(!git(&remote, &["branch"]).contains("gh-readonly-queue"));
 }
 
@@ -161,7 +164,7 @@ fn older_trust_is_refused_and_broken_rules_can_be_mended() {
     shop.git(&["reset", "--quiet", "--hard", "main"]);
     shop.write("trust.json", &version(&trust, 8));
     shop.commit("The older one");
-    shop.verify().must_say(Code::TrustInvalid, "trust.json has version 8");
+    shop.verify().assert_message(Code::TrustInvalid, "trust.json has version 8");
 
     // Somebody merged a mistake without the check.
     on_main(&shop, "countersign.toml", |text| format!("{text}\nbrnach = 1\n"));
@@ -169,18 +172,20 @@ fn older_trust_is_refused_and_broken_rules_can_be_mended() {
     let request = |shop: &Shop, at: &Path| ci(shop, at, &event(shop, "fork/web"), &["request"]);
     shop.edit();
     shop.commit("An edit");
-    request(&shop, &shop.path()).must_say(Code::TrustInvalid, "countersign.toml does not load");
+    request(&shop, &shop.path())
+        .assert_message(Code::TrustInvalid, "countersign.toml does not load");
     shop.project.edit("countersign.toml", "\nbrnach = 1\n", "");
     shop.commit("Fixed, with an edit");
-    request(&shop, &shop.path()).must_say(Code::TrustInvalid, "countersign.toml does not load");
+    request(&shop, &shop.path())
+        .assert_message(Code::TrustInvalid, "countersign.toml does not load");
     shop.git(&["reset", "--quiet", "--hard", "main"]);
     shop.project.edit("countersign.toml", "\nbrnach = 1\n", "");
     shop.write("trust.json", &version(&trust, 8));
     shop.commit("Fixed, with older trust");
-    request(&shop, &shop.path()).must_say(Code::TrustInvalid, "trust.json has version 8");
+    request(&shop, &shop.path()).assert_message(Code::TrustInvalid, "trust.json has version 8");
     shop.git(&["checkout", "--quiet", "main", "--", "trust.json"]);
     shop.commit("Fixed");
-    request(&shop, &shop.path()).must(Code::Ok);
+    request(&shop, &shop.path()).assert_code(Code::Ok);
 }
 
 #[test]
@@ -199,10 +204,10 @@ fn the_last_file_of_a_target_can_go() {
     shop.plan(&[]);
     shop.approve("less-alone");
     shop.commit("Nothing left");
-    shop.verify().must(Code::Ok);
+    shop.verify().assert_code(Code::Ok);
     let merged = shop.merged();
     let push = json!({"before": shop.git(&["rev-parse", "main"])});
-    ci(&shop, &merged, &push, &["merged"]).must(Code::Ok);
+    ci(&shop, &merged, &push, &["merged"]).assert_code(Code::Ok);
 }
 
 #[test]
@@ -212,12 +217,12 @@ fn whatever_keeps_a_request_from_being_checked_stands_in_its_comment() {
     shop.commit("A link");
     let line = ["request", "--comment", "../comment.md"];
     let event = event(&shop, "shop/web");
-    ci(&shop, &shop.path(), &event, &line).must_say(Code::Error, "becomes a symlink");
+    ci(&shop, &shop.path(), &event, &line).assert_message(Code::Error, "becomes a symlink");
     let comment = std::fs::read_to_string(shop.project.root().join("comment.md")).unwrap();
     assert!(comment.starts_with("<!-- countersign -->\n**Not to be merged yet:**"), "{comment}");
     assert!(comment.contains("becomes a symlink"), "{comment}");
     let said = ci(&shop, &shop.path(), &event, &["request", "--report-only"]);
-    said.must(Code::Ok);
+    said.assert_code(Code::Ok);
     assert!(said.out.contains("becomes a symlink"), "{}", said.out);
 }
 
@@ -232,7 +237,7 @@ fn signatures_go_to_the_branch_and_not_to_the_protected_one_that_it_was_made_fro
     shop.commit("Planned");
     let bytes = std::fs::read(shop.project.file("plans/more/plan.json")).unwrap();
     let digest = countersign::document::ids::Digest::of(&bytes).to_string();
-    shop.project.works(&["approve", "--key", "../keys/alice", "--digest", &digest, "--push"]);
+    shop.project.run_ok(&["approve", "--key", "../keys/alice", "--digest", &digest, "--push"]);
     assert_eq!(git(&remote, &["rev-parse", "main"]), main);
     assert!(git(&remote, &["log", "--format=%s", "more"]).starts_with("Approve more"));
 }
@@ -254,7 +259,7 @@ fn an_edit_that_was_taken_back_on_the_protected_branch_needs_new_approvals() {
     shop.plan(&["--base", "main"]);
     shop.commit("Once more");
     assert!(shop.project.file(&format!("plans/{NAME}-2/plan.json")).exists());
-    shop.verify().must_say(Code::ApprovalRequired, "is not approved");
+    shop.verify().assert_message(Code::ApprovalRequired, "is not approved");
 }
 
 #[test]
@@ -273,13 +278,13 @@ fn what_is_exempt_is_not_planned_and_a_template_is_no_comment() {
     let said = shop.plan(&[]);
     assert!(said.out.starts_with("No change"), "{}", said.out);
     shop.commit("A picture");
-    shop.verify().must(Code::Ok);
+    shop.verify().assert_code(Code::Ok);
     shop.write("manifests/chart/web.yaml", "# Two.\na: b\n");
     shop.commit("A comment");
-    shop.verify().must(Code::Ok);
+    shop.verify().assert_code(Code::Ok);
     shop.write("manifests/chart/web.yaml", "# {{ fail \"no\" }}\na: b\n");
     shop.commit("A template");
-    shop.verify().must_say(Code::ApprovalRequired, "no plan in this pull request covers it");
+    shop.verify().assert_message(Code::ApprovalRequired, "no plan in this pull request covers it");
 }
 
 #[test]
@@ -288,7 +293,7 @@ fn attributes_for_git_are_a_rule_and_need_no_plan() {
     shop.write("manifests/.gitattributes", "*.yaml text eol=lf\n");
     assert!(shop.plan(&[]).out.starts_with("No change"));
     shop.commit("Attributes");
-    shop.verify().must(Code::Ok);
+    shop.verify().assert_code(Code::Ok);
 }
 
 #[test]
@@ -298,17 +303,17 @@ fn a_checkout_without_the_request_says_nothing_about_it() {
     shop.commit("Edited");
     let event = event(&shop, "fork/web");
     ci(&shop, &shop.project.root().join("trusted"), &event, &["request"])
-        .must_say(Code::NotApplyable, "the pull request is not checked out");
+        .assert_message(Code::NotApplyable, "the pull request is not checked out");
 }
 
 #[test]
-fn a_plan_that_somebody_named_otherwise_is_the_requests() {
+fn a_plan_with_a_custom_name_belongs_to_the_pull_request() {
     let shop = Shop::new();
     shop.edit();
     shop.plan(&["--name", "flags"]);
     shop.approve("flags");
     shop.commit("Edited and approved");
     remote(&shop);
-    ci(&shop, &shop.path(), &event(&shop, "shop/web"), &["request"]).must(Code::Ok);
+    ci(&shop, &shop.path(), &event(&shop, "shop/web"), &["request"]).assert_code(Code::Ok);
     assert!(!shop.project.file(&format!("plans/{NAME}")).exists());
 }

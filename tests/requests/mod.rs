@@ -85,7 +85,7 @@ impl Shop {
     #[track_caller]
     pub(crate) fn plan(&self, more: &[&str]) -> CommandOutput {
         let said = self.project.run(&[&["plan", "--requested-by", "erin"], more].concat());
-        said.must(Code::Ok);
+        said.assert_code(Code::Ok);
         said
     }
 
@@ -103,7 +103,7 @@ impl Shop {
         for person in ["alice", "bob"] {
             let key = format!("../keys/{person}");
             let all = "--acknowledge=data-loss,outage";
-            self.project.works(&["approve", &folder, "--key", &key, "--digest", &digest, all]);
+            self.project.run_ok(&["approve", &folder, "--key", &key, "--digest", &digest, all]);
         }
     }
 

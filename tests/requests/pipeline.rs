@@ -11,7 +11,7 @@ use super::planned::NAME;
 use super::{FLAGS, Shop, remote};
 use crate::support::apply::now;
 use crate::support::git::git;
-use crate::support::project::{Clock, CommandOutput, Place};
+use crate::support::project::{Clock, CommandEnv, CommandOutput};
 
 /// A command of a pipeline on GitHub in a checkout, with an event.
 pub(super) fn ci(
@@ -48,7 +48,7 @@ pub(crate) fn run(
     let mut environment: Vec<(OsString, OsString)> =
         std::env::vars_os().filter(|(name, _)| !own(name)).collect();
     environment.extend(variables.iter().map(|(name, value)| (name.into(), value.into())));
-    let place = Place {
+    let place = CommandEnv {
         directory: directory.to_owned(),
         home: root.join("home"),
         state: root.join("state"),
@@ -86,7 +86,7 @@ fn a_request_is_planned_approved_checked_merged_and_recorded() {
 
     // Nobody approved it yet.
     let said = ci(&shop, &shop.path(), &event(&shop, "shop/web"), &line);
-    said.must_say(Code::ApprovalRequired, "is not approved");
+    said.assert_message(Code::ApprovalRequired, "is not approved");
     assert!(
         said.out.contains(&format!("::error file={FLAGS},title=Countersign::plan")),
         "{}",
@@ -106,13 +106,13 @@ fn a_request_is_planned_approved_checked_merged_and_recorded() {
         let key = format!("../keys/{person}");
         shop.git(&["config", "user.signingkey", root.join("keys").join(person).to_str().unwrap()]);
         shop.git(&["config", "commit.gpgsign", "true"]);
-        shop.project.works(&["approve", "--key", &key, "--digest", &digest, "--push"]);
+        shop.project.run_ok(&["approve", "--key", &key, "--digest", &digest, "--push"]);
         assert!(shop.git(&["cat-file", "commit", "HEAD"]).contains("BEGIN SSH SIGNATURE"));
     }
     assert_eq!(shop.git(&["status", "--porcelain"]), "");
     let tip = shop.git(&["rev-parse", "HEAD"]);
     let said = ci(&shop, &shop.path(), &event(&shop, "shop/web"), &line);
-    said.must(Code::Ok);
+    said.assert_code(Code::Ok);
     let comment = std::fs::read_to_string(root.join("comment.md")).unwrap();
     assert!(comment.contains("**This request may be merged.**"), "{comment}");
     // The plan came out the same, so nothing was pushed.
@@ -121,10 +121,10 @@ fn a_request_is_planned_approved_checked_merged_and_recorded() {
     let merged = shop.merged();
     let push = json!({"before": shop.git(&["rev-parse", "main"])});
     let said = ci(&shop, &merged, &push, &["merged"]);
-    said.must(Code::Ok);
+    said.assert_code(Code::Ok);
     assert!(said.out.contains("was written already"), "{}", said.out);
     // Once is enough.
-    ci(&shop, &merged, &push, &["merged"]).must(Code::ApprovalInvalid);
+    ci(&shop, &merged, &push, &["merged"]).assert_code(Code::ApprovalInvalid);
 }
 
 #[test]
@@ -146,15 +146,16 @@ fn the_variables_of_gitlab_say_the_same() {
         ("CI_COMMIT_SHA", &head),
     ];
     let said = run(&shop, &shop.path(), &request, &["ci", "request", "--requested-by", "erin"]);
-    said.must_say(Code::ApprovalRequired, "is not approved");
+    said.assert_message(Code::ApprovalRequired, "is not approved");
     assert!(!said.out.contains("::error"), "{}", said.out);
     let tip = git(&root.join("remote.git"), &["rev-parse", "feature/More_Flags"]);
     assert_ne!(tip, head, "the plan was pushed");
     shop.approve(NAME);
     shop.commit("Approved");
-    run(&shop, &shop.path(), &request, &["ci", "request", "--requested-by", "erin"]).must(Code::Ok);
+    run(&shop, &shop.path(), &request, &["ci", "request", "--requested-by", "erin"])
+        .assert_code(Code::Ok);
     let push = [("GITLAB_CI", "true"), ("CI_COMMIT_BEFORE_SHA", base.as_str())];
-    run(&shop, &shop.merged(), &push, &["ci", "merged"]).must(Code::Ok);
+    run(&shop, &shop.merged(), &push, &["ci", "merged"]).assert_code(Code::Ok);
 }
 
 #[test]
@@ -163,13 +164,13 @@ fn a_fork_is_checked_and_plans_nothing() {
     shop.edit();
     shop.commit("Edited");
     let said = ci(&shop, &shop.path(), &event(&shop, "mallory/web"), &["request"]);
-    said.must_say(Code::ApprovalRequired, "no plan in this pull request covers it");
+    said.assert_message(Code::ApprovalRequired, "no plan in this pull request covers it");
     assert!(!shop.project.file("plans").exists());
     // A program gets one document, whatever the verdict.
     for (more, code) in [(&["--report-only"][..], Code::Ok), (&[], Code::ApprovalRequired)] {
         let line = [&["request", "-o", "json"], more].concat();
         let said = ci(&shop, &shop.path(), &event(&shop, "mallory/web"), &line);
-        said.must(code);
+        said.assert_code(code);
         let document: serde_json::Value = serde_json::from_str(&said.out).unwrap();
         assert!(document.is_object(), "{document}");
     }
@@ -183,5 +184,5 @@ fn what_was_merged_without_a_plan_is_found() {
     let merged = shop.merged();
     let push = json!({"before": shop.git(&["rev-parse", "main"])});
     ci(&shop, &merged, &push, &["merged"])
-        .must_say(Code::ApprovalRequired, "no plan in this pull request covers it");
+        .assert_message(Code::ApprovalRequired, "no plan in this pull request covers it");
 }

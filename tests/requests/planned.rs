@@ -36,13 +36,13 @@ fn an_edit_is_planned_byte_for_byte_and_named_after_its_branch() {
 }
 
 #[test]
-fn edits_are_planned_again_for_whoever_asked_and_as_was_allowed() {
+fn replanning_keeps_the_requester_and_allowances() {
     let shop = Shop::new();
     shop.edit();
     shop.plan(&["--allow-replace"]);
     let asked = shop.opened(NAME).proposal;
     shop.project.edit(FLAGS, "it works", "it works well");
-    shop.project.works(&["plan", "--again", &format!("plans/{NAME}")]);
+    shop.project.run_ok(&["plan", "--again", &format!("plans/{NAME}")]);
     let again = shop.opened(NAME).proposal;
     assert_ne!(again, asked);
     assert_eq!(again.requested_by, Some("erin".parse().unwrap()));
@@ -58,7 +58,7 @@ fn a_plan_that_cannot_be_read_keeps_no_other_from_its_approval() {
     let bytes = std::fs::read(shop.project.file(&format!("plans/{NAME}/plan.json"))).unwrap();
     let digest = Digest::of(&bytes).to_string();
     let said = shop.project.run(&["approve", "--key", "../keys/alice", "--digest", &digest]);
-    let said = said.must(Code::Ok);
+    let said = said.assert_code(Code::Ok);
     assert!(said.contains("plans/a-broken-one is left out"), "{said}");
 }
 
@@ -67,7 +67,10 @@ fn an_edited_manifest_of_no_target_is_named() {
     let shop = Shop::new();
     shop.write("elsewhere/one.yaml", "kind: ConfigMap\n");
     let said = shop.plan(&[]);
-    assert!(said.err.contains("not part of any target in countersign.toml: elsewhere/one.yaml"), "{said:?}");
+    assert!(
+        said.err.contains("not part of any target in countersign.toml: elsewhere/one.yaml"),
+        "{said:?}"
+    );
 }
 
 #[test]
@@ -80,7 +83,7 @@ fn comments_change_no_object_and_are_approved_all_the_same() {
     assert_eq!(plan.effect.files.len(), 1);
     shop.approve(NAME);
     shop.commit("Said better");
-    shop.verify().must(Code::Ok);
+    shop.verify().assert_code(Code::Ok);
 }
 
 #[test]
@@ -139,18 +142,18 @@ fn what_is_no_object_is_a_change_of_unknown_effect() {
 }
 
 #[test]
-fn a_mode_or_a_link_is_no_text_and_is_refused() {
+fn mode_changes_and_symlinks_are_refused() {
     let shop = Shop::new();
     let path = shop.project.file(FLAGS);
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
     shop.project
         .run(&["plan"])
-        .must_say(Code::Error, "manifests/shop/flags.yaml becomes executable");
+        .assert_message(Code::Error, "manifests/shop/flags.yaml becomes executable");
     std::fs::remove_file(&path).unwrap();
     std::os::unix::fs::symlink("old.yaml", &path).unwrap();
     shop.project
         .run(&["plan"])
-        .must_say(Code::Error, "manifests/shop/flags.yaml becomes a symlink");
+        .assert_message(Code::Error, "manifests/shop/flags.yaml becomes a symlink");
 }
 
 #[test]
@@ -163,7 +166,7 @@ fn secret_values_stay_out_of_the_plan_and_as_they_are() {
     git(&trusted, &["checkout", "--quiet", &shop.git(&["rev-parse", "HEAD"])]);
     let refused = "neither add nor change";
     shop.write("manifests/shop/db.yaml", &secret.replace("canary-user", "canary-other"));
-    shop.project.run(&["plan"]).must_say(Code::Error, refused);
+    shop.project.run(&["plan"]).assert_message(Code::Error, refused);
     let edited = secret
         .replace("  user: \"canary-user\"\n", "")
         .replace("name: db", "labels: {a: b}, name: db");
@@ -175,11 +178,11 @@ fn secret_values_stay_out_of_the_plan_and_as_they_are() {
     assert!(after.contains("password: '(secret 2)'") && !after.contains("canary"), "{after}");
     shop.approve(NAME);
     shop.commit("No user");
-    shop.verify().must(Code::Ok);
+    shop.verify().assert_code(Code::Ok);
     // The same text but for a value.
     shop.write("manifests/shop/db.yaml", &edited.replace("canary-password", "canary-other"));
     shop.commit("Another password");
-    shop.verify().must(Code::PlanStale);
+    shop.verify().assert_code(Code::PlanStale);
 }
 
 #[test]
@@ -207,11 +210,11 @@ fn several_plans_are_signed_after_one_review() {
     let signed = || {
         ["flags", "old"].map(|name| shop.project.file(&format!("plans/{name}/approvals")).exists())
     };
-    let said = shop.project.answered("1\n", &approve);
-    said.must_say(Code::Error, "nothing was signed");
+    let said = shop.project.run_interactive("1\n", &approve);
+    said.assert_message(Code::Error, "nothing was signed");
     assert!(said.err.contains("2 plans are shown above"), "{}", said.err);
     assert_eq!(signed(), [false, false]);
-    shop.project.answered("2\n", &approve).must(Code::Ok);
+    shop.project.run_interactive("2\n", &approve).assert_code(Code::Ok);
     assert_eq!(signed(), [true, true]);
 }
 

@@ -42,13 +42,13 @@ fn an_address_counts_once_the_protected_branch_or_a_person_says_so() {
 
     for line in [&["status"][..], &["review", &plan], &approve] {
         let said = shop.project.run(line);
-        said.must(Code::Ok);
+        said.assert_code(Code::Ok);
         let told = said.err.contains(&format!("the ledger is at {address}"));
         assert_eq!(told, line[0] != "review", "{line:?}: {}", said.err);
     }
-    let said = shop.project.answered("no\n", &["status"]);
+    let said = shop.project.run_interactive("no\n", &["status"]);
     assert!(said.out.contains("Not checked: what is spent or applied"), "{said:?}");
-    shop.project.run(&["log"]).must_say(Code::Error, "not confirmed on this machine");
+    shop.project.run(&["log"]).assert_message(Code::Error, "not confirmed on this machine");
     assert!(!was_called(&listener));
 
     // The listener hangs up, so that none of these finds a ledger.
@@ -65,12 +65,12 @@ fn an_address_counts_once_the_protected_branch_or_a_person_says_so() {
         })
     };
     assert!(calls(&|| shop.project.run(&["status", "--trusted", "."]).code));
-    assert!(calls(&|| shop.project.answered("yes\n", &["status"]).code));
+    assert!(calls(&|| shop.project.run_interactive("yes\n", &["status"]).code));
     // It was said once and for all.
     assert!(calls(&|| shop.project.run(&["status"]).code));
     // Another address is another question.
     shop.project.edit("countersign.toml", "/ledger.git", "/other.git");
-    shop.project.run(&["log"]).must_say(Code::Error, "/other.git");
+    shop.project.run(&["log"]).assert_message(Code::Error, "/other.git");
     shop.commit("Another");
     shop.git(&["branch", "--force", "main"]);
     assert!(calls(&|| shop.project.run(&["log"]).code));

@@ -67,13 +67,13 @@ pub(super) fn with<T>(check: impl Fn(&Page<'_>) -> T) -> T {
     check(&Page {
         plan: &plan,
         digest: Digest::of(b"hostile"),
-        judgements: &[],
+        assessments: &[],
         verdict: Some(&verdict),
-        standing: None,
-        place: Some("plans/\u{202e}x"),
-        in_request: false,
+        approvals: None,
+        folder: Some("plans/\u{202e}x"),
+        in_pull_request: false,
         notes: &notes,
-        drawn: None,
+        prerendered: None,
     })
 }
 
@@ -90,7 +90,7 @@ pub(super) fn assert_harmless(text: &str) {
 fn a_hostile_plan_on_a_terminal_is_only_text() {
     let rendered = with(|page| review::terminal(page, Style::default()));
     assert_harmless(&rendered.text);
-    assert!(!rendered.whole, "a line of 10 MB is cut, and that is said");
+    assert!(!rendered.is_complete, "a line of 10 MB is cut, and that is said");
     assert_snapshot!(rendered.text);
     // No text of the plan stands where a line of ours begins.
     let changes = rendered.text.lines().filter(|line| line.starts_with('[')).count();
@@ -123,7 +123,10 @@ fn a_hostile_plan_in_markdown_has_nothing_alive() {
             _ => {}
         }
     }
-    assert_eq!(html, ["<details><summary>3 diffs: 6 lines added, 2 removed</summary>", "</details>"]);
+    assert_eq!(
+        html,
+        ["<details><summary>3 diffs: 6 lines added, 2 removed</summary>", "</details>"]
+    );
     assert_snapshot!(text);
 }
 

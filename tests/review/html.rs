@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use countersign::document::ids::Digest;
 use countersign::document::plan::PlanDocument;
-use countersign::review::html::{self, Extras, Html, Listed, RuleTexts, Wanted};
+use countersign::review::html::{self, ChangeFilter, ChangeList, Html, HtmlOptions, PolicySources};
 use countersign::review::{Detail, Page};
 use serde_json::json;
 
@@ -15,24 +15,24 @@ fn page(plan: &PlanDocument) -> Page<'_> {
     Page {
         plan,
         digest: Digest::of(b"plan"),
-        judgements: &[],
+        assessments: &[],
         verdict: None,
-        standing: None,
-        place: None,
-        in_request: false,
+        approvals: None,
+        folder: None,
+        in_pull_request: false,
         notes: &[],
-        drawn: None,
+        prerendered: None,
     }
 }
 
-fn article(page: &Page<'_>, rules: &RuleTexts, more: Option<&str>) -> String {
-    let extras = Extras { id: "", rules, actions: &Html::default(), more };
+fn article(page: &Page<'_>, rules: &PolicySources, more: Option<&str>) -> String {
+    let extras = HtmlOptions { id: "", rules, actions: &Html::default(), more };
     html::article(page, Detail::Folded, &extras).into_string()
 }
 
 #[test]
 fn a_hostile_plan_is_only_text_and_a_line_of_ten_megabytes_does_not_hurt() {
-    let text = with(|page| article(page, &RuleTexts::new(), None));
+    let text = with(|page| article(page, &PolicySources::new(), None));
     assert_harmless(&text);
     assert!(text.len() < 1_000_000, "{}", text.len());
     for markup in ["<img", "<script", "<!--", "</details><img", "href=\"javascript"] {
@@ -44,7 +44,7 @@ fn a_hostile_plan_is_only_text_and_a_line_of_ten_megabytes_does_not_hurt() {
 #[test]
 fn the_blast_radius_leads_from_what_changes_to_who_uses_it() {
     let plan = drop_pg();
-    let text = article(&page(&plan), &RuleTexts::new(), None);
+    let text = article(&page(&plan), &PolicySources::new(), None);
     let at = |label: &str| {
         let (before, _) = text
             .split_once(&format!("<title>{label}"))
@@ -84,7 +84,7 @@ fn many(count: usize) -> PlanDocument {
 #[test]
 fn hundreds_of_objects_share_boxes_and_what_loses_data_keeps_its_own() {
     let plan = many(900);
-    let text = article(&page(&plan), &RuleTexts::new(), Some("/plans/many/changes"));
+    let text = article(&page(&plan), &PolicySources::new(), Some("/plans/many/changes"));
     let boxes = text.matches("class=\"node ").count();
     assert!((4..=26).contains(&boxes), "{boxes}");
     assert!(text.contains("<title>PersistentVolumeClaim shop/orders: DATA-LOSS delete"));
@@ -96,7 +96,7 @@ fn hundreds_of_objects_share_boxes_and_what_loses_data_keeps_its_own() {
 fn a_large_page_leaves_out_lines_and_never_what_loses_data() {
     let plan = many(5_000);
     let page = page(&plan);
-    let rules = RuleTexts::new();
+    let rules = PolicySources::new();
     let text = article(&page, &rules, Some("/plans/many/changes"));
     assert!(text.len() < 1_000_000, "{}", text.len());
     assert!(text.contains("id=\"change-1\"") && text.contains("orders"), "{text}");
@@ -106,12 +106,12 @@ fn a_large_page_leaves_out_lines_and_never_what_loses_data() {
     assert!(text.contains("href=\"/plans/many/changes?group=1\""));
     assert!(article(&page, &rules, None).contains("team-1/web-4999"));
 
-    let listed = Listed::of(&page);
-    let some = |wanted, from| listed.some(wanted, from, "/changes").into_string();
-    let first = some(Wanted::Group(1), 0);
+    let listed = ChangeList::new(&page);
+    let some = |wanted, from| listed.render_rows(wanted, from, "/changes").into_string();
+    let first = some(ChangeFilter::Group(1), 0);
     assert_eq!(first.matches("<details class=\"change ").count(), 200);
     assert!(first.contains("/changes?group=1&amp;from=200"), "{first}");
-    let found = some(Wanted::Text("WEB-4999 update"), 0);
+    let found = some(ChangeFilter::Text("WEB-4999 update"), 0);
     assert_eq!(found.matches("<details class=\"change ").count(), 1, "{found}");
     assert!(
         listed.change(&plan.effect, 1).is_some() && listed.change(&plan.effect, 9_999).is_none()
@@ -144,7 +144,8 @@ fn the_cost_of_a_change_leads_to_the_change() {
     let cost = json!({"currency": "USD", "asOf": "2026-12-01", "before": [800, 800], "after": [1300, 1400],
                       "lines": [line], "units": [], "uncounted": []});
     verdict.cost = Some(serde_json::from_value(cost).unwrap());
-    let text = article(&Page { verdict: Some(&verdict), ..page(&plan) }, &RuleTexts::new(), None);
+    let text =
+        article(&Page { verdict: Some(&verdict), ..page(&plan) }, &PolicySources::new(), None);
     let (_, table) = text.split_once("Difference a month in USD").unwrap();
     for part in
         ["Deployment shop/web</bdi></a>", "<b>+6.00</b>", "<td>8.00</td><td>13.00 to 14.00</td>"]

@@ -3,7 +3,7 @@
 use countersign::document::ids::Digest;
 use countersign::document::plan::PlanDocument;
 use countersign::policy::verdict::Verdict;
-use countersign::review::{self, Detail, Page, StandingView, Style};
+use countersign::review::{self, ApprovalsView, Detail, Page, Style};
 use serde_json::{Value, json};
 
 use super::plans::{change, directory, standing, verdict};
@@ -41,17 +41,17 @@ fn many(count: usize, flags: &Value) -> Vec<(Value, Value)> {
 /// The page with a verdict and approvals, as `review` shows it.
 fn shown(plan: &PlanDocument, verdict: &Verdict, detail: Detail) -> [String; 2] {
     let standing = standing();
-    let view = StandingView { standing: &standing, expires: None, set_aside: &[], reasons: &[] };
+    let view = ApprovalsView { standing: &standing, expires: None, ignored: &[], reasons: &[] };
     let page = Page {
         plan,
         digest: Digest::of(b"plan"),
-        judgements: &[],
+        assessments: &[],
         verdict: Some(verdict),
-        standing: Some(&view),
-        place: Some("plans/many"),
-        in_request: false,
+        approvals: Some(&view),
+        folder: Some("plans/many"),
+        in_pull_request: false,
         notes: &[],
-        drawn: None,
+        prerendered: None,
     };
     let style = Style { detail, ..Style::default() };
     [review::terminal(&page, style).text, review::markdown(&[page], detail)]
@@ -164,7 +164,7 @@ fn objects_that_do_not_change_take_a_line() {
 }
 
 #[test]
-fn everything_is_shown_to_who_asks_for_it() {
+fn full_output_shows_everything() {
     let plan = plan(many(130, &json!([])));
     for text in shown(&plan, &passes(), Detail::Full) {
         for n in 0..130 {
@@ -191,13 +191,13 @@ fn a_comment_is_never_too_long() {
     let page = Page {
         plan: &plan,
         digest: Digest::of(b"plan"),
-        judgements: &[],
+        assessments: &[],
         verdict: Some(&verdict),
-        standing: None,
-        place: None,
-        in_request: false,
+        approvals: None,
+        folder: None,
+        in_pull_request: false,
         notes: &[],
-        drawn: None,
+        prerendered: None,
     };
     for count in [1, 2, 30, 300] {
         let pages = vec![page; count];

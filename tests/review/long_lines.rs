@@ -2,7 +2,7 @@
 
 use countersign::document::ids::Digest;
 use countersign::document::plan::PlanDocument;
-use countersign::review::{self, Detail, Page, Rendered, Style};
+use countersign::review::{self, Detail, Page, Style, TerminalPage};
 use serde_json::{Value, json};
 
 use super::plans::{change, directory};
@@ -16,17 +16,17 @@ fn plan(before: Value, after: Value, file: [Option<String>; 2]) -> PlanDocument 
     serde_json::from_value(directory("edge", &[one], &[file])).unwrap()
 }
 
-fn shown(plan: &PlanDocument, detail: Detail) -> Rendered {
+fn shown(plan: &PlanDocument, detail: Detail) -> TerminalPage {
     let page = Page {
         plan,
         digest: Digest::of(b"plan"),
-        judgements: &[],
+        assessments: &[],
         verdict: None,
-        standing: None,
-        place: Some("plans/edge"),
-        in_request: false,
+        approvals: None,
+        folder: Some("plans/edge"),
+        in_pull_request: false,
         notes: &[],
-        drawn: None,
+        prerendered: None,
     };
     let markdown = review::markdown(&[page], detail);
     let rendered = review::terminal(&page, Style { detail, ..Style::default() });
@@ -58,7 +58,7 @@ fn a_long_value_is_shown_by_what_changes_in_it() {
     let file = |text: &str| Some(format!("data:\n  mode: one\n  dashboard.json: '{text}'\n"));
     let plan = plan(object(&old), object(&new), [file(&old), file(&new)]);
     let folded = shown(&plan, Detail::Folded);
-    assert!(!folded.whole);
+    assert!(!folded.is_complete);
     let text = unbroken(&folded.text);
     for part in ["\"refresh\":\"5s\"", "\"refresh\":\"10s\"", " characters]…"] {
         assert!(text.contains(part), "{part:?} is not in {}", folded.text);
@@ -71,7 +71,7 @@ fn a_long_value_is_shown_by_what_changes_in_it() {
     }
     assert!(!text.contains("Requests 100"), "{}", folded.text);
     let full = shown(&plan, Detail::Full);
-    assert!(full.whole && unbroken(&full.text).contains("Requests 100"));
+    assert!(full.is_complete && unbroken(&full.text).contains("Requests 100"));
 }
 
 #[test]
@@ -144,5 +144,5 @@ fn a_text_of_thousands_of_lines_is_folded_with_a_count() {
         [Some(old.clone()), Some(old.replace("row-2500\n", "row-x\n").replace("row-10\n", ""))],
     );
     let text = shown(&one, Detail::Folded);
-    assert!(text.whole && text.text.contains("+  row-x") && text.text.contains("-  row-10"));
+    assert!(text.is_complete && text.text.contains("+  row-x") && text.text.contains("-  row-10"));
 }

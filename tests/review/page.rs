@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use countersign::document::ids::Digest;
 use countersign::document::plan::PlanDocument;
 use countersign::document::statement::{ApprovalId, Decision, Fate, Outcome, Receipt, ReceiptItem};
-use countersign::review::approvals::{Reason, SetAside};
-use countersign::review::log::{Entry, Link};
-use countersign::review::{self, Detail, Page, StandingView, Style};
+use countersign::review::approvals::{DecisionReason, IgnoredApproval};
+use countersign::review::log::{ChainLink, Entry};
+use countersign::review::{self, ApprovalsView, Detail, Page, Style};
 use insta::assert_snapshot;
 use serde_json::json;
 
@@ -19,13 +19,13 @@ fn page<'a>(plan: &'a PlanDocument) -> Page<'a> {
     Page {
         plan,
         digest: Digest::of(b"plan"),
-        judgements: &[],
+        assessments: &[],
         verdict: None,
-        standing: None,
-        place: None,
-        in_request: false,
+        approvals: None,
+        folder: None,
+        in_pull_request: false,
         notes: &[],
-        drawn: None,
+        prerendered: None,
     }
 }
 
@@ -47,13 +47,13 @@ fn a_plan_that_is_blocked_and_denied() {
                  "file": "builtin/data.rego", "line": 30}}]),
     );
     let standing = standing();
-    let view = StandingView { standing: &standing, expires: None, set_aside: &[], reasons: &[] };
+    let view = ApprovalsView { standing: &standing, expires: None, ignored: &[], reasons: &[] };
     let page = Page {
-        judgements: &judgements,
+        assessments: &judgements,
         verdict: Some(&verdict),
-        standing: Some(&view),
-        place: Some("plans/drop-pg"),
-        in_request: false,
+        approvals: Some(&view),
+        folder: Some("plans/drop-pg"),
+        in_pull_request: false,
         ..page(&plan)
     };
     assert_snapshot!(text(&page));
@@ -82,30 +82,30 @@ fn a_plan_that_waits_for_an_approval() {
     let plan = scale_web();
     let verdict = verdict(json!([]), json!([]), json!([]));
     let standing = standing();
-    let aside = [SetAside {
+    let aside = [IgnoredApproval {
         file: "approvals/mallory-7.intoto.json".to_owned(),
         because: "signed by a key nobody enrolled".to_owned(),
     }];
-    let reason = |principal: &str, decision, reason: &str| Reason {
+    let reason = |principal: &str, decision, reason: &str| DecisionReason {
         principal: label(principal),
         decision,
         reason: reason.to_owned(),
     };
     let reasons = [reason("alice", Decision::Approve, "read it   with \"bob\"")];
-    let view = StandingView {
+    let view = ApprovalsView {
         standing: &standing,
         expires: Some("2026-01-31T14:00:00Z".parse().unwrap()),
-        set_aside: &aside,
+        ignored: &aside,
         reasons: &reasons,
     };
     let notes = ["Planned again with another digest: 1 earlier approval is dropped.".to_owned()];
     let page = Page {
         verdict: Some(&verdict),
-        standing: Some(&view),
-        place: Some("plans/scale-web"),
-        in_request: false,
+        approvals: Some(&view),
+        folder: Some("plans/scale-web"),
+        in_pull_request: false,
         notes: &notes,
-        drawn: None,
+        prerendered: None,
         ..page(&plan)
     };
     assert_snapshot!(text(&page));
@@ -125,9 +125,8 @@ fn a_plan_that_is_approved_or_rejected_says_what_comes_next() {
         (vec![label("bob")], " REJECTED\n", "Next: talk to the person who rejected it"),
     ] {
         standing.rejected = rejected;
-        let view =
-            StandingView { standing: &standing, expires: None, set_aside: &[], reasons: &[] };
-        let page = Page { standing: Some(&view), place: Some("plans/x"), ..page(&plan) };
+        let view = ApprovalsView { standing: &standing, expires: None, ignored: &[], reasons: &[] };
+        let page = Page { approvals: Some(&view), folder: Some("plans/x"), ..page(&plan) };
         let text = text(&page);
         assert!(text.contains(state) && text.contains(next), "{text}");
     }
@@ -138,8 +137,8 @@ fn the_part_about_the_plan_is_the_same_whatever_stands_beside_it() {
     let plan = scale_web();
     let alone = text(&page(&plan));
     let standing = standing();
-    let view = StandingView { standing: &standing, expires: None, set_aside: &[], reasons: &[] };
-    let beside = text(&Page { standing: Some(&view), ..page(&plan) });
+    let view = ApprovalsView { standing: &standing, expires: None, ignored: &[], reasons: &[] };
+    let beside = text(&Page { approvals: Some(&view), ..page(&plan) });
     let body = |text: &str| {
         let (_, body) = text.split_once("\n[1] ").unwrap();
         let body = body.split("Additional information").next().unwrap();
@@ -166,15 +165,15 @@ fn the_digest_is_the_last_line_and_no_line_is_wider_than_the_page() {
 fn the_gravest_changes_are_named_once_more() {
     let plan = drop_pg();
     let judgements = judgements(&plan, &DROP_PG_SAYS);
-    let page = Page { judgements: &judgements, ..page(&plan) };
+    let page = Page { assessments: &judgements, ..page(&plan) };
     assert_eq!(
-        review::gravest(&page, Style::default()),
+        review::critical_changes(&page, Style::default()),
         "[1] DATA-LOSS   delete   PersistentVolumeClaim shop/pg-data\n    \
          the volume may be deleted with its claim (not certain)\n\
          [2] OUTAGE      replace  Deployment shop/api                             BLOCKED\n"
     );
     let plan = scale_web();
-    assert_eq!(review::gravest(&Page { plan: &plan, ..page }, Style::default()), "");
+    assert_eq!(review::critical_changes(&Page { plan: &plan, ..page }, Style::default()), "");
 }
 
 #[test]
@@ -271,7 +270,7 @@ fn receipts_are_a_chain_that_holds_or_does_not() {
     partial.outcome = Outcome::Partial;
     partial.items.push(item("shop/api.yaml", Fate::Failed, "no space left on device"));
     partial.items.push(item("shop/db.yaml", Fate::NotWritten, ""));
-    let reasons = vec![Reason {
+    let reasons = vec![DecisionReason {
         principal: label("alice"),
         decision: Decision::Approve,
         reason: "read it".to_owned(),
@@ -283,10 +282,12 @@ fn receipts_are_a_chain_that_holds_or_does_not() {
         link,
         reasons: reasons.clone(),
     };
-    let good = [entry(&applied, Link::First), entry(&partial, Link::Follows)];
+    let good = [entry(&applied, ChainLink::First), entry(&partial, ChainLink::Follows)];
     assert_snapshot!(review::receipts(&good, &[], Style::default()));
-    let bad =
-        [entry(&applied, Link::Broken("it names another receipt as the one before it".to_owned()))];
+    let bad = [entry(
+        &applied,
+        ChainLink::Broken("it names another receipt as the one before it".to_owned()),
+    )];
     assert_snapshot!("a_chain_that_is_broken", review::receipts(&bad, &[], Style::default()));
     assert_eq!(review::receipts(&[], &[], Style::default()), "No receipts.\n");
 }

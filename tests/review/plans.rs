@@ -3,7 +3,9 @@
 use countersign::document::plan::PlanDocument;
 use countersign::objects::assessment::Assessment;
 use countersign::policy::verdict::Verdict;
-use countersign::trust::quorum::{Counted, Demand, Missing, Standing};
+use countersign::trust::quorum::{
+    CountedApproval, MissingApprovals, QuorumStatus, RoleRequirement,
+};
 use serde_json::{Value, json};
 
 /// A label.
@@ -156,19 +158,19 @@ pub(super) fn verdict(deny: Value, warn: Value, raise: Value) -> Verdict {
 }
 
 /// Someone is missing, somebody is there.
-pub(super) fn standing() -> Standing {
-    Standing {
+pub(super) fn standing() -> QuorumStatus {
+    QuorumStatus {
         required: vec![
-            Demand { role: label("dba"), count: 1 },
-            Demand { role: label("sre"), count: 1 },
+            RoleRequirement { role: label("dba"), count: 1 },
+            RoleRequirement { role: label("sre"), count: 1 },
         ],
-        counted: vec![Counted {
+        counted: vec![CountedApproval {
             principal: label("alice"),
             role: label("sre"),
             approval: countersign::document::statement::ApprovalId::from_random([7; 16]),
             self_approved: false,
         }],
-        missing: vec![Missing {
+        missing: vec![MissingApprovals {
             role: label("dba"),
             count: 1,
             could: vec![label("bob"), label("carol")],

@@ -1,7 +1,7 @@
 //! Sanitized text is inert for any input.
 
 use countersign::review::escape;
-use countersign::review::sanitize::{Kind, Sanitized, sanitize, terminal};
+use countersign::review::sanitize::{Sanitized, TextKind, sanitize, sanitize_prose};
 use proptest::prelude::*;
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 
@@ -87,43 +87,47 @@ fn original_line(text: &str) -> String {
 #[test]
 fn text_is_shown_and_never_acts() {
     for (kind, text, shown) in [
-        (Kind::Prose, "drop the old database, ship 1.5", "drop the old database, ship 1.5"),
-        (Kind::Prose, "naïve “Grüße” 日本語 🎉", "naïve “Grüße” 日本語 🎉"),
-        (Kind::Prose, "\u{1b}[2J\u{9b}1m\u{7}", r"\u{1b}[2J\u{9b}1m\u{7}"),
-        (Kind::Prose, "\u{1b}]52;c;eA==\u{7}", r"\u{1b}]52;c;eA==\u{7}"),
-        (Kind::Prose, "a\rb\u{8}\u{7f}c", r"a\u{d}b\u{8}\u{7f}c"),
-        (Kind::Prose, "a\n[1] NONE\tb", r"a\u{a}[1] NONE\u{9}b"),
-        (Kind::Prose, "a\u{202e}b\u{2066}c\u{200f}", r"a\u{202e}b\u{2066}c\u{200f}"),
-        (Kind::Prose, "a\u{200b}b\u{feff}c\u{ad}", r"a\u{200b}b\u{feff}c\u{ad}"),
-        (Kind::Prose, "a\u{e0041}\u{fe0f}\u{e0100}", r"a\u{e0041}\u{fe0f}\u{e0100}"),
-        (Kind::Prose, "a\u{2028}b\u{2029}c\u{85}", r"a\u{2028}b\u{2029}c\u{85}"),
-        (Kind::Prose, "a\u{a0}b\u{3000}c\u{3164}\u{2800}", r"a\u{a0}b\u{3000}c\u{3164}\u{2800}"),
-        (Kind::Prose, "e\u{301}", "e\u{301}"),
-        (Kind::Prose, "\u{301}e", r"\u{301}e"),
-        (Kind::Prose, "a\u{20dd}\u{e000}\u{10ffff}", r"a\u{20dd}\u{e000}\u{10ffff}"),
-        (Kind::Prose, r"\u{202e}", r"\u{5c}u{202e}"),
-        (Kind::Prose, r"C:\dir \n", r"C:\dir \n"),
-        (Kind::Prose, "the \u{440}rod cluster", r"the \u{440}rod cluster"),
-        (Kind::Prose, "это просто текст", "это просто текст"),
-        (Kind::Prose, "שלום", "שלום"),
-        (Kind::Value, "ש:1", r"\u{5e9}:1"),
-        (Kind::Value, "\u{440}\u{430}\u{441}\u{435}", r"\u{440}\u{430}\u{441}\u{435}"),
-        (Kind::Value, "web:1.4", "web:1.4"),
-        (Kind::Prose, "  ship it     Approvals: 2 of 2  ", "ship it Approvals: 2 of 2"),
-        (Kind::Value, "a   b", r"a \u{20} b"),
-        (Kind::Source, "  a   b", "  a   b"),
-        (Kind::Source, "\t \tgzip\t-k", r"\t \tgzip\u{9}-k"),
-        (Kind::Source, r"\tprintf '\t'", r"\u{5c}tprintf '\t'"),
-        (Kind::Source, " ::add-mask::x", r" \u{3a}:add-mask::x"),
-        (Kind::Prose, "arn:aws:iam::1:role ::1", "arn:aws:iam::1:role ::1"),
-        (Kind::Prose, "a ##[group]b ## [x] #[y]", r"a \u{23}#[group]b ## [x] #[y]"),
-        (Kind::Prose, "###vso[x]", r"#\u{23}#vso[x]"),
-        (Kind::Name, "shop", "shop"),
-        (Kind::Name, "", "\"\""),
-        (Kind::Name, "a b", r"a\u{20}b"),
-        (Kind::Name, "\u{440}rod", r"\u{440}rod (looks like prod)"),
-        (Kind::Name, "prod\u{200b}", r"prod\u{200b} (looks like prod)"),
-        (Kind::Name, "größe", r"gr\u{f6}\u{df}e"),
+        (TextKind::Prose, "drop the old database, ship 1.5", "drop the old database, ship 1.5"),
+        (TextKind::Prose, "naïve “Grüße” 日本語 🎉", "naïve “Grüße” 日本語 🎉"),
+        (TextKind::Prose, "\u{1b}[2J\u{9b}1m\u{7}", r"\u{1b}[2J\u{9b}1m\u{7}"),
+        (TextKind::Prose, "\u{1b}]52;c;eA==\u{7}", r"\u{1b}]52;c;eA==\u{7}"),
+        (TextKind::Prose, "a\rb\u{8}\u{7f}c", r"a\u{d}b\u{8}\u{7f}c"),
+        (TextKind::Prose, "a\n[1] NONE\tb", r"a\u{a}[1] NONE\u{9}b"),
+        (TextKind::Prose, "a\u{202e}b\u{2066}c\u{200f}", r"a\u{202e}b\u{2066}c\u{200f}"),
+        (TextKind::Prose, "a\u{200b}b\u{feff}c\u{ad}", r"a\u{200b}b\u{feff}c\u{ad}"),
+        (TextKind::Prose, "a\u{e0041}\u{fe0f}\u{e0100}", r"a\u{e0041}\u{fe0f}\u{e0100}"),
+        (TextKind::Prose, "a\u{2028}b\u{2029}c\u{85}", r"a\u{2028}b\u{2029}c\u{85}"),
+        (
+            TextKind::Prose,
+            "a\u{a0}b\u{3000}c\u{3164}\u{2800}",
+            r"a\u{a0}b\u{3000}c\u{3164}\u{2800}",
+        ),
+        (TextKind::Prose, "e\u{301}", "e\u{301}"),
+        (TextKind::Prose, "\u{301}e", r"\u{301}e"),
+        (TextKind::Prose, "a\u{20dd}\u{e000}\u{10ffff}", r"a\u{20dd}\u{e000}\u{10ffff}"),
+        (TextKind::Prose, r"\u{202e}", r"\u{5c}u{202e}"),
+        (TextKind::Prose, r"C:\dir \n", r"C:\dir \n"),
+        (TextKind::Prose, "the \u{440}rod cluster", r"the \u{440}rod cluster"),
+        (TextKind::Prose, "это просто текст", "это просто текст"),
+        (TextKind::Prose, "שלום", "שלום"),
+        (TextKind::Value, "ש:1", r"\u{5e9}:1"),
+        (TextKind::Value, "\u{440}\u{430}\u{441}\u{435}", r"\u{440}\u{430}\u{441}\u{435}"),
+        (TextKind::Value, "web:1.4", "web:1.4"),
+        (TextKind::Prose, "  ship it     Approvals: 2 of 2  ", "ship it Approvals: 2 of 2"),
+        (TextKind::Value, "a   b", r"a \u{20} b"),
+        (TextKind::Source, "  a   b", "  a   b"),
+        (TextKind::Source, "\t \tgzip\t-k", r"\t \tgzip\u{9}-k"),
+        (TextKind::Source, r"\tprintf '\t'", r"\u{5c}tprintf '\t'"),
+        (TextKind::Source, " ::add-mask::x", r" \u{3a}:add-mask::x"),
+        (TextKind::Prose, "arn:aws:iam::1:role ::1", "arn:aws:iam::1:role ::1"),
+        (TextKind::Prose, "a ##[group]b ## [x] #[y]", r"a \u{23}#[group]b ## [x] #[y]"),
+        (TextKind::Prose, "###vso[x]", r"#\u{23}#vso[x]"),
+        (TextKind::Name, "shop", "shop"),
+        (TextKind::Name, "", "\"\""),
+        (TextKind::Name, "a b", r"a\u{20}b"),
+        (TextKind::Name, "\u{440}rod", r"\u{440}rod (looks like prod)"),
+        (TextKind::Name, "prod\u{200b}", r"prod\u{200b} (looks like prod)"),
+        (TextKind::Name, "größe", r"gr\u{f6}\u{df}e"),
     ] {
         assert_eq!(sanitize(text, kind, usize::MAX).text, shown, "{text:?}");
     }
@@ -132,30 +136,30 @@ fn text_is_shown_and_never_acts() {
 #[test]
 fn a_pile_of_marks_is_escaped_from_the_fourth_on() {
     let flood = format!("a{}", "\u{301}".repeat(5));
-    assert_eq!(terminal(&flood), "a\u{301}\u{301}\u{301}\\u{301}\\u{301}");
+    assert_eq!(sanitize_prose(&flood), "a\u{301}\u{301}\u{301}\\u{301}\\u{301}");
 }
 
 #[test]
 fn what_is_cut_is_counted() {
     let long = "x".repeat(10_000_000);
-    let Sanitized { text, cut } = sanitize(&long, Kind::Source, 10);
+    let Sanitized { text, cut } = sanitize(&long, TextKind::Source, 10);
     assert_eq!(text, "xxxxxxxxxx… [9999990 more characters]");
     assert_eq!(cut, 9_999_990);
     // An escape is shown whole or not at all.
-    let Sanitized { text, cut } = sanitize("abc\u{202e}d", Kind::Source, 8);
+    let Sanitized { text, cut } = sanitize("abc\u{202e}d", TextKind::Source, 8);
     assert_eq!((text.as_str(), cut), ("abc… [2 more characters]", 2));
-    assert_eq!(sanitize("abc", Kind::Source, 3).text, "abc");
+    assert_eq!(sanitize("abc", TextKind::Source, 3).text, "abc");
 }
 
 proptest! {
     #[test]
     fn nothing_is_dropped_and_no_two_texts_look_the_same(text in texts()) {
-        let shown = sanitize(&text, Kind::Source, usize::MAX);
+        let shown = sanitize(&text, TextKind::Source, usize::MAX);
         prop_assert_eq!((original_line(&shown.text), shown.cut), (text.clone(), 0));
-        let shown = sanitize(&text, Kind::Value, usize::MAX);
+        let shown = sanitize(&text, TextKind::Value, usize::MAX);
         prop_assert_eq!((original(&shown.text), shown.cut), (text.clone(), 0));
         // Of sentences, only spaces are dropped that stand beside others.
-        let shown = sanitize(&text, Kind::Prose, usize::MAX);
+        let shown = sanitize(&text, TextKind::Prose, usize::MAX);
         prop_assert_eq!(shown.cut, 0);
         prop_assert!(!shown.text.contains("  "), "{:?}", shown);
         prop_assert_eq!(original(&shown.text).replace(' ', ""), text.replace(' ', ""));
@@ -163,7 +167,7 @@ proptest! {
 
     #[test]
     fn no_text_is_a_command_to_the_log_of_a_pipeline(text in texts()) {
-        for kind in [Kind::Name, Kind::Value, Kind::Prose, Kind::Source] {
+        for kind in [TextKind::Name, TextKind::Value, TextKind::Prose, TextKind::Source] {
             let shown = sanitize(&text, kind, usize::MAX).text;
             let begins = shown.trim_start().strip_prefix("::");
             let named = begins.is_some_and(|name| name.starts_with(|c: char| c.is_ascii_alphabetic()));
@@ -174,7 +178,7 @@ proptest! {
 
     #[test]
     fn no_character_that_acts_comes_through(text in texts()) {
-        for kind in [Kind::Name, Kind::Value, Kind::Prose, Kind::Source] {
+        for kind in [TextKind::Name, TextKind::Value, TextKind::Prose, TextKind::Source] {
             let shown = sanitize(&text, kind, usize::MAX).text;
             let acts = |c: char| {
                 c.is_control() || (c.is_whitespace() && c != ' ')
@@ -182,7 +186,7 @@ proptest! {
                         | '\u{2060}'..='\u{206f}' | '\u{e0000}'..='\u{e0fff}' | '\u{feff}')
             };
             prop_assert!(!shown.contains(acts), "{:?}", shown);
-            if kind == Kind::Name {
+            if kind == TextKind::Name {
                 prop_assert!(shown.is_ascii());
             }
         }
@@ -190,7 +194,7 @@ proptest! {
 
     #[test]
     fn what_is_shown_and_what_is_cut_is_all_there_is(text in texts(), columns in 0_usize..40) {
-        let shown = sanitize(&text, Kind::Source, columns);
+        let shown = sanitize(&text, TextKind::Source, columns);
         if shown.cut == 0 {
             prop_assert_eq!(original_line(&shown.text), text);
         } else {
@@ -204,7 +208,7 @@ proptest! {
 
     #[test]
     fn markdown_reads_it_as_one_code_span(text in texts()) {
-        let shown = terminal(&text);
+        let shown = sanitize_prose(&text);
         let wanted = if shown.is_empty() { "\"\"".to_owned() } else { shown };
         for (before, after) in [("", ""), ("- a ", " b"), ("## Plan ", ": x"), ("> ", "")] {
             let document = format!("{before}{}{after}\n", escape::markdown(&text));

@@ -45,13 +45,13 @@ fn a_stack_says_what_is_replaced_what_may_be_and_who_depends_on_it() {
     let page = Page {
         plan: plan.document(),
         digest: plan.digest(),
-        judgements: plan.judgements(),
+        assessments: plan.assessments(),
         verdict: None,
-        standing: None,
-        place: None,
-        in_request: false,
+        approvals: None,
+        folder: None,
+        in_pull_request: false,
         notes: &[],
-        drawn: None,
+        prerendered: None,
     };
     let text = review::terminal(&page, Style::default()).text;
     let markdown = review::markdown(&[page], Detail::Folded);

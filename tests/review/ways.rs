@@ -35,13 +35,13 @@ fn text(plan: &PlanDocument) -> String {
     let page = Page {
         plan,
         digest: Digest::of(b"plan"),
-        judgements: &[],
+        assessments: &[],
         verdict: None,
-        standing: None,
-        place: None,
-        in_request: false,
+        approvals: None,
+        folder: None,
+        in_pull_request: false,
         notes: &[],
-        drawn: None,
+        prerendered: None,
     };
     review::terminal(&page, Style::default()).text
 }
@@ -81,13 +81,13 @@ fn the_way_to_the_farthest_dependent_is_told_step_by_step() {
     let page = Page {
         plan: &plan,
         digest: Digest::of(b"plan"),
-        judgements: &[],
+        assessments: &[],
         verdict: None,
-        standing: None,
-        place: None,
-        in_request: false,
+        approvals: None,
+        folder: None,
+        in_pull_request: false,
         notes: &[],
-        drawn: None,
+        prerendered: None,
     };
     assert_snapshot!("the_way_in_markdown", review::markdown(&[page], Detail::Folded));
 }

@@ -32,9 +32,9 @@ fn a_stack_that_was_updated_is_stale() {
 }
 
 #[test]
-fn a_stack_that_was_made_anew_is_another_one() {
+fn a_recreated_stack_is_detected() {
     let project = about_to_change();
-    project.account.ask("DeleteStack", &[("StackName", STACK)]);
+    project.account.request("DeleteStack", &[("StackName", STACK)]);
     project.account.wait_until_stable(STACK);
     project.account.deploy("CreateStack", STACK, &theirs("3600"));
     project.refuses(STACK, 13, &["is stale"]);
@@ -43,7 +43,7 @@ fn a_stack_that_was_made_anew_is_another_one() {
 #[test]
 fn a_stack_that_is_gone_is_stale_and_so_is_one_that_came() {
     let project = about_to_change();
-    project.account.ask("DeleteStack", &[("StackName", STACK)]);
+    project.account.request("DeleteStack", &[("StackName", STACK)]);
     project.account.wait_until_stable(STACK);
     project.refuses(STACK, 13, &["is stale"]);
 
@@ -95,18 +95,18 @@ fn a_change_set_that_vanishes_before_it_is_executed_changes_nothing() {
     let project = about_to_change();
     let proxy = project.proxied();
     let executes = |request: &crate::support::http::Request| says(request, "ExecuteChangeSet");
-    proxy.add(Rule::each(Fault::Gate).which(executes).times(1));
-    let before = project.account.changed(STACK);
+    proxy.add(Rule::each(Fault::Gate).filter(executes).times(1));
+    let before = project.account.last_updated(STACK);
     let child = project.applying(STACK);
-    proxy.held(1);
+    proxy.wait_until_held(1);
     for name in project.account.change_sets(STACK) {
         let of = [("StackName", STACK), ("ChangeSetName", name.as_str())];
-        assert_eq!(project.account.ask("DeleteChangeSet", &of).0, 200);
+        assert_eq!(project.account.request("DeleteChangeSet", &of).0, 200);
     }
     proxy.forward_held();
     let run = project.shop.waited(&["apply"], child).exits(20);
     run.says(&["it has changed since it was observed"]);
-    assert_eq!(project.account.changed(STACK), before);
+    assert_eq!(project.account.last_updated(STACK), before);
     // The same plan is still good, and is gone on with.
     project.apply(STACK, &["--resume"]).exits(0);
 }
@@ -129,7 +129,7 @@ fn a_service_that_throttles_every_call_is_asked_again() {
     ];
     let throttle = || {
         for call in calls {
-            proxy.add(Rule::each(Fault::Throttle).which(call).times(2));
+            proxy.add(Rule::each(Fault::Throttle).filter(call).times(2));
         }
     };
     throttle();
@@ -142,10 +142,10 @@ fn a_service_that_throttles_every_call_is_asked_again() {
     proxy.heal();
     project.forget(STACK);
     throttle();
-    proxy.take_seen();
+    proxy.take_requests();
     let planned = project.plan(STACK, &[]).exits(0);
     assert!(planned.stdout.starts_with("No change"), "{planned:#?}");
-    let throttled = proxy.take_seen().iter().filter(|seen| seen.fault.is_some()).count();
+    let throttled = proxy.take_requests().iter().filter(|seen| seen.fault.is_some()).count();
     assert!(throttled >= 2 * 5, "{throttled}");
 }
 

@@ -74,7 +74,7 @@ fn the_region_is_that_of_the_environment_or_of_the_profile() {
 }
 
 #[test]
-fn a_resource_that_is_made_anew_needs_consent() {
+fn a_replacement_needs_consent() {
     let project = Project::new();
     let stack = "shop-edge";
     project.allows(stack, &["AWS::SQS::Queue Orders"]);

@@ -9,12 +9,12 @@ use countersign::config::{Config, Target};
 use countersign::custody::vault::Vault;
 use countersign::error_chain;
 use countersign::plan::{self, Plan, PlanError};
-use countersign::targets::cloudformation::preview::Reach;
+use countersign::targets::cloudformation::preview::AwsConnector;
 use countersign::targets::cloudformation::preview::StackTarget;
 use serde_json::{Value, json};
 
 use super::project::Project;
-use crate::support::crash::so_many_side_by_side;
+use crate::support::crash::run_parallel_with;
 use crate::support::localstack;
 use crate::support::proxy::{Fault, Proxy, Rule};
 
@@ -61,7 +61,7 @@ impl Done {
 /// Starts a process, and kills it at its request of this number, which may arrive all the same after its
 /// sender died. Whether it made so many.
 fn killed_at(number: usize, proxy: &Proxy, reaches: bool, start: impl Fn() -> Child) -> bool {
-    proxy.add(Rule::each(Fault::Gate).from(number).times(1));
+    proxy.add(Rule::each(Fault::Gate).starting_at(number).times(1));
     let mut child = start();
     let reached = loop {
         if proxy.is_holding() {
@@ -106,10 +106,10 @@ fn each(done: Done, reaches: bool) -> usize {
 }
 
 #[test]
-fn an_apply_killed_at_any_request_is_gone_on_with_and_the_stack_is_changed_once() {
+fn an_apply_killed_at_any_request_resumes_and_changes_the_stack_once() {
     let cases =
         [(Done::Made, true), (Done::Made, false), (Done::Changed, true), (Done::Deleted, true)];
-    so_many_side_by_side(4, cases, |(done, reaches)| {
+    run_parallel_with(4, cases, |(done, reaches)| {
         let reached = each(done, reaches);
         assert!(reached >= 7, "{done:?} {reached}");
     });
@@ -118,11 +118,12 @@ fn an_apply_killed_at_any_request_is_gone_on_with_and_the_stack_is_changed_once(
 /// Plans the stack by the program, and kills that before it has deleted its change set.
 fn killed(project: &Project, stack: &str) {
     let proxy = project.proxied();
-    let deletes =
-        |request: &crate::support::http::Request| super::concurrent_changes::says(request, "DeleteChangeSet");
-    proxy.add(Rule::each(Fault::Gate).which(deletes).times(1));
+    let deletes = |request: &crate::support::http::Request| {
+        super::concurrent_changes::says(request, "DeleteChangeSet")
+    };
+    proxy.add(Rule::each(Fault::Gate).filter(deletes).times(1));
     let mut child = project.shop.command(&project.planning(stack, &[])).spawn().unwrap();
-    proxy.held(1);
+    proxy.wait_until_held(1);
     child.kill().unwrap();
     child.wait().unwrap();
     proxy.cut_held();
@@ -135,19 +136,19 @@ fn next(project: &Project, stack: &str, template: &Value) -> Result<Plan, PlanEr
     let (environment, name) = ("prod".parse().unwrap(), "main".parse().unwrap());
     let target = config.target(&environment, &name).unwrap();
     let Target::Cloudformation(target) = target else { panic!("{target:?}") };
-    let reach = Reach::new(
+    let reach = AwsConnector::new(
         project.account.access(localstack::address()),
         "main".parse().unwrap(),
         Vault::empty(),
         Default::default(),
     );
-    let reach = reach.cleaning_after(Duration::ZERO).at(Instant::now());
-    let target = StackTarget { target, reach };
+    let reach = reach.with_cleanup_age(Duration::ZERO).with_time(Instant::now());
+    let target = StackTarget { target, connector: reach };
     plan::plan(super::scripted::proposal(stack, template, json!({})), &target)
 }
 
 #[test]
-fn what_a_killed_plan_leaves_is_deleted_by_the_next_look() {
+fn the_next_preview_cleans_up_after_a_killed_plan() {
     let (project, stack) = (Project::new(), "shop-edge");
     killed(&project, stack);
     assert_eq!(project.account.status(stack), "REVIEW_IN_PROGRESS");
@@ -158,7 +159,7 @@ fn what_a_killed_plan_leaves_is_deleted_by_the_next_look() {
 
 #[test]
 fn a_plan_killed_at_any_request_leaves_nothing_that_the_next_look_does_not_delete() {
-    so_many_side_by_side(4, [(true, true), (true, false), (false, true)], |(new, reaches)| {
+    run_parallel_with(4, [(true, true), (true, false), (false, true)], |(new, reaches)| {
         let (project, template) = (Project::new(), super::concurrent_changes::theirs("60"));
         let proxy = project.proxied();
         let other = json!({"Resources": {"Topic": {"Type": "AWS::SNS::Topic"}}});
@@ -188,11 +189,11 @@ fn a_plan_killed_at_any_request_leaves_nothing_that_the_next_look_does_not_delet
 }
 
 #[test]
-fn it_is_deleted_also_where_the_next_look_is_for_a_deletion() {
+fn a_deletion_preview_also_cleans_up() {
     let (project, stack) = (Project::new(), "shop-edge");
     killed(&project, stack);
     let error = next(&project, stack, &Value::Null).unwrap_err();
-    assert!(error_chain::line(&error).contains("is not there"), "{error}");
+    assert!(error_chain::to_line(&error).contains("is not there"), "{error}");
     assert_eq!(project.account.status(stack), "", "the empty stack is gone too");
 
     let (project, stack) = (Project::new(), "shop-edge");
@@ -204,16 +205,17 @@ fn it_is_deleted_also_where_the_next_look_is_for_a_deletion() {
 }
 
 #[test]
-fn whoever_interrupts_a_plan_leaves_nothing() {
+fn an_interrupted_plan_leaves_nothing_behind() {
     let project = Project::new();
     let proxy = project.proxied();
-    let describes =
-        |request: &crate::support::http::Request| super::concurrent_changes::says(request, "DescribeChangeSet");
-    proxy.add(Rule::each(Fault::Gate).which(describes).times(1));
+    let describes = |request: &crate::support::http::Request| {
+        super::concurrent_changes::says(request, "DescribeChangeSet")
+    };
+    proxy.add(Rule::each(Fault::Gate).filter(describes).times(1));
     let stack = "shop-edge";
     let line = project.planning(stack, &[]);
     let child = project.shop.command(&line).spawn().unwrap();
-    proxy.held(1);
+    proxy.wait_until_held(1);
     let id = rustix::process::Pid::from_child(&child);
     rustix::process::kill_process(id, rustix::process::Signal::INT).unwrap();
     // Signals are seen between two requests.
@@ -227,13 +229,14 @@ fn whoever_interrupts_a_plan_leaves_nothing() {
 fn an_apply_that_is_given_up_leaves_no_change_set_and_frees_the_target() {
     let project = Project::new();
     let proxy = project.proxied();
-    let executes =
-        |request: &crate::support::http::Request| super::concurrent_changes::says(request, "ExecuteChangeSet");
+    let executes = |request: &crate::support::http::Request| {
+        super::concurrent_changes::says(request, "ExecuteChangeSet")
+    };
     let stack = "shop-edge";
     project.approved(stack, &[]);
-    proxy.add(Rule::each(Fault::Gate).which(executes).times(1));
+    proxy.add(Rule::each(Fault::Gate).filter(executes).times(1));
     let mut child = project.applying(stack);
-    proxy.held(1);
+    proxy.wait_until_held(1);
     child.kill().unwrap();
     child.wait().unwrap();
     proxy.cut_held();

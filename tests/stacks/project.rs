@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::cli::shop::{Run, Shop};
-use crate::support::canary::{Canary, Watch};
+use crate::support::canary::{Canary, ProcessWatcher};
 use crate::support::localstack;
 use crate::support::proxy::Proxy;
 use crate::support::stacks::{Account, REGION};
@@ -17,7 +17,7 @@ use crate::support::stacks::{Account, REGION};
 pub(super) struct Project {
     pub(super) account: Account,
     pub(super) shop: Shop,
-    processes: Option<Watch>,
+    processes: Option<ProcessWatcher>,
 }
 
 /// How every secret value of these tests begins.
@@ -55,7 +55,7 @@ impl Project {
     pub(super) fn new() -> Self {
         let (account, shop) = (Account::new(), Shop::bare());
         std::fs::remove_dir_all(shop.path("shop/manifests")).unwrap();
-        let processes = Some(Watch::every(Duration::from_millis(50)));
+        let processes = Some(ProcessWatcher::every(Duration::from_millis(50)));
         let project = Self { account, shop, processes };
         project.signed_in_as(&project.account.0);
         project.shop.write("shop/edge.yaml", guarded());
@@ -119,7 +119,7 @@ impl Project {
     pub(super) fn proxied(&self) -> Proxy {
         let address = localstack::address();
         let upstream: SocketAddr = address.strip_prefix("http://").unwrap().parse().unwrap();
-        let proxy = Proxy::before(upstream);
+        let proxy = Proxy::new(upstream);
         // The target's entry comes first; the ledger may have its own.
         let toml = self.shop.text("shop/countersign.toml");
         let through = format!("http://{}", proxy.address());
@@ -220,9 +220,9 @@ impl Project {
     /// An apply that must end so, saying this, with the stack as it was.
     #[track_caller]
     pub(super) fn refuses(&self, stack: &str, code: i32, says: &[&str]) {
-        let (id, before) = (self.account.status(stack), self.account.changed(stack));
+        let (id, before) = (self.account.status(stack), self.account.last_updated(stack));
         self.apply(stack, &[]).exits(code).says(says);
-        assert_eq!((self.account.status(stack), self.account.changed(stack)), (id, before));
+        assert_eq!((self.account.status(stack), self.account.last_updated(stack)), (id, before));
         let plan = format!("shop/plans/{stack}/receipts");
         assert_eq!(self.shop.names(&plan), Vec::<String>::new(), "a refusal has no receipt");
     }
@@ -230,17 +230,17 @@ impl Project {
 
 impl Drop for Project {
     fn drop(&mut self) {
-        let lines = self.processes.take().map(Watch::ended).unwrap_or_default();
+        let lines = self.processes.take().map(ProcessWatcher::stop).unwrap_or_default();
         if std::thread::panicking() {
             return;
         }
         let (canary, told) = (Canary::new(&[CANARY]), self.shop.told());
-        assert_eq!(canary.is_in(told.as_bytes()), None, "{told}");
-        let (files, seen) = canary.files(&self.shop.path("."));
+        assert_eq!(canary.find_in(told.as_bytes()), None, "{told}");
+        let (files, seen) = canary.scan_files(&self.shop.path("."));
         assert!(files.is_empty() && seen > 10, "{files:?} of {seen}");
         assert!(!lines.is_empty());
         for line in lines {
-            assert_eq!(canary.is_in(line.as_bytes()), None, "{line}");
+            assert_eq!(canary.find_in(line.as_bytes()), None, "{line}");
         }
     }
 }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::project::{CANARY, Project, TEMPLATE, guarded};
 use crate::cli::shop::Run;
-use crate::support::canary::{Canary, watched};
+use crate::support::canary::{Canary, watch_processes};
 
 const FIRST: &str = "canary-Zq7xW1-first";
 const SECOND: &str = "canary-Zq7xW1-second";
@@ -44,7 +44,7 @@ fn a_secret_parameter_is_in_no_file_and_no_message() {
         "login.json",
     ];
     let apply = ["apply", "-v", "plans/shop-edge", "--trusted", "."];
-    let (_, lines) = watched(|| {
+    let (_, lines) = watch_processes(|| {
         let run = |value: &str, line: &[&str], code: i32| -> Run {
             let mut command = shop.command(line);
             command.env("LOGIN", value);
@@ -76,7 +76,7 @@ fn a_secret_parameter_is_in_no_file_and_no_message() {
     let canary = Canary::new(&[FIRST, SECOND, CANARY]);
     assert!(lines.iter().any(|line| line.contains("countersign apply")), "{lines:?}");
     for line in &lines {
-        assert_eq!(canary.is_in(line.as_bytes()), None, "{line}");
+        assert_eq!(canary.find_in(line.as_bytes()), None, "{line}");
     }
 }
 

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::project::Project;
 use crate::cli::shop::{Run, Shop};
-use crate::support::http::{Connection, answer};
+use crate::support::http::{Connection, build_response};
 use crate::support::proxy::{Fault, Rule};
 use crate::support::tcp_server::Port;
 
@@ -29,10 +29,11 @@ fn a_fresh_runner_ends_what_a_dead_one_began_and_applies_nothing_twice() {
     let project = Project::shared();
     project.approved(STACK, &[]);
 
-    let executes =
-        |request: &crate::support::http::Request| super::concurrent_changes::says(request, "ExecuteChangeSet");
+    let executes = |request: &crate::support::http::Request| {
+        super::concurrent_changes::says(request, "ExecuteChangeSet")
+    };
     let proxy = project.proxied();
-    proxy.add(Rule::each(Fault::StallAfter).which(executes).times(1));
+    proxy.add(Rule::each(Fault::StallAfter).filter(executes).times(1));
     let mut child = project.applying(STACK);
     while project.account.status(STACK) != "CREATE_COMPLETE" {
         assert!(child.try_wait().unwrap().is_none(), "it waits for its answer");
@@ -56,7 +57,7 @@ fn the_credentials_of_a_ledger_in_a_bucket_come_from_where_the_aws_program_has_t
     let seen: Arc<Mutex<Vec<String>>> = Arc::default();
     let kept = Arc::clone(&seen);
     let server = Port::free().open(move |peer| {
-        let mut connection = Connection::over(&peer.stream).unwrap();
+        let mut connection = Connection::from_tcp(&peer.stream).unwrap();
         while let Ok(Some(request)) = connection.request() {
             let field = |name| request.head.field(name).unwrap_or_default().to_owned();
             let signed = field("authorization");
@@ -65,7 +66,7 @@ fn the_credentials_of_a_ledger_in_a_bucket_come_from_where_the_aws_program_has_t
             let told = format!("{key} {}", field("x-amz-security-token"));
             kept.lock().unwrap().push(told.trim_end().to_owned());
             let body = b"<Error><Code>NoSuchBucket</Code></Error>";
-            if connection.send(&answer("404 Not Found", "", body)).is_err() {
+            if connection.send(&build_response("404 Not Found", "", body)).is_err() {
                 return;
             }
         }

@@ -9,9 +9,9 @@ use countersign::document::ids::{Digest, Label};
 use countersign::document::statement::{
     ApprovalId, Outcome, PAYLOAD_TYPE, Receipt, ReceiptItem, Statement,
 };
-use countersign::ledger::local::Local;
+use countersign::ledger::local::LocalStore;
 use countersign::ledger::{
-    Holder, Home, Ledger, LedgerError, Life, Lock, Spending, Spent, TargetKey,
+    Holder, HolderStatus, Ledger, LedgerBackend, LedgerError, Lock, SpendRequest, Spent, TargetKey,
 };
 
 pub(crate) fn label(text: &str) -> Label {
@@ -48,12 +48,12 @@ pub(crate) fn holder() -> Holder {
     }
 }
 
-pub(crate) fn local(path: &Path) -> Ledger {
-    Ledger::open(Home::local(Local::open(path).unwrap()), &label("shop")).unwrap()
+pub(crate) fn open_local_ledger(path: &Path) -> Ledger {
+    Ledger::open(LedgerBackend::local(LocalStore::open(path).unwrap()), &label("shop")).unwrap()
 }
 
-pub(crate) fn local_created(path: &Path) -> Ledger {
-    let store = Home::local(Local::create(path).unwrap());
+pub(crate) fn create_local_ledger(path: &Path) -> Ledger {
+    let store = LedgerBackend::local(LocalStore::create(path).unwrap());
     Ledger::create(store, &label("shop"), id(1), now()).unwrap()
 }
 
@@ -69,15 +69,15 @@ pub(crate) fn lock(
     plan: Digest,
     resume: bool,
 ) -> Result<Lock, LedgerError> {
-    let ask = || ledger.lock(&target(name), plan, fresh(), holder(), resume);
+    let ask = || ledger.lock(&target(name), plan, unique_id(), holder(), resume);
     match ask() {
-        Err(LedgerError::Held(held)) if held.life == Life::Alive => ask(),
+        Err(LedgerError::Held(held)) if held.holder_status == HolderStatus::Alive => ask(),
         answer => answer,
     }
 }
 
 /// A new id on every call.
-pub(crate) fn fresh() -> ApprovalId {
+pub(crate) fn unique_id() -> ApprovalId {
     let mut bits = [0; 16];
     getrandom::fill(&mut bits).unwrap();
     ApprovalId::from_random(bits)
@@ -99,7 +99,7 @@ pub(crate) fn receipt(
     items: Vec<ReceiptItem>,
 ) -> Statement<Receipt> {
     let TargetKey { environment, target } = lock.target().clone();
-    let previous = lock.previous();
+    let previous = lock.previous_receipt();
     let predicate = Receipt {
         principal: label("applier"),
         apply_id: apply_id.clone(),
@@ -129,7 +129,8 @@ pub(crate) fn spend(
     resume: bool,
 ) -> Result<Spent, LedgerError> {
     let (approvals, trust) = (approvals.clone(), (1, plan("trust")));
-    ledger.spend(lock, Spending { approvals, apply_id, resume, branch: None, trust, now: now() })
+    ledger
+        .spend(lock, SpendRequest { approvals, apply_id, resume, branch: None, trust, now: now() })
 }
 
 pub(crate) fn finish(

@@ -26,7 +26,7 @@ impl Canary {
     }
 
     /// The first encoded secret found in `bytes`.
-    pub(crate) fn is_in(&self, bytes: &[u8]) -> Option<&str> {
+    pub(crate) fn find_in(&self, bytes: &[u8]) -> Option<&str> {
         let found = |spelling: &&String| {
             bytes.windows(spelling.len()).any(|part| part == spelling.as_bytes())
         };
@@ -34,17 +34,17 @@ impl Canary {
     }
 
     /// Returns the files under `folder` that contain a secret, and the number of files scanned.
-    pub(crate) fn files(&self, folder: &Path) -> (BTreeSet<String>, usize) {
+    pub(crate) fn scan_files(&self, folder: &Path) -> (BTreeSet<String>, usize) {
         let (mut files, mut seen) = (BTreeSet::new(), 0);
         for entry in std::fs::read_dir(folder).unwrap() {
             let path = entry.unwrap().path();
             if path.is_dir() {
-                let (more, looked) = self.files(&path);
+                let (more, looked) = self.scan_files(&path);
                 files.extend(more);
                 seen += looked;
             } else if let Ok(bytes) = std::fs::read(&path) {
                 seen += 1;
-                if self.is_in(&bytes).is_some() {
+                if self.find_in(&bytes).is_some() {
                     files.insert(path.file_name().unwrap().to_string_lossy().into_owned());
                 }
             }
@@ -54,12 +54,12 @@ impl Canary {
 }
 
 /// Polls the process list until stopped or dropped.
-pub(crate) struct Watch {
+pub(crate) struct ProcessWatcher {
     over: Arc<AtomicBool>,
     lines: Option<JoinHandle<BTreeSet<String>>>,
 }
 
-impl Watch {
+impl ProcessWatcher {
     /// Starts polling at this interval.
     pub(crate) fn every(pause: Duration) -> Self {
         let over = Arc::new(AtomicBool::new(false));
@@ -80,20 +80,20 @@ impl Watch {
     }
 
     /// Stops polling and returns the command lines seen.
-    pub(crate) fn ended(mut self) -> BTreeSet<String> {
+    pub(crate) fn stop(mut self) -> BTreeSet<String> {
         self.over.store(true, Ordering::SeqCst);
         self.lines.take().unwrap().join().unwrap()
     }
 }
 
-impl Drop for Watch {
+impl Drop for ProcessWatcher {
     fn drop(&mut self) {
         self.over.store(true, Ordering::SeqCst);
     }
 }
 
 /// Runs `work` and collects the command lines of all processes seen meanwhile.
-pub(crate) fn watched<T>(work: impl FnOnce() -> T) -> (T, BTreeSet<String>) {
-    let watch = Watch::every(Duration::from_millis(2));
-    (work(), watch.ended())
+pub(crate) fn watch_processes<T>(work: impl FnOnce() -> T) -> (T, BTreeSet<String>) {
+    let watch = ProcessWatcher::every(Duration::from_millis(2));
+    (work(), watch.stop())
 }

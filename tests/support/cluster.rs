@@ -34,7 +34,7 @@ const USERS: usize = 1000;
 /// A running cluster.
 #[derive(Debug)]
 pub(crate) struct Cluster {
-    place: Arc<Place>,
+    place: Arc<ClusterInfo>,
     /// Number of tokens handed out.
     users: AtomicUsize,
     /// `None` if another process owns the cluster.
@@ -43,7 +43,7 @@ pub(crate) struct Cluster {
 
 /// A cluster's addresses and credentials.
 #[derive(Debug)]
-pub(crate) struct Place {
+pub(crate) struct ClusterInfo {
     server: String,
     address: SocketAddr,
     etcd: SocketAddr,
@@ -58,13 +58,13 @@ static RUNNING: OnceLock<Cluster> = OnceLock::new();
 /// [`Cluster::dedicated`].
 pub(crate) fn cluster() -> &'static Cluster {
     RUNNING.get_or_init(|| match std::env::var_os(FOLDER) {
-        Some(folder) => Cluster::at(Path::new(&folder), None),
+        Some(folder) => Cluster::from_folder(Path::new(&folder), None),
         None => Cluster::start(&[]),
     })
 }
 
 /// The environment variable that points a child process to the cluster, if it is running.
-pub(crate) fn for_children() -> Option<(&'static str, &'static Path)> {
+pub(crate) fn child_env() -> Option<(&'static str, &'static Path)> {
     RUNNING.get().map(|running| (FOLDER, running.place.folder.as_path()))
 }
 
@@ -78,31 +78,31 @@ pub(crate) fn random() -> String {
 impl Cluster {
     /// Starts a private cluster that stops on drop: etcd and the API server, without controllers,
     /// scheduler or nodes.
-    pub(crate) fn alone() -> Self {
+    pub(crate) fn dedicated() -> Self {
         Self::start(&["bare"])
     }
 
     fn start(arguments: &[&str]) -> Self {
         let authority = Authority::new();
         let mut supervisor = Supervisor::start(&supervisor::files(&authority), arguments);
-        let ready: Value = serde_json::from_str(&supervisor.answer()).unwrap();
+        let ready: Value = serde_json::from_str(&supervisor.read_reply()).unwrap();
         let folder = PathBuf::from(ready["folder"].as_str().unwrap());
         for name in ["server", "etcd"] {
             std::fs::write(folder.join(format!("{name}.address")), ready[name].as_str().unwrap())
                 .unwrap();
         }
-        Self::at(&folder, Some(supervisor))
+        Self::from_folder(&folder, Some(supervisor))
     }
 
-    fn at(folder: &Path, supervisor: Option<Supervisor>) -> Self {
+    fn from_folder(folder: &Path, supervisor: Option<Supervisor>) -> Self {
         let read = |name| std::fs::read_to_string(folder.join(name)).unwrap();
         let server = read("server.address");
-        let place = Place {
+        let place = ClusterInfo {
             address: server.strip_prefix("https://").unwrap().parse().unwrap(),
             server,
             etcd: read("etcd.address").parse().unwrap(),
             folder: folder.to_owned(),
-            authority: Authority::of(&read("ca.key")),
+            authority: Authority::from_key_pem(&read("ca.key")),
             tokens: read("tokens.csv")
                 .lines()
                 .map(|line| line.split(',').next().unwrap().to_owned())
@@ -199,28 +199,28 @@ impl Cluster {
         let supervisor = self.supervisor.as_ref().expect("its supervisor is the parent's");
         let mut supervisor = supervisor.lock().unwrap();
         supervisor.command("restart");
-        assert_eq!(supervisor.answer(), "restarted");
+        assert_eq!(supervisor.read_reply(), "restarted");
     }
 
     /// A fault-injecting proxy for the API server. Token users connect to it with
     /// [`User::kubeconfig_via`].
     pub(crate) fn proxy(&self) -> Proxy {
-        self.proxy_shown_by(self.authority())
+        self.proxy_signed_by(self.authority())
     }
 
     /// Like [`Cluster::proxy`], with a certificate from another CA.
-    pub(crate) fn proxy_shown_by(&self, authority: &Authority) -> Proxy {
-        Proxy::before_tls(self.address(), TlsProxy::new(authority, self.authority()))
+    pub(crate) fn proxy_signed_by(&self, authority: &Authority) -> Proxy {
+        Proxy::with_tls(self.address(), TlsProxy::new(authority, self.authority()))
     }
 
     /// Writes an object directly to etcd, as if an older API server had stored it. `resource` is
     /// the plural name, such as `validatingwebhookconfigurations`.
-    pub(crate) fn kept(&self, resource: &str, object: &Value) {
+    pub(crate) fn write_to_etcd(&self, resource: &str, object: &Value) {
         let key = format!("/registry/{resource}/{}", object["metadata"]["name"].as_str().unwrap());
         let body = json!({
             "key": STANDARD.encode(key), "value": STANDARD.encode(object.to_string()),
         });
-        let (status, answer) = client::plain(self.place.etcd, "/v3/kv/put", &body);
+        let (status, answer) = client::post_without_tls(self.place.etcd, "/v3/kv/put", &body);
         assert_eq!(status, 200, "{answer}");
     }
 

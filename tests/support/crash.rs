@@ -16,8 +16,8 @@ pub(crate) fn child(test: &str, folder: &Path) -> Command {
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(["--exact", test, "--ignored", "--nocapture", "--test-threads=1"]);
     command.env(FOLDER, folder).stdout(Stdio::null());
-    command.envs(super::localstack::for_children());
-    command.envs(super::cluster::for_children());
+    command.envs(super::localstack::child_env());
+    command.envs(super::cluster::child_env());
     command
 }
 
@@ -31,7 +31,7 @@ pub(crate) fn watch_steps() {
     let dies_at: usize = std::env::var(DIES_AT).unwrap().parse().unwrap();
     let path = folder().join(STEPS);
     let seen = AtomicUsize::new(0);
-    failpoints::observe(Box::new(move |step| {
+    failpoints::set_observer(Box::new(move |step| {
         use std::io::Write as _;
         let mut file = std::fs::File::options().append(true).create(true).open(&path).unwrap();
         writeln!(file, "{step}").unwrap();
@@ -43,7 +43,7 @@ pub(crate) fn watch_steps() {
 }
 
 /// Runs the child to completion and returns its steps.
-pub(crate) fn undisturbed(mut child: Command, folder: &Path) -> Vec<String> {
+pub(crate) fn run_to_completion(mut child: Command, folder: &Path) -> Vec<String> {
     let status = child.env(DIES_AT, "0").status().unwrap();
     assert!(status.success(), "{status}");
     let steps = std::fs::read_to_string(folder.join(STEPS)).unwrap();
@@ -51,28 +51,28 @@ pub(crate) fn undisturbed(mut child: Command, folder: &Path) -> Vec<String> {
 }
 
 /// Runs the child and kills it at step `at` (1-based).
-pub(crate) fn killed(mut child: Command, at: usize) {
+pub(crate) fn kill_at_step(mut child: Command, at: usize) {
     let status = child.env(DIES_AT, at.to_string()).status().unwrap();
-    assert!(died(status), "{status}");
+    assert!(was_killed(status), "{status}");
 }
 
 /// Returns true if the child was killed at step `at`, false if it succeeded before that.
-pub(crate) fn killed_if_reached(mut child: Command, at: usize) -> bool {
+pub(crate) fn kill_at_step_if_reached(mut child: Command, at: usize) -> bool {
     let status = child.env(DIES_AT, at.to_string()).status().unwrap();
-    assert!(died(status) || status.success(), "{status}");
-    died(status)
+    assert!(was_killed(status) || status.success(), "{status}");
+    was_killed(status)
 }
 
 /// Runs a few cases at a time, since each mostly waits for the disk.
-pub(crate) fn side_by_side<T: Send>(
+pub(crate) fn run_parallel<T: Send>(
     cases: impl IntoIterator<Item = T>,
     run: impl Fn(T) + Send + Sync,
 ) {
-    so_many_side_by_side(6, cases, run);
+    run_parallel_with(6, cases, run);
 }
 
 /// Like [`run_parallel`], with `count` threads.
-pub(crate) fn so_many_side_by_side<T: Send>(
+pub(crate) fn run_parallel_with<T: Send>(
     count: usize,
     cases: impl IntoIterator<Item = T>,
     run: impl Fn(T) + Send + Sync,
@@ -100,7 +100,7 @@ pub(crate) fn unprivileged(test: &str, folder: &Path) -> Command {
     if rustix::process::geteuid().is_root() {
         // Copy the binary so that user `nobody` can run it, wherever it was built.
         let program = folder.join("program");
-        given_to(folder, 65534);
+        chown_recursive(folder, 65534);
         std::fs::copy(std::env::current_exe().unwrap(), &program).unwrap();
         let mut copied = Command::new(program);
         copied.args(command.get_args()).env(FOLDER, folder).stdout(Stdio::null());
@@ -111,16 +111,16 @@ pub(crate) fn unprivileged(test: &str, folder: &Path) -> Command {
 }
 
 /// Changes the owner of a folder and its contents, so that ownership checks pass.
-fn given_to(path: &Path, user: u32) {
+fn chown_recursive(path: &Path, user: u32) {
     std::os::unix::fs::lchown(path, Some(user), Some(user)).unwrap();
     if path.is_dir() && !path.is_symlink() {
         for entry in std::fs::read_dir(path).unwrap() {
-            given_to(&entry.unwrap().path(), user);
+            chown_recursive(&entry.unwrap().path(), user);
         }
     }
 }
 
-fn died(status: ExitStatus) -> bool {
+fn was_killed(status: ExitStatus) -> bool {
     use std::os::unix::process::ExitStatusExt as _;
     status.signal() == Some(9)
 }

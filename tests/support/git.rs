@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use countersign::clock::Instant;
-use countersign::git::{Remote, Repository, Surroundings};
+use countersign::git::{GitEnvironment, Remote, Repository};
 
 /// An environment without user or system Git configuration.
 pub(crate) fn environment(home: &Path) -> Vec<(OsString, OsString)> {
@@ -20,11 +20,11 @@ pub(crate) fn environment(home: &Path) -> Vec<(OsString, OsString)> {
 }
 
 /// How tests run git.
-pub(crate) fn surroundings(home: &Path) -> Surroundings {
-    Surroundings {
+pub(crate) fn git_environment(home: &Path) -> GitEnvironment {
+    GitEnvironment {
         program: "git".into(),
         environment: environment(home),
-        patience: Duration::from_secs(60),
+        timeout: Duration::from_secs(60),
         interrupted: Arc::new(|| false),
         clock: Arc::new(Instant::now),
     }
@@ -64,10 +64,10 @@ pub(crate) struct Server {
 
 impl Server {
     pub(crate) fn new() -> Self {
-        Self::of("sha1")
+        Self::with_object_format("sha1")
     }
 
-    pub(crate) fn of(format: &str) -> Self {
+    pub(crate) fn with_object_format(format: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let at = folder.path();
         let format = format!("--object-format={format}");
@@ -101,13 +101,13 @@ impl Server {
         self.folder.path().join(name)
     }
 
-    pub(crate) fn surroundings(&self) -> Surroundings {
-        surroundings(self.folder.path())
+    pub(crate) fn git_environment(&self) -> GitEnvironment {
+        git_environment(self.folder.path())
     }
 
     /// A new clone, opened.
-    pub(crate) fn cloned(&self, name: &str) -> Repository {
-        Repository::open(&self.clone(name, &[]), self.surroundings()).unwrap()
+    pub(crate) fn open_clone(&self, name: &str) -> Repository {
+        Repository::open(&self.clone(name, &[]), self.git_environment()).unwrap()
     }
 
     /// The commit that a branch points to; empty if the branch is missing.
@@ -119,12 +119,12 @@ impl Server {
 
     /// Installs a shell script as a server-side hook.
     pub(crate) fn hook(&self, name: &str, script: &str) {
-        script_at(&self.bare().join("hooks").join(name), script);
+        write_script(&self.bare().join("hooks").join(name), script);
     }
 }
 
 /// Clones `remote.git` into a sibling folder, unless the clone exists.
-pub(crate) fn cloned(folder: &Path, name: &str) -> PathBuf {
+pub(crate) fn ensure_clone(folder: &Path, name: &str) -> PathBuf {
     let clone = folder.join(name);
     if !clone.exists() {
         let address = format!("file://{}", folder.join("remote.git").display());
@@ -134,7 +134,7 @@ pub(crate) fn cloned(folder: &Path, name: &str) -> PathBuf {
 }
 
 /// Writes an executable script.
-pub(crate) fn script_at(path: &Path, script: &str) {
+pub(crate) fn write_script(path: &Path, script: &str) {
     use std::os::unix::fs::PermissionsExt as _;
     std::fs::write(path, format!("#!/bin/sh\n{script}\n")).unwrap();
     std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o755)).unwrap();

@@ -11,21 +11,21 @@ use std::sync::{Arc, Mutex};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::http::{Connection, Request, answer};
+use super::http::{Connection, Request, build_response};
 use super::tcp_server::{Listener, Peer, Port};
 
 mod tests;
 
 /// The server's access rules.
 #[derive(Clone, Debug)]
-pub(crate) struct Rights {
+pub(crate) struct AccessRules {
     /// The user and password required for every request.
     pub(crate) login: Option<(String, String)>,
     /// Whether pushes are allowed.
     pub(crate) push: bool,
 }
 
-impl Rights {
+impl AccessRules {
     /// Everybody may do everything.
     pub(crate) fn open() -> Self {
         Self { login: None, push: true }
@@ -53,18 +53,18 @@ pub(crate) enum GitRequest {
 }
 
 /// A request and its response status.
-pub(crate) type Served = (GitRequest, u16);
+pub(crate) type ServedRequest = (GitRequest, u16);
 
 /// The server.
 #[derive(Debug)]
 pub(crate) struct GitHttp {
     listening: Listener,
-    served: Arc<Mutex<Vec<Served>>>,
+    served: Arc<Mutex<Vec<ServedRequest>>>,
 }
 
 impl GitHttp {
     /// Serves the bare repositories in `folder`, each under its name.
-    pub(crate) fn serve(folder: &Path, rights: Rights) -> Self {
+    pub(crate) fn serve(folder: &Path, rights: AccessRules) -> Self {
         let served = Arc::default();
         let backend = Backend {
             program: exec_path().join("git-http-backend"),
@@ -85,7 +85,7 @@ impl GitHttp {
     }
 
     /// The requests since the last call.
-    pub(crate) fn take_served(&self) -> Vec<Served> {
+    pub(crate) fn take_served(&self) -> Vec<ServedRequest> {
         std::mem::take(&mut self.served.lock().unwrap())
     }
 }
@@ -100,19 +100,19 @@ fn exec_path() -> PathBuf {
 struct Backend {
     program: PathBuf,
     folder: PathBuf,
-    rights: Rights,
-    served: Arc<Mutex<Vec<Served>>>,
+    rights: AccessRules,
+    served: Arc<Mutex<Vec<ServedRequest>>>,
 }
 
 impl Backend {
     fn serve(&self, peer: &Peer) -> io::Result<()> {
-        let mut client = Connection::over(&peer.stream)?;
+        let mut client = Connection::from_tcp(&peer.stream)?;
         while let Some(request) = client.request()? {
-            let (status, bytes) = if self.lets_in(&request) {
+            let (status, bytes) = if self.is_authorized(&request) {
                 self.run(&request)?
             } else {
                 let fields = "WWW-Authenticate: Basic realm=\"tests\"\r\n";
-                (401, answer("401 Unauthorized", fields, b""))
+                (401, build_response("401 Unauthorized", fields, b""))
             };
             self.served.lock().unwrap().push((kind(&request), status));
             client.send(&bytes)?;
@@ -120,7 +120,7 @@ impl Backend {
         Ok(())
     }
 
-    fn lets_in(&self, request: &Request) -> bool {
+    fn is_authorized(&self, request: &Request) -> bool {
         let Some((user, password)) = &self.rights.login else {
             return true;
         };
@@ -169,16 +169,19 @@ impl Backend {
             child.stdout.take().unwrap().read_to_end(&mut output)
         })?;
         child.wait()?;
-        Ok(from_script(&output))
+        Ok(response_from_cgi(&output))
     }
 }
 
 /// Converts CGI output to an HTTP response.
-fn from_script(output: &[u8]) -> (u16, Vec<u8>) {
+fn response_from_cgi(output: &[u8]) -> (u16, Vec<u8>) {
     let end = output.windows(4).position(|part| part == b"\r\n\r\n");
     let head = end.and_then(|end| std::str::from_utf8(&output[..end]).ok());
     let (Some(end), Some(head)) = (end, head) else {
-        return (500, answer("500 Internal Server Error", "", b"the backend said nothing\n"));
+        return (
+            500,
+            build_response("500 Internal Server Error", "", b"the backend said nothing\n"),
+        );
     };
     let mut status = "200 OK";
     let mut fields = String::new();
@@ -189,7 +192,7 @@ fn from_script(output: &[u8]) -> (u16, Vec<u8>) {
         }
     }
     let number = status.split(' ').next().and_then(|number| number.parse().ok());
-    (number.unwrap_or(500), answer(status, &fields, &output[end + 4..]))
+    (number.unwrap_or(500), build_response(status, &fields, &output[end + 4..]))
 }
 
 fn kind(request: &Request) -> GitRequest {

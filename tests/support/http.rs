@@ -104,7 +104,7 @@ impl Request {
 
 /// A complete response.
 #[derive(Clone, Debug)]
-pub(crate) struct Answer {
+pub(crate) struct HttpResponse {
     /// Such as 200.
     pub(crate) status: u16,
     /// The status line and headers.
@@ -134,11 +134,11 @@ impl fmt::Debug for Connection {
 }
 
 impl Connection {
-    pub(crate) fn over(stream: &TcpStream) -> io::Result<Self> {
-        Ok(Self::through(stream.try_clone()?))
+    pub(crate) fn from_tcp(stream: &TcpStream) -> io::Result<Self> {
+        Ok(Self::from_stream(stream.try_clone()?))
     }
 
-    pub(crate) fn through(stream: impl Stream + 'static) -> Self {
+    pub(crate) fn from_stream(stream: impl Stream + 'static) -> Self {
         Self { from: BufReader::new(Box::new(stream)) }
     }
 
@@ -157,16 +157,16 @@ impl Connection {
             self.send(b"HTTP/1.1 100 Continue\r\n\r\n")?;
         }
         let framing = head.framing(Framing::Length(0))?;
-        let (body, framed) = self.body(framing, &mut |_| Ok(()))?;
+        let (body, framed) = self.read_body(framing, &mut |_| Ok(()))?;
         Ok(Some(Request { head, body, framed }))
     }
 
     /// Reads a response, passing its bytes to the callback as they arrive.
-    pub(crate) fn answer(
+    pub(crate) fn read_response(
         &mut self,
         method: &str,
         on: &mut dyn FnMut(&[u8]) -> io::Result<()>,
-    ) -> io::Result<Answer> {
+    ) -> io::Result<HttpResponse> {
         let mut bytes = Vec::new();
         loop {
             let head = Head::read(&mut self.from)?.ok_or(io::ErrorKind::UnexpectedEof)?;
@@ -178,21 +178,21 @@ impl Connection {
             }
             let empty = method == "HEAD" || status == 204 || status == 304;
             let framing = if empty { Framing::Length(0) } else { head.framing(Framing::Close)? };
-            let (body, framed) = self.body(framing, on)?;
+            let (body, framed) = self.read_body(framing, on)?;
             bytes.extend(framed);
             let closes = head.field("connection").is_some_and(|value| value == "close");
             let last = closes || matches!(framing, Framing::Close);
-            return Ok(Answer { status, head, body, bytes, last });
+            return Ok(HttpResponse { status, head, body, bytes, last });
         }
     }
 
     /// Waits until the peer closes the connection.
-    pub(crate) fn wait_for_the_end(&mut self) {
+    pub(crate) fn wait_for_close(&mut self) {
         // An error also means that it is closed.
         drop(io::copy(&mut self.from, &mut io::sink()));
     }
 
-    fn body(
+    fn read_body(
         &mut self,
         framing: Framing,
         on: &mut dyn FnMut(&[u8]) -> io::Result<()>,
@@ -200,11 +200,11 @@ impl Connection {
         let mut body = Vec::new();
         match framing {
             Framing::Length(length) => {
-                self.piece(length, &mut body, on)?;
+                self.copy_exact(length, &mut body, on)?;
                 Ok((body.clone(), body))
             }
             Framing::Close => {
-                while self.piece_at_hand(u64::MAX, &mut body, on)? > 0 {}
+                while self.copy_available(u64::MAX, &mut body, on)? > 0 {}
                 Ok((body.clone(), body))
             }
             Framing::Chunks => {
@@ -218,7 +218,7 @@ impl Connection {
                     on(size.as_bytes())?;
                     framed.extend(size.as_bytes());
                     let before = body.len();
-                    self.piece(length, &mut body, on)?;
+                    self.copy_exact(length, &mut body, on)?;
                     framed.extend(&body[before..]);
                     // The line break after a chunk; trailers may follow the last chunk.
                     loop {
@@ -238,7 +238,7 @@ impl Connection {
         }
     }
 
-    fn piece(
+    fn copy_exact(
         &mut self,
         length: u64,
         to: &mut Vec<u8>,
@@ -246,7 +246,7 @@ impl Connection {
     ) -> io::Result<()> {
         let mut left = length;
         while left > 0 {
-            match self.piece_at_hand(left, to, on)? {
+            match self.copy_available(left, to, on)? {
                 0 => return Err(io::ErrorKind::UnexpectedEof.into()),
                 read => left -= read,
             }
@@ -254,7 +254,7 @@ impl Connection {
         Ok(())
     }
 
-    fn piece_at_hand(
+    fn copy_available(
         &mut self,
         most: u64,
         to: &mut Vec<u8>,
@@ -287,7 +287,7 @@ fn line(from: &mut impl BufRead) -> io::Result<Option<String>> {
 }
 
 /// Builds a response with a `Content-Length`. `fields` are complete header lines.
-pub(crate) fn answer(status: &str, fields: &str, body: &[u8]) -> Vec<u8> {
+pub(crate) fn build_response(status: &str, fields: &str, body: &[u8]) -> Vec<u8> {
     let head = format!("HTTP/1.1 {status}\r\n{fields}Content-Length: {}\r\n\r\n", body.len());
     [head.as_bytes(), body].concat()
 }

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::cluster::Cluster;
 use super::cluster::authority::Authority;
-use super::http::{Connection, answer};
+use super::http::{Connection, build_response};
 use super::tcp_server::{Listener, Port};
 use super::tls::TlsProxy;
 
@@ -20,12 +20,12 @@ pub(crate) fn kubelet(cluster: &Cluster, log: String) -> Listener {
     let tls = Arc::new(TlsProxy::new(&authority, &authority));
     let listener = Port::free().open(move |peer| {
         let Ok(stream) = tls.to_client(peer.stream.try_clone().unwrap()) else { return };
-        let mut connection = Connection::through(stream);
+        let mut connection = Connection::from_stream(stream);
         while let Ok(Some(request)) = connection.request() {
             assert!(request.target().starts_with("/containerLogs/"), "{}", request.target());
             let text = if request.target().contains("previous=true") { log.as_str() } else { "" };
             let fields = "Content-Type: text/plain\r\n";
-            drop(connection.send(&answer("200 OK", fields, text.as_bytes())));
+            drop(connection.send(&build_response("200 OK", fields, text.as_bytes())));
         }
     });
     let node = json!({
@@ -35,7 +35,7 @@ pub(crate) fn kubelet(cluster: &Cluster, log: String) -> Listener {
             "daemonEndpoints": {"kubeletEndpoint": {"Port": listener.address().port()}},
         },
     });
-    cluster.kept("minions", &node);
+    cluster.write_to_etcd("minions", &node);
     listener
 }
 

@@ -30,13 +30,13 @@ const SERVICES: [&str; 12] = [
 /// A twelve-digit access key id selects the LocalStack account.
 pub(crate) const ACCOUNT: &str = "111111111111";
 
-struct Running {
+struct LocalStack {
     address: String,
     /// Exits when its stdin closes, so it cannot outlive this process.
     _server: Option<Child>,
 }
 
-static RUNNING: OnceLock<Running> = OnceLock::new();
+static RUNNING: OnceLock<LocalStack> = OnceLock::new();
 
 /// `http://127.0.0.1:PORT`.
 pub(crate) fn address() -> &'static str {
@@ -44,13 +44,13 @@ pub(crate) fn address() -> &'static str {
 }
 
 /// The environment variable that points a child process to the server, if it is running.
-pub(crate) fn for_children() -> Option<(&'static str, &'static str)> {
+pub(crate) fn child_env() -> Option<(&'static str, &'static str)> {
     RUNNING.get().map(|running| (ADDRESS, running.address.as_str()))
 }
 
-fn start() -> Running {
+fn start() -> LocalStack {
     if let Ok(address) = std::env::var(ADDRESS) {
-        return Running { address, _server: None };
+        return LocalStack { address, _server: None };
     }
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let python = root.join(".cache/localstack/bin/python");
@@ -65,7 +65,7 @@ fn start() -> Running {
     let mut address = String::new();
     BufReader::new(server.stdout.take().unwrap()).read_line(&mut address).unwrap();
     assert!(address.starts_with("http://127.0.0.1:"), "LocalStack did not start: {address:?}");
-    Running { address: address.trim_end().to_owned(), _server: Some(server) }
+    LocalStack { address: address.trim_end().to_owned(), _server: Some(server) }
 }
 
 /// A ledger location in a new, unique bucket.
@@ -75,18 +75,18 @@ pub(crate) fn bucket() -> Bucket {
     let name = format!("ledger-{:016x}", u64::from_le_bytes(bits));
     let (status, body) = request("PUT", &format!("/{name}"), b"");
     assert_eq!(status, 200, "{body}");
-    at(&format!("s3://{name}/shop"))
+    bucket_at(&format!("s3://{name}/shop"))
 }
 
 /// A ledger location in an existing bucket. Also works in child processes.
-pub(crate) fn at(url: &str) -> Bucket {
+pub(crate) fn bucket_at(url: &str) -> Bucket {
     Bucket {
         url: url.to_owned(),
         region: Some("us-east-1".to_owned()),
         endpoint: Some(address().to_owned()),
         profile: None,
         lease: Duration::from_secs(6),
-        patience: Duration::from_secs(30),
+        timeout: Duration::from_secs(30),
     }
 }
 

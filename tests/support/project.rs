@@ -9,7 +9,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 use countersign::cli;
-use countersign::cli::process::World;
+use countersign::cli::process::ProcessContext;
 use countersign::clock::Instant;
 use countersign::custody::key_file::SecretKey;
 use countersign::custody::passphrase;
@@ -18,11 +18,11 @@ use countersign::document::ids::Digest;
 use countersign::document::statement::{Approval, Decision, Statement};
 use countersign::files::open_folder;
 use countersign::gate::{Attestations, Trusted};
-use countersign::ledger::local::Local;
-use countersign::ledger::{Home, Ledger};
+use countersign::ledger::local::LocalStore;
+use countersign::ledger::{Ledger, LedgerBackend};
 use countersign::trust::envelope::seal;
 
-use super::apply::{fresh, label, now};
+use super::apply::{label, now, unique_id};
 use super::trust::secret;
 
 /// The seed of a person's key. Erin owns the machines; alice, bob and carol approve; mallory and
@@ -111,15 +111,15 @@ pub(crate) struct CommandOutput {
 impl CommandOutput {
     /// Asserts the exit code and returns stderr.
     #[track_caller]
-    pub(crate) fn must(&self, code: Code) -> &str {
+    pub(crate) fn assert_code(&self, code: Code) -> &str {
         assert_eq!(self.code, code, "{}\n{}", self.out, self.err);
         &self.err
     }
 
     /// Asserts the exit code and that the message contains `what`.
     #[track_caller]
-    pub(crate) fn must_say(&self, code: Code, what: &str) {
-        self.must(code);
+    pub(crate) fn assert_message(&self, code: Code, what: &str) {
+        self.assert_code(code);
         assert!(self.err.contains(what), "{what:?} is not in\n{}", self.err);
     }
 }
@@ -128,14 +128,14 @@ impl CommandOutput {
 pub(crate) type Clock = Arc<dyn Fn() -> Instant + Send + Sync>;
 
 /// The environment of an in-process command.
-pub(crate) struct Place {
+pub(crate) struct CommandEnv {
     pub(crate) directory: PathBuf,
     pub(crate) home: PathBuf,
     pub(crate) state: PathBuf,
     pub(crate) environment: Vec<(OsString, OsString)>,
 }
 
-impl Place {
+impl CommandEnv {
     /// Runs one command line with this clock.
     pub(crate) fn run(self, clock: &Clock, arguments: &[&str]) -> CommandOutput {
         self.run_with(clock, None, arguments)
@@ -152,7 +152,7 @@ impl Place {
         let (mut out, mut err) = (Vec::new(), Vec::new());
         let variables = [("HOME", self.home), ("COUNTERSIGN_STATE", self.state)];
         let text = |(name, path): (&str, PathBuf)| (name.to_owned(), path.display().to_string());
-        let mut world = World {
+        let mut world = ProcessContext {
             stdin: &mut typed,
             stdout: &mut out,
             stderr: &mut err,
@@ -161,9 +161,9 @@ impl Place {
             directory: self.directory,
             program: env!("CARGO_BIN_EXE_countersign").into(),
             host: "runner".to_owned(),
-            answers: answer.is_some(),
+            interactive: answer.is_some(),
             terminal: false,
-            watched: false,
+            real_streams: false,
             clock: Arc::clone(clock),
             passphrase: |_| Err(std::io::Error::other("nobody answers")),
             interrupted: Arc::new(AtomicBool::new(false)),
@@ -190,25 +190,25 @@ impl Project {
     /// A project with nothing planned.
     pub(crate) fn new() -> Self {
         static BARE: OnceLock<Project> = OnceLock::new();
-        BARE.get_or_init(Self::made).copied()
+        BARE.get_or_init(Self::create).duplicate()
     }
 
     /// A project with [`SMALL`] planned.
     pub(crate) fn planned() -> Self {
         static PLANNED: OnceLock<Project> = OnceLock::new();
-        PLANNED.get_or_init(|| Self::new().with_plan(SMALL)).copied()
+        PLANNED.get_or_init(|| Self::new().with_plan(SMALL)).duplicate()
     }
 
     /// A project with [`SMALL`] planned, and approved by alice and bob.
     pub(crate) fn approved() -> Self {
         static APPROVED: OnceLock<Project> = OnceLock::new();
-        APPROVED.get_or_init(|| Self::planned().with_approvals()).copied()
+        APPROVED.get_or_init(|| Self::planned().with_approvals()).duplicate()
     }
 
     /// A project with [`MANY`] planned, and approved by alice and bob.
     pub(crate) fn many_approved() -> Self {
         static APPROVED: OnceLock<Project> = OnceLock::new();
-        APPROVED.get_or_init(|| Self::new().with_plan(MANY).with_approvals()).copied()
+        APPROVED.get_or_init(|| Self::new().with_plan(MANY).with_approvals()).duplicate()
     }
 
     /// The project in this folder.
@@ -231,7 +231,7 @@ impl Project {
         self.with_clock(move || now().plus_seconds(seconds))
     }
 
-    fn copied(&self) -> Self {
+    fn duplicate(&self) -> Self {
         let folder = tempfile::tempdir().unwrap();
         copy(&self.root, folder.path());
         let root = folder.path().to_owned();
@@ -239,12 +239,12 @@ impl Project {
     }
 
     /// Copies the project into an existing folder.
-    pub(crate) fn copied_to(&self, folder: &Path) -> Self {
+    pub(crate) fn copy_to(&self, folder: &Path) -> Self {
         copy(&self.root, folder);
         Self::at(folder)
     }
 
-    fn made() -> Self {
+    fn create() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let root = folder.path().to_owned();
         std::fs::set_permissions(&root, std::fs::Permissions::from_mode(0o700)).unwrap();
@@ -255,25 +255,25 @@ impl Project {
             let path = root.join(format!("shop/manifests/shop/{name}.yaml"));
             std::fs::write(path, text).unwrap();
         }
-        let keys = open_folder(&root).unwrap().private_folder_made("keys").unwrap();
+        let keys = open_folder(&root).unwrap().ensure_private_folder("keys").unwrap();
         for (person, seed) in PEOPLE {
             SecretKey::create(&keys, person, person, &[seed; 32]).unwrap();
         }
         let project =
             Self { root, _kept: Some(folder), clock: Arc::new(now), programs: Vec::new() };
-        project.works(&["init", "--person", "erin", "--key", "../keys/erin.pub"]);
+        project.run_ok(&["init", "--person", "erin", "--key", "../keys/erin.pub"]);
         for person in ["alice", "bob", "carol"] {
             let key = format!("../keys/{person}.pub");
-            project.works(&["trust", "add", person, "--key", &key, "--role", "approver"]);
+            project.run_ok(&["trust", "add", person, "--key", &key, "--role", "approver"]);
         }
-        project.works(&["trust", "quorum", "prod", "--require", "approver=2"]);
+        project.run_ok(&["trust", "quorum", "prod", "--require", "approver=2"]);
         project
     }
 
     /// This project with a proposal planned.
     pub(crate) fn with_plan(self, proposal: &str) -> Self {
         std::fs::write(self.root.join("proposal.yaml"), proposal).unwrap();
-        self.works(&["plan", "-f", "../proposal.yaml", "--requested-by", "erin"]);
+        self.run_ok(&["plan", "-f", "../proposal.yaml", "--requested-by", "erin"]);
         self
     }
 
@@ -296,7 +296,7 @@ impl Project {
     }
 
     /// A file in the plan's folder.
-    pub(crate) fn paper(&self, name: &str) -> PathBuf {
+    pub(crate) fn plan_file(&self, name: &str) -> PathBuf {
         self.file(PLAN).join(name)
     }
 
@@ -310,16 +310,16 @@ impl Project {
 
     /// Runs one command line in the project's folder.
     pub(crate) fn run(&self, arguments: &[&str]) -> CommandOutput {
-        self.place().run(&self.clock, arguments)
+        self.command_env().run(&self.clock, arguments)
     }
 
     /// Like [`Project::run`], on a terminal that gives this answer to every prompt.
-    pub(crate) fn answered(&self, answer: &str, arguments: &[&str]) -> CommandOutput {
-        self.place().run_with(&self.clock, Some(answer), arguments)
+    pub(crate) fn run_interactive(&self, answer: &str, arguments: &[&str]) -> CommandOutput {
+        self.command_env().run_with(&self.clock, Some(answer), arguments)
     }
 
-    fn place(&self) -> Place {
-        Place {
+    fn command_env(&self) -> CommandEnv {
+        CommandEnv {
             directory: self.root.join("shop"),
             home: self.root.join("home"),
             state: self.root.join("state"),
@@ -347,8 +347,8 @@ impl Project {
 
     /// As [`Project::run`], for a command that must succeed.
     #[track_caller]
-    pub(crate) fn works(&self, arguments: &[&str]) {
-        self.run(arguments).must(Code::Ok);
+    pub(crate) fn run_ok(&self, arguments: &[&str]) {
+        self.run(arguments).assert_code(Code::Ok);
     }
 
     pub(crate) fn apply(&self) -> CommandOutput {
@@ -368,25 +368,26 @@ impl Project {
         let key = format!("../keys/{person}");
         let digest = self.digest().to_string();
         let all = "--acknowledge=data-loss,outage";
-        self.works(&["approve", PLAN, "--key", &key, "--digest", &digest, all]);
+        self.run_ok(&["approve", PLAN, "--key", &key, "--digest", &digest, all]);
     }
 
     /// Digest of the plan in the folder.
     pub(crate) fn digest(&self) -> Digest {
-        Digest::of(&std::fs::read(self.paper("plan.json")).unwrap())
+        Digest::of(&std::fs::read(self.plan_file("plan.json")).unwrap())
     }
 
     pub(crate) fn trusted(&self) -> Trusted {
         Trusted::load(&self.file("")).unwrap()
     }
 
-    pub(crate) fn papers(&self) -> Attestations {
+    pub(crate) fn attestations(&self) -> Attestations {
         Attestations::read(&open_folder(&self.file(PLAN)).unwrap()).unwrap()
     }
 
     pub(crate) fn ledger(&self) -> Ledger {
         let folder = self.ledger_folder();
-        Ledger::open(Home::local(Local::open(&folder).unwrap()), &label("shop")).unwrap()
+        Ledger::open(LedgerBackend::local(LocalStore::open(&folder).unwrap()), &label("shop"))
+            .unwrap()
     }
 
     /// The folder of the ledger, which must be there.
@@ -395,9 +396,9 @@ impl Project {
     }
 
     /// The private key of `planner` or `applier`.
-    pub(crate) fn machine(&self, name: &str) -> SecretKey {
+    pub(crate) fn machine_key(&self, name: &str) -> SecretKey {
         let path = self.root.join("state/keys/shop").join(name);
-        SecretKey::read(&path, &mut passphrase::nobody).unwrap()
+        SecretKey::read(&path, &mut passphrase::never_prompt).unwrap()
     }
 
     /// A valid approval by this person.
@@ -405,7 +406,7 @@ impl Project {
         let trusted = self.trusted();
         Approval {
             decision: Decision::Approve,
-            approval_id: fresh(),
+            approval_id: unique_id(),
             principal: label(person),
             approved_at: now(),
             expires_at: now().plus_seconds(3_600),
@@ -418,21 +419,21 @@ impl Project {
     }
 
     /// Signs an approval with `key` and writes it to the plan's folder.
-    pub(crate) fn put(&self, key: &SecretKey, approval: Approval) {
-        self.put_for(self.digest(), key, approval);
+    pub(crate) fn write_approval(&self, key: &SecretKey, approval: Approval) {
+        self.write_approval_for(self.digest(), key, approval);
     }
 
     /// Like [`Project::write_approval`], for the plan with this digest.
-    pub(crate) fn put_for(&self, plan: Digest, key: &SecretKey, approval: Approval) {
+    pub(crate) fn write_approval_for(&self, plan: Digest, key: &SecretKey, approval: Approval) {
         let id: String = approval.approval_id.as_str().chars().take(12).collect();
         let name = format!("{}-{id}.intoto.json", approval.principal);
         let statement = Statement { plan, predicate: approval };
-        self.put_paper(&name, &seal(&statement.to_bytes().unwrap(), key).unwrap());
+        self.write_approval_file(&name, &seal(&statement.to_bytes().unwrap(), key).unwrap());
     }
 
     /// Writes raw bytes to the approvals folder.
-    pub(crate) fn put_paper(&self, name: &str, bytes: &[u8]) {
-        let folder = self.paper("approvals");
+    pub(crate) fn write_approval_file(&self, name: &str, bytes: &[u8]) {
+        let folder = self.plan_file("approvals");
         std::fs::create_dir_all(&folder).unwrap();
         std::fs::write(folder.join(name), bytes).unwrap();
     }
@@ -460,10 +461,10 @@ impl Project {
 
     /// Runs an apply that must fail with this code and message, and change nothing.
     #[track_caller]
-    pub(crate) fn refuses(&self, code: Code, what: &str) {
+    pub(crate) fn assert_apply_refused(&self, code: Code, what: &str) {
         let before = self.snapshot();
         let said = self.apply();
-        said.must_say(code, what);
+        said.assert_message(code, what);
         assert!(self.snapshot() == before, "something changed: {}", said.err);
     }
 }

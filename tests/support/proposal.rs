@@ -14,10 +14,10 @@ pub(crate) fn defaults(project: &str) -> Defaults {
         name: None,
         environment: None,
         target: None,
-        only: None,
+        only_target: None,
         requested_by: None,
         stack: None,
-        places: false,
+        has_default_namespace: false,
         wait: None,
         namespace: None,
         not_secret: Default::default(),
@@ -25,7 +25,7 @@ pub(crate) fn defaults(project: &str) -> Defaults {
 }
 
 /// Parses a proposal that must be valid.
-pub(crate) fn proposed(project: &str, text: String) -> Proposal {
+pub(crate) fn parse_proposal(project: &str, text: String) -> Proposal {
     let source = Source { name: "p".to_owned(), bytes: text.into_bytes() };
     read(&[source], &defaults(project), &Limits::default()).unwrap().proposal
 }

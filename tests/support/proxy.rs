@@ -14,11 +14,11 @@ use super::tls::TlsProxy;
 mod rule;
 mod tests;
 
-pub(crate) use rule::{Fault, Kind, Rule, is_dry_run, writes};
+pub(crate) use rule::{Fault, RequestPattern, Rule, is_dry_run, writes};
 
 /// A request that was received.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Seen {
+pub(crate) struct RecordedRequest {
     /// `GET`, `POST`, ...
     pub(crate) method: String,
     /// Path and query.
@@ -42,12 +42,12 @@ pub(crate) struct Proxy {
 /// Where requests are held.
 #[derive(Debug, Default)]
 struct Gate {
-    state: Mutex<Held>,
+    state: Mutex<GateState>,
     changed: Condvar,
 }
 
 #[derive(Debug, Default)]
-struct Held {
+struct GateState {
     /// Requests that wait.
     waiting: usize,
     /// How often the gate was opened.
@@ -59,7 +59,7 @@ struct Held {
 }
 
 /// How long to wait for a request to arrive.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Gate {
     /// Blocks until released, and returns whether to forward the request.
@@ -68,7 +68,7 @@ impl Gate {
         state.waiting += 1;
         self.changed.notify_all();
         let opened = state.opened;
-        let waits = |now: &mut Held| now.opened == opened && !now.closed;
+        let waits = |now: &mut GateState| now.opened == opened && !now.closed;
         let mut state = self.changed.wait_while(state, waits).unwrap();
         state.waiting -= 1;
         state.forwards && !state.closed
@@ -101,17 +101,17 @@ struct Upstream {
 impl Upstream {
     fn client(&self, peer: &Peer) -> io::Result<Connection> {
         match &self.tls {
-            Some(tls) => Ok(Connection::through(tls.to_client(peer.stream.try_clone()?)?)),
-            None => Connection::over(&peer.stream),
+            Some(tls) => Ok(Connection::from_stream(tls.to_client(peer.stream.try_clone()?)?)),
+            None => Connection::from_tcp(&peer.stream),
         }
     }
 
     fn server(&self, server: &Peer) -> io::Result<Connection> {
         match &self.tls {
-            Some(tls) => {
-                Ok(Connection::through(tls.to_server(self.address, server.stream.try_clone()?)?))
-            }
-            None => Connection::over(&server.stream),
+            Some(tls) => Ok(Connection::from_stream(
+                tls.to_server(self.address, server.stream.try_clone()?)?,
+            )),
+            None => Connection::from_tcp(&server.stream),
         }
     }
 }
@@ -127,24 +127,24 @@ enum Endpoint {
 #[derive(Debug, Default)]
 struct State {
     rules: Vec<Rule>,
-    seen: Vec<Seen>,
+    seen: Vec<RecordedRequest>,
 }
 
 impl Proxy {
     /// Starts a proxy in front of `upstream`.
-    pub(crate) fn before(upstream: SocketAddr) -> Self {
-        Self::of(Upstream { address: upstream, tls: None })
+    pub(crate) fn new(upstream: SocketAddr) -> Self {
+        Self::start(Upstream { address: upstream, tls: None })
     }
 
     /// Starts a proxy in front of a TLS server.
-    pub(crate) fn before_tls(upstream: SocketAddr, tls: TlsProxy) -> Self {
-        Self::of(Upstream { address: upstream, tls: Some(tls) })
+    pub(crate) fn with_tls(upstream: SocketAddr, tls: TlsProxy) -> Self {
+        Self::start(Upstream { address: upstream, tls: Some(tls) })
     }
 
-    fn of(upstream: Upstream) -> Self {
+    fn start(upstream: Upstream) -> Self {
         let (state, gate) = (Arc::default(), Arc::default());
         let shared = (Arc::clone(&state), Arc::clone(&gate));
-        let listening = forwarding(Port::free(), upstream.clone(), shared);
+        let listening = start_forwarding(Port::free(), upstream.clone(), shared);
         let address = listening.address();
         Self { address, upstream, state, gate, endpoint: Mutex::new(Endpoint::Open(listening)) }
     }
@@ -160,10 +160,10 @@ impl Proxy {
     }
 
     /// Waits until [`Fault::Gate`] holds `count` requests.
-    pub(crate) fn held(&self, count: usize) {
+    pub(crate) fn wait_until_held(&self, count: usize) {
         let state = self.gate.state.lock().unwrap();
-        let enough = |state: &mut Held| state.waiting < count;
-        let (state, time) = self.gate.changed.wait_timeout_while(state, PATIENCE, enough).unwrap();
+        let enough = |state: &mut GateState| state.waiting < count;
+        let (state, time) = self.gate.changed.wait_timeout_while(state, TIMEOUT, enough).unwrap();
         assert!(!time.timed_out(), "{} requests are held, not {count}", state.waiting);
     }
 
@@ -200,14 +200,14 @@ impl Proxy {
         *endpoint = match std::mem::replace(&mut *endpoint, Endpoint::Moving) {
             Endpoint::Closed(port) => {
                 let shared = (Arc::clone(&self.state), Arc::clone(&self.gate));
-                Endpoint::Open(forwarding(port, self.upstream.clone(), shared))
+                Endpoint::Open(start_forwarding(port, self.upstream.clone(), shared))
             }
             open @ (Endpoint::Open(_) | Endpoint::Moving) => open,
         };
     }
 
     /// The requests since the last call, in the order they were fully received.
-    pub(crate) fn take_seen(&self) -> Vec<Seen> {
+    pub(crate) fn take_requests(&self) -> Vec<RecordedRequest> {
         std::mem::take(&mut self.state.lock().unwrap().seen)
     }
 }
@@ -218,7 +218,7 @@ impl Drop for Proxy {
     }
 }
 
-fn forwarding(
+fn start_forwarding(
     port: Port,
     upstream: Upstream,
     (state, gate): (Arc<Mutex<State>>, Arc<Gate>),
@@ -232,14 +232,14 @@ fn forwarding(
 fn forward(peer: &Peer, upstream: &Upstream, state: &Mutex<State>, gate: &Gate) -> io::Result<()> {
     let mut client = upstream.client(peer)?;
     while let Some(request) = client.request()? {
-        let fault = state.lock().unwrap().arrived(&request);
+        let fault = state.lock().unwrap().on_request(&request);
         let bytes = request.bytes();
-        if let Some(answered) = fault.and_then(Fault::answered) {
+        if let Some(answered) = fault.and_then(Fault::canned_response) {
             client.send(&answered)?;
             continue;
         }
         if fault == Some(Fault::Stall) {
-            client.wait_for_the_end();
+            client.wait_for_close();
             return Ok(());
         }
         if let Some(Fault::Hold(time)) = fault {
@@ -261,7 +261,7 @@ fn forward(peer: &Peer, upstream: &Upstream, state: &Mutex<State>, gate: &Gate) 
         server_side.send(&bytes)?;
         let as_it_comes = matches!(fault, None | Some(Fault::Hold(_) | Fault::Gate));
         let mut at_once = |bytes: &[u8]| if as_it_comes { client.send(bytes) } else { Ok(()) };
-        let answer = server_side.answer(request.method(), &mut at_once)?;
+        let answer = server_side.read_response(request.method(), &mut at_once)?;
         match fault {
             Some(Fault::Delay(time)) => {
                 std::thread::sleep(time);
@@ -271,7 +271,7 @@ fn forward(peer: &Peer, upstream: &Upstream, state: &Mutex<State>, gate: &Gate) 
                 return client.send(&answer.bytes[..answer.bytes.len() / 2]);
             }
             Some(Fault::CutAfter) => return Ok(()),
-            Some(Fault::StallAfter) => client.wait_for_the_end(),
+            Some(Fault::StallAfter) => client.wait_for_close(),
             _ => {}
         }
         if answer.last {
@@ -282,11 +282,11 @@ fn forward(peer: &Peer, upstream: &Upstream, state: &Mutex<State>, gate: &Gate) 
 }
 
 impl State {
-    fn arrived(&mut self, request: &Request) -> Option<Fault> {
+    fn on_request(&mut self, request: &Request) -> Option<Fault> {
         // Every rule counts the request, also when an earlier one decides.
-        let meet: Vec<_> = self.rules.iter_mut().map(|rule| rule.meets(request)).collect();
+        let meet: Vec<_> = self.rules.iter_mut().map(|rule| rule.fault_for(request)).collect();
         let fault = meet.into_iter().flatten().next();
-        self.seen.push(Seen {
+        self.seen.push(RecordedRequest {
             method: request.method().to_owned(),
             target: request.target().to_owned(),
             writes: writes(request),

@@ -4,7 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 
 /// Named variants of a key file that do not parse as a key.
-pub(crate) fn spellings(text: &str) -> Vec<(&'static str, String)> {
+pub(crate) fn malformed_keys(text: &str) -> Vec<(&'static str, String)> {
     let lines: Vec<&str> = text.lines().collect();
     let body = &lines[1..lines.len() - 1];
     let joined = body.concat();
@@ -42,7 +42,7 @@ pub(crate) fn spellings(text: &str) -> Vec<(&'static str, String)> {
 }
 
 /// Finds a part of the value in the output, ignoring the key's armor lines.
-pub(crate) fn leaked(value: &str, said: &str) -> Option<String> {
+pub(crate) fn find_leak(value: &str, said: &str) -> Option<String> {
     let letters: Vec<char> = value.chars().collect();
     let parts = letters.windows(10).map(|part| part.iter().collect::<String>());
     let frame = ["-----BEGIN OPENSSH PRIVATE KEY-----", "-----END OPENSSH PRIVATE KEY-----"];

@@ -22,11 +22,11 @@ impl Drop for SshAgent {
 
 impl SshAgent {
     pub(crate) fn start(folder: &Path) -> Self {
-        Self::asking(folder, Path::new(""))
+        Self::with_askpass(folder, Path::new(""))
     }
 
     /// Starts an agent that runs `program` for keys that need confirmation.
-    pub(crate) fn asking(folder: &Path, program: &Path) -> Self {
+    pub(crate) fn with_askpass(folder: &Path, program: &Path) -> Self {
         let socket = folder.join("agent.sock");
         let mut command = Command::new("ssh-agent");
         command.arg("-D").arg("-a").arg(&socket);

@@ -5,7 +5,7 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use aws_sdk_cloudformation::config::{Credentials, SharedCredentialsProvider};
-use countersign::targets::cloudformation::client::Access;
+use countersign::targets::cloudformation::client::AwsConfig;
 use serde_json::Value;
 
 use super::localstack;
@@ -25,20 +25,20 @@ impl Account {
     }
 
     /// Countersign's connection settings for this endpoint.
-    pub(crate) fn access(&self, endpoint: &str) -> Access {
+    pub(crate) fn access(&self, endpoint: &str) -> AwsConfig {
         let credentials = Credentials::new(&self.0, "secret", None, None, "test");
-        Access {
+        AwsConfig {
             profile: None,
             region: REGION.to_owned(),
             endpoint: Some(endpoint.to_owned()),
-            patience: Duration::from_secs(20),
+            timeout: Duration::from_secs(20),
             credentials: Some(SharedCredentialsProvider::new(credentials)),
             http: None,
         }
     }
 
     /// Sends a form-encoded CloudFormation request, and returns status and XML.
-    pub(crate) fn ask(&self, action: &str, parameters: &[(&str, &str)]) -> (u16, String) {
+    pub(crate) fn request(&self, action: &str, parameters: &[(&str, &str)]) -> (u16, String) {
         let encoded = |text: &str| {
             let plain = |c: &u8| c.is_ascii_alphanumeric() || b"-._~".contains(c);
             text.bytes()
@@ -86,32 +86,32 @@ impl Account {
 
     /// Status of a stack; empty if there is none.
     pub(crate) fn status(&self, stack: &str) -> String {
-        let (_, answer) = self.ask("DescribeStacks", &[("StackName", stack)]);
+        let (_, answer) = self.request("DescribeStacks", &[("StackName", stack)]);
         element(&answer, "StackStatus").unwrap_or_default()
     }
 
     /// ARN of a stack.
     pub(crate) fn stack_id(&self, stack: &str) -> String {
-        let (_, answer) = self.ask("DescribeStacks", &[("StackName", stack)]);
+        let (_, answer) = self.request("DescribeStacks", &[("StackName", stack)]);
         element(&answer, "StackId").unwrap()
     }
 
     /// When a stack was changed last; empty if there is none.
-    pub(crate) fn changed(&self, stack: &str) -> String {
-        let (_, answer) = self.ask("DescribeStacks", &[("StackName", stack)]);
+    pub(crate) fn last_updated(&self, stack: &str) -> String {
+        let (_, answer) = self.request("DescribeStacks", &[("StackName", stack)]);
         element(&answer, "LastUpdatedTime").unwrap_or_default()
     }
 
     /// Names of the change sets of a stack.
     pub(crate) fn change_sets(&self, stack: &str) -> Vec<String> {
-        let (_, answer) = self.ask("ListChangeSets", &[("StackName", stack)]);
+        let (_, answer) = self.request("ListChangeSets", &[("StackName", stack)]);
         elements(&answer, "ChangeSetName")
     }
 
     /// The number of create, update and delete operations started on a stack.
     pub(crate) fn operations(&self, stack: &str) -> usize {
         let id = self.stack_id(stack);
-        let (_, answer) = self.ask("DescribeStackEvents", &[("StackName", &id)]);
+        let (_, answer) = self.request("DescribeStackEvents", &[("StackName", &id)]);
         let begins = ["CREATE_IN_PROGRESS", "UPDATE_IN_PROGRESS", "DELETE_IN_PROGRESS"];
         let events = answer
             .split("<member>")
@@ -126,7 +126,7 @@ impl Account {
     pub(crate) fn deploy(&self, action: &str, stack: &str, template: &Value) {
         let template = template.to_string();
         let (status, answer) =
-            self.ask(action, &[("StackName", stack), ("TemplateBody", &template)]);
+            self.request(action, &[("StackName", stack), ("TemplateBody", &template)]);
         assert_eq!(status, 200, "{answer}");
         self.wait_until_stable(stack);
     }

@@ -11,11 +11,11 @@ use super::http::Connection;
 /// Serves one state and its lock.
 pub(crate) struct StateServer {
     address: SocketAddr,
-    held: Arc<Held>,
+    held: Arc<Storage>,
 }
 
 #[derive(Default)]
-struct Held {
+struct Storage {
     state: Mutex<Option<Vec<u8>>>,
     lock: Mutex<Option<Vec<u8>>>,
     refuses: AtomicBool,
@@ -25,16 +25,16 @@ impl StateServer {
     pub(crate) fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
-        let held = Arc::new(Held::default());
+        let held = Arc::new(Storage::default());
         let server = Arc::clone(&held);
         // It ends with the process.
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 let held = Arc::clone(&server);
                 thread::spawn(move || {
-                    let Ok(mut connection) = Connection::over(&stream) else { return };
+                    let Ok(mut connection) = Connection::from_tcp(&stream) else { return };
                     while let Ok(Some(request)) = connection.request() {
-                        let (status, body) = held.answer(request.method(), &request.body);
+                        let (status, body) = held.respond(request.method(), &request.body);
                         let head = format!(
                             "HTTP/1.1 {status} x\r\ncontent-length: {}\r\n\r\n",
                             body.len()
@@ -58,7 +58,7 @@ impl StateServer {
     }
 
     /// Sets whether writes are rejected.
-    pub(crate) fn refuses(&self, refuses: bool) {
+    pub(crate) fn set_reject_writes(&self, refuses: bool) {
         self.held.refuses.store(refuses, Ordering::SeqCst);
     }
 
@@ -78,8 +78,8 @@ impl StateServer {
     }
 }
 
-impl Held {
-    fn answer(&self, method: &str, body: &[u8]) -> (u16, Vec<u8>) {
+impl Storage {
+    fn respond(&self, method: &str, body: &[u8]) -> (u16, Vec<u8>) {
         let mut lock = self.lock.lock().unwrap();
         match method {
             "GET" => {

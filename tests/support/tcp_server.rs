@@ -12,9 +12,9 @@ use rustix::io::{Errno, FdFlags, fcntl_setfd};
 use rustix::net::{AddressFamily, SocketType, bind, getsockname, listen, socket, sockopt};
 
 /// Maximum number of connections waiting to be accepted.
-const WAITING: i32 = 64;
+const BACKLOG: i32 = 64;
 /// How long clients have to notice that a connection ended, before it is cut.
-const NOTICE: Duration = Duration::from_secs(2);
+const CLOSE_GRACE_PERIOD: Duration = Duration::from_secs(2);
 
 /// A bound port that refuses every connection; no other process can take it.
 #[derive(Debug)]
@@ -26,10 +26,10 @@ pub(crate) struct Port {
 impl Port {
     /// Binds a free port.
     pub(crate) fn free() -> Self {
-        Self::at(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)))
+        Self::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)))
     }
 
-    fn at(address: SocketAddr) -> Self {
+    fn bind(address: SocketAddr) -> Self {
         let socket = socket(AddressFamily::INET, SocketType::STREAM, None).unwrap();
         fcntl_setfd(&socket, FdFlags::CLOEXEC).unwrap();
         // Otherwise recently closed connections would block the port for a while.
@@ -49,7 +49,7 @@ impl Port {
 
     /// Accepts connections, and runs `serve` for each in a thread of its own.
     pub(crate) fn open(self, serve: impl Fn(Peer) + Send + Sync + 'static) -> Listener {
-        listen(&self.socket, WAITING).unwrap();
+        listen(&self.socket, BACKLOG).unwrap();
         let listener = TcpListener::from(self.socket);
         let peers = Arc::new(Peers::default());
         let accepting = {
@@ -92,11 +92,11 @@ impl Listener {
             drop(stream.shutdown(Shutdown::Write));
         }
         let begun = Instant::now();
-        while self.peers.any_connected() && begun.elapsed() < NOTICE {
+        while self.peers.any_connected() && begun.elapsed() < CLOSE_GRACE_PERIOD {
             std::thread::sleep(Duration::from_millis(1));
         }
         drop(self);
-        Port::at(address)
+        Port::bind(address)
     }
 
     fn stop_accepting(&mut self) {

@@ -48,7 +48,7 @@ impl TlsProxy {
             .with_safe_default_protocol_versions()
             .unwrap()
             .with_no_client_auth()
-            .with_single_cert(leaf.chain(), leaf.private())
+            .with_single_cert(leaf.chain(), leaf.private_key())
             .unwrap();
         let client = trusting(upstream).with_no_client_auth();
         Self { server: Arc::new(server), client: Arc::new(client) }

@@ -71,14 +71,14 @@ pub(crate) fn root() -> Value {
 }
 
 /// The normalized bytes of a trust root whose lists are already sorted.
-pub(crate) fn spelled(root: &Value) -> Vec<u8> {
+pub(crate) fn serialize_root(root: &Value) -> Vec<u8> {
     let mut bytes = serde_json::to_vec_pretty(root).unwrap();
     bytes.push(b'\n');
     bytes
 }
 
 pub(crate) fn load(root: &Value) -> Result<TrustRoot, RootError> {
-    TrustRoot::parse(&spelled(root))
+    TrustRoot::parse(&serialize_root(root))
 }
 
 /// The Python in which `tests/run` installed third-party libraries.

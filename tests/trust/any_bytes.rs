@@ -10,7 +10,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use serde_json::Value;
 
-use crate::support::trust::{line, public, root, secret, spelled};
+use crate::support::trust::{line, public, root, secret, serialize_root};
 
 /// Bytes that are nearly those of `good`: a few places are cut out, doubled or written over.
 fn nearly(good: Vec<u8>) -> impl Strategy<Value = Vec<u8>> {
@@ -52,7 +52,7 @@ proptest! {
     }
 
     #[test]
-    fn a_root_is_what_its_bytes_say_or_does_not_load(bytes in nearly(spelled(&root()))) {
+    fn a_root_is_what_its_bytes_say_or_does_not_load(bytes in nearly(serialize_root(&root()))) {
         if let Ok(root) = TrustRoot::parse(&bytes) {
             let value = |bytes: &[u8]| sorted(serde_json::from_slice(bytes).unwrap());
             prop_assert_eq!(value(root.to_bytes()), value(&bytes));
@@ -62,7 +62,7 @@ proptest! {
     #[test]
     fn a_key_line_gives_that_key_or_none(bytes in nearly(line(1).into_bytes())) {
         let text = String::from_utf8_lossy(&bytes);
-        if let Ok((key, comment)) = PublicKey::with_comment(&text) {
+        if let Ok((key, comment)) = PublicKey::from_openssh_with_comment(&text) {
             let written = format!("{} {comment}", key.to_openssh());
             prop_assert_eq!(written.trim(), text.trim());
         }
@@ -77,6 +77,6 @@ proptest! {
         prop_assert!(sshsig::verify(&framed, b"message", &[&public(1)]).is_err());
         let framed = framed.replace("SSH SIGNATURE", "OPENSSH PRIVATE KEY");
         let name = std::path::Path::new("x");
-        prop_assert!(SecretKey::parse(framed.as_bytes(), name, &mut passphrase::nobody).is_err());
+        prop_assert!(SecretKey::parse(framed.as_bytes(), name, &mut passphrase::never_prompt).is_err());
     }
 }

@@ -2,15 +2,15 @@
 
 use countersign::document::effect::Class;
 use countersign::document::statement::ApprovalId;
-use countersign::trust::principal::Nature;
-use countersign::trust::quorum::Demand;
-use countersign::trust::root::{Addition, Initial, Revocation, RootError, TrustRoot};
+use countersign::trust::principal::PrincipalKind;
+use countersign::trust::quorum::RoleRequirement;
+use countersign::trust::root::{InitialRoot, NewPrincipal, Revocation, RootError, TrustRoot};
 
 use crate::support::trust::{label, load, public, root};
 
 fn initial(environments: &[&str]) -> Result<TrustRoot, RootError> {
     let environments: Vec<_> = environments.iter().map(|name| label(name)).collect();
-    TrustRoot::initial(&Initial {
+    TrustRoot::initial(&InitialRoot {
         person: &label("alice"),
         person_key: &public(1),
         planner_key: &public(4),
@@ -30,7 +30,7 @@ fn the_first_root_lets_one_person_work_alone() {
     assert_eq!(environments, ["dev", "prod"]);
     let needed = root.requirement(&label("prod"), Class::DataLoss).unwrap();
     assert!(needed.requester_may_approve);
-    assert_eq!(needed.demands, [Demand { role: label("approver"), count: 1 }]);
+    assert_eq!(needed.demands, [RoleRequirement { role: label("approver"), count: 1 }]);
     let roles = |id| root.principal(&label(id)).unwrap().roles().cloned().collect::<Vec<_>>();
     assert_eq!(roles("alice"), [label("approver")]);
     assert_eq!(roles("planner"), [label("planner")]);
@@ -42,18 +42,18 @@ fn the_first_root_lets_one_person_work_alone() {
 #[test]
 fn every_edit_gives_the_next_version_of_a_root_that_loads() {
     let first = initial(&["prod"]).unwrap();
-    let bob = Addition {
+    let bob = NewPrincipal {
         id: label("bob"),
-        nature: Nature::Person,
+        kind: PrincipalKind::Person,
         key: public(2),
         roles: vec![label("sre"), label("approver")],
     };
-    let second = first.with(&bob).unwrap();
+    let second = first.with_principal(&bob).unwrap();
     assert_eq!(second.version(), 2);
     assert_eq!(TrustRoot::parse(second.to_bytes()).unwrap(), second);
     // The same person gets a second key and keeps the first.
     let third = second
-        .with(&Addition { key: public(3), roles: vec![label("dba")], ..bob.clone() })
+        .with_principal(&NewPrincipal { key: public(3), roles: vec![label("dba")], ..bob.clone() })
         .unwrap();
     assert_eq!(third.keys_of(&label("bob")).len(), 2);
     assert_eq!(third.principal(&label("bob")).unwrap().roles().count(), 3);
@@ -62,7 +62,7 @@ fn every_edit_gives_the_next_version_of_a_root_that_loads() {
     let id = ApprovalId::from_random([1; 16]);
     let fifth = fourth.revoke(&id.as_str().parse().unwrap()).unwrap();
     assert!(fifth.is_revoked_approval(&id));
-    let sixth = fifth.without(&label("bob")).unwrap();
+    let sixth = fifth.without_principal(&label("bob")).unwrap();
     assert_eq!(sixth.version(), 6);
     assert_eq!(TrustRoot::parse(sixth.to_bytes()).unwrap(), sixth);
     assert!(sixth.principal(&label("bob")).is_none());
@@ -73,16 +73,20 @@ fn an_edit_that_would_break_a_rule_leaves_no_root() {
     let root = load(&root()).unwrap();
     let add = |id: &str, nature, seed, roles: &[&str]| {
         let roles = roles.iter().map(|role| label(role)).collect();
-        root.with(&Addition { id: label(id), nature, key: public(seed), roles }).unwrap_err()
+        root.with_principal(&NewPrincipal { id: label(id), kind: nature, key: public(seed), roles })
+            .unwrap_err()
     };
-    let owned = |owner: &str| Nature::Machine { owner: label(owner) };
-    assert!(matches!(add("dave", Nature::Person, 1, &["sre"]), RootError::KeyTwice { .. }));
-    assert!(matches!(add("dave", Nature::Person, 8, &["planner"]), RootError::MachineRole { .. }));
+    let owned = |owner: &str| PrincipalKind::Machine { owner: label(owner) };
+    assert!(matches!(add("dave", PrincipalKind::Person, 1, &["sre"]), RootError::KeyTwice { .. }));
+    assert!(matches!(
+        add("dave", PrincipalKind::Person, 8, &["planner"]),
+        RootError::MachineRole { .. }
+    ));
     assert!(matches!(add("bot", owned("zoe"), 8, &["planner"]), RootError::OwnerUnknown { .. }));
-    assert!(matches!(add("alice", owned("bob"), 8, &[]), RootError::NatureChanges(_)));
-    assert!(matches!(add("planner", owned("bob"), 8, &[]), RootError::NatureChanges(_)));
-    assert!(matches!(add("planner", Nature::Person, 8, &[]), RootError::NatureChanges(_)));
-    let without = |id: &str| root.without(&label(id)).unwrap_err();
+    assert!(matches!(add("alice", owned("bob"), 8, &[]), RootError::KindChanges(_)));
+    assert!(matches!(add("planner", owned("bob"), 8, &[]), RootError::KindChanges(_)));
+    assert!(matches!(add("planner", PrincipalKind::Person, 8, &[]), RootError::KindChanges(_)));
+    let without = |id: &str| root.without_principal(&label(id)).unwrap_err();
     assert!(matches!(without("zoe"), RootError::PrincipalUnknown(_)));
     assert!(matches!(without("carol"), RootError::TooFewOfRole { .. }));
     assert!(matches!(without("alice"), RootError::OwnerUnknown { .. }));
@@ -105,8 +109,13 @@ fn a_merge_gets_a_version_above_both_sides() {
     let base = initial(&["prod"]).unwrap();
     let add = |root: &TrustRoot, id, key| {
         let roles = vec![label("approver")];
-        root.with(&Addition { id: label(id), nature: Nature::Person, key: public(key), roles })
-            .unwrap()
+        root.with_principal(&NewPrincipal {
+            id: label(id),
+            kind: PrincipalKind::Person,
+            key: public(key),
+            roles,
+        })
+        .unwrap()
     };
     let (bob, carol) = (add(&base, "bob", 2), add(&base, "carol", 3));
     // What git merges has the version of both, and the content of neither.

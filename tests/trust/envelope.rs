@@ -53,7 +53,7 @@ fn what_is_sealed_opens_under_its_key_alone() {
 }
 
 #[test]
-fn no_bit_of_an_envelope_can_be_another() {
+fn any_flipped_bit_in_an_envelope_is_refused() {
     let sealed = seal(PAYLOAD, &secret(1)).unwrap();
     for at in 0..sealed.len() {
         for bit in 0..8 {
@@ -74,7 +74,7 @@ fn a_cut_or_doubled_envelope_is_refused() {
         assert!(open(&twice, &[&public(1)]).is_err(), "twice at {end}");
     }
     let doubled = [&sealed[..], &sealed[..]].concat();
-    assert!(matches!(open(&doubled, &[&public(1)]), Err(EnvelopeError::Spelling(_))));
+    assert!(matches!(open(&doubled, &[&public(1)]), Err(EnvelopeError::NotCanonical(_))));
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn an_envelope_has_one_spelling() {
         text.replacen("payload\"", "p\\u0061yload\"", 1),
     ] {
         let refused = open(other.as_bytes(), &[&public(1)]).unwrap_err();
-        assert!(matches!(refused, EnvelopeError::Spelling(_)), "{other}: {refused}");
+        assert!(matches!(refused, EnvelopeError::NotCanonical(_)), "{other}: {refused}");
     }
     assert!(open(&sealed, &[&public(1)]).is_ok());
 }
@@ -267,7 +267,7 @@ impl Sign for Liar {
 #[test]
 fn nothing_is_sealed_with_a_signature_that_does_not_verify() {
     assert!(
-        matches!(seal(PAYLOAD, &Liar), Err(SealError::Wrong(key)) if key == public(1).fingerprint())
+        matches!(seal(PAYLOAD, &Liar), Err(SealError::InvalidSignature(key)) if key == public(1).fingerprint())
     );
 }
 

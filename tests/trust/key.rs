@@ -76,7 +76,7 @@ fn a_twin_of_a_key_with_a_small_component_is_refused() {
 }
 
 #[test]
-fn what_is_no_point_is_refused() {
+fn an_invalid_curve_point_is_refused() {
     // y = 2 has no x on the curve.
     let mut point = [0; 32];
     point[0] = 2;
@@ -271,7 +271,7 @@ fn a_key_is_named_as_ssh_keygen_names_it() {
     let folder = tempfile::tempdir().unwrap();
     let path = keygen(folder.path(), "key", &["-t", "ed25519", "-N", ""]);
     let written = std::fs::read_to_string(path.with_extension("pub")).unwrap();
-    let (key, comment) = PublicKey::with_comment(&written).unwrap();
+    let (key, comment) = PublicKey::from_openssh_with_comment(&written).unwrap();
     assert_eq!(comment, "test");
     assert_eq!(format!("{} test\n", key.to_openssh()), written);
     let mut list = std::process::Command::new("ssh-keygen");

@@ -3,7 +3,7 @@
 use countersign::document::effect::Class;
 use countersign::document::ids::Digest;
 use countersign::document::statement::{Approval, ApprovalId, Decision};
-use countersign::trust::quorum::{Demand, Question, QuorumError, Standing, count};
+use countersign::trust::quorum::{QuorumError, QuorumInputs, QuorumStatus, RoleRequirement, count};
 use countersign::trust::root::TrustRoot;
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -35,21 +35,21 @@ fn no(principal: &str, id: u8) -> Approval {
     approval(principal, Decision::Reject, id, i64::from(id))
 }
 
-fn demand(role: &str, count: u32) -> Demand {
-    Demand { role: label(role), count }
+fn demand(role: &str, count: u32) -> RoleRequirement {
+    RoleRequirement { role: label(role), count }
 }
 
 fn ask(
     root: &TrustRoot,
     worst: Class,
-    raised: &[Demand],
+    raised: &[RoleRequirement],
     requested_by: Option<&str>,
     statements: &[Approval],
-) -> Result<Standing, QuorumError> {
+) -> Result<QuorumStatus, QuorumError> {
     let requested_by = requested_by.map(label);
     count(
         root,
-        &Question {
+        &QuorumInputs {
             environment: &label("prod"),
             worst,
             raised,
@@ -63,13 +63,13 @@ fn ask(
 }
 
 /// Who fills which place, as `person:role`.
-fn filled(standing: &Standing) -> Vec<String> {
+fn filled(standing: &QuorumStatus) -> Vec<String> {
     standing.counted.iter().map(|one| format!("{}:{}", one.principal, one.role)).collect()
 }
 
 /// What is open, as `role:count:who,could`.
-fn open(standing: &Standing) -> Vec<String> {
-    let one = |place: &countersign::trust::quorum::Missing| {
+fn open(standing: &QuorumStatus) -> Vec<String> {
+    let one = |place: &countersign::trust::quorum::MissingApprovals| {
         let could: Vec<_> = place.could.iter().map(ToString::to_string).collect();
         format!("{}:{}:{}", place.role, place.count, could.join(","))
     };
@@ -85,7 +85,7 @@ fn wanting(require: &[(&str, u32)]) -> Value {
 }
 
 #[test]
-fn nothing_said_is_nothing_filled() {
+fn no_approvals_fill_no_slots() {
     let root = load(&root()).unwrap();
     let standing = ask(&root, Class::Outage, &[], None, &[]).unwrap();
     assert!(!standing.is_met());
@@ -144,7 +144,7 @@ fn a_machine_never_counts_whatever_roles_it_has() {
 }
 
 #[test]
-fn whoever_asked_or_answers_for_the_planner_does_not_count() {
+fn the_requester_and_the_planners_owner_do_not_count() {
     let root = load(&wanting(&[("sre", 1)])).unwrap();
     // alice owns the planner; bob asked, by himself or through a machine of his.
     for (requested_by, who) in [
@@ -163,7 +163,7 @@ fn whoever_asked_or_answers_for_the_planner_does_not_count() {
 }
 
 #[test]
-fn a_requester_who_is_nobody_refuses_because_nobody_would_be_excluded() {
+fn an_unknown_requester_is_refused() {
     for may in [false, true] {
         let mut value = wanting(&[("sre", 1)]);
         value["quorum"][0]["requesterMayApprove"] = may.into();
@@ -174,7 +174,7 @@ fn a_requester_who_is_nobody_refuses_because_nobody_would_be_excluded() {
 }
 
 #[test]
-fn where_the_requester_may_approve_it_is_said() {
+fn self_approval_is_marked() {
     let mut value = wanting(&[("sre", 2)]);
     value["quorum"][0]["requesterMayApprove"] = true.into();
     let root = load(&value).unwrap();
@@ -186,7 +186,7 @@ fn where_the_requester_may_approve_it_is_said() {
 }
 
 #[test]
-fn the_latest_word_of_a_person_counts_and_at_a_tie_the_no() {
+fn the_latest_decision_counts_and_a_rejection_wins_ties() {
     let root = load(&wanting(&[("sre", 1)])).unwrap();
     let (yes, no) = (Decision::Approve, Decision::Reject);
     for (statements, met) in [
@@ -210,7 +210,7 @@ fn the_latest_word_of_a_person_counts_and_at_a_tie_the_no() {
 }
 
 #[test]
-fn the_no_of_somebody_who_could_approve_refuses_and_no_other() {
+fn only_eligible_approvers_can_reject() {
     let root = load(&wanting(&[("sre", 1)])).unwrap();
     let standing = ask(&root, Class::None, &[], None, &[yes("bob", 1), no("carol", 2)]).unwrap();
     assert!(standing.missing.is_empty() && !standing.is_met());
@@ -233,7 +233,8 @@ fn roles_that_are_not_asked_for_fill_nothing() {
 #[test]
 fn policies_raise_and_never_lower() {
     let root = load(&wanting(&[("sre", 2)])).unwrap();
-    let raised = |raised: &[Demand]| ask(&root, Class::None, raised, None, &[]).map(|s| s.required);
+    let raised =
+        |raised: &[RoleRequirement]| ask(&root, Class::None, raised, None, &[]).map(|s| s.required);
     assert_eq!(raised(&[demand("sre", 1)]).unwrap(), [demand("sre", 2)]);
     assert_eq!(raised(&[demand("sre", 3), demand("sre", 1)]).unwrap(), [demand("sre", 3)]);
     assert_eq!(raised(&[demand("dba", 1)]).unwrap(), [demand("dba", 1), demand("sre", 2)]);
@@ -255,7 +256,7 @@ fn policies_raise_and_never_lower() {
 fn an_unknown_environment_or_planner_refuses() {
     let root = load(&root()).unwrap();
     let question = |environment: &str, planner: &str| {
-        let question = Question {
+        let question = QuorumInputs {
             environment: &label(environment),
             worst: Class::None,
             raised: &[],
@@ -360,7 +361,7 @@ proptest! {
         }
 
         // Filled and open places are those that are asked for.
-        for Demand { role, count } in &standing.required {
+        for RoleRequirement { role, count } in &standing.required {
             let filled = standing.counted.iter().filter(|one| one.role == *role).count() as u32;
             let open: u32 = standing.missing.iter().filter(|one| one.role == *role).map(|one| one.count).sum();
             prop_assert_eq!(filled + open, *count, "{}", role);

@@ -4,15 +4,17 @@ use countersign::document::effect::Class;
 use countersign::document::ids::Digest;
 use countersign::document::statement::ApprovalId;
 use countersign::trust::key::KeyError;
-use countersign::trust::quorum::Demand;
+use countersign::trust::quorum::RoleRequirement;
 use countersign::trust::root::{RootError, TrustRoot};
 use serde_json::{Value, json};
 
-use crate::support::trust::{entry, label, line, load, machine, person, public, root, spelled};
+use crate::support::trust::{
+    entry, label, line, load, machine, person, public, root, serialize_root,
+};
 
 #[test]
 fn a_root_keeps_the_bytes_it_was_read_from() {
-    let bytes = spelled(&root());
+    let bytes = serialize_root(&root());
     let root = TrustRoot::parse(&bytes).unwrap();
     assert_eq!(root.to_bytes(), bytes);
     assert_eq!(root.digest(), Digest::of(&bytes));
@@ -32,8 +34,8 @@ fn a_root_keeps_the_bytes_it_was_read_from() {
 fn the_entry_of_the_highest_class_not_above_applies() {
     let root = load(&root()).unwrap();
     let prod = label("prod");
-    let sre = Demand { role: label("sre"), count: 1 };
-    let dba = Demand { role: label("dba"), count: 1 };
+    let sre = RoleRequirement { role: label("sre"), count: 1 };
+    let dba = RoleRequirement { role: label("dba"), count: 1 };
     for class in [Class::None, Class::Additive, Class::Mutating, Class::Disruptive] {
         assert_eq!(
             root.requirement(&prod, class).unwrap().demands,
@@ -316,14 +318,14 @@ fn every_rule_about_the_quorum_refuses_by_itself() {
 
 #[test]
 fn a_root_has_one_digest_however_it_is_spelled() {
-    let bytes = spelled(&root());
+    let bytes = serialize_root(&root());
     let plain = TrustRoot::parse(&bytes).unwrap();
     let text = String::from_utf8(bytes.clone()).unwrap();
     let value: Value = serde_json::from_str(&text).unwrap();
     let reversed = |pointer: &str| {
         let mut value = value.clone();
         value.pointer_mut(pointer).unwrap().as_array_mut().unwrap().reverse();
-        String::from_utf8(spelled(&value)).unwrap()
+        String::from_utf8(serialize_root(&value)).unwrap()
     };
     for other in [
         value.to_string(),
@@ -365,7 +367,7 @@ fn a_root_has_one_digest_however_it_is_spelled() {
 
 #[test]
 fn a_flip_of_any_bit_is_refused_or_another_digest() {
-    let bytes = spelled(&root());
+    let bytes = serialize_root(&root());
     let good = TrustRoot::parse(&bytes).unwrap();
     for at in 0..bytes.len() {
         for bit in 0..8 {
@@ -393,7 +395,7 @@ fn a_revoked_key_signs_for_nobody_and_still_has_a_name() {
     assert!(root.principal_of(&public(1)).is_none());
     assert_eq!(root.holder_of(&public(1)).unwrap().id(), &label("alice"));
     assert!(root.all_keys().contains(&&public(1)));
-    let sre: Vec<_> = root.people_of_role(&label("sre")).map(|p| p.id().to_string()).collect();
+    let sre: Vec<_> = root.people_with_role(&label("sre")).map(|p| p.id().to_string()).collect();
     assert_eq!(sre, ["bob", "carol"]);
     assert!(root.is_revoked_approval(&ApprovalId::from_random([7; 16])));
     assert!(!root.is_revoked_approval(&ApprovalId::from_random([8; 16])));
@@ -404,7 +406,7 @@ fn a_machine_may_have_a_role_and_is_not_among_its_people() {
     let mut value = root();
     value["principals"][4]["roles"] = json!(["planner", "sre"]);
     let root = load(&value).unwrap();
-    let people: Vec<_> = root.people_of_role(&label("sre")).map(|p| p.id().to_string()).collect();
+    let people: Vec<_> = root.people_with_role(&label("sre")).map(|p| p.id().to_string()).collect();
     assert_eq!(people, ["alice", "bob", "carol"]);
     assert!(matches!(machine("m", "o", 1, &[])["machine"], Value::Bool(true)));
     assert!(matches!(person("p", 1, &[])["machine"], Value::Bool(false)));

@@ -143,7 +143,7 @@ fn every_field_that_is_not_as_it_should_be_has_its_own_refusal() {
     assert_eq!(refusal(&good().signed_by(2)), SshsigError::NotSigned(alice));
     let stranger = STANDARD.decode(public(9).to_openssh().split_once(' ').unwrap().1).unwrap();
     let by_stranger = Parts { key: stranger, ..good() }.signed_by(9);
-    assert_eq!(refusal(&by_stranger), SshsigError::Stranger(public(9).fingerprint()));
+    assert_eq!(refusal(&by_stranger), SshsigError::UntrustedKey(public(9).fingerprint()));
 }
 
 #[test]

@@ -31,7 +31,7 @@ fn with_plans() -> Shop {
 }
 
 #[test]
-fn the_whole_way_by_mouse() {
+fn the_workflow_can_be_completed_by_mouse() {
     let shop = with_plans();
     // The key is in the agent alone, as with most people.
     let key = shop.path("alice/.ssh/id_ed25519");
@@ -54,7 +54,7 @@ fn the_whole_way_by_mouse() {
 }
 
 #[test]
-fn the_whole_way_by_keyboard() {
+fn the_workflow_can_be_completed_by_keyboard() {
     let shop = with_plans();
     browse("keyboard", &shop, &["--apply"], &shop.path("."));
     assert_eq!(shop.names("shop/plans/scale-web/receipts").len(), 1);

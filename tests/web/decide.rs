@@ -140,7 +140,7 @@ fn a_key_with_a_passphrase_signs_by_the_agent_or_at_a_terminal_and_never_by_the_
 }
 
 #[test]
-fn it_applies_only_where_it_was_started_so_and_goes_on_without_the_page() {
+fn apply_needs_the_flag_and_outlives_the_page() {
     let shop = Shop::approved();
     let digest = shop.digest("scale-web");
     let web = Web::of(&shop, &[]);

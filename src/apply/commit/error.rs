@@ -16,7 +16,7 @@ pub enum CommitError {
     Git(#[from] Box<GitError>),
     /// The target's folder cannot be read.
     #[error("the target cannot be compared with what is committed")]
-    Unread(#[from] Box<ObserveError>),
+    TargetUnreadable(#[from] Box<ObserveError>),
     /// The project is not in a Git work tree.
     #[error("{} is not in a Git checkout", .0.display())]
     NoCheckout(PathBuf),
@@ -52,7 +52,7 @@ pub enum CommitError {
     },
     /// HEAD differs from the tip of the remote branch.
     #[error("{checked_out} is checked out, and branch {branch} of {remote} is at {there}")]
-    Elsewhere {
+    NotAtRemoteTip {
         /// The branch.
         branch: String,
         /// The remote.
@@ -63,14 +63,14 @@ pub enum CommitError {
         there: String,
     },
     /// Files of the target differ from HEAD.
-    #[error("the target's folder has uncommitted changes: {}", listed(.0))]
-    Differs(Vec<String>),
+    #[error("the target's folder has uncommitted changes: {}", summarize_paths(.0))]
+    UncommittedChanges(Vec<String>),
     /// Files of the target have staged changes.
-    #[error("changes of the target are staged: {}", listed(.0))]
+    #[error("changes of the target are staged: {}", summarize_paths(.0))]
     Staged(Vec<String>),
     /// The path is a symlink or submodule in Git.
     #[error("{path} is {what} in Git")]
-    NoFile {
+    NotRegularFile {
         /// Relative to the root of the checkout.
         path: String,
         /// What it is.
@@ -90,17 +90,17 @@ impl CommitError {
     /// The exit code.
     pub fn code(&self) -> Code {
         match self {
-            Self::NoFile { .. } | Self::Altered { .. } => Code::NotApplyable,
+            Self::NotRegularFile { .. } | Self::Altered { .. } => Code::NotApplyable,
             Self::Git(_)
-            | Self::Unread(_)
+            | Self::TargetUnreadable(_)
             | Self::NoCheckout(_)
             | Self::PlanElsewhere { .. }
             | Self::Unborn
             | Self::Detached
             | Self::OtherBranch { .. }
             | Self::NoBranch { .. }
-            | Self::Elsewhere { .. }
-            | Self::Differs(_)
+            | Self::NotAtRemoteTip { .. }
+            | Self::UncommittedChanges(_)
             | Self::Staged(_) => Code::Error,
         }
     }
@@ -109,7 +109,7 @@ impl CommitError {
     pub fn hint(&self) -> &'static str {
         match self {
             Self::Git(_) => "check that git works here: `git status`, `git ls-remote`",
-            Self::Unread(_) => "fix what cannot be read there; nothing was changed",
+            Self::TargetUnreadable(_) => "fix what cannot be read there; nothing was changed",
             Self::NoCheckout(_) | Self::Unborn => {
                 "run it in a checkout of the branch to commit to, or leave `--commit` out"
             }
@@ -119,14 +119,14 @@ impl CommitError {
             Self::NoBranch { .. } => {
                 "push the branch first, or name an existing one with `--branch NAME`"
             }
-            Self::Elsewhere { .. } => {
+            Self::NotAtRemoteTip { .. } => {
                 "update to the tip of the branch (`git pull --ff-only`), and push any local commits"
             }
-            Self::Differs(_) => {
+            Self::UncommittedChanges(_) => {
                 "commit and push these files, or stash them (`git stash -u`): an apply commits only what its plan changes. If git reports no changes, it is converting the files: set `-text` for the target's files in .gitattributes"
             }
             Self::Staged(_) => "commit and push them, or unstage them: `git restore --staged`",
-            Self::NoFile { .. } => "replace it with a regular file in Git",
+            Self::NotRegularFile { .. } => "replace it with a regular file in Git",
             Self::Altered { .. } => {
                 "disable the attribute or setting for the target's files (`-text` in .gitattributes), or apply without `--commit`"
             }
@@ -140,7 +140,7 @@ impl From<GitError> for CommitError {
     }
 }
 
-fn listed(paths: &[String]) -> String {
+fn summarize_paths(paths: &[String]) -> String {
     let shown: Vec<_> = paths.iter().take(5).map(String::as_str).collect();
     let more = paths.len().saturating_sub(shown.len());
     let shown = shown.join(", ");

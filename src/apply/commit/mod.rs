@@ -18,17 +18,18 @@ use crate::document::ids::Label;
 use crate::document::statement::Receipt;
 use crate::files::{self, failpoints};
 use crate::git::{
-    Edit, GitError, NewCommit, ObjectId, Person, RefName, Remote, Repository, Staged, Surroundings,
+    CommitAuthor, Edit, GitEnvironment, GitError, IndexUpdate, NewCommit, ObjectId, RefName,
+    Remote, Repository,
 };
-use crate::ledger::store::Along;
+use crate::ledger::store::BranchUpdate;
 use crate::manifest::secret_files;
 use crate::plan::Plan;
-use crate::trust::quorum::Standing;
+use crate::trust::quorum::QuorumStatus;
 
 pub use error::CommitError;
 
 /// The caller's options for committing an apply.
-pub struct Asked<'a> {
+pub struct CommitOptions<'a> {
     /// The project's folder.
     pub project: &'a Path,
     /// The plan's folder, which gets the receipt.
@@ -44,12 +45,12 @@ pub struct Asked<'a> {
     /// Whether this resumes an attempt that may already have written files.
     pub resume: bool,
     /// How git is run.
-    pub surroundings: &'a Surroundings,
+    pub git_environment: &'a GitEnvironment,
 }
 
 /// The commit to build on, which is both HEAD and the tip of the remote branch.
 #[derive(Debug)]
-pub struct Base {
+pub struct CommitBase {
     repository: Repository,
     /// The root of the work tree.
     top: PathBuf,
@@ -63,42 +64,42 @@ pub struct Base {
     /// The plan's executable files, relative to the target's folder.
     executable: BTreeSet<String>,
     /// The configured Git user, if any.
-    author: Option<Person>,
+    author: Option<CommitAuthor>,
     /// Whether git is configured to sign commits.
     signs: bool,
 }
 
 /// A commit that is not on any branch yet.
 #[derive(Debug)]
-pub(super) struct Committed {
+pub(super) struct PendingCommit {
     id: ObjectId,
-    staged: Vec<Staged>,
+    staged: Vec<IndexUpdate>,
 }
 
 /// A commit that was pushed to the remote branch.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Landed {
+pub struct PushedCommit {
     /// Its full id.
     pub commit: String,
     /// The branch.
     pub branch: String,
     /// Why the checkout could not be updated to it; empty on success.
-    pub behind: Vec<String>,
+    pub checkout_errors: Vec<String>,
 }
 
 /// The details of an apply that go into its commit.
-pub(super) struct Told<'a> {
+pub(super) struct CommitDetails<'a> {
     pub(super) receipt: &'a Receipt,
-    pub(super) standing: &'a Standing,
+    pub(super) quorum: &'a QuorumStatus,
 }
 
-impl Base {
+impl CommitBase {
     /// Checks that the plan's changes can be committed, and returns the commit to build on.
     ///
     /// # Errors
     /// [`CommitError`]; nothing was changed, and nothing is locked.
-    pub fn find(plan: &Plan, asked: &Asked<'_>) -> Result<Self, CommitError> {
-        preflight::find(plan, asked)
+    pub fn find(plan: &Plan, asked: &CommitOptions<'_>) -> Result<Self, CommitError> {
+        preflight::find_base(plan, asked)
     }
 
     /// The branch that gets the commit.
@@ -111,8 +112,8 @@ impl Base {
         &self,
         plan: &Plan,
         envelope: &[u8],
-        told: &Told<'_>,
-    ) -> Result<Committed, GitError> {
+        told: &CommitDetails<'_>,
+    ) -> Result<PendingCommit, GitError> {
         let files = &plan.document().effect.files;
         let edits: Result<Vec<Edit>, GitError> = files.iter().map(|file| self.edit(file)).collect();
         let mut edits = edits?;
@@ -121,31 +122,32 @@ impl Base {
             bytes: envelope.to_vec(),
             executable: false,
         });
-        let author = self.author.clone().unwrap_or_else(|| machine(&told.receipt.principal));
-        let message = message(plan, told);
+        let author =
+            self.author.clone().unwrap_or_else(|| fallback_author(&told.receipt.principal));
+        let message = commit_message(plan, told);
         let new = NewCommit { parent: Some(&self.head), edits: edits.clone(), author, message };
         // Commit what was written even after an interrupt.
-        let repository = self.repository.undisturbed();
+        let repository = self.repository.uninterruptible();
         let made = repository.commit(&new)?;
         let id = match self.signs {
-            true => repository.signed(&made.commit, &new)?,
+            true => repository.sign_commit(&made.commit, &new)?,
             false => made.commit,
         };
         let mut blobs = made.blobs.into_iter();
         let staged = edits.into_iter().map(|edit| match edit {
             Edit::Put { path, executable, .. } => {
-                Staged { path, blob: blobs.next().map(|id| (id, executable)) }
+                IndexUpdate { path, blob: blobs.next().map(|id| (id, executable)) }
             }
-            Edit::Remove { path } => Staged { path, blob: None },
+            Edit::Remove { path } => IndexUpdate { path, blob: None },
         });
-        Ok(Committed { id, staged: staged.collect() })
+        Ok(PendingCommit { id, staged: staged.collect() })
     }
 
     fn edit(&self, file: &FileChange) -> Result<Edit, GitError> {
         let path = format!("{}{}", self.target, file.path);
         let Some(text) = &file.after else { return Ok(Edit::Remove { path }) };
         let bytes = match secret_files::has_placeholders(file) {
-            true => self.written(file, &path)?,
+            true => self.read_written_file(file, &path)?,
             false => text.clone().into_bytes(),
         };
         let executable = self.executable.contains(&file.path);
@@ -153,8 +155,8 @@ impl Base {
     }
 
     /// Reads back a written file for which the plan has only placeholders of secret values.
-    fn written(&self, file: &FileChange, path: &str) -> Result<Vec<u8>, GitError> {
-        let most = secret_files::most_bytes(file);
+    fn read_written_file(&self, file: &FileChange, path: &str) -> Result<Vec<u8>, GitError> {
+        let most = secret_files::max_file_size(file);
         let live = files::read_path(&self.top.join(path), most);
         let live = live.ok().filter(|live| {
             Some(&*secret_files::as_planned(file, live)) == file.after.as_deref().map(str::as_bytes)
@@ -163,8 +165,8 @@ impl Base {
     }
 
     /// The branch update to push together with the ledger change.
-    pub(super) fn along(&self, committed: &Committed) -> Along {
-        Along {
+    pub(super) fn branch_update(&self, committed: &PendingCommit) -> BranchUpdate {
+        BranchUpdate {
             branch: self.branch.short().to_owned(),
             from: self.head.as_str().to_owned(),
             to: committed.id.as_str().to_owned(),
@@ -172,8 +174,8 @@ impl Base {
     }
 
     /// Updates HEAD and the index to the pushed commit, so that the written files show as clean.
-    pub(super) fn follow(&self, committed: &Committed) -> Landed {
-        let repository = self.repository.undisturbed();
+    pub(super) fn update_checkout(&self, committed: &PendingCommit) -> PushedCommit {
+        let repository = self.repository.uninterruptible();
         let branch = self.attached.then_some(&self.branch);
         let why = "countersign: apply --commit";
         failpoints::step("git head");
@@ -185,25 +187,28 @@ impl Base {
         failpoints::step("git index: done");
         let behind = followed.err().map(|error| {
             let mut told = vec![error.to_string()];
-            told.extend(crate::error_chain::of(&error));
+            told.extend(crate::error_chain::causes(&error));
             told
         });
-        Landed {
+        PushedCommit {
             commit: committed.id.as_str().to_owned(),
             branch: self.branch.short().to_owned(),
-            behind: behind.unwrap_or_default(),
+            checkout_errors: behind.unwrap_or_default(),
         }
     }
 }
 
 /// The author if no Git user is configured: the applier, with a placeholder address.
-fn machine(principal: &Label) -> Person {
-    Person { name: principal.to_string(), address: format!("{principal}@countersign.invalid") }
+fn fallback_author(principal: &Label) -> CommitAuthor {
+    CommitAuthor {
+        name: principal.to_string(),
+        address: format!("{principal}@countersign.invalid"),
+    }
 }
 
 /// The commit message. It contains no free text from the proposal.
-fn message(plan: &Plan, told: &Told<'_>) -> String {
-    let Told { receipt, standing } = told;
+fn commit_message(plan: &Plan, told: &CommitDetails<'_>) -> String {
+    let CommitDetails { receipt, quorum: standing } = told;
     let proposal = &plan.document().proposal;
     let (name, environment, target) = (&proposal.name, &proposal.environment, &proposal.target);
     let count = receipt.items.len();

@@ -3,45 +3,47 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Asked, Base, CommitError};
+use super::{CommitBase, CommitError, CommitOptions};
 use crate::document::effect::FileChange;
-use crate::git::{EntryKind, NewCommit, ObjectId, Person, RefName, Repository, TreeEntry, Within};
+use crate::git::{
+    CommitAuthor, EntryKind, NewCommit, ObjectId, RefName, Repository, TreeEntry, WorkTreeLocation,
+};
 use crate::manifest::secret_files;
 use crate::plan::Plan;
 use crate::targets::directory::preview as directory;
 
-const NAME: &str = "user.name";
-const ADDRESS: &str = "user.email";
-const LINE_ENDS: &str = "core.autocrlf";
+const USER_NAME: &str = "user.name";
+const USER_EMAIL: &str = "user.email";
+const AUTOCRLF: &str = "core.autocrlf";
 
 /// Attributes that can make Git transform any file's content.
 const FILTERS: [&str; 3] = ["filter", "working-tree-encoding", "ident"];
 
-pub(super) fn find(plan: &Plan, asked: &Asked<'_>) -> Result<Base, CommitError> {
-    let within = Within::of(asked.project, asked.surroundings)?;
+pub(super) fn find_base(plan: &Plan, asked: &CommitOptions<'_>) -> Result<CommitBase, CommitError> {
+    let within = WorkTreeLocation::discover(asked.project, asked.git_environment)?;
     let within = within.ok_or_else(|| CommitError::NoCheckout(asked.project.to_owned()))?;
-    let beside = Within::of(asked.plan, asked.surroundings)?;
+    let beside = WorkTreeLocation::discover(asked.plan, asked.git_environment)?;
     let beside = beside.filter(|beside| beside.top == within.top).ok_or_else(|| {
         CommitError::PlanElsewhere { folder: asked.plan.to_owned(), top: within.top.clone() }
     })?;
-    let repository = Repository::open(&within.top, asked.surroundings.clone())?;
+    let repository = Repository::open(&within.top, asked.git_environment.clone())?;
     let head = repository.head()?.ok_or(CommitError::Unborn)?;
-    let (branch, attached) = branch(&repository, asked.branch)?;
-    at_head(&repository, asked, &branch, &head)?;
+    let (branch, attached) = resolve_branch(&repository, asked.branch)?;
+    ensure_at_remote_tip(&repository, asked, &branch, &head)?;
     let target = format!("{}{}", within.prefix, asked.target.path.prefix());
-    let mut settings = repository.settings(&[NAME, ADDRESS, LINE_ENDS])?;
-    as_they_are(plan, &repository, &target, settings.get(LINE_ENDS))?;
-    let executable = as_committed(plan, asked, &repository, &head, &target)?;
-    let author = match (settings.remove(NAME), settings.remove(ADDRESS)) {
-        (Some(name), Some(address)) => Some(Person { name, address }),
+    let mut settings = repository.config_values(&[USER_NAME, USER_EMAIL, AUTOCRLF])?;
+    ensure_no_conversion(plan, &repository, &target, settings.get(AUTOCRLF))?;
+    let executable = ensure_target_clean(plan, asked, &repository, &head, &target)?;
+    let author = match (settings.remove(USER_NAME), settings.remove(USER_EMAIL)) {
+        (Some(name), Some(address)) => Some(CommitAuthor { name, address }),
         (Some(_), None) | (None, Some(_)) | (None, None) => None,
     };
     let signs = repository.signs_commits()?;
     if signs {
-        can_sign(&repository, &head, author.clone())?;
+        ensure_can_sign(&repository, &head, author.clone())?;
     }
     let plan = beside.prefix;
-    Ok(Base {
+    Ok(CommitBase {
         repository,
         top: within.top,
         branch,
@@ -56,20 +58,21 @@ pub(super) fn find(plan: &Plan, asked: &Asked<'_>) -> Result<Base, CommitError> 
 }
 
 /// Signs a throwaway commit, so that a signing problem surfaces before anything is written.
-fn can_sign(
+fn ensure_can_sign(
     repository: &Repository,
     head: &ObjectId,
-    author: Option<Person>,
+    author: Option<CommitAuthor>,
 ) -> Result<(), CommitError> {
-    let nobody = || Person { name: "countersign".to_owned(), address: "countersign".to_owned() };
+    let nobody =
+        || CommitAuthor { name: "countersign".to_owned(), address: "countersign".to_owned() };
     let author = author.unwrap_or_else(nobody);
     let (edits, message) = (Vec::new(), "Try to sign".to_owned());
-    repository.signed(head, &NewCommit { parent: None, edits, author, message })?;
+    repository.sign_commit(head, &NewCommit { parent: None, edits, author, message })?;
     Ok(())
 }
 
 /// The branch that gets the commit, and whether it is checked out.
-fn branch(
+fn resolve_branch(
     repository: &Repository,
     asked: Option<&RefName>,
 ) -> Result<(RefName, bool), CommitError> {
@@ -85,9 +88,9 @@ fn branch(
 }
 
 /// Checks that HEAD is the tip of the remote branch. The push checks this again.
-fn at_head(
+fn ensure_at_remote_tip(
     repository: &Repository,
-    asked: &Asked<'_>,
+    asked: &CommitOptions<'_>,
     branch: &RefName,
     head: &ObjectId,
 ) -> Result<(), CommitError> {
@@ -95,24 +98,24 @@ fn at_head(
     match repository.remote_ref(asked.remote, branch)? {
         None => Err(CommitError::NoBranch { branch: branch_text, remote }),
         Some(there) if there == *head => Ok(()),
-        Some(there) => Err(CommitError::Elsewhere {
+        Some(there) => Err(CommitError::NotAtRemoteTip {
             branch: branch_text,
             remote,
-            checked_out: short(head),
-            there: short(&there),
+            checked_out: short_id(head),
+            there: short_id(&there),
         }),
     }
 }
 
-fn short(id: &ObjectId) -> String {
+fn short_id(id: &ObjectId) -> String {
     id.as_str().chars().take(12).collect()
 }
 
 /// Compares the raw bytes in the target's folder with HEAD, bypassing the index, filters and ignore
 /// rules. Returns the plan's executable files.
-fn as_committed(
+fn ensure_target_clean(
     plan: &Plan,
-    asked: &Asked<'_>,
+    asked: &CommitOptions<'_>,
     repository: &Repository,
     head: &ObjectId,
     target: &str,
@@ -126,9 +129,11 @@ fn as_committed(
         matches!(entry.kind, EntryKind::File | EntryKind::Executable)
     };
     let (entries, links): (Vec<_>, Vec<_>) = entries.partition(is_file);
-    no_links(&links, &files)?;
-    let entries: Vec<(String, TreeEntry)> =
-        entries.into_iter().filter(|(path, _)| directory::takes(asked.target, path)).collect();
+    ensure_no_links(&links, &files)?;
+    let entries: Vec<(String, TreeEntry)> = entries
+        .into_iter()
+        .filter(|(path, _)| directory::is_input_file(asked.target, path))
+        .collect();
     let ids: Vec<ObjectId> = entries.iter().map(|(_, entry)| entry.id.clone()).collect();
     let most = u64::try_from(asked.limits.max_tree_bytes).unwrap_or(u64::MAX);
     let blobs = repository.blobs(&ids, most)?;
@@ -137,8 +142,8 @@ fn as_committed(
         .zip(blobs)
         .map(|((path, _), blob)| (path.as_str(), blob.unwrap_or_default()))
         .collect();
-    let live = directory::bytes(asked.project, asked.target, asked.limits);
-    let mut live = live.map_err(|error| CommitError::Unread(Box::new(error)))?;
+    let live = directory::read_input_files(asked.project, asked.target, asked.limits);
+    let mut live = live.map_err(|error| CommitError::TargetUnreadable(Box::new(error)))?;
     // Symlinks are not part of the target, even where they are checked out as regular files.
     links.iter().for_each(|(path, _)| _ = live.remove(path));
     let paths: BTreeSet<&str> =
@@ -165,10 +170,10 @@ fn as_committed(
         }
     }
     if !differ.is_empty() {
-        return Err(CommitError::Differs(differ));
+        return Err(CommitError::UncommittedChanges(differ));
     }
-    let mut staged = repository.staged(head, beneath)?;
-    let of_target = |path: &str| asked.target.holds(path, false);
+    let mut staged = repository.staged_paths(head, beneath)?;
+    let of_target = |path: &str| asked.target.includes(path, false);
     staged.retain(|path| path.strip_prefix(target).is_none_or(of_target));
     if !staged.is_empty() {
         return Err(CommitError::Staged(staged));
@@ -180,7 +185,7 @@ fn as_committed(
 }
 
 /// Refuses a plan if one of its files, or a parent folder, is a symlink or submodule in Git.
-fn no_links(
+fn ensure_no_links(
     links: &[(String, TreeEntry)],
     files: &BTreeMap<&str, &FileChange>,
 ) -> Result<(), CommitError> {
@@ -191,7 +196,7 @@ fn no_links(
         };
         if files.keys().any(meets) {
             let what = if *kind == EntryKind::Symlink { "a symlink" } else { "a submodule" };
-            return Err(CommitError::NoFile { path: path.clone(), what });
+            return Err(CommitError::NotRegularFile { path: path.clone(), what });
         }
     }
     Ok(())
@@ -199,7 +204,7 @@ fn no_links(
 
 /// Checks that Git will not convert the plan's files. The commit would still have the approved
 /// bytes, but a checkout of it would not.
-fn as_they_are(
+fn ensure_no_conversion(
     plan: &Plan,
     repository: &Repository,
     target: &str,

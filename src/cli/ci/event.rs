@@ -9,14 +9,14 @@ use crate::cli::session::Session;
 use crate::document::exit_code::Code;
 use crate::files;
 use crate::workflow::WorkflowError;
-use crate::workflow::plan_folder::file_fault;
+use crate::workflow::plan_folder::file_error;
 
 /// The size limit for an event file.
-const MOST: u64 = 32 << 20;
+const MAX_EVENT_BYTES: u64 = 32 << 20;
 
 /// The event that triggered the job. Fields that the CI service does not provide are `None`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Event {
+pub(super) struct CiEvent {
     /// The commit that the protected branch is, or was, at.
     pub(super) base: Option<String>,
     /// The name of the protected branch, if its commit is not provided.
@@ -28,7 +28,7 @@ pub(super) struct Event {
     /// The login of the pull request's author.
     pub(super) author: Option<String>,
     /// The pull request's target project, if the job runs in a different one.
-    pub(super) elsewhere: Option<String>,
+    pub(super) upstream_project: Option<String>,
     /// Whether this is a merge queue group, whose branch belongs to the CI service.
     pub(super) is_queue: bool,
     /// Whether the branch is in another repository, which this job cannot push to.
@@ -39,30 +39,31 @@ pub(super) struct Event {
     pub(super) annotates: bool,
 }
 
-impl Event {
+impl CiEvent {
     /// Reads the environment, and the event file that it names.
     pub(super) fn read(session: &Session<'_, '_>) -> Result<Self, WorkflowError> {
         let variable = |name: &str| session.environment(name);
         if let Some(path) = variable("GITHUB_EVENT_PATH") {
-            let bytes = files::read_path(&session.path(&PathBuf::from(path)), MOST);
-            let bytes = bytes.map_err(|error| file_fault(&error))?;
+            let bytes = files::read_path(&session.path(&PathBuf::from(path)), MAX_EVENT_BYTES);
+            let bytes = bytes.map_err(|error| file_error(&error))?;
             let event: Value = serde_json::from_slice(&bytes).map_err(|error| {
-                WorkflowError::of(Code::Error, &error).because("GITHUB_EVENT_PATH is not a JSON file")
+                WorkflowError::from_error(Code::Error, &error)
+                    .because("GITHUB_EVENT_PATH is not a JSON file")
             })?;
             let summary = variable("GITHUB_STEP_SUMMARY").map(PathBuf::from);
-            return Ok(Self { summary, annotates: true, ..Self::of_github(&event) });
+            return Ok(Self { summary, annotates: true, ..Self::from_github(&event) });
         }
         if variable("GITLAB_CI").is_some() {
-            return Ok(Self::of_gitlab(&variable));
+            return Ok(Self::from_gitlab(&variable));
         }
         Ok(Self::default())
     }
 
     /// The payload of `pull_request`, `merge_group` or `push`.
-    fn of_github(event: &Value) -> Self {
+    fn from_github(event: &Value) -> Self {
         let text = |pointer: &str| {
             let text = event.pointer(pointer).and_then(Value::as_str);
-            text.filter(|text| !is_nothing(text)).map(str::to_owned)
+            text.filter(|text| !is_empty_or_zero(text)).map(str::to_owned)
         };
         let of_request = event.get("pull_request").is_some();
         let repositories = ["/pull_request/head/repo/full_name", "/repository/full_name"].map(text);
@@ -74,7 +75,7 @@ impl Event {
             branch: text("/pull_request/head/ref"),
             head: text("/pull_request/head/sha"),
             author: text("/pull_request/user/login"),
-            elsewhere: None,
+            upstream_project: None,
             is_queue: event.get("merge_group").is_some(),
             is_fork: of_request && repositories[0] != repositories[1],
             summary: None,
@@ -82,10 +83,10 @@ impl Event {
         }
     }
 
-    fn of_gitlab(variable: &dyn Fn(&str) -> Option<String>) -> Self {
+    fn from_gitlab(variable: &dyn Fn(&str) -> Option<String>) -> Self {
         let first = |names: &[&str]| {
             let mut found = names.iter().filter_map(|name| variable(name));
-            found.find(|text| !is_nothing(text))
+            found.find(|text| !is_empty_or_zero(text))
         };
         let source = variable("CI_MERGE_REQUEST_SOURCE_PROJECT_PATH");
         let of_request = variable("CI_MERGE_REQUEST_IID").is_some();
@@ -101,7 +102,7 @@ impl Event {
             branch: variable("CI_MERGE_REQUEST_SOURCE_BRANCH_NAME"),
             head: first(&["CI_MERGE_REQUEST_SOURCE_BRANCH_SHA", "CI_COMMIT_SHA"]),
             author: None,
-            elsewhere: variable("CI_MERGE_REQUEST_PROJECT_PATH")
+            upstream_project: variable("CI_MERGE_REQUEST_PROJECT_PATH")
                 .filter(|project| Some(project) != variable("CI_PROJECT_PATH").as_ref()),
             is_queue: false,
             is_fork: of_request && source != variable("CI_PROJECT_PATH"),
@@ -112,7 +113,7 @@ impl Event {
 }
 
 /// Whether `text` is empty or the all-zero commit id.
-fn is_nothing(text: &str) -> bool {
+fn is_empty_or_zero(text: &str) -> bool {
     text.bytes().all(|letter| letter == b'0')
 }
 
@@ -123,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn github_says_base_branch_and_author() {
+    fn reads_base_branch_and_author_from_github() {
         let event = json!({
             "repository": {"full_name": "shop/web"},
             "pull_request": {
@@ -131,31 +132,32 @@ mod tests {
                 "head": {"sha": "h", "ref": "more", "repo": {"full_name": "shop/web"}},
             },
         });
-        let found = Event::of_github(&event);
+        let found = CiEvent::from_github(&event);
         let text = |text: &str| Some(text.to_owned());
         assert_eq!((found.base, found.branch), (text("b"), text("more")));
         assert_eq!((found.head, found.author, found.is_fork), (text("h"), text("Bob"), false));
         let mut fork = event;
         fork["pull_request"]["head"]["repo"]["full_name"] = json!("mallory/web");
-        assert!(Event::of_github(&fork).is_fork);
+        assert!(CiEvent::from_github(&fork).is_fork);
         // The repository of a fork may be gone.
         fork["pull_request"]["head"]["repo"] = Value::Null;
-        assert!(Event::of_github(&fork).is_fork);
-        let push = Event::of_github(&json!({"before": "b", "after": "a"}));
+        assert!(CiEvent::from_github(&fork).is_fork);
+        let push = CiEvent::from_github(&json!({"before": "b", "after": "a"}));
         assert_eq!((push.base, push.is_fork), (text("b"), false));
-        let queue = Event::of_github(&json!({"merge_group": {"base_sha": "b", "head_sha": "h"}}));
+        let queue =
+            CiEvent::from_github(&json!({"merge_group": {"base_sha": "b", "head_sha": "h"}}));
         assert_eq!((queue.base, queue.branch, queue.is_queue), (text("b"), None, true));
     }
 
     #[test]
-    fn gitlab_says_it_by_variables() {
+    fn reads_gitlab_variables() {
         let all = |more: &'static [(&str, &str)]| {
             move |name: &str| {
                 let found = more.iter().find(|(known, _)| *known == name);
                 found.map(|(_, value)| (*value).to_owned())
             }
         };
-        let found = Event::of_gitlab(&all(&[
+        let found = CiEvent::from_gitlab(&all(&[
             ("CI_MERGE_REQUEST_IID", "1"),
             ("CI_MERGE_REQUEST_TARGET_BRANCH_NAME", "main"),
             ("CI_MERGE_REQUEST_SOURCE_BRANCH_NAME", "more"),
@@ -165,7 +167,7 @@ mod tests {
         ]));
         assert_eq!((found.base.as_deref(), found.head.as_deref()), (None, Some("h")));
         assert!(found.is_fork && found.target.as_deref() == Some("main"));
-        let push = Event::of_gitlab(&all(&[("CI_COMMIT_BEFORE_SHA", "b")]));
+        let push = CiEvent::from_gitlab(&all(&[("CI_COMMIT_BEFORE_SHA", "b")]));
         assert_eq!((push.base.as_deref(), push.is_fork), (Some("b"), false));
     }
 }

@@ -3,38 +3,38 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use super::{MergedArgs, Step};
+use super::{CiContext, MergedArgs};
 use crate::cli::apply::{self, ApplyArgs};
 use crate::cli::output;
 use crate::cli::session::Session;
 use crate::document::effect::FileChange;
 use crate::document::exit_code::Code;
-use crate::gate::Examined;
-use crate::request::Compared;
-use crate::targets::directory::preview::unexpected_texts;
+use crate::gate::OfflineChecks;
+use crate::request::CompareWith;
+use crate::targets::directory::preview::drifted_files;
 use crate::workflow::WorkflowError;
 use crate::workflow::request_check::check;
 
 /// How long an apply waits for the lock, and the delay between attempts.
-const LONGEST: Duration = Duration::from_secs(10 * 60);
-const PAUSE: Duration = Duration::from_secs(3);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(10 * 60);
+const RETRY_DELAY: Duration = Duration::from_secs(3);
 
 pub(super) fn run(args: &MergedArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
-    let step = Step::begin(args.base.as_deref(), None, session)?;
+    let step = CiContext::load(args.base.as_deref(), None, session)?;
     let checked = check(
         &step.trusted,
-        (&step.tree, &step.base, Compared::Checkout),
+        (&step.tree, &step.base, CompareWith::Checkout),
         &[],
-        &mut session.work(),
+        &mut session.workflow(),
     )?;
-    let mut refusal = checked.fault();
+    let mut refusal = checked.error();
     let mut good: Vec<String> = Vec::new();
-    for one in checked.plans.iter().filter(|one| one.faults.is_empty()) {
+    for one in checked.plans.iter().filter(|one| one.errors.is_empty()) {
         match one
             .examined
             .as_ref()
             .filter(|_| !args.commit)
-            .and_then(|found| unwritten(found, &step, session))
+            .and_then(|found| unmerged_files_error(found, &step, session))
         {
             Some(fault) => _ = refusal.get_or_insert(fault),
             None => good.push(one.name.clone()),
@@ -48,12 +48,14 @@ pub(super) fn run(args: &MergedArgs, session: &mut Session<'_, '_>) -> Result<Co
         let plan = project.join("plans").join(&name);
         let plan = plan.strip_prefix(&session.directory).map(Path::to_owned).unwrap_or(plan);
         // One failure must not block the other plans.
-        let applied =
-            apply_in_turn(&ApplyArgs::of(plan, args.commit, args.branch.clone()), session);
+        let applied = apply_when_unlocked(
+            &ApplyArgs::for_pipeline(plan, args.commit, args.branch.clone()),
+            session,
+        );
         if let Err(fault) = applied {
             if refusal.is_some() {
                 let output = session.options().output;
-                output::fault(&fault, output, session.world());
+                output::write_error(&fault, output, session.process());
             }
             refusal.get_or_insert(fault);
         }
@@ -70,13 +72,16 @@ pub(super) fn run(args: &MergedArgs, session: &mut Session<'_, '_>) -> Result<Co
 }
 
 /// Applies a plan, retrying while another job holds the target's lock.
-fn apply_in_turn(args: &ApplyArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
+fn apply_when_unlocked(
+    args: &ApplyArgs,
+    session: &mut Session<'_, '_>,
+) -> Result<Code, WorkflowError> {
     let since = Instant::now();
     loop {
         match apply::run(args, session) {
-            Err(fault) if fault.code() == Code::LockHeld && since.elapsed() < LONGEST => {
+            Err(fault) if fault.code() == Code::LockHeld && since.elapsed() < LOCK_TIMEOUT => {
                 session.progress("waiting for another apply");
-                std::thread::sleep(PAUSE);
+                std::thread::sleep(RETRY_DELAY);
             }
             applied => return applied,
         }
@@ -84,7 +89,11 @@ fn apply_in_turn(args: &ApplyArgs, session: &mut Session<'_, '_>) -> Result<Code
 }
 
 /// Returns an error if the plan's files are not merged. Writes to this checkout would be lost.
-fn unwritten(examined: &Examined, step: &Step, session: &Session<'_, '_>) -> Option<WorkflowError> {
+fn unmerged_files_error(
+    examined: &OfflineChecks,
+    step: &CiContext,
+    session: &Session<'_, '_>,
+) -> Option<WorkflowError> {
     let document = examined.plan().document();
     let proposal = &document.proposal;
     let target = step.trusted.config.target(&proposal.environment, &proposal.target).ok()?;
@@ -92,7 +101,7 @@ fn unwritten(examined: &Examined, step: &Step, session: &Session<'_, '_>) -> Opt
     let project = session.project().ok()?;
     let missing = document.effect.files.iter().find(|file| {
         let written = FileChange { before: file.after.clone(), ..FileChange::clone(file) };
-        let found = unexpected_texts(&project, target, (&[written], false));
+        let found = drifted_files(&project, target, (&[written], false));
         found.is_ok_and(|found| !found.is_empty())
     })?;
     let message = format!("plans/{} has {}, which is not merged", proposal.name, missing.path);

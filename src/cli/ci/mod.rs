@@ -9,24 +9,24 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
-use self::event::Event;
+use self::event::CiEvent;
 use super::session::Session;
 use crate::document::exit_code::Code;
 use crate::document::ids::Label;
 use crate::files::Scratch;
 use crate::gate::{Author, Trusted};
 use crate::git::{Depth, ObjectId, RefName, Refspec, Remote};
-use crate::request::{RequestError, WorkTree, mended_rules};
+use crate::request::{RequestError, WorkTree, rules_only_merge};
 use crate::review::Untrusted;
 use crate::trust::root::TrustRoot;
 use crate::workflow::WorkflowError;
 use crate::workflow::checkout;
-use crate::workflow::checkout::fault;
+use crate::workflow::checkout::request_error;
 use crate::workflow::ledger::selection::LedgerSelection;
-use crate::workflow::request_check::older;
+use crate::workflow::request_check::trust_rollback_error;
 
 /// How long git may take for one step.
-const PATIENCE: Duration = Duration::from_secs(120);
+const GIT_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Run pipeline steps: check a pull request, or apply merged plans
 #[derive(Debug, Subcommand)]
@@ -91,23 +91,23 @@ pub(super) fn run(
 }
 
 /// The state that both steps need: the event, the checkout and the base commit's trusted side.
-struct Step {
-    event: Event,
+struct CiContext {
+    event: CiEvent,
     tree: WorkTree,
     base: ObjectId,
     trusted: Trusted,
     _files: Scratch,
 }
 
-impl Step {
+impl CiContext {
     /// `base` overrides the base commit from the event.
-    fn begin(
+    fn load(
         base: Option<&str>,
         requested_by: Option<&str>,
         session: &mut Session<'_, '_>,
     ) -> Result<Self, WorkflowError> {
-        let mut event = Event::read(session)?;
-        if let Some(project) = &event.elsewhere {
+        let mut event = CiEvent::read(session)?;
+        if let Some(project) = &event.upstream_project {
             let message = format!(
                 "this pipeline runs in a fork, but the merge request targets {}",
                 Untrusted::value(project)
@@ -116,120 +116,119 @@ impl Step {
                 .because("a fork has a copy of the ledger, which does not know the approvals that were used since")
                 .hint("start the pipeline of the merge request in the project that it goes to"));
         }
-        let tree = checkout::open(PATIENCE, &mut session.work())?;
+        let tree = checkout::open(GIT_TIMEOUT, &mut session.workflow())?;
         if let Some(branch) = event.target.take().filter(|_| base.is_none()) {
-            event.base = Some(tip(&tree, &branch).map_err(|error| fault(&error))?);
+            event.base =
+                Some(fetch_branch_tip(&tree, &branch).map_err(|error| request_error(&error))?);
         }
         let merged = event.head.as_deref().filter(|_| event.branch.is_some());
-        let merged = merged.map(|head| merge_onto(&tree, head)).transpose();
-        let merged = merged.map_err(|error| fault(&error))?.flatten();
+        let merged = merged.map(|head| merge_first_parent(&tree, head)).transpose();
+        let merged = merged.map_err(|error| request_error(&error))?.flatten();
         let named = base.or(merged.as_deref()).or(event.base.as_deref()).ok_or_else(|| {
             WorkflowError::new(Code::Usage, "cannot determine the commit of the protected branch")
                 .hint("pass `--base origin/main`; GitHub Actions and GitLab CI provide it for pull requests and pushes")
         })?;
-        let found = tree.repository().named_commit(named).map_err(RequestError::from);
-        let found = found.and_then(|found| found.ok_or(missing(named)));
-        let base = found.map_err(|error| fault(&error))?;
+        let found = tree.repository().resolve_revision(named).map_err(RequestError::from);
+        let found = found.and_then(|found| found.ok_or(missing_commit_error(named)));
+        let base = found.map_err(|error| request_error(&error))?;
         if let (Some(head), true) = (&event.head, event.branch.is_some()) {
-            is_checked_out(&tree, head)?;
+            ensure_checked_out(&tree, head)?;
         }
         // Take the rules from the base commit, never from the pull request.
-        let files = checkout::rules(&tree, &base, &session.work())?;
-        session.trust(files.path());
+        let files = checkout::extract_rules(&tree, &base, &session.workflow())?;
+        session.set_trusted_folder(files.path());
         let (mut trusted, files) = match session.trusted(true) {
             Ok(trusted) => (trusted, files),
-            Err(broken) => fixed(broken, (&tree, &base), &files, session)?,
+            Err(broken) => load_repaired_rules(broken, (&tree, &base), &files, session)?,
         };
         trusted.author =
-            requested_by.or(event.author.as_deref()).map(|name| author(name, &trusted));
+            requested_by.or(event.author.as_deref()).map(|name| resolve_author(name, &trusted));
         Ok(Self { event, tree, base, trusted, _files: files })
     }
 }
 
 /// Fails unless the checkout contains the pull request's head commit.
-fn is_checked_out(tree: &WorkTree, request: &str) -> Result<(), WorkflowError> {
+fn ensure_checked_out(tree: &WorkTree, request: &str) -> Result<(), WorkflowError> {
     let repository = tree.repository();
     let found = || -> Result<bool, RequestError> {
-        let request = repository.named_commit(request)?.ok_or(missing(request))?;
+        let request = repository.resolve_revision(request)?.ok_or(missing_commit_error(request))?;
         let head = repository.head()?.ok_or(RequestError::Unborn)?;
         Ok(repository.is_ancestor(&request, &head)?)
     };
-    match found().map_err(|error| fault(&error))? {
+    match found().map_err(|error| request_error(&error))? {
         true => Ok(()),
-        false => Err(WorkflowError::new(
-            Code::NotApplyable,
-            "the pull request is not checked out",
-        )
-        .hint("run this for the event `pull_request`, with GitHub's default checkout")),
+        false => Err(WorkflowError::new(Code::NotApplyable, "the pull request is not checked out")
+            .hint("run this for the event `pull_request`, with GitHub's default checkout")),
     }
 }
 
 /// Loads the pull request's own rules if those on the protected branch are broken and it changes
 /// nothing else. Otherwise a fix could never be merged.
-fn fixed(
+fn load_repaired_rules(
     broken: WorkflowError,
     (tree, base): (&WorkTree, &ObjectId),
     old: &Scratch,
     session: &mut Session<'_, '_>,
 ) -> Result<(Trusted, Scratch), WorkflowError> {
-    let Some(merged) = mended_rules(tree, base).map_err(|error| fault(&error))? else {
+    let Some(merged) = rules_only_merge(tree, base).map_err(|error| request_error(&error))? else {
         return Err(broken);
     };
-    let files = checkout::rules(tree, &merged, &session.work())?;
-    session.trust(files.path());
+    let files = checkout::extract_rules(tree, &merged, &session.workflow())?;
+    session.set_trusted_folder(files.path());
     let brought = session.trusted(true)?;
     let root = std::fs::read(old.path().join("trust.json")).ok();
     let root = root.and_then(|bytes| TrustRoot::parse(&bytes).ok());
     let root = root.map(|root| (root.version(), root.digest()));
-    let ledger = LedgerSelection::default().open(&brought, &mut session.work()).ok();
-    let seen = ledger.and_then(|ledger| ledger.trust_seen().ok().flatten());
-    match root.into_iter().chain(seen).find_map(|known| older(&brought.root, known)) {
+    let ledger = LedgerSelection::default().open(&brought, &mut session.workflow()).ok();
+    let seen = ledger.and_then(|ledger| ledger.latest_trust().ok().flatten());
+    match root.into_iter().chain(seen).find_map(|known| trust_rollback_error(&brought.root, known))
+    {
         Some(older) => Err(older),
         None => Ok((brought, files)),
     }
 }
 
 /// Maps a login to a person, through the configuration or an identical name in the trust root.
-fn author(login: &str, trusted: &Trusted) -> Author {
+fn resolve_author(login: &str, trusted: &Trusted) -> Author {
     let requests = &trusted.config.requests;
     let same_name = || {
         let name: Label = login.to_lowercase().parse().ok()?;
         let other = requests.logins.contains_key(&name) || trusted.root.principal(&name).is_none();
         (!other).then_some(name)
     };
-    match requests.person(login).cloned().or_else(same_name) {
+    match requests.person_for_login(login).cloned().or_else(same_name) {
         Some(person) => Author::Person(person),
         None => Author::Login(login.to_owned()),
     }
 }
 
 /// The error for a commit id or revision name that is not in this clone.
-fn missing(named: &str) -> RequestError {
+fn missing_commit_error(named: &str) -> RequestError {
     match named.len() >= 40 && named.bytes().all(|letter| letter.is_ascii_hexdigit()) {
         true => RequestError::NoBase(named.to_owned()),
-        false => RequestError::Unknown(named.to_owned()),
+        false => RequestError::UnknownRevision(named.to_owned()),
     }
 }
 
 /// Returns the tip of a remote branch, fetching it if necessary.
-fn tip(tree: &WorkTree, branch: &str) -> Result<String, RequestError> {
+fn fetch_branch_tip(tree: &WorkTree, branch: &str) -> Result<String, RequestError> {
     let (repository, remote) = (tree.repository(), "origin".parse::<Remote>()?);
     let from = RefName::branch(branch)?;
     let found = repository.remote_ref(&remote, &from)?;
-    let found = found.ok_or_else(|| RequestError::Unknown(branch.to_owned()))?;
+    let found = found.ok_or_else(|| RequestError::UnknownRevision(branch.to_owned()))?;
     if !repository.contains(&found)? {
         let to = format!("refs/countersign/{branch}").parse()?;
-        repository.fetch(&remote, &[Refspec { from, to }], Depth::Whole)?;
+        repository.fetch(&remote, &[Refspec { from, to }], Depth::Full)?;
     }
     Ok(found.as_str().to_owned())
 }
 
 /// Returns the first parent if HEAD is the CI service's merge of the pull request. That tip of the
 /// protected branch can be newer than the one in the event.
-fn merge_onto(tree: &WorkTree, head: &str) -> Result<Option<String>, RequestError> {
+fn merge_first_parent(tree: &WorkTree, head: &str) -> Result<Option<String>, RequestError> {
     let repository = tree.repository();
-    let second = repository.named_commit("HEAD^2")?;
+    let second = repository.resolve_revision("HEAD^2")?;
     let is_merge = second.is_some_and(|second| second.as_str() == head);
-    let first = if is_merge { repository.named_commit("HEAD^1")? } else { None };
+    let first = if is_merge { repository.resolve_revision("HEAD^1")? } else { None };
     Ok(first.map(|first| first.as_str().to_owned()))
 }

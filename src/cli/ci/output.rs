@@ -2,33 +2,33 @@
 
 use std::path::Path;
 
-use super::event::Event;
-use crate::cli::request::not_planned;
+use super::event::CiEvent;
+use crate::cli::request::unplanned_message;
 use crate::cli::session::Session;
 use crate::document::exit_code::Code;
 use crate::files::{self, Mode};
-use crate::request::Uncovered;
+use crate::request::UncoveredFile;
 use crate::review::escape::code_span;
-use crate::review::sanitize::{Kind, sanitize, terminal};
-use crate::review::{self, Detail, Page, StandingView};
+use crate::review::sanitize::{TextKind, sanitize, sanitize_prose};
+use crate::review::{self, ApprovalsView, Detail, Page};
 use crate::workflow::WorkflowError;
-use crate::workflow::plan_folder::file_fault;
-use crate::workflow::request_check::Checked;
-use crate::workflow::view::View;
+use crate::workflow::plan_folder::file_error;
+use crate::workflow::request_check::PullRequestCheck;
+use crate::workflow::view::PageData;
 
 /// Lets the step that posts the comment find the previous one.
 const MARK: &str = "<!-- countersign -->";
 /// The maximum number of uncovered files or error lines to list.
-const NAMED: usize = 20;
+const MAX_LISTED: usize = 20;
 
 /// Writes the comment, the summary and the annotations.
 pub(super) fn write(
-    checked: &Checked,
-    event: &Event,
+    checked: &PullRequestCheck,
+    event: &CiEvent,
     comment: Option<&Path>,
     session: &mut Session<'_, '_>,
 ) -> Result<(), WorkflowError> {
-    put_all(&document(checked), event, comment, session)?;
+    write_comment_and_summary(&render_comment(checked), event, comment, session)?;
     if event.annotates && !session.json() {
         let lines: String = checked.coverage.uncovered.iter().map(annotation).collect();
         session.print(&lines);
@@ -37,66 +37,69 @@ pub(super) fn write(
 }
 
 /// Writes the comment and the summary for a check that could not run.
-pub(super) fn write_fault(
+pub(super) fn write_error(
     fault: &WorkflowError,
-    event: &Event,
+    event: &CiEvent,
     comment: Option<&Path>,
     session: &Session<'_, '_>,
 ) -> Result<(), WorkflowError> {
     let mut text = format!("{MARK}\n{}", heading(Some(fault)));
-    for line in fault.causes().iter().chain(fault.hints()).take(NAMED) {
-        text.push_str(&format!("- {}\n", code_span(&short(line))));
+    for line in fault.causes().iter().chain(fault.hints()).take(MAX_LISTED) {
+        text.push_str(&format!("- {}\n", code_span(&sanitize_line(line))));
     }
-    put_all(&text, event, comment, session)
+    write_comment_and_summary(&text, event, comment, session)
 }
 
-fn put_all(
+fn write_comment_and_summary(
     text: &str,
-    event: &Event,
+    event: &CiEvent,
     comment: Option<&Path>,
     session: &Session<'_, '_>,
 ) -> Result<(), WorkflowError> {
     [comment, event.summary.as_deref()]
         .into_iter()
         .flatten()
-        .try_for_each(|path| put(&session.path(path), text))
+        .try_for_each(|path| write_file(&session.path(path), text))
 }
 
-fn put(path: &Path, text: &str) -> Result<(), WorkflowError> {
+fn write_file(path: &Path, text: &str) -> Result<(), WorkflowError> {
     let named = path.parent().zip(path.file_name().and_then(|name| name.to_str()));
     let (parent, name) = named.ok_or_else(|| {
         WorkflowError::new(Code::Usage, format!("{} is not the name of a file", path.display()))
     })?;
     let written = files::open_folder(parent)
         .and_then(|folder| folder.replace(name, text.as_bytes(), Mode::Open));
-    written.map_err(|error| file_fault(&error))
+    written.map_err(|error| file_error(&error))
 }
 
 /// Renders the comment. Untrusted text is formatted as code to prevent mentions and links.
-fn document(checked: &Checked) -> String {
-    let mut text = format!("{MARK}\n{}", heading(checked.fault().as_ref()));
-    for Uncovered { path, because, .. } in checked.coverage.uncovered.iter().take(NAMED) {
-        text.push_str(&format!("- {}: {}\n", code_span(&short(path)), code_span(&short(because))));
+fn render_comment(checked: &PullRequestCheck) -> String {
+    let mut text = format!("{MARK}\n{}", heading(checked.error().as_ref()));
+    for UncoveredFile { path, because, .. } in checked.coverage.uncovered.iter().take(MAX_LISTED) {
+        text.push_str(&format!(
+            "- {}: {}\n",
+            code_span(&sanitize_line(path)),
+            code_span(&sanitize_line(because))
+        ));
     }
-    if let more @ 1.. = checked.coverage.uncovered.len().saturating_sub(NAMED) {
+    if let more @ 1.. = checked.coverage.uncovered.len().saturating_sub(MAX_LISTED) {
         text.push_str(&format!("- and {more} more\n"));
     }
     for name in &checked.unplanned {
-        text.push_str(&format!("- {}\n", not_planned(name)));
+        text.push_str(&format!("- {}\n", unplanned_message(name)));
     }
     text.push('\n');
-    let examined = checked
-        .plans
-        .iter()
-        .filter_map(|one| Some((format!("plans/{}", one.name), View::of(one.examined.as_ref()?))));
-    let views: Vec<(String, View<'_>)> = examined.collect();
-    let standings: Vec<Option<StandingView<'_>>> =
-        views.iter().map(|(_, view)| view.standing()).collect();
+    let examined = checked.plans.iter().filter_map(|one| {
+        Some((format!("plans/{}", one.name), PageData::new(one.examined.as_ref()?)))
+    });
+    let views: Vec<(String, PageData<'_>)> = examined.collect();
+    let standings: Vec<Option<ApprovalsView<'_>>> =
+        views.iter().map(|(_, view)| view.approval_status()).collect();
     let pages: Vec<Page<'_>> = views
         .iter()
         .zip(&standings)
         .map(|((place, view), standing)| Page {
-            in_request: true,
+            in_pull_request: true,
             ..view.page(standing.as_ref(), Some(place))
         })
         .collect();
@@ -109,17 +112,17 @@ fn document(checked: &Checked) -> String {
 /// The verdict.
 fn heading(refusal: Option<&WorkflowError>) -> String {
     let Some(refusal) = refusal else { return "**This request may be merged.**\n\n".to_owned() };
-    let (message, code) = (code_span(&terminal(refusal.message())), refusal.code().name());
+    let (message, code) = (code_span(&sanitize_prose(refusal.message())), refusal.code().name());
     format!("**Not to be merged yet:** {message} `{code}`\n\n")
 }
 
 /// Sanitizes untrusted text into one short line.
-fn short(text: &str) -> String {
-    sanitize(text, Kind::Value, 100).text
+fn sanitize_line(text: &str) -> String {
+    sanitize(text, TextKind::Value, 100).text
 }
 
 /// A line that GitHub shows beside the file. Source: GitHub Actions, "Workflow commands".
-fn annotation(uncovered: &Uncovered) -> String {
+fn annotation(uncovered: &UncoveredFile) -> String {
     let data = |text: &str| text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A");
     let file = data(&uncovered.path).replace(':', "%3A").replace(',', "%2C");
     format!("::error file={file},title=Countersign::{}\n", data(&uncovered.because))

@@ -1,66 +1,66 @@
 //! `ci request`: plans a pull request's edits and checks the result of merging it.
 
-use super::event::Event;
-use super::{RequestArgs, Step, output};
-use crate::cli::request::tell;
+use super::event::CiEvent;
+use super::{CiContext, RequestArgs, output};
+use crate::cli::request::report_check;
 use crate::cli::session::Session;
 use crate::document::exit_code::Code;
 use crate::gate::Author;
 use crate::git::RefName;
-use crate::request::{Compared, Destination, RequestError, publish};
+use crate::request::{CompareWith, Destination, RequestError, publish};
 use crate::review::Untrusted;
 use crate::workflow::WorkflowError;
-use crate::workflow::checkout::fault;
+use crate::workflow::checkout::request_error;
 use crate::workflow::keys;
 use crate::workflow::plan;
 use crate::workflow::rendered;
-use crate::workflow::request_check::{Checked, check};
+use crate::workflow::request_check::{PullRequestCheck, check};
 
 pub(super) fn run(
     args: &RequestArgs,
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
     let comment = args.comment.as_deref();
-    let fault = match found(args, session) {
+    let fault = match plan_and_check(args, session) {
         Ok((event, checked)) => {
             output::write(&checked, &event, comment, session)?;
-            return tell(&checked, args.report_only, session);
+            return report_check(&checked, args.report_only, session);
         }
         Err(fault) => fault,
     };
     // Write a comment on failure too, so that no outdated one remains.
-    output::write_fault(&fault, &Event::read(session)?, comment, session)?;
+    output::write_error(&fault, &CiEvent::read(session)?, comment, session)?;
     // `--allow` explicitly asks for plans, so its failures are errors even with `--report-only`.
     if !args.report_only || args.allow.is_some() || fault.code() == Code::Usage {
         return Err(fault);
     }
     let message = "This check would block the merge if it were required.";
-    session.print(&format!("{message}\n{}", fault.entry()));
+    session.print(&format!("{message}\n{}", fault.render_entry()));
     Ok(Code::Ok)
 }
 
-fn found(
+fn plan_and_check(
     args: &RequestArgs,
     session: &mut Session<'_, '_>,
-) -> Result<(Event, Checked), WorkflowError> {
+) -> Result<(CiEvent, PullRequestCheck), WorkflowError> {
     let (base, asked) = (args.base.as_deref(), args.requested_by.as_deref());
-    let step = Step::begin(base, asked, session)?;
+    let step = CiContext::load(base, asked, session)?;
     let planned = match can_plan(&step, session)? {
-        true => planned(args, &step, session)?,
+        true => plan_and_push(args, &step, session)?,
         false => Vec::new(),
     };
-    may_build(args, &step)?;
+    ensure_build_allowed(args, &step)?;
     let checked = check(
         &step.trusted,
-        (&step.tree, &step.base, Compared::Merge),
+        (&step.tree, &step.base, CompareWith::Merge),
         &planned,
-        &mut session.work(),
+        &mut session.workflow(),
     )?;
     Ok((step.event, checked))
 }
 
 /// Refuses to run Kustomize or Helm on a fork's files unless a maintainer allowed the commit.
-fn may_build(args: &RequestArgs, step: &Step) -> Result<(), WorkflowError> {
+fn ensure_build_allowed(args: &RequestArgs, step: &CiContext) -> Result<(), WorkflowError> {
     let head = step.event.head.as_deref().unwrap_or_default();
     if !step.event.is_fork
         || is_allowed(args, step)?
@@ -78,15 +78,15 @@ fn may_build(args: &RequestArgs, step: &Step) -> Result<(), WorkflowError> {
 ///
 /// # Errors
 /// The allowed commit is not the head, or a different, unreviewed commit is checked out.
-fn is_allowed(args: &RequestArgs, step: &Step) -> Result<bool, WorkflowError> {
+fn is_allowed(args: &RequestArgs, step: &CiContext) -> Result<bool, WorkflowError> {
     let Some(allowed) = &args.allow else { return Ok(false) };
     let found = |named| {
-        let found = step.tree.repository().named_commit(named);
-        let found = found.map_err(|error| fault(&RequestError::from(error)))?;
+        let found = step.tree.repository().resolve_revision(named);
+        let found = found.map_err(|error| request_error(&RequestError::from(error)))?;
         Ok::<_, WorkflowError>(found.map(|found| found.as_str().to_owned()).unwrap_or_default())
     };
     let here = found("HEAD")?;
-    let head = head(step).map_or_else(|| here.clone(), str::to_owned);
+    let head = pull_request_head(step).map_or_else(|| here.clone(), str::to_owned);
     // CI services check out a merge commit whose second parent is the head.
     let is_here = here == head || found("HEAD^2")? == head;
     if allowed.len() >= 12 && head.starts_with(&allowed.to_ascii_lowercase()) && is_here {
@@ -100,39 +100,41 @@ fn is_allowed(args: &RequestArgs, step: &Step) -> Result<bool, WorkflowError> {
 }
 
 /// The pull request's head commit; `None` for other events, which use HEAD.
-fn head(step: &Step) -> Option<&str> {
+fn pull_request_head(step: &CiContext) -> Option<&str> {
     step.event.head.as_deref().filter(|_| step.event.branch.is_some())
 }
 
 /// Whether this job can plan, which needs a planner key. Jobs for forks get no secrets and cannot
 /// push to the branch.
-fn can_plan(step: &Step, session: &mut Session<'_, '_>) -> Result<bool, WorkflowError> {
+fn can_plan(step: &CiContext, session: &mut Session<'_, '_>) -> Result<bool, WorkflowError> {
     const KEY: &str = "COUNTERSIGN_PLANNER_KEY";
     let why = match (step.event.is_fork, step.event.is_queue) {
         (true, _) => "it comes from a fork".to_owned(),
         (_, true) => "its requests have their plans".to_owned(),
-        (false, false) => match keys::machine("planner", KEY, &step.trusted, &mut session.work()) {
-            Ok(_) => return Ok(true),
-            // CI services pass an undefined secret as an empty variable.
-            Err(fault) if session.environment(KEY).is_some_and(|key| !key.is_empty()) => {
-                return Err(fault);
+        (false, false) => {
+            match keys::load_machine("planner", KEY, &step.trusted, &mut session.workflow()) {
+                Ok(_) => return Ok(true),
+                // CI services pass an undefined secret as an empty variable.
+                Err(fault) if session.environment(KEY).is_some_and(|key| !key.is_empty()) => {
+                    return Err(fault);
+                }
+                Err(_) => "there is no planner's key".to_owned(),
             }
-            Err(_) => "there is no planner's key".to_owned(),
-        },
+        }
     };
     session.note(&format!("Nothing is planned here ({why}): the request's own plans count."));
     Ok(false)
 }
 
 /// Plans the edits and pushes new plans to the pull request's branch. Returns the plan names.
-fn planned(
+fn plan_and_push(
     args: &RequestArgs,
-    step: &Step,
+    step: &CiContext,
     session: &mut Session<'_, '_>,
 ) -> Result<Vec<String>, WorkflowError> {
     let branch = match args.branch.clone().or_else(|| step.event.branch.clone()) {
         Some(branch) => Some(branch),
-        None => step.tree.branch().map_err(|error| fault(&error))?,
+        None => step.tree.branch().map_err(|error| request_error(&error))?,
     };
     let branch = branch.ok_or_else(|| {
         WorkflowError::new(Code::Usage, "cannot determine the branch of the pull request")
@@ -143,15 +145,15 @@ fn planned(
         Some(Author::Login(_)) | None => None,
     };
     let may_run = is_allowed(args, step)?;
-    let asked = plan::Asked { base: step.base.as_str(), branch: &branch, may_run };
-    let plan::Brought { names, fault: unplanned } =
-        plan::of_request(asked, requested_by, &mut session.work())?;
-    let wrong = |error| fault(&RequestError::from(error));
-    let parent = match head(step) {
-        Some(head) => step.tree.repository().named_commit(head).map_err(wrong)?,
+    let asked = plan::PullRequestOptions { base: step.base.as_str(), branch: &branch, may_run };
+    let plan::PullRequestOutcome { names, error: unplanned } =
+        plan::plan_pull_request(asked, requested_by, &mut session.workflow())?;
+    let wrong = |error| request_error(&RequestError::from(error));
+    let parent = match pull_request_head(step) {
+        Some(head) => step.tree.repository().resolve_revision(head).map_err(wrong)?,
         None => step.tree.repository().head().map_err(wrong)?,
     };
-    let parent = parent.ok_or_else(|| fault(&RequestError::Unborn))?;
+    let parent = parent.ok_or_else(|| request_error(&RequestError::Unborn))?;
     let to = Destination {
         remote: "origin".parse().map_err(wrong)?,
         branch: RefName::branch(&branch).map_err(wrong)?,
@@ -163,7 +165,7 @@ fn planned(
             session.note(&format!("Branch {branch} has moved on, and is left as it is: its newest commit has a job of its own."));
             None
         }
-        published => published.map_err(|error| fault(&error))?,
+        published => published.map_err(|error| request_error(&error))?,
     };
     if let Some(published) = published {
         let commit: String = published.commit.chars().take(12).collect();

@@ -5,7 +5,7 @@ mod fixtures;
 mod runner;
 
 use std::path::{Path, PathBuf};
-use std::time::Instant as Moment;
+use std::time::Instant as Monotonic;
 
 use clap::Args;
 
@@ -17,8 +17,8 @@ use crate::document::ids::Digest;
 use crate::files::{self, Folder, Mode};
 use crate::plan::diff;
 use crate::workflow::WorkflowError;
-use crate::workflow::plan_folder::file_fault;
-use runner::{Stage, Step};
+use crate::workflow::plan_folder::file_error;
+use runner::{DemoRunner, Expectation};
 
 /// Run an end-to-end demo on a sample project: five refusals, one apply
 ///
@@ -31,14 +31,14 @@ pub(super) struct DemoArgs {
 }
 
 pub(super) fn run(args: &DemoArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
-    let began = Moment::now();
-    let root = scratch(args, session)?;
+    let began = Monotonic::now();
+    let root = create_demo_folder(args, session)?;
     set_up(&root)?;
-    let program = session.world().program.clone();
-    let mut stage = Stage::new(&program, root.path(), session);
-    play(&mut stage, &root)?;
-    let ssh_keygen = stage.installed("ssh-keygen");
-    let Stage { refused, applied, wrong, .. } = stage;
+    let program = session.process().program.clone();
+    let mut stage = DemoRunner::new(&program, root.path(), session);
+    run_scenario(&mut stage, &root)?;
+    let ssh_keygen = stage.is_installed("ssh-keygen");
+    let DemoRunner { refused, applied, failures: wrong, .. } = stage;
     let seconds = began.elapsed().as_secs();
     session.print(&format!("\n{refused} refused, {applied} applied, {seconds} s\n"));
     if !wrong.is_empty() {
@@ -48,26 +48,23 @@ pub(super) fn run(args: &DemoArgs, session: &mut Session<'_, '_>) -> Result<Code
         }
         return Err(fault.hint("please report this with the whole output"));
     }
-    session.print(&closing(root.path(), ssh_keygen));
+    session.print(&closing_message(root.path(), ssh_keygen));
     Ok(Code::Ok)
 }
 
-fn scratch(args: &DemoArgs, session: &Session<'_, '_>) -> Result<Folder, WorkflowError> {
+fn create_demo_folder(args: &DemoArgs, session: &Session<'_, '_>) -> Result<Folder, WorkflowError> {
     let path = match &args.keep {
         Some(path) => session.path(path),
         None => {
-            let bits =
-                random::bytes::<4>().map_err(|error| WorkflowError::of(Code::Error, &error))?;
+            let bits = random::bytes::<4>()
+                .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
             let name: String = bits.iter().map(|byte| format!("{byte:02x}")).collect();
             std::env::temp_dir().join(format!("countersign-demo-{name}"))
         }
     };
     if path.exists() {
-        return Err(WorkflowError::new(
-            Code::Error,
-            format!("{} already exists", path.display()),
-        )
-        .hint("name a folder that does not exist: the demo makes it"));
+        return Err(WorkflowError::new(Code::Error, format!("{} already exists", path.display()))
+            .hint("name a folder that does not exist: the demo makes it"));
     }
     if let Ok(Some(tree)) = files::git_work_tree_above(&path) {
         return Err(WorkflowError::new(
@@ -78,134 +75,150 @@ fn scratch(args: &DemoArgs, session: &Session<'_, '_>) -> Result<Folder, Workflo
     }
     let parent = path.parent().unwrap_or(Path::new("."));
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-    let parent = files::open_folder(parent).map_err(|error| file_fault(&error))?;
-    parent.folder_made(name).map_err(|error| file_fault(&error))
+    let parent = files::open_folder(parent).map_err(|error| file_error(&error))?;
+    parent.ensure_folder(name).map_err(|error| file_error(&error))
 }
 
 /// The scratch project: a shop, two proposals, and the keys of three people.
 fn set_up(root: &Folder) -> Result<(), WorkflowError> {
-    let fault = |error| file_fault(&error);
+    let fault = |error| file_error(&error);
     for (path, text) in fixtures::MANIFESTS {
         let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
-        let folder = root.folder_made(&format!("shop/manifests/{folder}")).map_err(fault)?;
+        let folder = root.ensure_folder(&format!("shop/manifests/{folder}")).map_err(fault)?;
         folder.create(name, text.as_bytes(), Mode::Open).map_err(fault)?;
     }
     root.create("answer.md", fixtures::ANSWER.as_bytes(), Mode::Open).map_err(fault)?;
     root.create("drop-db.yaml", fixtures::DROP_DB.as_bytes(), Mode::Open).map_err(fault)?;
-    let keys = root.private_folder_made("keys").map_err(fault)?;
+    let keys = root.ensure_private_folder("keys").map_err(fault)?;
     for person in ["carol", "alice", "bob"] {
-        let seed = random::bytes::<32>().map_err(|error| WorkflowError::of(Code::Error, &error))?;
+        let seed = random::bytes::<32>()
+            .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
         SecretKey::create(&keys, person, person, &seed)
-            .map_err(|error| WorkflowError::of(Code::Error, &error))?;
+            .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
     }
     Ok(())
 }
 
-fn play(stage: &mut Stage<'_, '_, '_>, root: &Folder) -> Result<(), WorkflowError> {
-    stage.say("1. Nothing of yours is touched. No network, no account.");
-    stage.say(&format!("   Everything happens in {}, and stays there.", root.path().display()));
-    stage.shell(&format!("export COUNTERSIGN_STATE={}/state", root.path().display()));
-    stage.shell(&format!("cd {}/shop", root.path().display()));
-    stage.run(&["init", "--person", "carol", "--key", "../keys/carol.pub"], Step::Works)?;
+fn run_scenario(stage: &mut DemoRunner<'_, '_, '_>, root: &Folder) -> Result<(), WorkflowError> {
+    stage.narrate("1. Nothing of yours is touched. No network, no account.");
+    stage.narrate(&format!("   Everything happens in {}, and stays there.", root.path().display()));
+    stage.print_command(&format!("export COUNTERSIGN_STATE={}/state", root.path().display()));
+    stage.print_command(&format!("cd {}/shop", root.path().display()));
+    stage
+        .run(&["init", "--person", "carol", "--key", "../keys/carol.pub"], Expectation::Succeeds)?;
     for person in ["alice", "bob"] {
         let key = format!("../keys/{person}.pub");
-        stage.run(&["trust", "add", person, "--key", &key, "--role", "approver"], Step::Works)?;
+        stage.run(
+            &["trust", "add", person, "--key", &key, "--role", "approver"],
+            Expectation::Succeeds,
+        )?;
     }
-    stage.run(&["trust", "quorum", "prod", "--require", "approver=2"], Step::Works)?;
+    stage.run(&["trust", "quorum", "prod", "--require", "approver=2"], Expectation::Succeeds)?;
 
-    stage.say("\n2. A model's answer becomes a plan. Its digest is plain sha256sum.");
+    stage.narrate("\n2. A model's answer becomes a plan. Its digest is plain sha256sum.");
     stage.run(
         &["plan", "-f", "../answer.md", "--requested-by", "carol", "--model", "example/model-1"],
-        Step::Works,
+        Expectation::Succeeds,
     )?;
     let digest = digest(root)?;
     stage.sha256sum("plans/scale-web/plan.json", &digest.to_string())?;
 
-    stage.say("\n3. Without approvals it is not applied.");
+    stage.narrate("\n3. Without approvals it is not applied.");
     let before = checksum(root)?;
     stage.run(
         &["apply", "plans/scale-web", "--trusted", "."],
-        Step::Refused(Code::ApprovalRequired),
+        Expectation::Refused(Code::ApprovalRequired),
     )?;
-    stage.same("the manifests", before, checksum(root)?);
+    stage.expect_unchanged("the manifests", before, checksum(root)?);
 
-    stage.say("\n4. A destructive proposal is denied by policy.");
-    stage.run(&["plan", "-f", "../drop-db.yaml", "--requested-by", "carol"], Step::Works)?;
-    stage.run(&["policy", "check", "plans/drop-db"], Step::Refused(Code::PolicyDenied))?;
+    stage.narrate("\n4. A destructive proposal is denied by policy.");
+    stage.run(
+        &["plan", "-f", "../drop-db.yaml", "--requested-by", "carol"],
+        Expectation::Succeeds,
+    )?;
+    stage.run(&["policy", "check", "plans/drop-db"], Expectation::Refused(Code::PolicyDenied))?;
 
-    stage.say("\n5. Two people approve; then one digit of the plan is changed.");
+    stage.narrate("\n5. Two people approve; then one digit of the plan is changed.");
     approve(stage, &digest)?;
-    let plan = root.folder("shop/plans/scale-web").map_err(|error| file_fault(&error))?;
-    let bytes = plan.read("plan.json", 64 << 20).map_err(|error| file_fault(&error))?;
+    let plan = root.folder("shop/plans/scale-web").map_err(|error| file_error(&error))?;
+    let bytes = plan.read("plan.json", 64 << 20).map_err(|error| file_error(&error))?;
     let text = String::from_utf8_lossy(&bytes).replacen("\"replicas\":5", "\"replicas\":9", 1);
-    stage.say("   In plan.json, \"replicas\":5 becomes \"replicas\":9.");
+    stage.narrate("   In plan.json, \"replicas\":5 becomes \"replicas\":9.");
     replace(&plan, "plan.json", text.as_bytes())?;
-    stage
-        .run(&["apply", "plans/scale-web", "--trusted", "."], Step::Refused(Code::PlanIntegrity))?;
-    stage.say("   And back.");
+    stage.run(
+        &["apply", "plans/scale-web", "--trusted", "."],
+        Expectation::Refused(Code::PlanIntegrity),
+    )?;
+    stage.narrate("   And back.");
     replace(&plan, "plan.json", &bytes)?;
 
-    stage.say("\n6. Somebody edits the live file.");
-    let folder = root.folder("shop/manifests/shop").map_err(|error| file_fault(&error))?;
-    let web = folder.read("web.yaml", 1 << 20).map_err(|error| file_fault(&error))?;
+    stage.narrate("\n6. Somebody edits the live file.");
+    let folder = root.folder("shop/manifests/shop").map_err(|error| file_error(&error))?;
+    let web = folder.read("web.yaml", 1 << 20).map_err(|error| file_error(&error))?;
     let edited = String::from_utf8_lossy(&web).replacen("replicas: 3", "replicas: 4", 1);
-    stage.say("   In manifests/shop/web.yaml, replicas: 3 becomes replicas: 4.");
+    stage.narrate("   In manifests/shop/web.yaml, replicas: 3 becomes replicas: 4.");
     replace(&folder, "web.yaml", edited.as_bytes())?;
-    stage.run(&["apply", "plans/scale-web", "--trusted", "."], Step::Refused(Code::PlanStale))?;
-    stage.say("   And back.");
+    stage.run(
+        &["apply", "plans/scale-web", "--trusted", "."],
+        Expectation::Refused(Code::PlanStale),
+    )?;
+    stage.narrate("   And back.");
     replace(&folder, "web.yaml", &web)?;
 
-    stage.say("\n7. What was approved is applied: exactly the reviewed lines.");
-    let old: Vec<(String, Vec<u8>)> = texts(root)?;
-    stage.run(&["apply", "plans/scale-web", "--trusted", "."], Step::Applies)?;
+    stage.narrate("\n7. What was approved is applied: exactly the reviewed lines.");
+    let old: Vec<(String, Vec<u8>)> = read_manifests(root)?;
+    stage.run(&["apply", "plans/scale-web", "--trusted", "."], Expectation::Applies)?;
     let mut changed = String::new();
-    for ((path, before), (_, after)) in old.iter().zip(texts(root)?.iter()) {
+    for ((path, before), (_, after)) in old.iter().zip(read_manifests(root)?.iter()) {
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        changed.push_str(&diff::text(Some(&text(before)), Some(&text(after)), path));
+        changed.push_str(&diff::unified(Some(&text(before)), Some(&text(after)), path));
     }
-    stage.output("what changed on the disk, as diff -u:", &changed);
+    stage.print_section("what changed on the disk, as diff -u:", &changed);
 
-    stage.say("\n8. An approval is good for one apply.");
-    stage.run(&["apply", "plans/scale-web", "--trusted", "."], Step::Refused(Code::ApprovalInvalid))
+    stage.narrate("\n8. An approval is good for one apply.");
+    stage.run(
+        &["apply", "plans/scale-web", "--trusted", "."],
+        Expectation::Refused(Code::ApprovalInvalid),
+    )
 }
 
 /// Alice signs through Countersign. Bob signs with plain `ssh-keygen`, if it is installed.
-fn approve(stage: &mut Stage<'_, '_, '_>, digest: &Digest) -> Result<(), WorkflowError> {
+fn approve(stage: &mut DemoRunner<'_, '_, '_>, digest: &Digest) -> Result<(), WorkflowError> {
     let digest = digest.to_string();
     let sign = |key: &'static str| ["-q", "approve", "plans/scale-web", "--key", key, "--digest"];
     let with = |start: &[&'static str], more: &[&'static str]| -> Vec<String> {
         let all = start.iter().copied().map(str::to_owned);
         all.chain([digest.clone()]).chain(more.iter().map(|one| (*one).to_owned())).collect()
     };
-    stage.briefly(&with(&sign("../keys/alice"), &[]))?;
-    if !stage.installed("ssh-keygen") {
-        stage.say(
+    stage.run_abbreviated(&with(&sign("../keys/alice"), &[]))?;
+    if !stage.is_installed("ssh-keygen") {
+        stage.narrate(
             "   (ssh-keygen is not installed here: Bob uses his key through Countersign, too)",
         );
-        return stage.briefly(&with(&sign("../keys/bob"), &[]));
+        return stage.run_abbreviated(&with(&sign("../keys/bob"), &[]));
     }
-    stage.briefly(&with(&sign("../keys/bob.pub"), &["--prepare"]))?;
-    stage.ssh_keygen_signs("plans/scale-web/approvals", "bob-", "../keys/bob")
+    stage.run_abbreviated(&with(&sign("../keys/bob.pub"), &["--prepare"]))?;
+    stage.sign_with_ssh_keygen("plans/scale-web/approvals", "bob-", "../keys/bob")
 }
 
 fn replace(folder: &Folder, name: &str, bytes: &[u8]) -> Result<(), WorkflowError> {
-    folder.replace(name, bytes, Mode::Open).map_err(|error| file_fault(&error))
+    folder.replace(name, bytes, Mode::Open).map_err(|error| file_error(&error))
 }
 
 fn digest(root: &Folder) -> Result<Digest, WorkflowError> {
-    let folder = root.folder("shop/plans/scale-web").map_err(|error| file_fault(&error))?;
-    let bytes = folder.read("plan.json", 64 << 20).map_err(|error| file_fault(&error))?;
+    let folder = root.folder("shop/plans/scale-web").map_err(|error| file_error(&error))?;
+    let bytes = folder.read("plan.json", 64 << 20).map_err(|error| file_error(&error))?;
     Ok(Digest::of(&bytes))
 }
 
 /// Reads every manifest with its path, in a fixed order.
-fn texts(root: &Folder) -> Result<Vec<(String, Vec<u8>)>, WorkflowError> {
+fn read_manifests(root: &Folder) -> Result<Vec<(String, Vec<u8>)>, WorkflowError> {
     let mut found = Vec::new();
     for (path, _) in fixtures::MANIFESTS {
         let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
         let folder =
-            root.folder(&format!("shop/manifests/{folder}")).map_err(|e| file_fault(&e))?;
-        let bytes = folder.read(name, 1 << 20).map_err(|error| file_fault(&error))?;
+            root.folder(&format!("shop/manifests/{folder}")).map_err(|e| file_error(&e))?;
+        let bytes = folder.read(name, 1 << 20).map_err(|error| file_error(&error))?;
         found.push((format!("manifests/{path}"), bytes));
     }
     Ok(found)
@@ -214,7 +227,7 @@ fn texts(root: &Folder) -> Result<Vec<(String, Vec<u8>)>, WorkflowError> {
 /// One digest over all manifests.
 fn checksum(root: &Folder) -> Result<Digest, WorkflowError> {
     let mut all = Vec::new();
-    for (path, bytes) in texts(root)? {
+    for (path, bytes) in read_manifests(root)? {
         all.extend_from_slice(path.as_bytes());
         all.extend_from_slice(Digest::of(&bytes).as_bytes());
     }
@@ -222,7 +235,7 @@ fn checksum(root: &Folder) -> Result<Digest, WorkflowError> {
 }
 
 /// Explains how to check the results with independent tools.
-fn closing(root: &Path, ssh_keygen: bool) -> String {
+fn closing_message(root: &Path, ssh_keygen: bool) -> String {
     let root = root.display();
     // Without `ssh-keygen`, Bob's approval is an envelope like Alice's.
     let signature = match ssh_keygen {

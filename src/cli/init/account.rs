@@ -3,27 +3,30 @@
 
 use serde_json::{Value, json};
 
-use super::{InitArgs, Pinned};
+use super::{DiscoveredTarget, InitArgs};
 use crate::cli::session::Session;
 use crate::document::exit_code::Code;
 use crate::document::ids::Label;
 use crate::remote::aws_credentials;
 use crate::review::sanitize;
-use crate::targets::cloudformation::client::{Access, Identity, Service};
-use crate::targets::connect::PATIENCE;
+use crate::targets::cloudformation::client::{AwsClient, AwsConfig, CallerIdentity};
+use crate::targets::connect::RESPONSE_TIMEOUT;
 use crate::workflow::WorkflowError;
 
 /// An account, and which of its stacks are in scope.
-pub(super) struct Found {
+pub(super) struct DiscoveredAccount {
     profile: Option<String>,
     region: String,
     endpoint: Option<String>,
-    identity: Identity,
+    identity: CallerIdentity,
     stacks: Vec<String>,
 }
 
 /// Looks up the caller's identity. Changes nothing.
-pub(super) fn find(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Found, WorkflowError> {
+pub(super) fn find(
+    args: &InitArgs,
+    session: &mut Session<'_, '_>,
+) -> Result<DiscoveredAccount, WorkflowError> {
     let exported =
         || ["AWS_REGION", "AWS_DEFAULT_REGION"].iter().find_map(|name| session.variable(name));
     let named = || exported().or_else(|| aws_credentials::region(args.profile.as_deref()));
@@ -33,19 +36,19 @@ pub(super) fn find(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Fou
     };
     session.progress("asking AWS whose credentials these are");
     let (profile, endpoint) = (args.profile.clone(), args.endpoint.clone());
-    let access = Access::of(profile.clone(), &region, endpoint.clone(), PATIENCE);
-    let identity = Service::connect(&access)
+    let access = AwsConfig::new(profile.clone(), &region, endpoint.clone(), RESPONSE_TIMEOUT);
+    let identity = AwsClient::connect(&access)
         .map_err(|error| {
-            WorkflowError::of(Code::Error, &error).hint(
+            WorkflowError::from_error(Code::Error, &error).hint(
                 "sign in as for the `aws` program (`aws sso login`, AWS_PROFILE), or name a profile with `--profile`",
             )
         })?
         .identity()
-        .map_err(|failure| WorkflowError::of(Code::Error, &failure))?;
-    Ok(Found { profile, region, endpoint, identity, stacks: args.stacks.clone() })
+        .map_err(|failure| WorkflowError::from_error(Code::Error, &failure))?;
+    Ok(DiscoveredAccount { profile, region, endpoint, identity, stacks: args.stacks.clone() })
 }
 
-impl Pinned for Found {
+impl DiscoveredTarget for DiscoveredAccount {
     fn name(&self) -> Option<Label> {
         self.region.parse().ok()
     }
@@ -73,7 +76,7 @@ impl Pinned for Found {
         )
     }
 
-    fn told(&self) -> String {
+    fn describe(&self) -> String {
         let Self { profile, region, endpoint: _, identity, stacks } = self;
         let by = profile.as_ref().map(|name| format!("by profile {name:?}, ")).unwrap_or_default();
         let lines = [
@@ -81,7 +84,7 @@ impl Pinned for Found {
             format!("{by}as {}", identity.arn),
             format!("stacks {}", stacks.join(", ")),
         ];
-        lines.map(|line| sanitize::terminal(&line)).join(&format!("\n{:20}", ""))
+        lines.map(|line| sanitize::sanitize_prose(&line)).join(&format!("\n{:20}", ""))
     }
 
     fn json(&self) -> Value {
@@ -92,11 +95,11 @@ impl Pinned for Found {
         })
     }
 
-    fn next(&self) -> String {
+    fn next_command(&self) -> String {
         "countersign plan -f template.yaml --stack NAME".to_owned()
     }
 
-    fn before(&self) -> &'static str {
+    fn instructions(&self) -> &'static str {
         "plan a stack from its template"
     }
 }

@@ -12,7 +12,7 @@ use crate::document::ids::Label;
 use crate::files::{self, Folder, Mode};
 use crate::review;
 use crate::workflow::WorkflowError;
-use crate::workflow::plan_folder::file_fault;
+use crate::workflow::plan_folder::file_error;
 
 /// The output folder, relative to the project.
 const FOLDER: &str = "agent";
@@ -22,7 +22,7 @@ const ROLE: &str = include_str!("../../../fixtures/kubernetes/target-role.yaml")
 const DRY_RUNS: &str = include_str!("../../../fixtures/kubernetes/dry-runs-only.yaml");
 
 /// The permissions for one target.
-struct Rights {
+struct PermissionsFile {
     /// Name of the file.
     file: String,
     text: String,
@@ -36,23 +36,23 @@ pub(super) fn write(
     path: &Path,
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
-    let root = files::open_folder(path).map_err(|error| file_fault(&error))?;
-    let text = root.read("countersign.toml", 1 << 20).map_err(|error| file_fault(&error))?;
+    let root = files::open_folder(path).map_err(|error| file_error(&error))?;
+    let text = root.read("countersign.toml", 1 << 20).map_err(|error| file_error(&error))?;
     let config = Config::parse(&String::from_utf8_lossy(&text))
-        .map_err(|error| WorkflowError::of(Code::TrustInvalid, &error))?;
+        .map_err(|error| WorkflowError::from_error(Code::TrustInvalid, &error))?;
     let targets = config.environments.iter().flat_map(|(environment, one)| {
         one.targets.iter().map(move |(name, target)| (format!("{environment}-{name}"), target))
     });
-    let rights: Vec<Rights> = targets
+    let rights: Vec<PermissionsFile> = targets
         .filter_map(|(name, target)| match target {
             // The permissions of a module depend on its providers.
             Target::Directory(_) | Target::Opentofu(_) => None,
-            Target::Kubernetes(cluster) => Some(on_cluster(&name, cluster, user)),
-            Target::Cloudformation(stacks) => Some(on_stacks(&name, stacks, user)),
+            Target::Kubernetes(cluster) => Some(cluster_permissions(&name, cluster, user)),
+            Target::Cloudformation(stacks) => Some(stack_permissions(&name, stacks, user)),
         })
         .collect();
     for one in &rights {
-        put(&root, one)?;
+        create_file(&root, one)?;
     }
     if session.json() {
         let list = rights
@@ -64,7 +64,9 @@ pub(super) fn write(
     if rights.is_empty() {
         session.print("Every target is a folder of this project: an agent only needs access to its own clone.\n");
     } else {
-        session.print(&format!("Wrote permissions that let {user} read and propose, but change nothing:\n"));
+        session.print(&format!(
+            "Wrote permissions that let {user} read and propose, but change nothing:\n"
+        ));
         for one in &rights {
             session.print(&format!("  {FOLDER}/{}\n", one.file));
         }
@@ -73,14 +75,16 @@ pub(super) fn write(
             session.print(&format!("  {}\n", one.grant));
         }
     }
-    session.note("Keep approval keys where the agent cannot read them: see Countersign's docs/agents.md.");
+    session.note(
+        "Keep approval keys where the agent cannot read them: see Countersign's docs/agents.md.",
+    );
     Ok(Code::Ok)
 }
 
 /// Creates the file. Never overwrites, because it may have been edited.
-fn put(root: &Folder, rights: &Rights) -> Result<(), WorkflowError> {
-    let folder = root.folder_made(FOLDER).map_err(|error| file_fault(&error))?;
-    let found = folder.read_if_there(&rights.file, 1 << 20).map_err(|error| file_fault(&error))?;
+fn create_file(root: &Folder, rights: &PermissionsFile) -> Result<(), WorkflowError> {
+    let folder = root.ensure_folder(FOLDER).map_err(|error| file_error(&error))?;
+    let found = folder.read_if_exists(&rights.file, 1 << 20).map_err(|error| file_error(&error))?;
     match found {
         Some(found) if found == rights.text.as_bytes() => Ok(()),
         Some(_) => Err(WorkflowError::new(
@@ -90,11 +94,11 @@ fn put(root: &Folder, rights: &Rights) -> Result<(), WorkflowError> {
         .hint("remove it to have it written again")),
         None => folder
             .create(&rights.file, rights.text.as_bytes(), Mode::Open)
-            .map_err(|error| file_fault(&error)),
+            .map_err(|error| file_error(&error)),
     }
 }
 
-fn on_cluster(name: &str, target: &KubernetesTarget, user: &Label) -> Rights {
+fn cluster_permissions(name: &str, target: &KubernetesTarget, user: &Label) -> PermissionsFile {
     let mut documents = ROLE.split("---\n");
     let mut text = format!(
         "# Lets the user `{user}` plan changes of this target. Kubernetes requires the same right for a dry run as\n\
@@ -127,9 +131,9 @@ fn on_cluster(name: &str, target: &KubernetesTarget, user: &Label) -> Rights {
         .replace("\"planner\"", &format!("\"{user}\""))
         .replace("countersign-", &format!("countersign-{user}-"));
     let file = format!("{name}.yaml");
-    let context = review::typed(&target.context);
+    let context = review::shell_quote(&target.context);
     let grant = format!("kubectl --context {context} apply -f {FOLDER}/{file}");
-    Rights { file, text, grant }
+    PermissionsFile { file, text, grant }
 }
 
 /// Strips a manifest's leading comment, which describes its use as a fixture.
@@ -137,7 +141,7 @@ fn without_comment(text: &str) -> &str {
     text.find("apiVersion:").and_then(|start| text.get(start..)).unwrap_or(text)
 }
 
-fn on_stacks(name: &str, target: &CloudformationTarget, user: &Label) -> Rights {
+fn stack_permissions(name: &str, target: &CloudformationTarget, user: &Label) -> PermissionsFile {
     let CloudformationTarget { account, region, bucket, role, .. } = target;
     let partition = partition(region);
     let stacks: Vec<String> = target
@@ -180,7 +184,7 @@ fn on_stacks(name: &str, target: &CloudformationTarget, user: &Label) -> Rights 
     let grant = format!(
         "aws iam put-user-policy --user-name {user} --policy-name countersign-{name} --policy-document file://{FOLDER}/{file}"
     );
-    Rights { file, text: format!("{policy:#}\n"), grant }
+    PermissionsFile { file, text: format!("{policy:#}\n"), grant }
 }
 
 /// The ARN partition of a region.

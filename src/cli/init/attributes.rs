@@ -2,11 +2,11 @@
 
 use crate::files::{Folder, Mode};
 use crate::workflow::WorkflowError;
-use crate::workflow::plan_folder::file_fault;
+use crate::workflow::plan_folder::file_error;
 
 const FILE: &str = ".gitattributes";
 /// The size limit for .gitattributes, which is the same as Git's.
-const MOST: u64 = 100 << 20;
+const MAX_FILE_BYTES: u64 = 100 << 20;
 
 /// The current .gitattributes and the lines it lacks.
 pub(super) struct Attributes {
@@ -17,7 +17,8 @@ pub(super) struct Attributes {
 impl Attributes {
     /// Reads the current file. `policies` is the name of the policy folder.
     pub(super) fn find(root: &Folder, policies: &str) -> Result<Self, WorkflowError> {
-        let before = root.read_if_there(FILE, MOST).map_err(|error| file_fault(&error))?;
+        let before =
+            root.read_if_exists(FILE, MAX_FILE_BYTES).map_err(|error| file_error(&error))?;
         let text = String::from_utf8_lossy(before.as_deref().unwrap_or_default()).into_owned();
         let there = |wanted: &String| {
             let words = |line: &str| line.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
@@ -45,9 +46,9 @@ impl Attributes {
         text.extend(self.missing.iter().flat_map(|line| [line.as_str(), end]).flat_map(str::bytes));
         let written = match &self.before {
             None => root.create(FILE, &text, Mode::Open),
-            Some(before) => root.replace_if(FILE, &text, MOST, &|found| found == before),
+            Some(before) => root.replace_if(FILE, &text, MAX_FILE_BYTES, &|found| found == before),
         };
-        written.map_err(|error| file_fault(&error))
+        written.map_err(|error| file_error(&error))
     }
 
     /// Summarizes the result for display.

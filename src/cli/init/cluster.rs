@@ -3,24 +3,24 @@
 
 use serde_json::{Value, json};
 
-use super::{InitArgs, Pinned};
+use super::{DiscoveredTarget, InitArgs};
 use crate::cli::session::Session;
 use crate::document::exit_code::Code;
 use crate::document::ids::Label;
 use crate::review::sanitize;
-use crate::targets::kubernetes::client::{Cluster, ConnectError, Failure, Identity};
+use crate::targets::kubernetes::client::{ApiError, Cluster, ClusterIdentity, ConnectError};
 use crate::workflow::WorkflowError;
 use crate::workflow::connect;
 
 /// The maximum number of namespaces to list in a hint.
-const SHOWN: usize = 20;
+const MAX_LISTED: usize = 20;
 
 /// A cluster and the scope that plans may change.
-pub(super) struct Found {
+pub(super) struct DiscoveredCluster {
     context: String,
     server: String,
     user: String,
-    identity: Identity,
+    identity: ClusterIdentity,
     namespaces: Vec<Label>,
     cluster_scoped: bool,
 }
@@ -30,26 +30,27 @@ pub(super) fn find(
     context: &str,
     args: &InitArgs,
     session: &mut Session<'_, '_>,
-) -> Result<Found, WorkflowError> {
+) -> Result<DiscoveredCluster, WorkflowError> {
     session.progress("identifying the cluster");
-    let cluster = Cluster::connect(&connect::access(context, &mut session.work()), None)
-        .map_err(|error| unreachable(&error))?;
-    let namespaces = namespaces(context, args, &cluster)?;
+    let cluster =
+        Cluster::connect(&connect::cluster_access(context, &mut session.workflow()), None)
+            .map_err(|error| connect_error(&error))?;
+    let namespaces = select_namespaces(context, args, &cluster)?;
     let asked = cluster.clone();
     let answers = cluster.run(async move {
         let identity = asked.identity().await?;
-        Ok::<_, Failure>((identity, asked.user().await?))
+        Ok::<_, ApiError>((identity, asked.user().await?))
     });
     let broken = || Err(WorkflowError::new(Code::Error, "a request to the cluster was aborted"));
     let answers = answers.map(|answers| {
         answers.map_err(|failure| {
-            WorkflowError::of(Code::Error, &failure)
+            WorkflowError::from_error(Code::Error, &failure)
                 .because(format!("context {context:?}, server {}", cluster.server()))
                 .hint("init reads the namespace kube-system, whose uid is the cluster's identity")
         })
     });
     let (identity, user) = answers.unwrap_or_else(broken)?;
-    Ok(Found {
+    Ok(DiscoveredCluster {
         context: context.to_owned(),
         server: cluster.server().to_owned(),
         user,
@@ -60,7 +61,7 @@ pub(super) fn find(
 }
 
 /// Returns the given namespaces, or else the context's. Never assumes a default.
-fn namespaces(
+fn select_namespaces(
     context: &str,
     args: &InitArgs,
     cluster: &Cluster,
@@ -72,9 +73,9 @@ fn namespaces(
         return Ok(named);
     }
     let Some(own) = cluster.namespace() else {
-        let there = match there(cluster) {
+        let there = match suggest_namespaces(cluster) {
             names if names.is_empty() => String::new(),
-            names => format!("; there are {}", sanitize::terminal(&names.join(", "))),
+            names => format!("; there are {}", sanitize::sanitize_prose(&names.join(", "))),
         };
         return Err(WorkflowError::new(
             Code::Error,
@@ -82,26 +83,27 @@ fn namespaces(
         )
         .hint(format!("name each that plans may change: `--namespace NS`{there}")));
     };
-    let own = own.parse().map_err(|error| WorkflowError::of(Code::Error, &error))?;
+    let own = own.parse().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
     Ok(vec![own])
 }
 
 /// Lists namespaces to suggest, if the user is allowed to list them.
-fn there(cluster: &Cluster) -> Vec<String> {
+fn suggest_namespaces(cluster: &Cluster) -> Vec<String> {
     let asked = cluster.clone();
     let named = |object: Value| object.pointer("/metadata/name")?.as_str().map(str::to_owned);
-    let listed = async move { asked.list_of(&Cluster::to_identify().kind, "", named).await };
+    let listed =
+        async move { asked.list_filter_map(&Cluster::identity_permission().kind, "", named).await };
     let mut names = cluster.run(listed).and_then(Result::ok).unwrap_or_default();
     names.retain(|name| !name.starts_with("kube-"));
-    let more = names.len().saturating_sub(SHOWN);
-    names.truncate(SHOWN);
+    let more = names.len().saturating_sub(MAX_LISTED);
+    names.truncate(MAX_LISTED);
     names.extend((more > 0).then(|| format!("and {more} more")));
     names
 }
 
-fn unreachable(error: &ConnectError) -> WorkflowError {
+fn connect_error(error: &ConnectError) -> WorkflowError {
     let hint = match error {
-        ConnectError::Nothing { .. } => {
+        ConnectError::NoKubeconfig { .. } => {
             "set KUBECONFIG to the kubeconfig that your cluster's provider gave you"
         }
         ConnectError::Context { .. } => "KUBECONFIG may name several files, separated by colons",
@@ -109,17 +111,17 @@ fn unreachable(error: &ConnectError) -> WorkflowError {
         | ConnectError::Unusable { .. }
         | ConnectError::Authority { .. } => "",
     };
-    WorkflowError::of(Code::Error, error).hint(hint)
+    WorkflowError::from_error(Code::Error, error).hint(hint)
 }
 
-impl Pinned for Found {
+impl DiscoveredTarget for DiscoveredCluster {
     fn name(&self) -> Option<Label> {
         super::detect::label(&self.context)
     }
 
     fn toml(&self, environment: &Label, name: &Label) -> String {
         let Self { context, server: _, user: _, identity, namespaces, cluster_scoped } = self;
-        let Identity { uid, ca_spki } = identity;
+        let ClusterIdentity { uid, ca_spki } = identity;
         let quoted = |text: &str| toml::Value::from(text).to_string();
         let namespaces: Vec<_> = namespaces.iter().map(|name| quoted(name.as_str())).collect();
         format!(
@@ -139,7 +141,7 @@ impl Pinned for Found {
         )
     }
 
-    fn told(&self) -> String {
+    fn describe(&self) -> String {
         let Self { context, server, user, identity, namespaces, cluster_scoped } = self;
         let outside = if *cluster_scoped { ", and objects outside them" } else { "" };
         let names: Vec<_> = namespaces.iter().map(Label::as_str).collect();
@@ -148,7 +150,7 @@ impl Pinned for Found {
             format!("by context {context:?}, as user {user:?}"),
             format!("namespaces {}{outside}", names.join(", ")),
         ];
-        lines.map(|line| sanitize::terminal(&line)).join(&format!("\n{:20}", ""))
+        lines.map(|line| sanitize::sanitize_prose(&line)).join(&format!("\n{:20}", ""))
     }
 
     fn json(&self) -> Value {
@@ -159,11 +161,11 @@ impl Pinned for Found {
         })
     }
 
-    fn next(&self) -> String {
+    fn next_command(&self) -> String {
         "countersign plan -f answer.md".to_owned()
     }
 
-    fn before(&self) -> &'static str {
+    fn instructions(&self) -> &'static str {
         "save a model's answer, and plan it (`countersign schema proposal` tells the model its form)"
     }
 }

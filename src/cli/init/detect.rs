@@ -18,7 +18,7 @@ pub(super) fn label(text: &str) -> Option<Label> {
     text.trim_matches('-').parse().ok()
 }
 
-pub(super) fn name(args: &InitArgs, path: &Path) -> Result<Label, WorkflowError> {
+pub(super) fn project_name(args: &InitArgs, path: &Path) -> Result<Label, WorkflowError> {
     let of_folder = || {
         let full = std::path::absolute(path).ok()?;
         label(full.file_name()?.to_str()?)
@@ -47,21 +47,21 @@ pub(super) fn key(
     session: &mut Session<'_, '_>,
 ) -> Result<PublicKey, WorkflowError> {
     if let Some(named) = &args.key {
-        return keys::named_public_key(named, &mut session.work());
+        return keys::read_public_key(named, &mut session.workflow());
     }
-    let found = keys::candidates(&mut session.work())?;
+    let found = keys::candidates(&mut session.workflow())?;
     match found.candidates.as_slice() {
         [one] => Ok(one.public.clone()),
         [] => Err(WorkflowError::new(Code::Error, "you have no Ed25519 key")
-            .because(format!("looked at {}", found.looked.join("; ")))
+            .because(format!("looked at {}", found.searched.join("; ")))
             .hint("make one with `ssh-keygen -t ed25519`, or name a `.pub` file with --key")),
-        many => Err(several(&many.iter().collect::<Vec<_>>())),
+        many => Err(ambiguous_key_error(&many.iter().collect::<Vec<_>>())),
     }
 }
 
 /// The error for when several keys were found and one must be chosen.
-pub(super) fn several(many: &[&Candidate]) -> WorkflowError {
-    let each = |one: &&Candidate| format!("{} ({})", one.place, one.public.fingerprint());
+pub(super) fn ambiguous_key_error(many: &[&Candidate]) -> WorkflowError {
+    let each = |one: &&Candidate| format!("{} ({})", one.location, one.public.fingerprint());
     let all: Vec<_> = many.iter().map(each).collect();
     let message = format!("you have {} Ed25519 keys: {}", many.len(), all.join(", "));
     WorkflowError::new(Code::Error, message).hint("choose one: `--key FILE.pub`")

@@ -14,34 +14,34 @@ use crate::files::Folder;
 use crate::manifest::kustomization::is_within;
 use crate::manifest::object;
 use crate::review;
-use crate::targets::directory::preview::{Standing, Survey, survey};
+use crate::targets::directory::preview::{InventoryObject, ManifestInventory, scan_project};
 use crate::workflow::WorkflowError;
-use crate::workflow::plan_folder::file_fault;
+use crate::workflow::plan_folder::file_error;
 
 /// Conventional names of manifest folders.
-const USUAL: [&str; 5] = ["manifests", "k8s", "kubernetes", "deploy", "base"];
+const COMMON_FOLDERS: [&str; 5] = ["manifests", "k8s", "kubernetes", "deploy", "base"];
 
 /// The maximum number of targets to display. The configuration has all of them.
-const SHOWN: usize = 3;
+const MAX_LISTED: usize = 3;
 
 /// A file must share more objects than this with other files to count as a variant.
-const MANY: usize = 3;
+const VARIANT_THRESHOLD: usize = 3;
 
 /// The default namespace of `kubectl`.
-const DEFAULT: &str = "default";
+const DEFAULT_NAMESPACE: &str = "default";
 
 /// The targets that a project begins with.
 pub(super) struct Folders {
-    targets: Vec<Found>,
+    targets: Vec<DiscoveredFolder>,
     /// A manifest for the first plan.
     example: Option<String>,
     /// Explanations of the choices that were made.
-    because: Vec<String>,
+    reasons: Vec<String>,
     /// Folders that Kustomize builds from others.
     overlays: BTreeSet<String>,
 }
 
-struct Found {
+struct DiscoveredFolder {
     name: Label,
     path: TargetPath,
     namespace: Option<String>,
@@ -59,24 +59,24 @@ pub(super) fn find(
     if let Some(named) = &named {
         let path = target_path(named)?;
         root.folder(path.as_str()).map_err(|error| {
-            file_fault(&error).hint("--manifests names a folder inside the project")
+            file_error(&error).hint("--manifests names a folder inside the project")
         })?;
     }
-    let found = survey(project, &Limits::default()).map_err(|error| {
-        WorkflowError::of(Code::Error, &error)
+    let found = scan_project(project, &Limits::default()).map_err(|error| {
+        WorkflowError::from_error(Code::Error, &error)
             .hint("name the folder of manifests with --manifests PATH")
     })?;
     let mut because = Vec::new();
-    let overlays = if named.is_some() { Vec::new() } else { overlays(&found) };
+    let overlays = if named.is_some() { Vec::new() } else { top_level_overlays(&found) };
     let is_below = |path: &str, folder: &str| folder == "." || is_within(path, folder);
-    let rest: Vec<&Standing> = found
+    let rest: Vec<&InventoryObject> = found
         .objects
         .iter()
         .filter(|one| !overlays.iter().any(|folder| is_below(&one.path, folder)))
         .collect();
     let base = match named {
         Some(named) => Some(named),
-        None => common(&rest, &mut because),
+        None => common_folder(&rest, &mut because),
     };
     let mut targets = Vec::new();
     if let Some(base) = base {
@@ -85,12 +85,12 @@ pub(super) fn find(
             "." => format!("/{folder}"),
             base => folder.get(base.len()..).unwrap_or_default().to_owned(),
         };
-        targets.push(Found {
-            name: label("manifests").ok_or_else(unnamed)?,
-            namespace: namespace(&found, &base),
+        targets.push(DiscoveredFolder {
+            name: label("manifests").ok_or_else(invalid_name_error)?,
+            namespace: default_namespace(&found, &base),
             exclude: overlays
                 .iter()
-                .chain(&variants(&rest, &base, &mut because))
+                .chain(&variant_files(&rest, &base, &mut because))
                 .filter(inner)
                 .map(relative)
                 .collect(),
@@ -98,10 +98,10 @@ pub(super) fn find(
         });
     }
     for folder in &overlays {
-        let taken = |name: &Label| targets.iter().any(|one: &Found| one.name == *name);
-        targets.push(Found {
-            name: own_name(folder, taken).ok_or_else(unnamed)?,
-            namespace: namespace(&found, folder),
+        let taken = |name: &Label| targets.iter().any(|one: &DiscoveredFolder| one.name == *name);
+        targets.push(DiscoveredFolder {
+            name: unique_name(folder, taken).ok_or_else(invalid_name_error)?,
+            namespace: default_namespace(&found, folder),
             exclude: Vec::new(),
             path: target_path(folder)?,
         });
@@ -113,38 +113,39 @@ pub(super) fn find(
     if !overlays.is_empty() {
         because.push("each overlay of Kustomize is a target of its own".to_owned());
     }
-    let example = targets.iter().find_map(|target| example(&found, target));
+    let example = targets.iter().find_map(|target| example_manifest(&found, target));
     let overlays = found.builds.iter().filter(|one| one.is_overlay);
     let overlays = overlays.map(|one| one.folder.clone()).collect();
-    Ok(Folders { targets, example, because, overlays })
+    Ok(Folders { targets, example, reasons: because, overlays })
 }
 
 /// Chooses an unused name. Tries the folder's name, its full path, suffixes of the path, and then
 /// numbered names.
-fn own_name(folder: &str, taken: impl Fn(&Label) -> bool) -> Option<Label> {
-    const LONGEST: usize = 63;
+fn unique_name(folder: &str, taken: impl Fn(&Label) -> bool) -> Option<Label> {
+    const MAX_LEN: usize = 63;
     let starts = folder.rmatch_indices('/').map(|(at, _)| at + 1);
     let ends: Vec<&str> = starts.filter_map(|at| folder.get(at..)).collect();
     let last = ends.first().copied().unwrap_or(folder);
-    let short = [last, folder].into_iter().chain(ends).filter(|text| text.len() <= LONGEST);
+    let short = [last, folder].into_iter().chain(ends).filter(|text| text.len() <= MAX_LEN);
     let numbered = (2..).map_while(|number: u32| {
-        let start: String = last.chars().take(LONGEST - 11).collect();
+        let start: String = last.chars().take(MAX_LEN - 11).collect();
         label(&format!("{start}-{number}"))
     });
     short.filter_map(label).chain(numbered).find(|name| !taken(name))
 }
 
-fn unnamed() -> WorkflowError {
+fn invalid_name_error() -> WorkflowError {
     WorkflowError::new(Code::Error, "cannot derive target names from the folder names")
         .hint("name one folder with --manifests PATH")
 }
 
 fn target_path(text: &str) -> Result<TargetPath, WorkflowError> {
-    TargetPath::try_from(text.to_owned()).map_err(|error| WorkflowError::of(Code::Error, &error))
+    TargetPath::try_from(text.to_owned())
+        .map_err(|error| WorkflowError::from_error(Code::Error, &error))
 }
 
 /// The overlays that are not nested in another overlay.
-fn overlays(found: &Survey) -> Vec<String> {
+fn top_level_overlays(found: &ManifestInventory) -> Vec<String> {
     let mut all: Vec<String> = Vec::new();
     for build in found.builds.iter().filter(|build| build.is_overlay) {
         if !all.iter().any(|above| is_within(&build.folder, above)) {
@@ -155,10 +156,12 @@ fn overlays(found: &Survey) -> Vec<String> {
 }
 
 /// Finds a folder that contains the objects without duplicates; `None` if there are no objects.
-fn common(objects: &[&Standing], because: &mut Vec<String>) -> Option<String> {
-    let top = |one: &&Standing| one.path.split_once('/').map_or(".", |(top, _)| top).to_owned();
+fn common_folder(objects: &[&InventoryObject], because: &mut Vec<String>) -> Option<String> {
+    let top =
+        |one: &&InventoryObject| one.path.split_once('/').map_or(".", |(top, _)| top).to_owned();
     let tops: BTreeSet<String> = objects.iter().map(top).collect();
-    let usual = USUAL.iter().find(|name| tops.contains(**name)).map(|name| (*name).to_owned());
+    let usual =
+        COMMON_FOLDERS.iter().find(|name| tops.contains(**name)).map(|name| (*name).to_owned());
     let mut folder = match (usual, tops.len()) {
         (_, 0) => return None,
         (Some(usual), _) => {
@@ -178,7 +181,7 @@ fn common(objects: &[&Standing], because: &mut Vec<String>) -> Option<String> {
     };
     // Where folders are variants of each other, a plan could not tell which of them is meant.
     loop {
-        let beneath = |one: &&&Standing| folder == "." || is_within(&one.path, &folder);
+        let beneath = |one: &&&InventoryObject| folder == "." || is_within(&one.path, &folder);
         let (mut ids, mut children) = (BTreeMap::new(), BTreeMap::<String, BTreeSet<_>>::new());
         for one in objects.iter().filter(beneath) {
             let id = one.resource.id();
@@ -209,7 +212,11 @@ fn common(objects: &[&Standing], because: &mut Vec<String>) -> Option<String> {
 }
 
 /// Finds files whose objects mostly duplicate those of files with shorter paths.
-fn variants(objects: &[&Standing], folder: &str, because: &mut Vec<String>) -> Vec<String> {
+fn variant_files(
+    objects: &[&InventoryObject],
+    folder: &str,
+    because: &mut Vec<String>,
+) -> Vec<String> {
     let mut files = BTreeMap::<&str, BTreeSet<_>>::new();
     for one in objects.iter().filter(|one| folder == "." || is_within(&one.path, folder)) {
         files.entry(&one.path).or_default().insert(one.resource.id());
@@ -220,7 +227,7 @@ fn variants(objects: &[&Standing], folder: &str, because: &mut Vec<String>) -> V
     let mut found = Vec::new();
     for (path, ids) in files {
         let again = ids.iter().filter(|id| seen.contains(*id)).count();
-        if again > MANY && again * 2 > ids.len() {
+        if again > VARIANT_THRESHOLD && again * 2 > ids.len() {
             because.push(format!("{path} is left out: its objects are in another file, too"));
             found.push(path.to_owned());
         } else {
@@ -231,8 +238,8 @@ fn variants(objects: &[&Standing], folder: &str, because: &mut Vec<String>) -> V
 }
 
 /// The default namespace for a folder, if it needs one.
-fn namespace(found: &Survey, folder: &str) -> Option<String> {
-    let named_nowhere = |one: &&Standing| {
+fn default_namespace(found: &ManifestInventory, folder: &str) -> Option<String> {
+    let named_nowhere = |one: &&InventoryObject| {
         let (group, kind) = (one.resource.group(), one.resource.kind.as_str());
         one.resource.namespace.is_empty() && object::is_cluster_scoped(group, kind) == Some(false)
     };
@@ -244,11 +251,11 @@ fn namespace(found: &Survey, folder: &str) -> Option<String> {
     }
     let all: BTreeSet<&str> = builds.by_ref().map(|build| build.namespace.as_str()).collect();
     let only = all.first().filter(|_| all.len() == 1).copied();
-    Some(own.map(|build| build.namespace.as_str()).or(only).unwrap_or(DEFAULT).to_owned())
+    Some(own.map(|build| build.namespace.as_str()).or(only).unwrap_or(DEFAULT_NAMESPACE).to_owned())
 }
 
 /// Picks a manifest for the first plan. It must have no Secrets and no duplicated objects.
-fn example(found: &Survey, target: &Found) -> Option<String> {
+fn example_manifest(found: &ManifestInventory, target: &DiscoveredFolder) -> Option<String> {
     let inner = |path: &str| {
         let start = target.path.prefix().len();
         let beneath = path.starts_with(&target.path.prefix());
@@ -256,7 +263,8 @@ fn example(found: &Survey, target: &Found) -> Option<String> {
         let left_out = |folder: &String| is_within(rest, folder.trim_start_matches('/'));
         beneath && !target.exclude.iter().any(left_out)
     };
-    let objects: Vec<&Standing> = found.objects.iter().filter(|one| inner(&one.path)).collect();
+    let objects: Vec<&InventoryObject> =
+        found.objects.iter().filter(|one| inner(&one.path)).collect();
     let mut counts = BTreeMap::new();
     for one in &objects {
         *counts.entry(one.resource.id()).or_insert(0_usize) += 1;
@@ -278,7 +286,7 @@ impl Folders {
     /// The lines of the configuration.
     pub(super) fn toml(&self, environment: &Label) -> String {
         let mut lines = String::new();
-        for Found { name, path, namespace, exclude } in &self.targets {
+        for DiscoveredFolder { name, path, namespace, exclude } in &self.targets {
             if !lines.is_empty() {
                 lines.push('\n');
             }
@@ -309,10 +317,10 @@ impl Folders {
 
     /// Describes the targets for display.
     pub(super) fn describe(&self) -> String {
-        let each = |one: &Found| format!("{}: {}/", one.name, one.path);
-        let some: Vec<String> = self.targets.iter().take(SHOWN).map(each).collect();
+        let each = |one: &DiscoveredFolder| format!("{}: {}/", one.name, one.path);
+        let some: Vec<String> = self.targets.iter().take(MAX_LISTED).map(each).collect();
         let word = if self.targets.len() == 1 { "target" } else { "targets" };
-        let more = match self.targets.len().saturating_sub(SHOWN) {
+        let more = match self.targets.len().saturating_sub(MAX_LISTED) {
             0 => String::new(),
             more => format!(" and {more} more"),
         };
@@ -320,18 +328,18 @@ impl Folders {
     }
 
     /// Why these targets were chosen, one line per reason.
-    pub(super) fn because(&self) -> &[String] {
-        &self.because
+    pub(super) fn reasons(&self) -> &[String] {
+        &self.reasons
     }
 
     /// Describes the targets as JSON.
     pub(super) fn json(&self) -> Value {
-        let each = |one: &Found| json!({"name": one.name, "path": one.path.as_str()});
+        let each = |one: &DiscoveredFolder| json!({"name": one.name, "path": one.path.as_str()});
         self.targets.iter().map(each).collect()
     }
 
     /// Path of the first target.
-    pub(super) fn first(&self) -> &str {
+    pub(super) fn first_path(&self) -> &str {
         self.targets.first().map_or(".", |one| one.path.as_str())
     }
 
@@ -341,26 +349,26 @@ impl Folders {
     }
 
     /// The instructions that precede the plan command.
-    pub(super) fn before(&self) -> String {
-        let copy = self.copy();
+    pub(super) fn instructions(&self) -> String {
+        let copy = self.copy_name();
         let Some(example) = &self.example else {
             return format!("write a manifest of what is to change into {copy}, and plan it:\n");
         };
         let copy = if example.ends_with(&format!("/{copy}")) { "." } else { &copy };
-        let example = review::typed(example);
+        let example = review::shell_quote(example);
         format!("copy a manifest, change the copy, and plan it:\n  cp {example} {copy}\n")
     }
 
     /// The file name for the copy of the example. If the project root is a target, a leading dot
     /// keeps the copy out of it.
-    pub(super) fn copy(&self) -> String {
+    pub(super) fn copy_name(&self) -> String {
         let name = self.example().rsplit('/').next().unwrap_or_default();
         let dot = if self.targets.iter().any(|one| one.path.as_str() == ".") { "." } else { "" };
         format!("{dot}{name}")
     }
 
     /// The command that plans the copy.
-    pub(super) fn plan(&self) -> String {
-        format!("countersign plan -f {} --name first-plan", self.copy())
+    pub(super) fn plan_command(&self) -> String {
+        format!("countersign plan -f {} --name first-plan", self.copy_name())
     }
 }

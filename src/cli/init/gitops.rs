@@ -4,27 +4,27 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::Pinned;
+use super::DiscoveredTarget;
 use super::detect::label;
 use crate::document::effect::Renderer;
 use crate::document::exit_code::Code;
 use crate::document::ids::Label;
-use crate::files::{FileError, Folder, Found, FoundKind};
+use crate::files::{FileError, Folder, RawEntry, RawEntryKind};
 use crate::manifest::kustomization::{resolve, split};
 use crate::manifest::{Limits, object, read, text};
 use crate::workflow::WorkflowError;
-use crate::workflow::plan_folder::file_fault;
+use crate::workflow::plan_folder::file_error;
 
 /// The size limit for a manifest.
-const MOST: u64 = 4 << 20;
+const MAX_MANIFEST_BYTES: u64 = 4 << 20;
 /// Only files that mention one of these API groups are parsed.
 const GROUPS: [&[u8]; 2] = [b"argoproj.io/", b"toolkit.fluxcd.io/"];
 
 /// The targets that Argo CD and Flux deploy from this repository.
 pub(super) struct Gitops {
-    targets: Vec<Deployed>,
+    targets: Vec<DeployedFolder>,
     /// Descriptions of settings that could not be imported.
-    unclear: Vec<String>,
+    unsupported: Vec<String>,
     /// The project's path from the repository root.
     prefix: String,
     /// Settings that affect rendering but are ignored.
@@ -33,7 +33,7 @@ pub(super) struct Gitops {
 
 /// A folder that is deployed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Deployed {
+struct DeployedFolder {
     name: String,
     path: String,
     namespace: Option<String>,
@@ -49,16 +49,17 @@ struct Deployed {
 /// Their paths are relative to the repository root. `prefix` is the project's path from there.
 pub(super) fn find(root: &Folder, prefix: &str) -> Result<Gitops, WorkflowError> {
     let mut files = BTreeSet::new();
-    walk(root, "", &mut files).map_err(|error| file_fault(&error))?;
+    walk(root, "", &mut files).map_err(|error| file_error(&error))?;
     let mut found = Gitops {
         targets: Vec::new(),
-        unclear: Vec::new(),
+        unsupported: Vec::new(),
         ignored: BTreeSet::new(),
         prefix: prefix.to_owned(),
     };
     for file in files.iter().filter(|path| object::is_manifest_name(path)) {
         let (above, name) = split(file);
-        let Ok(bytes) = root.folder(above).and_then(|folder| folder.read(name, MOST)) else {
+        let Ok(bytes) = root.folder(above).and_then(|folder| folder.read(name, MAX_MANIFEST_BYTES))
+        else {
             continue;
         };
         let has = |word: &&[u8]| bytes.windows(word.len()).any(|part| part == *word);
@@ -75,7 +76,7 @@ pub(super) fn find(root: &Folder, prefix: &str) -> Result<Gitops, WorkflowError>
     if !found.ignored.is_empty() {
         let ignored = found.ignored.iter().copied().collect::<Vec<_>>().join(", ");
         found
-            .unclear
+            .unsupported
             .push(format!("{ignored} of Kustomizations of Flux, which are the same on both sides"));
     }
     found.targets.sort();
@@ -90,7 +91,7 @@ pub(super) fn find(root: &Folder, prefix: &str) -> Result<Gitops, WorkflowError>
     if found.targets.is_empty() {
         let message = "no manifest of Argo CD or Flux deploys a folder of this project";
         let none = WorkflowError::new(Code::Error, message);
-        let none = found.unclear.into_iter().fold(none, WorkflowError::because);
+        let none = found.unsupported.into_iter().fold(none, WorkflowError::because);
         return Err(none.hint("without `--gitops`, init looks for the manifests themselves"));
     }
     Ok(found)
@@ -98,55 +99,58 @@ pub(super) fn find(root: &Folder, prefix: &str) -> Result<Gitops, WorkflowError>
 
 /// The paths of all plain files, without hidden ones.
 fn walk(folder: &Folder, prefix: &str, files: &mut BTreeSet<String>) -> Result<(), FileError> {
-    for Found { name, kind } in folder.everything()? {
+    for RawEntry { name, kind } in folder.raw_entries()? {
         let path = format!("{prefix}{name}");
         match kind {
             _ if name.starts_with('.') => {}
-            FoundKind::File => _ = files.insert(path),
-            FoundKind::Folder => walk(&folder.folder(&name)?, &format!("{path}/"), files)?,
-            FoundKind::Symlink | FoundKind::Other => {}
+            RawEntryKind::File => _ = files.insert(path),
+            RawEntryKind::Folder => walk(&folder.folder(&name)?, &format!("{path}/"), files)?,
+            RawEntryKind::Symlink | RawEntryKind::Other => {}
         }
     }
     Ok(())
 }
 
-fn word<'v>(value: &'v Value, pointer: &str) -> Option<&'v str> {
+fn string_at<'v>(value: &'v Value, pointer: &str) -> Option<&'v str> {
     value.pointer(pointer).and_then(Value::as_str)
 }
 
 impl Gitops {
     fn add(&mut self, file: &str, manifest: &Value, files: &BTreeSet<String>) {
-        let group = word(manifest, "/apiVersion").unwrap_or_default().split('/').next();
-        let kind = word(manifest, "/kind").unwrap_or_default();
-        let name = word(manifest, "/metadata/name").unwrap_or_default();
+        let group = string_at(manifest, "/apiVersion").unwrap_or_default().split('/').next();
+        let kind = string_at(manifest, "/kind").unwrap_or_default();
+        let name = string_at(manifest, "/metadata/name").unwrap_or_default();
         match (group.unwrap_or_default(), kind) {
             ("argoproj.io", "Application") => {
                 let spec = manifest.get("spec");
                 let written = spec.unwrap_or(&Value::Null);
-                self.application((&format!("{file}#/spec"), written), name, spec, files);
+                self.add_application((&format!("{file}#/spec"), written), name, spec, files);
             }
-            ("argoproj.io", "ApplicationSet") => self.application_set(file, manifest, files),
+            ("argoproj.io", "ApplicationSet") => self.add_application_set(file, manifest, files),
             ("kustomize.toolkit.fluxcd.io", "Kustomization") => {
-                let path = word(manifest, "/spec/path").unwrap_or(".");
-                let namespace = word(manifest, "/spec/targetNamespace").map(str::to_owned);
-                self.deployed(Deployed { namespace, ..Deployed::of(name, path) }, files);
+                let path = string_at(manifest, "/spec/path").unwrap_or(".");
+                let namespace = string_at(manifest, "/spec/targetNamespace").map(str::to_owned);
+                self.add_target(
+                    DeployedFolder { namespace, ..DeployedFolder::new(name, path) },
+                    files,
+                );
                 let ignored = ["components", "images", "patches", "postBuild"];
                 let ignored = ignored.into_iter().filter(|one| manifest["spec"].get(one).is_some());
                 self.ignored.extend(ignored);
             }
             ("helm.toolkit.fluxcd.io", "HelmRelease") => {
-                let chart = word(manifest, "/spec/chart/spec/chart").unwrap_or_default();
-                if word(manifest, "/spec/chart/spec/sourceRef/kind") != Some("GitRepository") {
+                let chart = string_at(manifest, "/spec/chart/spec/chart").unwrap_or_default();
+                if string_at(manifest, "/spec/chart/spec/sourceRef/kind") != Some("GitRepository") {
                     return;
                 }
                 let values =
                     manifest.pointer("/spec/values").map(|_| format!("{file}#/spec/values"));
-                let own = word(manifest, "/spec/targetNamespace")
-                    .or_else(|| word(manifest, "/metadata/namespace"));
-                let mut deployed = Deployed {
+                let own = string_at(manifest, "/spec/targetNamespace")
+                    .or_else(|| string_at(manifest, "/metadata/namespace"));
+                let mut deployed = DeployedFolder {
                     namespace: own.map(str::to_owned),
-                    release: word(manifest, "/spec/releaseName").map(str::to_owned),
-                    ..Deployed::of(name, chart)
+                    release: string_at(manifest, "/spec/releaseName").map(str::to_owned),
+                    ..DeployedFolder::new(name, chart)
                 };
                 let listed =
                     manifest.pointer("/spec/chart/spec/valuesFiles").and_then(Value::as_array);
@@ -155,16 +159,16 @@ impl Gitops {
                 }
                 deployed.values.extend(values);
                 if manifest.pointer("/spec/valuesFrom").is_some() {
-                    self.unclear.push(format!("{name}: `valuesFrom`, which is in the cluster"));
+                    self.unsupported.push(format!("{name}: `valuesFrom`, which is in the cluster"));
                 }
-                self.deployed(deployed, files);
+                self.add_target(deployed, files);
             }
             _ => {}
         }
     }
 
     /// `place` locates the spec in its file. `written` is the spec before template substitution.
-    fn application(
+    fn add_application(
         &mut self,
         (place, written): (&str, &Value),
         name: &str,
@@ -172,19 +176,20 @@ impl Gitops {
         files: &BTreeSet<String>,
     ) {
         let Some(spec) = spec else { return };
-        let namespace = word(spec, "/destination/namespace").map(str::to_owned);
+        let namespace = string_at(spec, "/destination/namespace").map(str::to_owned);
         let one = spec.get("source").map(|source| ("/source".to_owned(), source));
         let several = spec.get("sources").and_then(Value::as_array).into_iter().flatten();
         let several = several.enumerate().map(|(at, one)| (format!("/sources/{at}"), one));
         for (at, source) in one.into_iter().chain(several) {
             // A chart from a registry is not built from local files.
-            let Some(path) = word(source, "/path").filter(|_| source.get("chart").is_none()) else {
+            let Some(path) = string_at(source, "/path").filter(|_| source.get("chart").is_none())
+            else {
                 continue;
             };
             let mut deployed =
-                Deployed { namespace: namespace.clone(), ..Deployed::of(name, path) };
+                DeployedFolder { namespace: namespace.clone(), ..DeployedFolder::new(name, path) };
             if let Some(helm) = source.get("helm") {
-                deployed.release = word(helm, "/releaseName").map(str::to_owned);
+                deployed.release = string_at(helm, "/releaseName").map(str::to_owned);
                 let listed = helm.get("valueFiles").and_then(Value::as_array).into_iter().flatten();
                 for named in listed.filter_map(Value::as_str) {
                     self.add_values(&mut deployed, named, files);
@@ -197,21 +202,21 @@ impl Gitops {
                         }
                         // The values differ for each generated Application.
                         (Some(_), _) => {
-                            self.unclear
+                            self.unsupported
                                 .push(format!("{name}: `{inner}` has parameters of its set"));
                         }
                     }
                 }
             }
             if source.get("kustomize").is_some() {
-                self.unclear.push(format!("{name}: the options in `kustomize` are not used"));
+                self.unsupported.push(format!("{name}: the options in `kustomize` are not used"));
             }
-            self.deployed(deployed, files);
+            self.add_target(deployed, files);
         }
     }
 
     /// Adds a values file, whose path is relative to the chart or to the repository root.
-    fn add_values(&mut self, deployed: &mut Deployed, named: &str, files: &BTreeSet<String>) {
+    fn add_values(&mut self, deployed: &mut DeployedFolder, named: &str, files: &BTreeSet<String>) {
         let from_top = named.strip_prefix('/').or_else(|| {
             // `$values/FILE` refers to the source with that `ref`, usually this repository.
             named.strip_prefix('$').and_then(|rest| rest.split_once('/')).map(|(_, file)| file)
@@ -223,38 +228,40 @@ impl Gitops {
         let path = path.and_then(|path| path.strip_prefix(&self.prefix).map(str::to_owned));
         match path.filter(|path| files.contains(path)) {
             Some(path) => deployed.values.push(path),
-            None => self.unclear.push(format!("{}: its values {named}", deployed.name)),
+            None => self.unsupported.push(format!("{}: its values {named}", deployed.name)),
         }
     }
 
     /// Adds a target for each Application that the set generates.
-    fn application_set(&mut self, file: &str, manifest: &Value, files: &BTreeSet<String>) {
-        let name = word(manifest, "/metadata/name").unwrap_or_default();
+    fn add_application_set(&mut self, file: &str, manifest: &Value, files: &BTreeSet<String>) {
+        let name = string_at(manifest, "/metadata/name").unwrap_or_default();
         let generators = manifest.pointer("/spec/generators").and_then(Value::as_array);
         for generator in generators.into_iter().flatten() {
-            let Some(elements) = elements(generator, files) else {
-                self.unclear.push(format!("{name} in {file}: its generator is not known to init"));
+            let Some(elements) = expand_generator(generator, files) else {
+                self.unsupported
+                    .push(format!("{name} in {file}: its generator is not known to init"));
                 continue;
             };
             for element in elements {
                 let template = manifest.pointer("/spec/template").unwrap_or(&Value::Null);
-                match filled(template, &element) {
+                match fill_template(template, &element) {
                     Some(template) => {
-                        let name = word(&template, "/metadata/name").unwrap_or(name).to_owned();
+                        let name =
+                            string_at(&template, "/metadata/name").unwrap_or(name).to_owned();
                         let place = format!("{file}#/spec/template/spec");
                         let written =
                             manifest.pointer("/spec/template/spec").unwrap_or(&Value::Null);
-                        self.application((&place, written), &name, template.get("spec"), files);
+                        self.add_application((&place, written), &name, template.get("spec"), files);
                     }
                     None => {
-                        self.unclear.push(format!("{name} in {file}: a parameter is not known"))
+                        self.unsupported.push(format!("{name} in {file}: a parameter is not known"))
                     }
                 }
             }
         }
     }
 
-    fn deployed(&mut self, mut deployed: Deployed, files: &BTreeSet<String>) {
+    fn add_target(&mut self, mut deployed: DeployedFolder, files: &BTreeSet<String>) {
         let inner = format!("{}/", deployed.path);
         if let Some(inner) = inner.strip_prefix(&self.prefix) {
             let inner = inner.trim_end_matches('/');
@@ -263,8 +270,8 @@ impl Gitops {
         let beneath = format!("{}/", deployed.path);
         let of_folder = |file: &&String| deployed.path == "." || file.starts_with(&beneath);
         if !files.iter().any(|file| of_folder(&file)) {
-            let Deployed { name, path, .. } = deployed;
-            self.unclear.push(format!("{name}: {path} is not a folder of this project"));
+            let DeployedFolder { name, path, .. } = deployed;
+            self.unsupported.push(format!("{name}: {path} is not a folder of this project"));
             return;
         }
         let has = |is: &dyn Fn(&str) -> bool| {
@@ -287,8 +294,8 @@ impl Gitops {
     }
 }
 
-impl Deployed {
-    fn of(name: &str, path: &str) -> Self {
+impl DeployedFolder {
+    fn new(name: &str, path: &str) -> Self {
         let path = resolve("", path).filter(|path| !path.is_empty());
         Self {
             name: name.to_owned(),
@@ -329,7 +336,10 @@ impl Deployed {
 }
 
 /// The parameters of each generated Application; `None` for an unsupported generator.
-fn elements(generator: &Value, files: &BTreeSet<String>) -> Option<Vec<BTreeMap<String, String>>> {
+fn expand_generator(
+    generator: &Value,
+    files: &BTreeSet<String>,
+) -> Option<Vec<BTreeMap<String, String>>> {
     if let Some(elements) = generator.pointer("/list/elements").and_then(Value::as_array) {
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let element = |value: &Value| {
@@ -374,7 +384,7 @@ fn matches(pattern: &str, folder: &str) -> bool {
 }
 
 /// Substitutes parameters into a template; `None` if one is unknown.
-fn filled(template: &Value, parameters: &BTreeMap<String, String>) -> Option<Value> {
+fn fill_template(template: &Value, parameters: &BTreeMap<String, String>) -> Option<Value> {
     Some(match template {
         Value::String(text) => {
             let mut parts = text.split("{{");
@@ -386,19 +396,20 @@ fn filled(template: &Value, parameters: &BTreeMap<String, String>) -> Option<Val
             }
             Value::String(filled)
         }
-        Value::Array(items) => {
-            Value::Array(items.iter().map(|one| filled(one, parameters)).collect::<Option<_>>()?)
-        }
+        Value::Array(items) => Value::Array(
+            items.iter().map(|one| fill_template(one, parameters)).collect::<Option<_>>()?,
+        ),
         Value::Object(members) => {
-            let member =
-                |(name, value): (&String, &Value)| Some((name.clone(), filled(value, parameters)?));
+            let member = |(name, value): (&String, &Value)| {
+                Some((name.clone(), fill_template(value, parameters)?))
+            };
             Value::Object(members.iter().map(member).collect::<Option<_>>()?)
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => template.clone(),
     })
 }
 
-impl Pinned for Gitops {
+impl DiscoveredTarget for Gitops {
     fn name(&self) -> Option<Label> {
         None
     }
@@ -415,37 +426,37 @@ impl Pinned for Gitops {
         blocks.collect::<Vec<_>>().join("\n")
     }
 
-    fn told(&self) -> String {
+    fn describe(&self) -> String {
         /// The maximum number of folders to display. The configuration has all of them.
-        const SHOWN: usize = 5;
-        let word = |one: &Deployed| match one.renderer {
+        const MAX_LISTED: usize = 5;
+        let word = |one: &DeployedFolder| match one.renderer {
             Some("helm") => format!("{} ({})", one.path, Renderer::Helm.name()),
             Some(_) => format!("{} ({})", one.path, Renderer::Kustomize.name()),
             None => one.path.clone(),
         };
-        let mut lines: Vec<String> = self.targets.iter().take(SHOWN).map(word).collect();
-        if let more @ 1.. = self.targets.len().saturating_sub(SHOWN) {
+        let mut lines: Vec<String> = self.targets.iter().take(MAX_LISTED).map(word).collect();
+        if let more @ 1.. = self.targets.len().saturating_sub(MAX_LISTED) {
             lines.push(format!("and {more} more"));
         }
-        lines.extend(self.unclear.iter().map(|one| format!("not taken: {one}")));
-        let lines = lines.iter().map(|line| crate::review::sanitize::terminal(line));
+        lines.extend(self.unsupported.iter().map(|one| format!("not taken: {one}")));
+        let lines = lines.iter().map(|line| crate::review::sanitize::sanitize_prose(line));
         lines.collect::<Vec<_>>().join(", ")
     }
 
-    fn titled(&self, _: &str) -> String {
-        format!("what Argo CD or Flux deploys: {}", self.told())
+    fn describe_with_name(&self, _: &str) -> String {
+        format!("what Argo CD or Flux deploys: {}", self.describe())
     }
 
     fn json(&self) -> Value {
-        let one = |one: &Deployed| json!({"name": one.name, "path": one.path, "render": one.renderer, "values": one.values});
-        json!({"targets": self.targets.iter().map(one).collect::<Vec<_>>(), "notTaken": self.unclear})
+        let one = |one: &DeployedFolder| json!({"name": one.name, "path": one.path, "render": one.renderer, "values": one.values});
+        json!({"targets": self.targets.iter().map(one).collect::<Vec<_>>(), "notTaken": self.unsupported})
     }
 
-    fn next(&self) -> String {
+    fn next_command(&self) -> String {
         "countersign plan".to_owned()
     }
 
-    fn before(&self) -> &'static str {
+    fn instructions(&self) -> &'static str {
         "commit these files, edit what one of the folders is built from, and plan it"
     }
 }

@@ -9,7 +9,7 @@ use super::newcomer::{self, Newcomer};
 use super::{InitArgs, scaffold};
 use crate::cli::session::Session;
 use crate::config::{self, Config};
-use crate::custody::state_dir::State;
+use crate::custody::state_dir::StateDir;
 use crate::document::exit_code::Code;
 use crate::document::ids::Label;
 use crate::gate;
@@ -18,10 +18,10 @@ use crate::trust::principal::{APPLIER, PLANNER};
 use crate::trust::root::TrustRoot;
 use crate::workflow::WorkflowError;
 use crate::workflow::ledger::open;
-use crate::workflow::{state_fault, trusted_fault};
+use crate::workflow::{state_error, trusted_error};
 
 /// A key of this machine and its status in trust.json.
-struct Machine {
+struct MachineKey {
     role: &'static str,
     key: PublicKey,
     made: bool,
@@ -30,7 +30,7 @@ struct Machine {
 
 enum Enrolment {
     /// The key is enrolled for this principal.
-    Is(Label),
+    Enrolled(Label),
     /// The key still has to be enrolled for this principal.
     Missing(Label),
     /// The key is revoked, or enrolled in another role.
@@ -43,25 +43,26 @@ pub(super) fn join(
     args: &InitArgs,
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
-    let (config, root) = gate::read_settings(path).map_err(|error| trusted_fault(&error))?;
+    let (config, root) = gate::read_settings(path).map_err(|error| trusted_error(&error))?;
     if let Some(name) = args.name.as_ref().filter(|name| **name != config.name) {
         let message = format!("{} holds project {}, not {name}", path.display(), config.name);
         return Err(WorkflowError::new(Code::Error, message)
             .hint("leave --name out to join it; init never overwrites a project"));
     }
     let newcomer = newcomer::find(args, &root, session)?;
-    let state = State::made(&session.state()?).map_err(|error| state_fault(Code::Error, &error))?;
+    let state = StateDir::open_or_create(&session.state()?)
+        .map_err(|error| state_error(Code::Error, &error))?;
     let mut machines = Vec::new();
     for role in [PLANNER, APPLIER] {
-        let (key, made) = scaffold::machine(&state, &config.name, role)?;
+        let (key, made) = scaffold::ensure_machine_key(&state, &config.name, role)?;
         let enrolment = enrolment(&root, &key, &newcomer.person, role)?;
-        machines.push(Machine { role, key, made, enrolment });
+        machines.push(MachineKey { role, key, made, enrolment });
     }
-    let masking = scaffold::masking(&state)?;
-    let commands = commands(&newcomer, &machines);
-    let ledger = ledger_elsewhere(&config, session)?;
+    let masking = scaffold::ensure_masking_key(&state)?;
+    let commands = enrol_commands(&newcomer, &machines);
+    let ledger = is_ledger_on_other_machine(&config, session)?;
     if session.json() {
-        let keys: Vec<Value> = machines.iter().map(Machine::json).collect();
+        let keys: Vec<Value> = machines.iter().map(MachineKey::json).collect();
         session.print_json(&json!({
             "project": config.name, "person": newcomer.person,
             "key": newcomer.key.as_ref().map(PublicKey::fingerprint),
@@ -74,10 +75,10 @@ pub(super) fn join(
     for machine in &machines {
         let (role, key) = (machine.role, machine.key.fingerprint());
         let state = match &machine.enrolment {
-            Enrolment::Is(principal) => format!("{principal} in trust.json"),
+            Enrolment::Enrolled(principal) => format!("{principal} in trust.json"),
             Enrolment::Missing(_) => "not in trust.json yet".to_owned(),
             Enrolment::Refused => {
-                let file = state.key(&config.name, &label(role)?).display().to_string();
+                let file = state.key_path(&config.name, &label(role)?).display().to_string();
                 format!("REVOKED: remove {file}, and run this again to make another")
             }
         };
@@ -109,10 +110,10 @@ pub(super) fn join(
     Ok(Code::Ok)
 }
 
-impl Machine {
+impl MachineKey {
     fn json(&self) -> Value {
         let principal = match &self.enrolment {
-            Enrolment::Is(principal) => Some(principal),
+            Enrolment::Enrolled(principal) => Some(principal),
             Enrolment::Missing(_) | Enrolment::Refused => None,
         };
         json!({
@@ -123,7 +124,7 @@ impl Machine {
 }
 
 fn label(role: &str) -> Result<Label, WorkflowError> {
-    role.parse().map_err(|error| WorkflowError::of(Code::Error, &error))
+    role.parse().map_err(|error| WorkflowError::from_error(Code::Error, &error))
 }
 
 /// Looks up a machine key in trust.json. Each person's machines are separate principals, because
@@ -137,7 +138,7 @@ fn enrolment(
     let role = label(role)?;
     if let Some(found) = root.holder_of(key) {
         let good = !root.is_revoked_key(key) && found.has_role(&role);
-        return Ok(if good { Enrolment::Is(found.id().clone()) } else { Enrolment::Refused });
+        return Ok(if good { Enrolment::Enrolled(found.id().clone()) } else { Enrolment::Refused });
     }
     let mut own = root.machines().filter(|one| one.person() == owner && one.has_role(&role));
     if let Some(own) = own.next() {
@@ -148,14 +149,14 @@ fn enrolment(
 }
 
 /// Builds the commands that enrol missing keys. They embed the public keys to work on any machine.
-fn commands(newcomer: &Newcomer, machines: &[Machine]) -> Vec<String> {
+fn enrol_commands(newcomer: &Newcomer, machines: &[MachineKey]) -> Vec<String> {
     let mut commands = Vec::new();
     let Newcomer { person, key, enrolled, role, .. } = newcomer;
     if !enrolled {
         let key = key.as_ref().map_or("FILE.pub".to_owned(), quoted);
         commands.push(format!("countersign trust add {person} --key {key} --role {role}"));
     }
-    for Machine { role, key, made: _, enrolment } in machines {
+    for MachineKey { role, key, made: _, enrolment } in machines {
         if let Enrolment::Missing(name) = enrolment {
             let key = quoted(key);
             commands.push(format!(
@@ -172,9 +173,14 @@ fn quoted(key: &PublicKey) -> String {
 
 /// Whether the ledger is local to another machine. Joining never creates one, because an empty
 /// ledger would make spent approvals valid again.
-fn ledger_elsewhere(config: &Config, session: &mut Session<'_, '_>) -> Result<bool, WorkflowError> {
+fn is_ledger_on_other_machine(
+    config: &Config,
+    session: &mut Session<'_, '_>,
+) -> Result<bool, WorkflowError> {
     match &config.ledger {
-        config::Ledger::Local(local) => Ok(!open::path(config, local, &session.work())?.exists()),
+        config::Ledger::Local(local) => {
+            Ok(!open::local_path(config, local, &session.workflow())?.exists())
+        }
         config::Ledger::Git(_) | config::Ledger::ObjectStore(_) | config::Ledger::Kubernetes(_) => {
             Ok(false)
         }

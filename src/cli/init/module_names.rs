@@ -37,7 +37,7 @@ const ENVIRONMENTS: [&str; 30] = [
 ];
 
 /// Folders that only group other folders.
-const HOLDERS: [&str; 14] = [
+const GROUPING_FOLDERS: [&str; 14] = [
     "account",
     "accounts",
     "aws",
@@ -55,17 +55,17 @@ const HOLDERS: [&str; 14] = [
 ];
 
 /// Returns the environment and name for each path. The name is empty if the environment suffices.
-pub(super) fn of(paths: &[&str]) -> Vec<(String, String)> {
-    let split: Vec<Split<'_>> = paths.iter().map(|path| Split::of(path)).collect();
+pub(super) fn from_paths(paths: &[&str]) -> Vec<(String, String)> {
+    let split: Vec<ModulePath<'_>> = paths.iter().map(|path| ModulePath::parse(path)).collect();
     let mut found: Vec<(String, String)> = Vec::new();
     for (at, one) in split.iter().enumerate() {
-        let others: Vec<&Split<'_>> = split
+        let others: Vec<&ModulePath<'_>> = split
             .iter()
             .enumerate()
             .filter(|(other, two)| *other != at && two.environment == one.environment)
             .map(|(_, two)| two)
             .collect();
-        let end = |of: &Split<'_>, count: usize| {
+        let end = |of: &ModulePath<'_>, count: usize| {
             of.rest.get(of.rest.len().saturating_sub(count)..).unwrap_or_default().join("-")
         };
         // Use the shortest unique suffix.
@@ -94,14 +94,14 @@ pub(super) fn of(paths: &[&str]) -> Vec<(String, String)> {
 }
 
 /// A module path, split into its environment and the remaining segments.
-struct Split<'p> {
+struct ModulePath<'p> {
     environment: Option<&'p str>,
     /// The segments that identify the module.
     rest: Vec<&'p str>,
 }
 
-impl<'p> Split<'p> {
-    fn of(path: &'p str) -> Self {
+impl<'p> ModulePath<'p> {
+    fn parse(path: &'p str) -> Self {
         let parts: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).collect();
         let is_environment = |part: &&str| {
             let lower = part.to_lowercase();
@@ -109,7 +109,7 @@ impl<'p> Split<'p> {
         };
         let at = parts.iter().position(is_environment);
         let rest = parts.iter().enumerate().filter(|(index, part)| {
-            Some(*index) != at && !HOLDERS.contains(&part.to_lowercase().as_str())
+            Some(*index) != at && !GROUPING_FOLDERS.contains(&part.to_lowercase().as_str())
         });
         let rest: Vec<&str> = rest.map(|(_, part)| *part).collect();
         let rest = if rest.is_empty() && at.is_none() { parts.clone() } else { rest };
@@ -120,7 +120,7 @@ impl<'p> Split<'p> {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn modules_are_called_as_their_folders_say() {
+    fn modules_are_named_after_their_folders() {
         for (paths, expected) in [
             (&["environments/dev", "environments/prod"][..], &["dev/", "prod/"][..]),
             (
@@ -134,7 +134,7 @@ mod tests {
             (&["prod/a-b/c", "prod/a/b-c", "prod/d/c"], &["prod/a-b-c", "prod/b-c", "prod/d-c"]),
             (&["prod", "prod/dns"], &["prod/", "prod/dns"]),
         ] {
-            let found: Vec<String> = super::of(paths)
+            let found: Vec<String> = super::from_paths(paths)
                 .into_iter()
                 .map(|(environment, name)| format!("{environment}/{name}"))
                 .collect();

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{InitArgs, detect};
 use crate::cli::session::Session;
-use crate::custody::signer::{Candidate, Place};
+use crate::custody::signer::{Candidate, KeyLocation};
 use crate::document::exit_code::Code;
 use crate::document::ids::Label;
 use crate::trust::key::PublicKey;
@@ -57,10 +57,10 @@ pub(super) fn find(
         Some(path) => {
             vec![Candidate {
                 public: detect::key(args, session)?,
-                place: Place::File(path.clone()),
+                location: KeyLocation::File(path.clone()),
             }]
         }
-        None => keys::candidates(&mut session.work())?.candidates,
+        None => keys::candidates(&mut session.workflow())?.candidates,
     };
     let person_of = |one: &Candidate| {
         let found = root.principal_of(&one.public).filter(|found| !found.is_machine());
@@ -90,7 +90,7 @@ pub(super) fn find(
     }
     let role = match known.and_then(|found| found.roles().next()) {
         Some(role) => role.clone(),
-        None => APPROVER.parse().map_err(|error| WorkflowError::of(Code::Error, &error))?,
+        None => APPROVER.parse().map_err(|error| WorkflowError::from_error(Code::Error, &error))?,
     };
     let known = known.is_some();
     if let Some(one) = own.iter().find(|one| person_of(one).as_ref() == Some(&person)) {
@@ -106,7 +106,7 @@ pub(super) fn find(
         }
         ([], None) => None,
         ([only], _) => Some(only.public.clone()),
-        (several, _) => return Err(detect::several(several)),
+        (several, _) => return Err(detect::ambiguous_key_error(several)),
     };
     Ok(Newcomer { person, key, enrolled: false, role, known })
 }

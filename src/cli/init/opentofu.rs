@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::detect::label;
-use super::{InitArgs, MAIN, Pinned, module_names};
+use super::{DiscoveredTarget, InitArgs, MAIN, module_names};
 use crate::cli::session::Session;
 use crate::config::{Limits, OpentofuTarget, Program, TargetPath};
 use crate::custody::vault::Vault;
@@ -17,11 +17,11 @@ use crate::document::proposal::{Intent, Proposal};
 use crate::files;
 use crate::review::sanitize;
 use crate::target::TargetError as _;
-use crate::targets::opentofu::preview::{ModuleTarget, survey};
+use crate::targets::opentofu::preview::{ModuleTarget, inspect_state};
 use crate::workflow::WorkflowError;
 
 /// Credential variables of providers and backends that do not follow the `NAME_*` convention.
-const VARIABLES: [(&str, &[&str]); 8] = [
+const CREDENTIAL_VARIABLES: [(&str, &[&str]); 8] = [
     ("azuread", &["ARM_*", "AZURE_*"]),
     ("azurerm", &["ARM_*", "AZURE_*"]),
     ("gcs", &["GOOGLE_*"]),
@@ -32,7 +32,7 @@ const VARIABLES: [(&str, &[&str]); 8] = [
     ("s3", &["AWS_*"]),
 ];
 /// Proxy and TLS variables, which are passed through if set.
-const WAY_OUT: [&str; 8] = [
+const NETWORK_VARIABLES: [&str; 8] = [
     "HTTPS_PROXY",
     "HTTP_PROXY",
     "NO_PROXY",
@@ -52,7 +52,7 @@ struct Module {
 }
 
 /// The inspected root modules.
-pub(super) struct Found {
+pub(super) struct DiscoveredModules {
     modules: Vec<Module>,
 }
 
@@ -61,19 +61,19 @@ pub(super) fn find(
     project: &Path,
     args: &InitArgs,
     session: &mut Session<'_, '_>,
-) -> Result<Found, WorkflowError> {
+) -> Result<DiscoveredModules, WorkflowError> {
     let mut modules = Vec::new();
     for folder in &args.opentofu {
         let whole = session.path(folder);
-        let path = inside(project, &whole)?;
+        let path = project_relative_path(project, &whole)?;
         session.progress(&format!("asking about the state of {path}"));
-        modules.push(module(project, &whole, path, session)?);
+        modules.push(inspect_module(project, &whole, path, session)?);
     }
-    Ok(Found { modules })
+    Ok(DiscoveredModules { modules })
 }
 
 /// Converts a folder to a path relative to the project.
-fn inside(project: &Path, folder: &Path) -> Result<TargetPath, WorkflowError> {
+fn project_relative_path(project: &Path, folder: &Path) -> Result<TargetPath, WorkflowError> {
     let real = |path: &Path| {
         path.canonicalize().map_err(|error| {
             let message = format!("{} cannot be used", path.display());
@@ -90,7 +90,7 @@ fn inside(project: &Path, folder: &Path) -> Result<TargetPath, WorkflowError> {
     })
 }
 
-fn module(
+fn inspect_module(
     project: &Path,
     folder: &Path,
     path: TargetPath,
@@ -107,25 +107,25 @@ fn module(
         read(".terraform/terraform.tfstate").and_then(|text| serde_json::from_str(&text).ok());
     let kind = noted.as_ref().and_then(|noted| noted.pointer("/backend/type")?.as_str());
     let mut target = OpentofuTarget {
-        program: program(&lock, folder, session),
+        program: detect_program(&lock, folder, session),
         path,
         workspace: workspace
             .filter(|name| !name.is_empty())
             .unwrap_or_else(|| "default".to_owned()),
         lineage: None,
         backend: BTreeMap::new(),
-        environment: environment(&lock, kind, session),
+        environment: required_variables(&lock, kind, session),
         variables: BTreeMap::new(),
         variable_files: Vec::new(),
         files: Vec::new(),
-        providers: mirror(session),
+        providers: provider_mirror(session),
         identity: BTreeMap::new(),
         ignore: BTreeMap::new(),
         not_secret: BTreeSet::new(),
         lock_seconds: 30,
         ledger: None,
     };
-    let asked = ask(project, &target, session).or_else(|error| {
+    let asked = query_state(project, &target, session).or_else(|error| {
         // Retry with the backend settings that `tofu init` saved in `.terraform`.
         let given = noted.as_ref().and_then(|noted| noted.pointer("/backend/config")?.as_object());
         let plain = |(name, value): (&String, &Value)| {
@@ -145,7 +145,7 @@ fn module(
         target.backend = given.into_iter().flatten().filter_map(plain).collect();
         match target.backend.is_empty() {
             true => Err(error),
-            false => ask(project, &target, session),
+            false => query_state(project, &target, session),
         }
     });
     let (backend, lineage) = asked?;
@@ -155,7 +155,7 @@ fn module(
 }
 
 /// The program that the module was used with, or else one that is installed.
-fn program(lock: &str, folder: &Path, session: &Session<'_, '_>) -> Program {
+fn detect_program(lock: &str, folder: &Path, session: &Session<'_, '_>) -> Program {
     let path = session.environment("PATH").unwrap_or_default();
     let is_there = |name: &str| std::env::split_paths(&path).any(|one| one.join(name).is_file());
     let of_terraform =
@@ -171,25 +171,25 @@ fn program(lock: &str, folder: &Path, session: &Session<'_, '_>) -> Program {
 }
 
 /// The variables to pass through, based on the locked providers and the backend.
-fn environment(lock: &str, backend: Option<&str>, session: &Session<'_, '_>) -> Vec<String> {
+fn required_variables(lock: &str, backend: Option<&str>, session: &Session<'_, '_>) -> Vec<String> {
     let mut found: BTreeSet<String> = ["HOME".to_owned()].into();
     let addresses =
         lock.lines().filter_map(|line| line.strip_prefix("provider \"")?.split('"').next());
     let names = addresses.filter_map(|address| address.rsplit('/').next());
     for name in names.chain(backend) {
-        match VARIABLES.iter().find(|(known, _)| *known == name) {
+        match CREDENTIAL_VARIABLES.iter().find(|(known, _)| *known == name) {
             Some((_, variables)) => found.extend(variables.iter().map(|one| (*one).to_owned())),
             None if name == "local" => {}
             None => _ = found.insert(format!("{}_*", name.to_uppercase().replace('-', "_"))),
         }
     }
     let is_set = |name: &&&str| session.environment(name).is_some();
-    found.extend(WAY_OUT.iter().filter(is_set).map(|name| (*name).to_owned()));
+    found.extend(NETWORK_VARIABLES.iter().filter(is_set).map(|name| (*name).to_owned()));
     found.into_iter().collect()
 }
 
 /// The provider mirror from the user's OpenTofu or Terraform CLI configuration.
-fn mirror(session: &Session<'_, '_>) -> Option<String> {
+fn provider_mirror(session: &Session<'_, '_>) -> Option<String> {
     let home = session.environment("HOME").map(PathBuf::from);
     let named = session.environment("TF_CLI_CONFIG_FILE").map(PathBuf::from);
     let usual =
@@ -204,12 +204,12 @@ fn mirror(session: &Session<'_, '_>) -> Option<String> {
 }
 
 /// Queries the backend kind and the state lineage.
-fn ask(
+fn query_state(
     project: &Path,
     target: &OpentofuTarget,
     session: &Session<'_, '_>,
 ) -> Result<(String, String), WorkflowError> {
-    let nobody = || "init".parse().map_err(|error| WorkflowError::of(Code::Error, &error));
+    let nobody = || "init".parse().map_err(|error| WorkflowError::from_error(Code::Error, &error));
     let proposal = Proposal {
         project: nobody()?,
         name: nobody()?,
@@ -229,16 +229,16 @@ fn ask(
         vault: Arc::new(Vault::empty()),
         interrupted: Arc::clone(&session.interrupted),
         sandboxed: false,
-        private,
-        has_document: false,
-        most: u64::try_from(Limits::default().max_tree_bytes).unwrap_or(u64::MAX),
-        executes: false,
+        work_root: private,
+        includes_plan_json: false,
+        max_source_bytes: u64::try_from(Limits::default().max_tree_bytes).unwrap_or(u64::MAX),
+        will_apply: false,
         kept: Default::default(),
-        said: Default::default(),
+        warnings: Default::default(),
     };
-    let (backend, lineage) = survey(&of).map_err(|error| {
+    let (backend, lineage) = inspect_state(&of).map_err(|error| {
         let hint = error.hint();
-        WorkflowError::of(error.code(), &error).hint(hint)
+        WorkflowError::from_error(error.code(), &error).hint(hint)
     })?;
     Ok((backend.kind, lineage))
 }
@@ -279,7 +279,7 @@ impl Module {
         )
     }
 
-    fn told(&self) -> String {
+    fn describe(&self) -> String {
         let Self { target, backend, lineage, .. } = self;
         let state = match lineage.as_str() {
             "" => "no state yet".to_owned(),
@@ -290,43 +290,43 @@ impl Module {
     }
 }
 
-impl Found {
+impl DiscoveredModules {
     /// Assigns an environment and a target name to each module.
-    fn placed(&self, environment: &Label, name: &Label) -> Vec<(Label, Label, &Module)> {
+    fn assign_names(&self, environment: &Label, name: &Label) -> Vec<(Label, Label, &Module)> {
         if let [only] = self.modules.as_slice() {
             return vec![(environment.clone(), name.clone(), only)];
         }
         let paths: Vec<&str> = self.modules.iter().map(|one| one.target.path.as_str()).collect();
-        let placed = module_names::of(&paths).into_iter().zip(&self.modules);
+        let placed = module_names::from_paths(&paths).into_iter().zip(&self.modules);
         let or = |text: &str, other: &Label| label(text).unwrap_or_else(|| other.clone());
         placed.map(|((own, inner), one)| (or(&own, environment), or(&inner, name), one)).collect()
     }
 }
 
-impl Pinned for Found {
+impl DiscoveredTarget for DiscoveredModules {
     fn name(&self) -> Option<Label> {
         self.modules.first().and_then(|module| module.name.clone())
     }
 
     fn toml(&self, environment: &Label, name: &Label) -> String {
-        let placed = self.placed(environment, name).into_iter();
+        let placed = self.assign_names(environment, name).into_iter();
         let lines: Vec<String> =
             placed.map(|(environment, name, module)| module.toml(&environment, &name)).collect();
         lines.join("\n")
     }
 
-    fn told(&self) -> String {
+    fn describe(&self) -> String {
         let lines: Vec<_> =
-            self.modules.iter().map(|one| sanitize::terminal(&one.told())).collect();
+            self.modules.iter().map(|one| sanitize::sanitize_prose(&one.describe())).collect();
         lines.join(&format!("\n{:20}", ""))
     }
 
-    fn placed_in(&self, environment: &Label) -> String {
-        let Ok(main) = MAIN.parse::<Label>() else { return self.told() };
-        let placed = self.placed(environment, &main).into_iter();
+    fn describe_with_environment(&self, environment: &Label) -> String {
+        let Ok(main) = MAIN.parse::<Label>() else { return self.describe() };
+        let placed = self.assign_names(environment, &main).into_iter();
         let lines: Vec<_> = placed
             .map(|(environment, name, one)| {
-                let told = sanitize::terminal(&one.told());
+                let told = sanitize::sanitize_prose(&one.describe());
                 format!("environment {environment}, target {name}: {told}")
             })
             .collect();
@@ -344,16 +344,16 @@ impl Pinned for Found {
         self.modules.iter().map(one).collect()
     }
 
-    fn next(&self) -> String {
+    fn next_command(&self) -> String {
         "countersign plan".to_owned()
     }
 
-    fn before(&self) -> &'static str {
+    fn instructions(&self) -> &'static str {
         "commit these files, and plan the module"
     }
 
     fn environments(&self, environment: &Label) -> Vec<Label> {
-        let placed = self.placed(environment, environment).into_iter();
+        let placed = self.assign_names(environment, environment).into_iter();
         let all: BTreeSet<Label> = placed.map(|(environment, ..)| environment).collect();
         all.into_iter().collect()
     }

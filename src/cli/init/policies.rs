@@ -3,11 +3,11 @@
 use crate::cli::session::Session;
 use crate::document::exit_code::Code;
 use crate::files::{Folder, Mode};
-use crate::policy::bundle::{Bundle, BundleFolder, Role};
+use crate::policy::bundle::{Bundle, BundleFolder, FileRole};
 use crate::policy::evaluate::{PolicyError, WorkerLimits};
 use crate::policy::test::run_tests;
 use crate::workflow::WorkflowError;
-use crate::workflow::plan_folder::file_fault;
+use crate::workflow::plan_folder::file_error;
 
 /// An example of a policy, for the user to change.
 const EXAMPLE: &str = include_str!("replicas.rego");
@@ -25,7 +25,7 @@ pub(super) struct Policies {
     /// The number of rule files it already contains.
     rules: usize,
     /// Whether `policies` belongs to another tool.
-    passed_over: bool,
+    default_taken: bool,
 }
 
 impl Policies {
@@ -35,16 +35,16 @@ impl Policies {
         session: &mut Session<'_, '_>,
     ) -> Result<Self, WorkflowError> {
         for (index, folder) in NAMES.into_iter().enumerate() {
-            let rules = match root.kind(folder).map_err(|error| file_fault(&error))? {
+            let rules = match root.kind(folder).map_err(|error| file_error(&error))? {
                 None => Some(0),
                 Some(false) => None,
                 Some(true) => {
-                    let inner = root.folder(folder).map_err(|error| file_fault(&error))?;
-                    rules(folder, inner, session)
+                    let inner = root.folder(folder).map_err(|error| file_error(&error))?;
+                    count_rule_files(folder, inner, session)
                 }
             };
             if let Some(rules) = rules {
-                return Ok(Self { folder, rules, passed_over: index > 0 });
+                return Ok(Self { folder, rules, default_taken: index > 0 });
             }
         }
         let [first, second] = NAMES;
@@ -57,8 +57,8 @@ impl Policies {
 
     /// Writes the prices file and, if there are no policies yet, an example with tests.
     pub(super) fn write(&self, root: &Folder) -> Result<(), WorkflowError> {
-        let fault = |error| file_fault(&error);
-        let folder = root.folder_made(self.folder).map_err(fault)?;
+        let fault = |error| file_error(&error);
+        let folder = root.ensure_folder(self.folder).map_err(fault)?;
         if folder.kind("prices.yaml").map_err(fault)?.is_none() {
             folder.create("prices.yaml", PRICES.as_bytes(), Mode::Open).map_err(fault)?;
         }
@@ -79,20 +79,20 @@ impl Policies {
             1 => "already has 1 rule file".to_owned(),
             many => format!("already has {many} rule files"),
         };
-        let other = if self.passed_over { "; policies/ is another tool's" } else { "" };
+        let other = if self.default_taken { "; policies/ is another tool's" } else { "" };
         format!("{what}, evaluated after the built-in rules{other}")
     }
 }
 
 /// Counts the rule files in a folder. Returns `None` if it has anything other than Countersign
 /// policies, such as Kyverno or conftest policies.
-fn rules(name: &str, folder: Folder, session: &mut Session<'_, '_>) -> Option<usize> {
+fn count_rule_files(name: &str, folder: Folder, session: &mut Session<'_, '_>) -> Option<usize> {
     if folder.entries().ok()?.is_empty() {
         return Some(0);
     }
-    let bundle = Bundle::load(false, &[BundleFolder::of_plans(name, folder)]).ok()?;
-    let rules = bundle.files().iter().filter(|file| file.role == Role::Rules).count();
-    let program = session.world().program.clone();
+    let bundle = Bundle::load(false, &[BundleFolder::for_plans(name, folder)]).ok()?;
+    let rules = bundle.files().iter().filter(|file| file.role == FileRole::Rules).count();
+    let program = session.process().program.clone();
     // Running the tests validates the rules first.
     match run_tests(&program, &bundle, WorkerLimits::default()) {
         Ok(_) | Err(PolicyError::NoTests) if rules > 0 => Some(rules),

@@ -3,7 +3,7 @@
 use crate::custody::key_file::SecretKey;
 use crate::custody::masking::{MaskingError, MaskingKey};
 use crate::custody::random;
-use crate::custody::state_dir::State;
+use crate::custody::state_dir::StateDir;
 use crate::document::exit_code::Code;
 use crate::document::ids::Label;
 use crate::files::{Folder, Mode};
@@ -11,46 +11,55 @@ use crate::trust::key::PublicKey;
 use crate::trust::root::TrustRoot;
 use crate::trust::sign::Sign as _;
 use crate::workflow::WorkflowError;
-use crate::workflow::plan_folder::file_fault;
-use crate::workflow::state_fault;
+use crate::workflow::plan_folder::file_error;
+use crate::workflow::state_error;
 
 /// Creates a machine key if it is missing. Returns the public key and whether it was created.
-pub(super) fn machine(
-    state: &State,
+pub(super) fn ensure_machine_key(
+    state: &StateDir,
     project: &Label,
     role: &str,
 ) -> Result<(PublicKey, bool), WorkflowError> {
-    let label: Label = role.parse().map_err(|error| WorkflowError::of(Code::Error, &error))?;
-    let path = state.key(project, &label);
+    let label: Label =
+        role.parse().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+    let path = state.key_path(project, &label);
     if path.exists() {
-        let key = SecretKey::read(&path, &mut crate::custody::passphrase::nobody);
+        let key = SecretKey::read(&path, &mut crate::custody::passphrase::never_prompt);
         return Ok((
-            key.map_err(|error| WorkflowError::of(Code::Error, &error))?.public().clone(),
+            key.map_err(|error| WorkflowError::from_error(Code::Error, &error))?.public().clone(),
             false,
         ));
     }
-    let folder = state.keys_made(project).map_err(|error| state_fault(Code::Error, &error))?;
-    let seed = random::bytes::<32>().map_err(|error| WorkflowError::of(Code::Error, &error))?;
+    let folder =
+        state.ensure_keys_folder(project).map_err(|error| state_error(Code::Error, &error))?;
+    let seed =
+        random::bytes::<32>().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
     let comment = format!("{role} of {project}");
     let key = SecretKey::create(&folder, role, &comment, &seed);
-    Ok((key.map_err(|error| WorkflowError::of(Code::Error, &error))?.public().clone(), true))
+    Ok((
+        key.map_err(|error| WorkflowError::from_error(Code::Error, &error))?.public().clone(),
+        true,
+    ))
 }
 
 /// Creates the masking key if it is missing. Returns whether it was created.
-pub(super) fn masking(state: &State) -> Result<bool, WorkflowError> {
+pub(super) fn ensure_masking_key(state: &StateDir) -> Result<bool, WorkflowError> {
     match MaskingKey::read(state.folder()) {
         Ok(_) => return Ok(false),
         Err(MaskingError::File(error)) if error.is_absent() => {}
-        Err(error) => return Err(WorkflowError::of(Code::Error, &error)),
+        Err(error) => return Err(WorkflowError::from_error(Code::Error, &error)),
     }
-    let bits = random::bytes::<32>().map_err(|error| WorkflowError::of(Code::Error, &error))?;
-    MaskingKey::create(state.folder(), &bits).map_err(|e| WorkflowError::of(Code::Error, &e))?;
+    let bits =
+        random::bytes::<32>().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+    MaskingKey::create(state.folder(), &bits)
+        .map_err(|e| WorkflowError::from_error(Code::Error, &e))?;
     Ok(true)
 }
 
 /// A random id that distinguishes projects with the same name.
-pub(super) fn id() -> Result<String, WorkflowError> {
-    let bits = random::bytes::<6>().map_err(|error| WorkflowError::of(Code::Error, &error))?;
+pub(super) fn random_project_id() -> Result<String, WorkflowError> {
+    let bits =
+        random::bytes::<6>().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
     Ok(bits.iter().map(|byte| format!("{byte:02x}")).collect())
 }
 
@@ -72,7 +81,7 @@ pub(super) fn toml(project: &Label, id: &str, target: &str, policies: &str) -> S
 }
 
 pub(super) fn write(root: &Folder, config: &str, trust: &TrustRoot) -> Result<(), WorkflowError> {
-    let fault = |error| file_fault(&error);
+    let fault = |error| file_error(&error);
     root.create("trust.json", trust.to_bytes(), Mode::Open).map_err(fault)?;
     // Last, because it is what makes the folder a project.
     root.create("countersign.toml", config.as_bytes(), Mode::Open).map_err(fault)

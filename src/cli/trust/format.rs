@@ -6,32 +6,35 @@ use std::time::Duration;
 
 use crate::cli::session::Session;
 use crate::document::exit_code::Code;
-use crate::git::{GitError, Repository, Within};
+use crate::git::{GitError, Repository, WorkTreeLocation};
 use crate::trust::root::{MAX_BYTES, TrustRoot};
 use crate::workflow::WorkflowError;
-use crate::workflow::ledger::open::git_surroundings;
+use crate::workflow::ledger::open::git_environment;
 
 /// How long git may take.
-const PATIENCE: Duration = Duration::from_secs(30);
+const GIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Returns the trust root to write, with a new version if needed.
-pub(super) fn formatted(
+pub(super) fn format_root(
     root: &TrustRoot,
     folder: &Path,
     session: &mut Session<'_, '_>,
 ) -> Result<TrustRoot, WorkflowError> {
-    let earlier = committed(folder, session).map_err(|error| {
-        WorkflowError::of(Code::Error, &error)
+    let earlier = committed_roots(folder, session).map_err(|error| {
+        WorkflowError::from_error(Code::Error, &error)
             .hint("the committed versions of trust.json are compared, so that a merge gets a version of its own")
     })?;
-    root.merged(&earlier).map_err(|error| super::root_fault(&error))
+    root.merged(&earlier).map_err(|error| super::root_error(&error))
 }
 
 /// Reads trust.json from both sides of a merge, or else from HEAD. Skips invalid versions, and
 /// returns nothing outside a work tree.
-fn committed(folder: &Path, session: &mut Session<'_, '_>) -> Result<Vec<TrustRoot>, GitError> {
-    let surroundings = git_surroundings(PATIENCE, &mut session.work());
-    let within = match Within::of(folder, &surroundings) {
+fn committed_roots(
+    folder: &Path,
+    session: &mut Session<'_, '_>,
+) -> Result<Vec<TrustRoot>, GitError> {
+    let surroundings = git_environment(GIT_TIMEOUT, &mut session.workflow());
+    let within = match WorkTreeLocation::discover(folder, &surroundings) {
         Ok(Some(within)) => within,
         // Without Git, there cannot have been a merge.
         Ok(None) | Err(GitError::Program { .. }) => return Ok(Vec::new()),
@@ -40,7 +43,7 @@ fn committed(folder: &Path, session: &mut Session<'_, '_>) -> Result<Vec<TrustRo
     let repository = Repository::open(&within.top, surroundings)?;
     let path = format!("{}trust.json", within.prefix);
     let mut found = Vec::new();
-    for commit in repository.origins()? {
+    for commit in repository.base_commits()? {
         let most = u64::try_from(MAX_BYTES).unwrap_or(u64::MAX);
         let bytes = repository.file(&commit, &path, most)?;
         found.extend(bytes.and_then(|bytes| TrustRoot::parse(&bytes).ok()));

@@ -6,8 +6,8 @@ use crate::cli::session::Session;
 use crate::document::effect::Class;
 use crate::document::exit_code::Code;
 use crate::document::ids::Label;
-use crate::review::sanitize::terminal;
-use crate::trust::principal::Nature;
+use crate::review::sanitize::sanitize_prose;
+use crate::trust::principal::PrincipalKind;
 use crate::trust::root::TrustRoot;
 use crate::workflow::WorkflowError;
 use crate::workflow::keys;
@@ -20,9 +20,9 @@ pub(super) fn show(root: &TrustRoot, session: &mut Session<'_, '_>) {
     let mut text =
         format!("trust.json version {}, expires {}\n", root.version(), root.expires_at());
     for principal in root.principals() {
-        let what = match principal.nature() {
-            Nature::Person => "person".to_owned(),
-            Nature::Machine { owner } => format!("machine of {owner}"),
+        let what = match principal.kind() {
+            PrincipalKind::Person => "person".to_owned(),
+            PrincipalKind::Machine { owner } => format!("machine of {owner}"),
         };
         let roles: Vec<_> = principal.roles().map(Label::as_str).collect();
         text.push_str(&format!("  {}  {what}: {}\n", principal.id(), roles.join(", ")));
@@ -65,9 +65,7 @@ pub(super) fn check(
             Code::TrustInvalid,
             format!("trust.json version {} expired at {}", root.version(), root.expires_at()),
         )
-        .hint(
-            "`countersign trust renew` on the trusted side extends its validity",
-        ));
+        .hint("`countersign trust renew` on the trusted side extends its validity"));
     }
     let days = root.expires_at().seconds_since(now) / 86_400;
     if session.json() {
@@ -87,12 +85,12 @@ pub(super) fn whoami(
     root: &TrustRoot,
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
-    let found = keys::candidates(&mut session.work())?;
+    let found = keys::candidates(&mut session.workflow())?;
     let mut known = Vec::new();
     let mut text = String::new();
     for candidate in &found.candidates {
         let fingerprint = candidate.public.fingerprint();
-        let place = candidate.place.to_string();
+        let place = candidate.location.to_string();
         let who = root.principal_of(&candidate.public);
         let line = match who {
             Some(principal) => {
@@ -102,7 +100,7 @@ pub(super) fn whoami(
             None if root.is_revoked_key(&candidate.public) => "revoked".to_owned(),
             None => "nobody in trust.json".to_owned(),
         };
-        text.push_str(&format!("{line}: {fingerprint}  {}\n", terminal(&place)));
+        text.push_str(&format!("{line}: {fingerprint}  {}\n", sanitize_prose(&place)));
         known.push(json!({
             "principal": who.map(|principal| principal.id()), "key": fingerprint, "place": place,
         }));
@@ -112,7 +110,7 @@ pub(super) fn whoami(
         return Ok(Code::Ok);
     }
     if known.is_empty() {
-        text = format!("No Ed25519 key; looked at {}\n", found.looked.join("; "));
+        text = format!("No Ed25519 key; looked at {}\n", found.searched.join("; "));
     }
     session.print(&text);
     Ok(Code::Ok)

@@ -11,11 +11,11 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use thiserror::Error;
 use zeroize::Zeroizing;
 
-use super::source::SourceWorld;
+use super::source::SecretSourceContext;
 use crate::clock::Deadline;
 
 /// How often to check for an interrupt.
-const ASK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// An error running a secret command. Never includes its output, which may contain the secret.
 #[derive(Debug, Error)]
@@ -34,7 +34,7 @@ pub enum CommandError {
     TooLarge(u64),
     /// The command timed out.
     #[error("it did not end within {} s; it cannot prompt for input", .0.as_secs_f32())]
-    Late(Duration),
+    Timeout(Duration),
     /// The user interrupted the run.
     #[error("interrupted")]
     Interrupted,
@@ -44,9 +44,9 @@ pub enum CommandError {
 pub(super) fn run(
     command: &[String],
     most: u64,
-    world: SourceWorld<'_>,
+    world: SecretSourceContext<'_>,
 ) -> Result<Zeroizing<Vec<u8>>, CommandError> {
-    let SourceWorld { environment, folder, patience, interrupted } = world;
+    let SecretSourceContext { environment, folder, timeout: patience, interrupted } = world;
     let [program, arguments @ ..] = command else {
         return Err(CommandError::Start(std::io::ErrorKind::InvalidInput.into()));
     };
@@ -63,7 +63,7 @@ pub(super) fn run(
     started.process_group(0);
     started.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut child = started.spawn().map_err(CommandError::Start)?;
-    let result = answer(&mut child, most, deadline, patience, interrupted);
+    let result = read_output(&mut child, most, deadline, patience, interrupted);
     match &result {
         // The child has already been reaped.
         Ok(_) | Err(CommandError::Failed(_)) => {}
@@ -71,14 +71,14 @@ pub(super) fn run(
             CommandError::Start(_)
             | CommandError::Read(_)
             | CommandError::TooLarge(_)
-            | CommandError::Late(_)
+            | CommandError::Timeout(_)
             | CommandError::Interrupted,
-        ) => end(&mut child),
+        ) => kill_group(&mut child),
     }
     result
 }
 
-fn answer(
+fn read_output(
     child: &mut Child,
     most: u64,
     deadline: Deadline,
@@ -101,7 +101,7 @@ fn answer(
     let mut said = None;
     loop {
         if said.is_none() {
-            match heard.recv_timeout(ASK) {
+            match heard.recv_timeout(POLL_INTERVAL) {
                 Ok(read) => said = Some(read.map_err(CommandError::Read)?),
                 Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => {}
             }
@@ -121,14 +121,14 @@ fn answer(
         if interrupted() {
             return Err(CommandError::Interrupted);
         }
-        if deadline.left().is_none() {
-            return Err(CommandError::Late(patience));
+        if deadline.remaining().is_none() {
+            return Err(CommandError::Timeout(patience));
         }
     }
 }
 
 /// Kills the command's process group. Its PID cannot be reused until the child is reaped.
-fn end(child: &mut Child) {
+fn kill_group(child: &mut Child) {
     // The group may have exited already.
     let _gone = kill_process_group(Pid::from_child(child), Signal::KILL);
     let _it_was_killed = child.wait();

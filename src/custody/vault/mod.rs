@@ -17,20 +17,20 @@ use std::sync::{Mutex, PoisonError};
 use thiserror::Error;
 use zeroize::Zeroizing;
 
-use super::env_key::Withheld;
+use super::env_key::RedactedFileError;
 use super::masking::{MaskingError, PlanMask};
 use crate::config::Secret;
 use crate::document::ids::{Label, Pointer, ResourceId};
 
 pub use command::CommandError;
-pub(super) use redact::spellings;
+pub(super) use redact::encodings;
 pub use redact::{HIDDEN, WITHHELD};
 pub use reference::{
-    BadReference, HOLDERS, Reference, may_show_secrets, module, parameter, reference, references,
-    touches_a_secret, variable,
+    BadReference, Reference, SECRET_DATA_FIELDS, may_show_secrets, module_id, parameter_pointer,
+    reference, references, touches_a_secret, variable_pointer,
 };
-pub use source::{MOST, PATIENCE, SourceWorld};
-pub use substitute::{Filled, is_masked, unmasked};
+pub use source::{MAX_SECRET_BYTES, SECRET_COMMAND_TIMEOUT, SecretSourceContext};
+pub use substitute::{SubstitutedBody, find_unmasked, is_masked};
 
 /// An error using a secret. Includes the entry's name and kind of source, but never a value, file
 /// path or command argument.
@@ -56,7 +56,7 @@ pub enum VaultError {
     },
     /// The secret is not allowed in this field.
     #[error("secret {name} may not go to {place}; its `pointers` are {places}")]
-    Place {
+    Destination {
         /// The entry.
         name: Label,
         /// `Kind/namespace/name#/pointer`.
@@ -78,7 +78,7 @@ pub enum VaultError {
         /// The entry.
         name: Label,
         /// The underlying error, without the path.
-        source: Withheld,
+        source: RedactedFileError,
     },
     /// The command gave no value.
     #[error("secret {name}: its command {program} gave no value")]
@@ -130,26 +130,26 @@ pub enum VaultError {
 pub struct Vault {
     entries: BTreeMap<Label, Entry>,
     mask: Option<(String, PlanMask)>,
-    seen: Mutex<BTreeSet<Known>>,
+    seen: Mutex<BTreeSet<SecretBytes>>,
 }
 
 /// A secret value and its allowed destinations.
 struct Entry {
     value: Zeroizing<Vec<u8>>,
-    places: BTreeSet<String>,
+    destinations: BTreeSet<String>,
 }
 
 /// A secret value from any source, ordered by its bytes.
 #[derive(PartialEq, Eq)]
-struct Known(Zeroizing<Vec<u8>>);
+struct SecretBytes(Zeroizing<Vec<u8>>);
 
-impl Ord for Known {
+impl Ord for SecretBytes {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
         self.0.as_slice().cmp(other.0.as_slice())
     }
 }
 
-impl PartialOrd for Known {
+impl PartialOrd for SecretBytes {
     fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
@@ -162,7 +162,7 @@ impl PartialOrd for Known {
 pub fn read_source(
     name: &Label,
     secret: &Secret,
-    world: SourceWorld<'_>,
+    world: SecretSourceContext<'_>,
 ) -> Result<Zeroizing<Vec<u8>>, VaultError> {
     source::read(name, secret, world)
 }
@@ -183,23 +183,27 @@ impl Vault {
         references: &[Reference],
         target: &Label,
         mask: Option<(String, PlanMask)>,
-        world: SourceWorld<'_>,
+        world: SecretSourceContext<'_>,
     ) -> Result<Self, VaultError> {
         let mut wanted: BTreeMap<&Label, &Secret> = BTreeMap::new();
         for reference in references {
             let secret = secrets.get(&reference.name).ok_or_else(|| VaultError::Unknown {
                 name: reference.name.clone(),
-                known: listed(secrets.keys().map(Label::as_str)),
+                known: join_names(secrets.keys().map(Label::as_str)),
             })?;
             reference::check_target(&reference.name, secret, target)?;
-            let (places, place) = (reference::places(secret), reference.place());
-            reference::check_place(&reference.name, &places, &place)?;
+            let (places, place) =
+                (reference::allowed_destinations(secret), reference.destination());
+            reference::check_destination(&reference.name, &places, &place)?;
             wanted.insert(&reference.name, secret);
         }
         let mut entries = BTreeMap::new();
         for (name, secret) in wanted {
             let value = source::read(name, secret, world)?;
-            entries.insert(name.clone(), Entry { value, places: reference::places(secret) });
+            entries.insert(
+                name.clone(),
+                Entry { value, destinations: reference::allowed_destinations(secret) },
+            );
         }
         Ok(Self { entries, mask, seen: Mutex::default() })
     }
@@ -220,7 +224,11 @@ impl Vault {
         at: &Pointer,
     ) -> Result<&[u8], VaultError> {
         let entry = self.entries.get(name).ok_or_else(|| VaultError::Unread(name.clone()))?;
-        reference::check_place(name, &entry.places, &reference::place(resource, at))?;
+        reference::check_destination(
+            name,
+            &entry.destinations,
+            &reference::destination(resource, at),
+        )?;
         Ok(&entry.value)
     }
 
@@ -238,14 +246,14 @@ impl Vault {
         let (_, mask) = self
             .mask
             .as_ref()
-            .ok_or_else(|| VaultError::NoKey { place: reference::place(resource, at) })?;
-        mask.mask(resource, &reference::stored_at(at), value).map_err(VaultError::Masking)
+            .ok_or_else(|| VaultError::NoKey { place: reference::destination(resource, at) })?;
+        mask.mask(resource, &reference::normalize_pointer(at), value).map_err(VaultError::Masking)
     }
 
     /// Registers a value observed on the target, so that it is redacted too.
-    pub fn seen(&self, value: &[u8]) {
+    pub fn register_value(&self, value: &[u8]) {
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        seen.insert(Known(Zeroizing::new(value.to_vec())));
+        seen.insert(SecretBytes(Zeroizing::new(value.to_vec())));
     }
 
     /// Replaces fragments of known values in external text, such as a server's message, with
@@ -253,10 +261,10 @@ impl Vault {
     ///
     /// A fragment is eight consecutive bytes of a value. Values under four bytes cannot be
     /// distinguished from other text, so if one is known, the whole text becomes [`WITHHELD`].
-    pub fn filter(&self, text: &str) -> String {
+    pub fn redact(&self, text: &str) -> String {
         let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         let entries = self.entries.values().map(|entry| entry.value.as_slice());
-        redact::filter(text, entries.chain(seen.iter().map(|known| known.0.as_slice())))
+        redact::redact_values(text, entries.chain(seen.iter().map(|known| known.0.as_slice())))
     }
 }
 
@@ -269,7 +277,7 @@ impl fmt::Debug for Vault {
     }
 }
 
-fn listed<'n>(names: impl Iterator<Item = &'n str>) -> String {
+fn join_names<'n>(names: impl Iterator<Item = &'n str>) -> String {
     let names: Vec<_> = names.collect();
     if names.is_empty() { "none".to_owned() } else { names.join(", ") }
 }

@@ -14,52 +14,52 @@ pub const WITHHELD: &str = "(withheld: it may repeat a secret value)";
 
 /// Length of the fragments to search for. A server may quote a request starting in the middle of a
 /// value.
-const PIECE: usize = 8;
+const FRAGMENT_LEN: usize = 8;
 /// Shorter values cannot be distinguished from ordinary text.
-const SHORTEST: usize = 4;
+const MIN_SECRET_LEN: usize = 4;
 
-type Spelling = Zeroizing<Vec<u8>>;
+type EncodedValue = Zeroizing<Vec<u8>>;
 
 /// Removes the values from a text.
-pub(super) fn filter<'v>(text: &str, values: impl Iterator<Item = &'v [u8]>) -> String {
+pub(super) fn redact_values<'v>(text: &str, values: impl Iterator<Item = &'v [u8]>) -> String {
     if text.is_empty() {
         return String::new();
     }
-    let mut search = Search::of(text.as_bytes());
+    let mut search = RedactionRanges::new(text.as_bytes());
     for value in values {
         // A message may omit whitespace around a value, and whitespace alone is not secret.
         let trimmed = value.trim_ascii();
         if trimmed.is_empty() {
             continue;
         }
-        if trimmed.len() < SHORTEST {
+        if trimmed.len() < MIN_SECRET_LEN {
             return WITHHELD.to_owned();
         }
-        for spelling in spellings(trimmed) {
-            search.look_for(&spelling);
+        for spelling in encodings(trimmed) {
+            search.mark_matches(&spelling);
         }
     }
-    search.hidden(text)
+    search.replace_matches(text)
 }
 
 /// Whether the text contains the whole value in any encoding. Short values are matched only in
 /// base64.
-pub(super) fn holds(text: &str, value: &[u8]) -> bool {
+pub(super) fn contains_value(text: &str, value: &[u8]) -> bool {
     let trimmed = value.trim_ascii();
     if trimmed.is_empty() {
         return false;
     }
     let found = |spelling: &[u8]| {
-        spelling.len() >= SHORTEST
+        spelling.len() >= MIN_SECRET_LEN
             && text.as_bytes().windows(spelling.len()).any(|window| window == spelling)
     };
     let padded = Zeroizing::new(base64::engine::general_purpose::STANDARD.encode(value));
-    found(padded.as_bytes()) || spellings(trimmed).iter().any(|spelling| found(spelling))
+    found(padded.as_bytes()) || encodings(trimmed).iter().any(|spelling| found(spelling))
 }
 
 /// The encodings in which a value may appear in a message.
-pub(in crate::custody) fn spellings(value: &[u8]) -> Vec<Spelling> {
-    let mut found: Vec<Spelling> = vec![Zeroizing::new(value.to_vec())];
+pub(in crate::custody) fn encodings(value: &[u8]) -> Vec<EncodedValue> {
+    let mut found: Vec<EncodedValue> = vec![Zeroizing::new(value.to_vec())];
     let mut add = |spelling: Vec<u8>| {
         let spelling = Zeroizing::new(spelling);
         if !found.contains(&spelling) {
@@ -67,27 +67,27 @@ pub(in crate::custody) fn spellings(value: &[u8]) -> Vec<Spelling> {
         }
     };
     if let Ok(text) = std::str::from_utf8(value) {
-        let once = Zeroizing::new(quoted(text));
-        add(quoted(&once).into_bytes());
+        let once = Zeroizing::new(json_escape(text));
+        add(json_escape(&once).into_bytes());
         // Go's HTML-safe JSON escaping.
         let mut page = Zeroizing::new(once.replace('<', "\\u003c").replace('>', "\\u003e"));
         page = Zeroizing::new(page.replace('&', "\\u0026"));
-        add(quoted(&page).into_bytes());
+        add(json_escape(&page).into_bytes());
         add(page.as_bytes().to_vec());
         add(once.as_bytes().to_vec());
     }
     // Go's byte quoting.
     add(value.escape_ascii().to_string().into_bytes());
     for offset in 0..3 {
-        add(inside(value, offset, &STANDARD_NO_PAD));
-        add(inside(value, offset, &URL_SAFE_NO_PAD));
+        add(base64_at_offset(value, offset, &STANDARD_NO_PAD));
+        add(base64_at_offset(value, offset, &URL_SAFE_NO_PAD));
     }
     found
 }
 
 /// The base64 characters that depend only on the value, when it starts `offset` bytes into a
 /// three-byte group.
-fn inside(value: &[u8], offset: usize, alphabet: &impl base64::Engine) -> Vec<u8> {
+fn base64_at_offset(value: &[u8], offset: usize, alphabet: &impl base64::Engine) -> Vec<u8> {
     let mut bytes = Zeroizing::new(vec![0; offset]);
     bytes.extend_from_slice(value);
     let text = Zeroizing::new(alphabet.encode(&bytes));
@@ -96,7 +96,7 @@ fn inside(value: &[u8], offset: usize, alphabet: &impl base64::Engine) -> Vec<u8
 }
 
 /// Escapes text as a JSON string, without the surrounding quotes.
-fn quoted(text: &str) -> String {
+fn json_escape(text: &str) -> String {
     let mut quoted = Zeroizing::new(serde_json::Value::String(text.to_owned()).to_string());
     quoted.pop();
     if !quoted.is_empty() {
@@ -106,7 +106,7 @@ fn quoted(text: &str) -> String {
 }
 
 /// Tracks the parts of a text to redact.
-struct Search<'t> {
+struct RedactionRanges<'t> {
     text: &'t [u8],
     /// Each window of [`FRAGMENT_LEN`] bytes in the text, and whether it occurs in a secret.
     pieces: HashMap<&'t [u8], bool>,
@@ -114,15 +114,15 @@ struct Search<'t> {
     short: Vec<(usize, usize)>,
 }
 
-impl<'t> Search<'t> {
-    fn of(text: &'t [u8]) -> Self {
-        let pieces = text.windows(PIECE).map(|piece| (piece, false)).collect();
+impl<'t> RedactionRanges<'t> {
+    fn new(text: &'t [u8]) -> Self {
+        let pieces = text.windows(FRAGMENT_LEN).map(|piece| (piece, false)).collect();
         Self { text, pieces, short: Vec::new() }
     }
 
-    fn look_for(&mut self, spelling: &[u8]) {
-        if spelling.len() >= PIECE {
-            for piece in spelling.windows(PIECE) {
+    fn mark_matches(&mut self, spelling: &[u8]) {
+        if spelling.len() >= FRAGMENT_LEN {
+            for piece in spelling.windows(FRAGMENT_LEN) {
                 if let Some(found) = self.pieces.get_mut(piece) {
                     *found = true;
                 }
@@ -135,11 +135,11 @@ impl<'t> Search<'t> {
     }
 
     /// Replaces every marked range. `text` must be the text that was passed to `new`.
-    fn hidden(self, text: &str) -> String {
+    fn replace_matches(self, text: &str) -> String {
         let Self { text: bytes, pieces, mut short } = self;
-        let long = bytes.windows(PIECE).enumerate();
+        let long = bytes.windows(FRAGMENT_LEN).enumerate();
         let long = long.filter(|(_, piece)| pieces.get(piece) == Some(&true));
-        short.extend(long.map(|(start, _)| (start, start + PIECE)));
+        short.extend(long.map(|(start, _)| (start, start + FRAGMENT_LEN)));
         short.sort_unstable();
         let (mut out, mut done) = (String::with_capacity(text.len()), 0);
         for (start, end) in short {

@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use thiserror::Error;
 
-use super::{VaultError, listed};
+use super::{VaultError, join_names};
 use crate::config::Secret;
 use crate::document::ids::{IdParts, Label, Pointer, ResourceId};
-use crate::document::operation::{Action, MEMBER, Operation, Patch};
+use crate::document::operation::{Action, Operation, Patch, SECRET_REF_KEY};
 use crate::document::proposal::Proposal;
 use crate::document::root_module::{self, MODULE_GROUP};
 use crate::targets::cloudformation::template::diff;
 
 /// The fields of a Secret that contain values. The server merges `stringData` into `data`.
-pub const HOLDERS: [&str; 2] = ["data", "stringData"];
+pub const SECRET_DATA_FIELDS: [&str; 2] = ["data", "stringData"];
 
 /// The name of the root module in a destination.
 const MODULE: &str = "Module";
@@ -27,7 +27,7 @@ pub struct BadReference;
 /// The name of the secret that a value refers to; `None` if it is not a reference.
 pub fn reference(value: &Value) -> Option<Result<Label, BadReference>> {
     let map = value.as_object()?;
-    let name = map.get(MEMBER)?;
+    let name = map.get(SECRET_REF_KEY)?;
     let name = name.as_str().filter(|_| map.len() == 1).and_then(|name| name.parse().ok());
     Some(name.ok_or(BadReference))
 }
@@ -45,26 +45,26 @@ pub struct Reference {
 
 impl Reference {
     /// The destination in configuration syntax: `Kind/namespace/name#/pointer`.
-    pub(super) fn place(&self) -> String {
-        place(&self.resource, &self.at)
+    pub(super) fn destination(&self) -> String {
+        destination(&self.resource, &self.at)
     }
 }
 
 /// All secret references in an operation, in order.
 pub fn references(operation: &Operation) -> Vec<Reference> {
     if let Action::Stack(body) = &operation.action {
-        let resource = diff::stack(&body.name).id();
+        let resource = diff::stack_ref(&body.name).id();
         let named = |(key, value): (&String, &Value)| {
             let (name, resource) = (reference(value)?.ok()?, resource.clone());
-            Some(Reference { name, resource, at: parameter(key) })
+            Some(Reference { name, resource, at: parameter_pointer(key) })
         };
         return body.parameters.iter().filter_map(named).collect();
     }
     if let Action::Module(body) = &operation.action {
-        let resource = module();
+        let resource = module_id();
         let named = |(key, value): (&String, &Value)| {
             let (name, resource) = (reference(value)?.ok()?, resource.clone());
-            Some(Reference { name, resource, at: variable(key) })
+            Some(Reference { name, resource, at: variable_pointer(key) })
         };
         return body.variables.iter().filter_map(named).collect();
     }
@@ -82,7 +82,7 @@ pub fn references(operation: &Operation) -> Vec<Reference> {
     };
     let id = resource.id();
     let mut found = Vec::new();
-    for (at, value) in held(body) {
+    for (at, value) in secret_values(body) {
         if let Some(Ok(name)) = reference(value) {
             found.push(Reference { name, resource: id.clone(), at });
         }
@@ -91,17 +91,17 @@ pub fn references(operation: &Operation) -> Vec<Reference> {
 }
 
 /// The pointer to a stack parameter.
-pub fn parameter(name: &str) -> Pointer {
+pub fn parameter_pointer(name: &str) -> Pointer {
     Pointer::default().join("Parameters").join(name)
 }
 
 /// The resource id used for a root module's variables.
-pub fn module() -> ResourceId {
+pub fn module_id() -> ResourceId {
     root_module::resource(MODULE, MODULE).id()
 }
 
 /// The pointer to a module variable.
-pub fn variable(name: &str) -> Pointer {
+pub fn variable_pointer(name: &str) -> Pointer {
     Pointer::default().join("variables").join(name)
 }
 
@@ -123,21 +123,21 @@ pub fn touches_a_secret(proposal: &Proposal) -> bool {
 
 /// Every value in a Secret's body, with its pointer. The body may be an object, a merge patch or a
 /// JSON patch.
-pub(super) fn held(body: &Value) -> Vec<(Pointer, &Value)> {
+pub(super) fn secret_values(body: &Value) -> Vec<(Pointer, &Value)> {
     let mut found = Vec::new();
     match body {
         Value::Array(operations) => {
             for operation in operations {
                 let path = operation.get("path").and_then(Value::as_str).unwrap_or_default();
                 if let (Ok(path), Some(value)) = (path.parse::<Pointer>(), operation.get("value")) {
-                    held_at(&path, value, &mut found);
+                    collect_values_at(&path, value, &mut found);
                 }
             }
         }
         Value::Object(members) => {
-            for holder in HOLDERS {
+            for holder in SECRET_DATA_FIELDS {
                 if let Some(value) = members.get(holder) {
-                    held_at(&Pointer::default().join(holder), value, &mut found);
+                    collect_values_at(&Pointer::default().join(holder), value, &mut found);
                 }
             }
         }
@@ -148,7 +148,7 @@ pub(super) fn held(body: &Value) -> Vec<(Pointer, &Value)> {
 
 /// The part of a Secret that a pointer refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Site {
+pub(super) enum SecretPart {
     /// `/data`, `/stringData`: a map of values.
     Map,
     /// `/data/x`: one value.
@@ -157,30 +157,30 @@ pub(super) enum Site {
     Elsewhere,
 }
 
-impl Site {
-    pub(super) fn of(at: &Pointer) -> Self {
+impl SecretPart {
+    pub(super) fn from_pointer(at: &Pointer) -> Self {
         let segments: Vec<_> = at.segments().collect();
         match segments.as_slice() {
-            [holder] if HOLDERS.contains(&holder.as_str()) => Self::Map,
-            [holder, _] if HOLDERS.contains(&holder.as_str()) => Self::Value,
+            [holder] if SECRET_DATA_FIELDS.contains(&holder.as_str()) => Self::Map,
+            [holder, _] if SECRET_DATA_FIELDS.contains(&holder.as_str()) => Self::Value,
             _ => Self::Elsewhere,
         }
     }
 }
 
-fn held_at<'v>(at: &Pointer, value: &'v Value, found: &mut Vec<(Pointer, &'v Value)>) {
-    match Site::of(at) {
-        Site::Map => {
+fn collect_values_at<'v>(at: &Pointer, value: &'v Value, found: &mut Vec<(Pointer, &'v Value)>) {
+    match SecretPart::from_pointer(at) {
+        SecretPart::Map => {
             let map = value.as_object().into_iter().flatten();
             found.extend(map.map(|(key, value)| (at.join(key), value)));
         }
-        Site::Value => found.push((at.clone(), value)),
-        Site::Elsewhere => {}
+        SecretPart::Value => found.push((at.clone(), value)),
+        SecretPart::Elsewhere => {}
     }
 }
 
 /// Maps `/stringData` pointers to `/data`, where the server stores the values.
-pub(super) fn stored_at(at: &Pointer) -> Pointer {
+pub(super) fn normalize_pointer(at: &Pointer) -> Pointer {
     let mut segments = at.segments();
     match segments.next() {
         Some(first) if first == "stringData" => {
@@ -191,13 +191,13 @@ pub(super) fn stored_at(at: &Pointer) -> Pointer {
 }
 
 /// Formats a destination as `Kind/namespace/name#/pointer`, using the normalized pointer.
-pub(super) fn place(resource: &ResourceId, at: &Pointer) -> String {
-    written(resource, &stored_at(at))
+pub(super) fn destination(resource: &ResourceId, at: &Pointer) -> String {
+    format_destination(resource, &normalize_pointer(at))
 }
 
 /// Formats a destination without normalizing it: `Kind/namespace/name#/pointer`,
 /// `Stack/name#/Parameters/key` or `Module#/variables/key`.
-pub(super) fn written(resource: &ResourceId, at: &Pointer) -> String {
+pub(super) fn format_destination(resource: &ResourceId, at: &Pointer) -> String {
     let IdParts { group, kind, namespace, name } = &**resource;
     if kind == diff::STACK_TYPE && namespace.is_empty() {
         return format!("Stack/{name}#{at}");
@@ -209,10 +209,10 @@ pub(super) fn written(resource: &ResourceId, at: &Pointer) -> String {
 }
 
 /// A secret's allowed destinations, normalized as by [`destination`].
-pub(super) fn places(secret: &Secret) -> BTreeSet<String> {
+pub(super) fn allowed_destinations(secret: &Secret) -> BTreeSet<String> {
     let stored = |place: &String| match place.split_once('#') {
         Some((object, at)) => match at.parse::<Pointer>() {
-            Ok(at) => format!("{object}#{}", stored_at(&at)),
+            Ok(at) => format!("{object}#{}", normalize_pointer(&at)),
             Err(_) => place.clone(),
         },
         None => place.clone(),
@@ -231,23 +231,23 @@ pub(super) fn check_target(
         false => Err(VaultError::Target {
             name: name.clone(),
             target: target.clone(),
-            targets: listed(secret.targets.iter().map(Label::as_str)),
+            targets: join_names(secret.targets.iter().map(Label::as_str)),
         }),
     }
 }
 
 /// Checks that a secret is allowed at this destination.
-pub(super) fn check_place(
+pub(super) fn check_destination(
     name: &Label,
     places: &BTreeSet<String>,
     place: &str,
 ) -> Result<(), VaultError> {
     match places.contains(place) {
         true => Ok(()),
-        false => Err(VaultError::Place {
+        false => Err(VaultError::Destination {
             name: name.clone(),
             place: place.to_owned(),
-            places: listed(places.iter().map(String::as_str)),
+            places: join_names(places.iter().map(String::as_str)),
         }),
     }
 }

@@ -9,26 +9,26 @@ use zeroize::Zeroizing;
 
 use super::{VaultError, command};
 use crate::config::Secret;
-use crate::custody::env_key::Withheld;
+use crate::custody::env_key::RedactedFileError;
 use crate::custody::masked;
 use crate::document::ids::Label;
 use crate::files;
 
 /// Maximum size of a secret value, in bytes.
-pub const MOST: u64 = 1 << 20;
+pub const MAX_SECRET_BYTES: u64 = 1 << 20;
 /// How long a command may take.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const SECRET_COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The context for reading secret sources.
 #[derive(Clone, Copy)]
-pub struct SourceWorld<'w> {
+pub struct SecretSourceContext<'w> {
     /// The user's full environment, which commands need for their credentials.
     pub environment: &'w [(OsString, OsString)],
     /// The trusted side's folder: the base for relative paths and the working directory of
     /// commands.
     pub folder: &'w Path,
     /// The command timeout, normally [`SECRET_COMMAND_TIMEOUT`].
-    pub patience: Duration,
+    pub timeout: Duration,
     /// Returns true after an interrupt, which kills a running command.
     pub interrupted: &'w dyn Fn() -> bool,
 }
@@ -37,29 +37,29 @@ pub struct SourceWorld<'w> {
 pub(super) fn read(
     name: &Label,
     secret: &Secret,
-    world: SourceWorld<'_>,
+    world: SecretSourceContext<'_>,
 ) -> Result<Zeroizing<Vec<u8>>, VaultError> {
     let Secret { env, file, command, targets: _, pointers: _ } = secret;
     let (value, kind) = match (env, file, command) {
         (Some(variable), None, None) => {
-            (of_environment(name, variable, world)?, "environment variable")
+            (read_env_var(name, variable, world)?, "environment variable")
         }
-        (None, Some(path), None) => (of_file(name, path, world)?, "file"),
-        (None, None, Some(command)) => (of_command(name, command, world)?, "command"),
+        (None, Some(path), None) => (read_file(name, path, world)?, "file"),
+        (None, None, Some(command)) => (read_command(name, command, world)?, "command"),
         // Configuration validation rules this out.
         _ => return Err(VaultError::Unread(name.clone())),
     };
     if value.is_empty() {
         return Err(VaultError::Empty { name: name.clone(), kind });
     }
-    masked::remember(&value);
+    masked::register_secret(&value);
     Ok(value)
 }
 
-fn of_environment(
+fn read_env_var(
     name: &Label,
     variable: &str,
-    world: SourceWorld<'_>,
+    world: SecretSourceContext<'_>,
 ) -> Result<Zeroizing<Vec<u8>>, VaultError> {
     let found = world.environment.iter().find(|(known, _)| known == variable);
     let (_, value) = found
@@ -67,41 +67,47 @@ fn of_environment(
     Ok(Zeroizing::new(value.as_bytes().to_vec()))
 }
 
-fn of_file(
+fn read_file(
     name: &Label,
     path: &str,
-    world: SourceWorld<'_>,
+    world: SecretSourceContext<'_>,
 ) -> Result<Zeroizing<Vec<u8>>, VaultError> {
     // Allow one extra byte for the trailing newline.
-    let read = files::read_path(&world.folder.join(path), MOST + 1);
-    let read = read
-        .map_err(|error| VaultError::File { name: name.clone(), source: Withheld::from(error) })?;
+    let read = files::read_path(&world.folder.join(path), MAX_SECRET_BYTES + 1);
+    let read = read.map_err(|error| VaultError::File {
+        name: name.clone(),
+        source: RedactedFileError::from(error),
+    })?;
     let value = without_line_feed(Zeroizing::new(read));
     match is_too_large(&value) {
-        true => Err(VaultError::File { name: name.clone(), source: Withheld::TooLarge(MOST) }),
+        true => Err(VaultError::File {
+            name: name.clone(),
+            source: RedactedFileError::TooLarge(MAX_SECRET_BYTES),
+        }),
         false => Ok(value),
     }
 }
 
-fn of_command(
+fn read_command(
     name: &Label,
     command: &[String],
-    world: SourceWorld<'_>,
+    world: SecretSourceContext<'_>,
 ) -> Result<Zeroizing<Vec<u8>>, VaultError> {
     let failed = |source| VaultError::Command {
         name: name.clone(),
         program: command.first().cloned().unwrap_or_default(),
         source,
     };
-    let value = without_line_feed(command::run(command, MOST + 1, world).map_err(failed)?);
+    let value =
+        without_line_feed(command::run(command, MAX_SECRET_BYTES + 1, world).map_err(failed)?);
     match is_too_large(&value) {
-        true => Err(failed(command::CommandError::TooLarge(MOST))),
+        true => Err(failed(command::CommandError::TooLarge(MAX_SECRET_BYTES))),
         false => Ok(value),
     }
 }
 
 fn is_too_large(value: &[u8]) -> bool {
-    u64::try_from(value.len()).unwrap_or(u64::MAX) > MOST
+    u64::try_from(value.len()).unwrap_or(u64::MAX) > MAX_SECRET_BYTES
 }
 
 fn without_line_feed(mut value: Zeroizing<Vec<u8>>) -> Zeroizing<Vec<u8>> {

@@ -9,31 +9,33 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
 use zeroize::{Zeroize as _, Zeroizing};
 
-use super::reference::{self, HOLDERS, Site, held, reference, stored_at};
+use super::reference::{
+    self, SECRET_DATA_FIELDS, SecretPart, normalize_pointer, reference, secret_values,
+};
 use super::{Vault, VaultError, redact};
 use crate::document::ids::{Digest, Label, Pointer, ResourceId};
-use crate::document::operation::{MEMBER, ResourceRef};
+use crate::document::operation::{ResourceRef, SECRET_REF_KEY};
 
 /// The annotation in which kubectl stores a copy of the whole object.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// A request body with secret values substituted. Its strings are wiped on drop.
-pub struct Filled(Value);
+pub struct SubstitutedBody(Value);
 
-impl Filled {
+impl SubstitutedBody {
     /// The body.
     pub fn body(&self) -> &Value {
         &self.0
     }
 }
 
-impl fmt::Debug for Filled {
+impl fmt::Debug for SubstitutedBody {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("SubstitutedBody(not shown)")
     }
 }
 
-impl Drop for Filled {
+impl Drop for SubstitutedBody {
     fn drop(&mut self) {
         wipe(&mut self.0);
     }
@@ -55,8 +57,12 @@ impl Vault {
     ///
     /// # Errors
     /// [`VaultError`]; [`VaultError::Literal`] if such a field is neither a reference nor null.
-    pub fn fill(&self, resource: &ResourceRef, body: &Value) -> Result<Filled, VaultError> {
-        let mut filled = Filled(body.clone());
+    pub fn substitute(
+        &self,
+        resource: &ResourceRef,
+        body: &Value,
+    ) -> Result<SubstitutedBody, VaultError> {
+        let mut filled = SubstitutedBody(body.clone());
         if !resource.is_secret() {
             return Ok(filled);
         }
@@ -66,14 +72,14 @@ impl Vault {
                 for operation in operations {
                     let path = operation.get("path").and_then(Value::as_str).unwrap_or_default();
                     if let (Ok(path), Some(value)) = (path.parse(), operation.get_mut("value")) {
-                        self.fill_at(&id, &path, value)?;
+                        self.substitute_at(&id, &path, value)?;
                     }
                 }
             }
             Value::Object(members) => {
-                for holder in HOLDERS {
+                for holder in SECRET_DATA_FIELDS {
                     if let Some(value) = members.get_mut(holder) {
-                        self.fill_at(&id, &Pointer::default().join(holder), value)?;
+                        self.substitute_at(&id, &Pointer::default().join(holder), value)?;
                     }
                 }
             }
@@ -82,15 +88,20 @@ impl Vault {
         Ok(filled)
     }
 
-    fn fill_at(&self, id: &ResourceId, at: &Pointer, value: &mut Value) -> Result<(), VaultError> {
-        let literal = || VaultError::Literal { place: reference::place(id, at) };
-        match (Site::of(at), &mut *value) {
-            (Site::Elsewhere, _) | (_, Value::Null) => Ok(()),
-            (Site::Map, Value::Object(map)) => {
-                map.iter_mut().try_for_each(|(key, value)| self.fill_at(id, &at.join(key), value))
-            }
-            (Site::Map, _) => Err(literal()),
-            (Site::Value, held) => {
+    fn substitute_at(
+        &self,
+        id: &ResourceId,
+        at: &Pointer,
+        value: &mut Value,
+    ) -> Result<(), VaultError> {
+        let literal = || VaultError::Literal { place: reference::destination(id, at) };
+        match (SecretPart::from_pointer(at), &mut *value) {
+            (SecretPart::Elsewhere, _) | (_, Value::Null) => Ok(()),
+            (SecretPart::Map, Value::Object(map)) => map
+                .iter_mut()
+                .try_for_each(|(key, value)| self.substitute_at(id, &at.join(key), value)),
+            (SecretPart::Map, _) => Err(literal()),
+            (SecretPart::Value, held) => {
                 let Some(Ok(name)) = reference(held) else { return Err(literal()) };
                 let bytes = self.value(&name, id, at)?;
                 let encoded = at.segments().next().is_some_and(|holder| holder == "data");
@@ -99,7 +110,7 @@ impl Vault {
                     false => std::str::from_utf8(bytes).map(str::to_owned).map_err(|_| {
                         // Report the original pointer: the normalized one, under `/data`, accepts
                         // any bytes.
-                        VaultError::NotText { name, place: reference::written(id, at) }
+                        VaultError::NotText { name, place: reference::format_destination(id, at) }
                     })?,
                 });
                 Ok(())
@@ -109,13 +120,13 @@ impl Vault {
 
     /// Passes every value of a live Secret to [`Vault::register_value`]. Redaction depends on the
     /// known values, so register all objects before processing any of them concurrently.
-    pub fn learn(&self, resource: &ResourceRef, object: &Value) {
+    pub fn register_object(&self, resource: &ResourceRef, object: &Value) {
         if !resource.is_secret() {
             return;
         }
-        for (at, value) in held(object) {
+        for (at, value) in secret_values(object) {
             if !value.is_null() {
-                self.seen(&bytes_of(&at, value));
+                self.register_value(&decode_value(&at, value));
             }
         }
     }
@@ -133,7 +144,7 @@ impl Vault {
     ///
     /// # Errors
     /// [`VaultError`].
-    pub fn masked(
+    pub fn mask_object(
         &self,
         resource: &ResourceRef,
         object: &Value,
@@ -143,10 +154,10 @@ impl Vault {
             return Ok(object.clone());
         };
         let id = resource.id();
-        let asked = asked.map(entries_of).unwrap_or_default();
+        let asked = asked.map(referenced_secrets).unwrap_or_default();
         let mut values = Vec::new();
         let mut out = Map::new();
-        for (member, value) in members.iter().filter(|(member, _)| is_holder(member)) {
+        for (member, value) in members.iter().filter(|(member, _)| is_data_field(member)) {
             let at = Pointer::default().join(member);
             let masked = match value {
                 Value::Object(map) => {
@@ -155,31 +166,31 @@ impl Vault {
                         let at = at.join(key);
                         masked.insert(
                             key.clone(),
-                            self.mask_one(&id, &at, value, &asked, &mut values)?,
+                            self.mask_value(&id, &at, value, &asked, &mut values)?,
                         );
                     }
                     Value::Object(masked)
                 }
                 Value::Null => Value::Null,
                 Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) => {
-                    self.mask_one(&id, &at, value, &asked, &mut values)?
+                    self.mask_value(&id, &at, value, &asked, &mut values)?
                 }
             };
             out.insert(member.clone(), masked);
         }
-        for (member, value) in members.iter().filter(|(member, _)| !is_holder(member)) {
+        for (member, value) in members.iter().filter(|(member, _)| !is_data_field(member)) {
             let mut value = value.clone();
             if member == "metadata" {
                 self.mask_annotations(&id, &mut value, &values)?;
             }
             out.insert(member.clone(), value);
         }
-        values.iter().for_each(|value| self.seen(value));
+        values.iter().for_each(|value| self.register_value(value));
         Ok(Value::Object(out))
     }
 
     /// Masks one value and appends its bytes to `values`.
-    fn mask_one(
+    fn mask_value(
         &self,
         id: &ResourceId,
         at: &Pointer,
@@ -192,16 +203,16 @@ impl Vault {
         }
         if let Some(Ok(name)) = reference(value) {
             let mask = self.mask(id, at, self.value(&name, id, at)?)?;
-            return Ok(json!({MEMBER: {"name": name, "value": mask}}));
+            return Ok(json!({SECRET_REF_KEY: {"name": name, "value": mask}}));
         }
-        let bytes = bytes_of(at, value);
+        let bytes = decode_value(at, value);
         let mask = self.mask(id, at, &bytes)?;
         let entry = asked
-            .get(&stored_at(at))
+            .get(&normalize_pointer(at))
             .filter(|name| self.value(name, id, at).is_ok_and(|value| value == bytes.as_slice()));
         values.push(bytes);
         Ok(match entry {
-            Some(name) => json!({MEMBER: {"name": name, "value": mask}}),
+            Some(name) => json!({SECRET_REF_KEY: {"name": name, "value": mask}}),
             None => Value::String(mask),
         })
     }
@@ -226,8 +237,8 @@ impl Vault {
         let entries = || self.entries.values().map(|entry| &entry.value);
         for (name, value) in annotations.iter_mut() {
             let Value::String(text) = &*value else { continue };
-            if is_copy(text)
-                || values.iter().chain(entries()).any(|known| redact::holds(text, known))
+            if may_be_object_copy(text)
+                || values.iter().chain(entries()).any(|known| redact::contains_value(text, known))
             {
                 *value = Value::String(self.mask(id, &at.join(name), text.as_bytes())?);
             }
@@ -243,7 +254,8 @@ pub fn is_masked(value: &Value) -> bool {
         digits.is_some_and(|digits| digits.parse::<Digest>().is_ok())
     };
     let named = || {
-        let inner = value.as_object().filter(|outer| outer.len() == 1)?.get(MEMBER)?.as_object()?;
+        let inner =
+            value.as_object().filter(|outer| outer.len() == 1)?.get(SECRET_REF_KEY)?.as_object()?;
         let name = inner.get("name")?.as_str()?.parse::<Label>().is_ok();
         Some(inner.len() == 2 && name && mask(inner.get("value")?))
     };
@@ -251,11 +263,11 @@ pub fn is_masked(value: &Value) -> bool {
 }
 
 /// The pointer to the first unmasked value of a Secret; `None` for other kinds.
-pub fn unmasked(resource: &ResourceRef, object: &Value) -> Option<Pointer> {
+pub fn find_unmasked(resource: &ResourceRef, object: &Value) -> Option<Pointer> {
     if !resource.is_secret() {
         return None;
     }
-    HOLDERS.into_iter().find_map(|holder| {
+    SECRET_DATA_FIELDS.into_iter().find_map(|holder| {
         let (held, at) = (object.get(holder)?, Pointer::default().join(holder));
         match held {
             Value::Object(map) => {
@@ -271,9 +283,9 @@ pub fn unmasked(resource: &ResourceRef, object: &Value) -> Option<Pointer> {
 }
 
 /// The raw bytes of a value, decoded from base64 under `data`.
-fn bytes_of(at: &Pointer, value: &Value) -> Zeroizing<Vec<u8>> {
+fn decode_value(at: &Pointer, value: &Value) -> Zeroizing<Vec<u8>> {
     Zeroizing::new(match value {
-        Value::String(text) if stored_at(at) == *at => {
+        Value::String(text) if normalize_pointer(at) == *at => {
             STANDARD.decode(text).unwrap_or_else(|_| text.as_bytes().to_vec())
         }
         Value::String(text) => text.as_bytes().to_vec(),
@@ -283,18 +295,20 @@ fn bytes_of(at: &Pointer, value: &Value) -> Zeroizing<Vec<u8>> {
     })
 }
 
-fn is_holder(member: &str) -> bool {
-    HOLDERS.contains(&member)
+fn is_data_field(member: &str) -> bool {
+    SECRET_DATA_FIELDS.contains(&member)
 }
 
 /// Whether text may be a copy of an object: JSON, or base64-encoded gzip as some controllers store.
-fn is_copy(text: &str) -> bool {
+fn may_be_object_copy(text: &str) -> bool {
     text.trim_start().starts_with(['{', '[']) || text.starts_with("H4sI")
 }
 
 /// The secrets that a body references, by normalized pointer. If two normalize to the same pointer,
 /// the later wins, as on the server.
-fn entries_of(body: &Value) -> BTreeMap<Pointer, Label> {
-    let found = held(body).into_iter();
-    found.filter_map(|(at, value)| Some((stored_at(&at), reference(value)?.ok()?))).collect()
+fn referenced_secrets(body: &Value) -> BTreeMap<Pointer, Label> {
+    let found = secret_values(body).into_iter();
+    found
+        .filter_map(|(at, value)| Some((normalize_pointer(&at), reference(value)?.ok()?)))
+        .collect()
 }

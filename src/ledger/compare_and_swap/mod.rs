@@ -10,17 +10,17 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::store::{Found, Name, Put, StoreError, Version};
+use super::store::{Name, Put, StoreError, StoredRecord, Version};
 
-pub(super) use self_test::prove;
-pub use self_test::{Proof, ProofError};
-pub(super) use store::{Connected, Kept, await_on};
+pub(super) use self_test::run_self_test;
+pub use self_test::{SelfTestError, SelfTestReport};
+pub(super) use store::{CasConnection, CasStore, run_blocking};
 pub(super) use write::write;
 
 /// Maximum number of requests in flight.
-pub(super) const SIDE_BY_SIDE: usize = 16;
+pub(super) const MAX_CONCURRENT_REQUESTS: usize = 16;
 /// Delays between retries of a request.
-pub(super) const PAUSES: [Duration; 5] = [
+pub(super) const RETRY_DELAYS: [Duration; 5] = [
     Duration::from_millis(50),
     Duration::from_millis(100),
     Duration::from_millis(200),
@@ -29,60 +29,60 @@ pub(super) const PAUSES: [Duration; 5] = [
 ];
 
 /// A store-specific error.
-pub(super) type Reason = Box<dyn std::error::Error + Send + Sync>;
+pub(super) type BackendError = Box<dyn std::error::Error + Send + Sync>;
 
 /// How a request failed, and so whether it may have taken effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum FailureKind {
     /// The record does not exist.
-    Absent,
+    RecordNotFound,
     /// The record was not in the expected state, or was written concurrently.
-    Lapsed,
+    PreconditionFailed,
     /// No effect: the store does not exist.
-    Missing,
+    StoreNotFound,
     /// No effect, and retrying will not help.
     Refused,
     /// The request was never sent.
     Unsent,
     /// The store reported an internal error.
-    Failed,
+    ServerError,
     /// Sent without a response: it may have taken effect, or still may.
-    Silent,
+    NoResponse,
 }
 
 /// A failed request.
 #[derive(Debug)]
 pub(super) struct Failure {
-    pub(super) fate: Fate,
-    pub(super) error: Reason,
+    pub(super) kind: FailureKind,
+    pub(super) error: BackendError,
     /// How long the store asks the client to wait before retrying.
-    pub(super) wait: Option<Duration>,
+    pub(super) retry_after: Option<Duration>,
 }
 
 impl Failure {
-    pub(super) fn new(fate: Fate, error: impl Into<Reason>) -> Self {
-        Self { fate, error: error.into(), wait: None }
+    pub(super) fn new(fate: FailureKind, error: impl Into<BackendError>) -> Self {
+        Self { kind: fate, error: error.into(), retry_after: None }
     }
 }
 
 /// A store that supports conditional writes of single records.
-pub(super) trait Conditional: Send + Sync {
+pub(super) trait CompareAndSwap: Send + Sync {
     /// The kind of store, for messages: `a bucket`.
-    const WHAT: &'static str;
+    const DESCRIPTION: &'static str;
     /// Delays between retries of a write.
-    const PAUSES: &'static [Duration] = &PAUSES;
+    const WRITE_RETRY_DELAYS: &'static [Duration] = &RETRY_DELAYS;
 
     /// The store's location, for messages.
-    fn place(&self) -> &str;
+    fn location(&self) -> &str;
 
     /// Time limit for reading or writing a record, including retries.
-    fn patience(&self) -> Duration;
+    fn timeout(&self) -> Duration;
 
     /// A record's location, for messages.
-    fn shown(&self, name: &Name) -> String;
+    fn record_location(&self, name: &Name) -> String;
 
     /// Checks that the store can hold this record, regardless of its current state.
-    fn check(&self, put: &Put) -> Result<(), Reason>;
+    fn check(&self, put: &Put) -> Result<(), BackendError>;
 
     /// Sends a write once and waits for the response until `end`. Returns `None` if the write
     /// succeeded but the response lacks the new version.
@@ -93,38 +93,38 @@ pub(super) trait Conditional: Send + Sync {
     ) -> impl Future<Output = Result<Option<Version>, Failure>> + Send;
 
     /// The error for a response without a version.
-    fn unversioned(&self, name: &Name) -> Reason;
+    fn missing_version_error(&self, name: &Name) -> BackendError;
 
     /// Reads the current state of a record, retrying transient failures until `end`.
-    fn look(
+    fn read_record(
         &self,
         name: &Name,
         end: Instant,
-    ) -> impl Future<Output = Result<Option<Found>, Failure>> + Send;
+    ) -> impl Future<Output = Result<Option<StoredRecord>, Failure>> + Send;
 
     /// Removes the self-test's probe record. Returns whether it was removed.
     fn remove(&self, name: &Name, end: Instant) -> impl Future<Output = bool> + Send;
 
     /// Time limit for one request, short enough to leave time for reading back its result.
-    fn attempt(&self) -> Duration {
-        self.patience() / 3
+    fn request_timeout(&self) -> Duration {
+        self.timeout() / 3
     }
 
     /// Wraps an error in [`StoreError::Unusable`].
-    fn unusable(&self, source: Reason) -> StoreError {
-        StoreError::Unusable { place: self.place().to_owned(), source }
+    fn unusable(&self, source: BackendError) -> StoreError {
+        StoreError::Unusable { place: self.location().to_owned(), source }
     }
 
     /// The error for a request that is known to have had no effect.
-    fn undone(&self, failure: Failure) -> StoreError {
-        match failure.fate {
-            Fate::Missing => StoreError::Missing(self.place().to_owned()),
-            Fate::Absent
-            | Fate::Lapsed
-            | Fate::Refused
-            | Fate::Unsent
-            | Fate::Failed
-            | Fate::Silent => self.unusable(failure.error),
+    fn to_store_error(&self, failure: Failure) -> StoreError {
+        match failure.kind {
+            FailureKind::StoreNotFound => StoreError::Missing(self.location().to_owned()),
+            FailureKind::RecordNotFound
+            | FailureKind::PreconditionFailed
+            | FailureKind::Refused
+            | FailureKind::Unsent
+            | FailureKind::ServerError
+            | FailureKind::NoResponse => self.unusable(failure.error),
         }
     }
 }

@@ -6,21 +6,21 @@ use futures_util::{StreamExt as _, stream};
 use thiserror::Error;
 use tokio::time::{Instant, sleep};
 
-use super::{Conditional, Failure, Fate, PAUSES, Reason};
-use crate::ledger::store::{Found, Name, Put, StoreError, Version};
+use super::{BackendError, CompareAndSwap, Failure, FailureKind, RETRY_DELAYS};
+use crate::ledger::store::{Name, Put, StoreError, StoredRecord, Version};
 
 /// The result of a passed self-test.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Proof {
+pub struct SelfTestReport {
     /// The store's location, for messages.
-    pub place: String,
+    pub location: String,
     /// The probe object, if it could not be removed.
-    pub left: Option<String>,
+    pub leftover: Option<String>,
 }
 
-impl fmt::Display for Proof {
+impl fmt::Display for SelfTestReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { place, left } = self;
+        let Self { location: place, leftover: left } = self;
         write!(
             f,
             "{place} enforces conditional writes: it accepted only one of two concurrent creates, \
@@ -35,7 +35,7 @@ impl fmt::Display for Proof {
 
 /// How a store failed the self-test.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-pub enum ProofError {
+pub enum SelfTestError {
     /// Created twice.
     #[error(
         "it let two writers create the same object, so it cannot keep a ledger: an approval could be spent twice"
@@ -56,41 +56,41 @@ pub enum ProofError {
 
 /// Tests that a store enforces preconditions, with two pairs of conflicting writes to a new record
 /// `probe/<random>`. `random` is 128 fresh random bits.
-pub(in crate::ledger) async fn prove<S: Conditional>(
+pub(in crate::ledger) async fn run_self_test<S: CompareAndSwap>(
     store: &S,
     random: [u8; 16],
-) -> Result<Proof, StoreError> {
+) -> Result<SelfTestReport, StoreError> {
     let random: String = random.iter().map(|byte| format!("{byte:02x}")).collect();
-    let name = Name::of(&[&"probe", &random]);
-    let proved = conflicts(store, &name).await;
+    let name = Name::from_segments(&[&"probe", &random]);
+    let proved = check_conflicts(store, &name).await;
     let removed = match &proved {
-        Err(Failure { fate: Fate::Missing, .. }) => true,
-        Ok(()) | Err(_) => store.remove(&name, Instant::now() + store.patience()).await,
+        Err(Failure { kind: FailureKind::StoreNotFound, .. }) => true,
+        Ok(()) | Err(_) => store.remove(&name, Instant::now() + store.timeout()).await,
     };
-    proved.map_err(|failure| store.undone(failure))?;
-    let left = (!removed).then(|| store.shown(&name));
-    Ok(Proof { place: store.place().to_owned(), left })
+    proved.map_err(|failure| store.to_store_error(failure))?;
+    let left = (!removed).then(|| store.record_location(&name));
+    Ok(SelfTestReport { location: store.location().to_owned(), leftover: left })
 }
 
-async fn conflicts<S: Conditional>(store: &S, name: &Name) -> Result<(), Failure> {
-    let first = race(store, name, None, ["a1", "b1"], ProofError::CreatedTwice).await?;
-    late(store, name, None, &first, ProofError::CreatedTwice).await?;
+async fn check_conflicts<S: CompareAndSwap>(store: &S, name: &Name) -> Result<(), Failure> {
+    let first = race(store, name, None, ["a1", "b1"], SelfTestError::CreatedTwice).await?;
+    check_stale_write(store, name, None, &first, SelfTestError::CreatedTwice).await?;
     let expected = Some(&first.version);
-    let second = race(store, name, expected, ["a2", "b2"], ProofError::UpdatedTwice).await?;
-    late(store, name, expected, &second, ProofError::UpdatedTwice).await
+    let second = race(store, name, expected, ["a2", "b2"], SelfTestError::UpdatedTwice).await?;
+    check_stale_write(store, name, expected, &second, SelfTestError::UpdatedTwice).await
 }
 
 /// Sends two concurrent writes with the same precondition. Exactly one must succeed.
-async fn race<S: Conditional>(
+async fn race<S: CompareAndSwap>(
     store: &S,
     name: &Name,
     expected: Option<&Version>,
     texts: [&'static str; 2],
-    twice: ProofError,
-) -> Result<Found, Failure> {
-    for pause in PAUSES {
+    twice: SelfTestError,
+) -> Result<StoredRecord, Failure> {
+    for pause in RETRY_DELAYS {
         let writers =
-            texts.map(|text| async move { (text, written(store, name, text, expected).await) });
+            texts.map(|text| async move { (text, try_write(store, name, text, expected).await) });
         let ended: Vec<_> = stream::iter(writers).buffer_unordered(2).collect().await;
         let mut through = Vec::new();
         for (text, written) in ended {
@@ -98,43 +98,43 @@ async fn race<S: Conditional>(
                 through.push(text);
             }
         }
-        let found = look(store, name).await?;
+        let found = read_probe(store, name).await?;
         match (through.as_slice(), found) {
             ([text], Some(found)) if found.bytes == text.as_bytes() => return Ok(found),
             ([], _) => {}
-            ([_, _], _) => return Err(broken(twice)),
-            _ => return Err(broken(ProofError::OtherBytes)),
+            ([_, _], _) => return Err(test_failure(twice)),
+            _ => return Err(test_failure(SelfTestError::OtherBytes)),
         }
         // Some stores reject both of two simultaneous writes, so retry.
         sleep(pause).await;
     }
-    Err(broken(ProofError::Neither))
+    Err(test_failure(SelfTestError::Neither))
 }
 
 /// Sends a write whose precondition is already stale. It must have no effect.
-async fn late<S: Conditional>(
+async fn check_stale_write<S: CompareAndSwap>(
     store: &S,
     name: &Name,
     expected: Option<&Version>,
-    winner: &Found,
-    twice: ProofError,
+    winner: &StoredRecord,
+    twice: SelfTestError,
 ) -> Result<(), Failure> {
-    if written(store, name, "late", expected).await? {
-        return Err(broken(twice));
+    if try_write(store, name, "late", expected).await? {
+        return Err(test_failure(twice));
     }
-    match look(store, name).await? {
+    match read_probe(store, name).await? {
         Some(found) if found == *winner => Ok(()),
-        Some(_) | None => Err(broken(ProofError::OtherBytes)),
+        Some(_) | None => Err(test_failure(SelfTestError::OtherBytes)),
     }
 }
 
-fn broken(error: ProofError) -> Failure {
-    Failure::new(Fate::Refused, Reason::from(error))
+fn test_failure(error: SelfTestError) -> Failure {
+    Failure::new(FailureKind::Refused, BackendError::from(error))
 }
 
 /// Sends a write without retrying, because a lost response proves nothing. Returns whether it was
 /// accepted.
-async fn written<S: Conditional>(
+async fn try_write<S: CompareAndSwap>(
     store: &S,
     name: &Name,
     text: &str,
@@ -142,13 +142,16 @@ async fn written<S: Conditional>(
 ) -> Result<bool, Failure> {
     let put =
         Put { name: name.clone(), bytes: text.as_bytes().to_vec(), expected: expected.cloned() };
-    match store.send(&put, Instant::now() + store.patience()).await {
+    match store.send(&put, Instant::now() + store.timeout()).await {
         Ok(_) => Ok(true),
-        Err(Failure { fate: Fate::Lapsed, .. }) => Ok(false),
+        Err(Failure { kind: FailureKind::PreconditionFailed, .. }) => Ok(false),
         Err(failure) => Err(failure),
     }
 }
 
-async fn look<S: Conditional>(store: &S, name: &Name) -> Result<Option<Found>, Failure> {
-    store.look(name, Instant::now() + store.patience()).await
+async fn read_probe<S: CompareAndSwap>(
+    store: &S,
+    name: &Name,
+) -> Result<Option<StoredRecord>, Failure> {
+    store.read_record(name, Instant::now() + store.timeout()).await
 }

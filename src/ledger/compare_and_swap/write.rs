@@ -10,17 +10,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use futures_util::{StreamExt as _, stream};
 use tokio::time::{Instant, sleep};
 
-use super::{Conditional, Failure, Fate, Reason, SIDE_BY_SIDE};
+use super::{BackendError, CompareAndSwap, Failure, FailureKind, MAX_CONCURRENT_REQUESTS};
 use crate::files::failpoints::step;
-use crate::ledger::store::{Change, Found, Put, StoreError, Version};
+use crate::ledger::store::{Change, Put, StoreError, StoredRecord, Version};
 
 /// Writes the steps in order, and the records of each step concurrently.
-pub(in crate::ledger) async fn write<S: Conditional>(
+pub(in crate::ledger) async fn write<S: CompareAndSwap>(
     store: &S,
     change: Change,
 ) -> Result<Vec<Version>, StoreError> {
-    if let Some(along) = change.along {
-        let what = S::WHAT;
+    if let Some(along) = change.branch_update {
+        let what = S::DESCRIPTION;
         let only = format!(
             "{what} takes no commits; only a ledger of kind git is in the same remote as a branch"
         );
@@ -42,13 +42,13 @@ pub(in crate::ledger) async fn write<S: Conditional>(
             failed.fetch_or(written.is_err(), Ordering::Relaxed);
             Some(written)
         };
-        let writes = stream::iter(puts).map(write).buffered(SIDE_BY_SIDE);
+        let writes = stream::iter(puts).map(write).buffered(MAX_CONCURRENT_REQUESTS);
         let written: Vec<_> = writes.filter_map(std::future::ready).collect().await;
         let mut worst = None;
         for written in written {
             match written {
                 Ok(version) => versions.push(version),
-                Err(error) => worst = Some(worse(worst, error)),
+                Err(error) => worst = Some(more_severe(worst, error)),
             }
         }
         if let Some(error) = worst {
@@ -59,13 +59,14 @@ pub(in crate::ledger) async fn write<S: Conditional>(
 }
 
 /// Writes one record if it is in the expected state.
-async fn write_one<S: Conditional>(store: &S, put: &Put) -> Result<Version, StoreError> {
-    let unknown = |source: Reason| StoreError::Unknown { place: store.place().to_owned(), source };
+async fn write_one<S: CompareAndSwap>(store: &S, put: &Put) -> Result<Version, StoreError> {
+    let unknown =
+        |source: BackendError| StoreError::Unknown { place: store.location().to_owned(), source };
     let conflict = || StoreError::Conflict(put.name.clone());
-    let end = Instant::now() + store.patience();
+    let end = Instant::now() + store.timeout();
     // The time after `last` is reserved for reading back.
-    let last = end - store.attempt();
-    let mut pauses = S::PAUSES.iter();
+    let last = end - store.request_timeout();
+    let mut pauses = S::WRITE_RETRY_DELAYS.iter();
     // Whether an unconfirmed request may have taken effect, and whether it still may.
     let (mut doubted, mut under_way) = (false, false);
     step(&format!("put {}: send", put.name));
@@ -78,68 +79,75 @@ async fn write_one<S: Conditional>(store: &S, put: &Put) -> Result<Version, Stor
             // The write succeeded, but its version has to be read back.
             Ok(None) => {
                 doubted = true;
-                break Failure::new(Fate::Silent, store.unversioned(&put.name));
+                break Failure::new(
+                    FailureKind::NoResponse,
+                    store.missing_version_error(&put.name),
+                );
             }
             Err(failure) => failure,
         };
-        match failure.fate {
-            Fate::Lapsed | Fate::Absent => match store.look(&put.name, end).await {
-                Ok(found) => match settled(put, found) {
-                    Settled::Ours(version) => return Ok(version),
-                    Settled::Theirs => return Err(conflict()),
-                    // Some stores reject both of two simultaneous writes.
-                    Settled::AsBefore => {}
-                },
-                Err(looked) => return Err(unknown(looked.error)),
-            },
-            Fate::Refused | Fate::Missing => break failure,
-            Fate::Unsent => {}
-            Fate::Failed => doubted = true,
-            Fate::Silent => (doubted, under_way) = (true, true),
+        match failure.kind {
+            FailureKind::PreconditionFailed | FailureKind::RecordNotFound => {
+                match store.read_record(&put.name, end).await {
+                    Ok(found) => match classify_read_back(put, found) {
+                        ReadBack::Ours(version) => return Ok(version),
+                        ReadBack::Theirs => return Err(conflict()),
+                        // Some stores reject both of two simultaneous writes.
+                        ReadBack::Unchanged => {}
+                    },
+                    Err(looked) => return Err(unknown(looked.error)),
+                }
+            }
+            FailureKind::Refused | FailureKind::StoreNotFound => break failure,
+            FailureKind::Unsent => {}
+            FailureKind::ServerError => doubted = true,
+            FailureKind::NoResponse => (doubted, under_way) = (true, true),
         }
-        let asked = failure.wait.unwrap_or_default();
+        let asked = failure.retry_after.unwrap_or_default();
         match pauses.next().map(|pause| asked.max(*pause)) {
             Some(pause) if Instant::now() + pause < last => sleep(pause).await,
             Some(_) | None => break failure,
         }
     };
     if !doubted {
-        return Err(match failure.fate {
-            Fate::Lapsed | Fate::Absent => conflict(),
-            Fate::Missing | Fate::Refused | Fate::Unsent | Fate::Failed | Fate::Silent => {
-                store.undone(failure)
-            }
+        return Err(match failure.kind {
+            FailureKind::PreconditionFailed | FailureKind::RecordNotFound => conflict(),
+            FailureKind::StoreNotFound
+            | FailureKind::Refused
+            | FailureKind::Unsent
+            | FailureKind::ServerError
+            | FailureKind::NoResponse => store.to_store_error(failure),
         });
     }
-    match store.look(&put.name, end).await {
-        Ok(found) => match settled(put, found) {
-            Settled::Ours(version) => Ok(version),
-            Settled::Theirs => Err(conflict()),
-            Settled::AsBefore if under_way => Err(unknown(failure.error)),
-            Settled::AsBefore => Err(store.unusable(failure.error)),
+    match store.read_record(&put.name, end).await {
+        Ok(found) => match classify_read_back(put, found) {
+            ReadBack::Ours(version) => Ok(version),
+            ReadBack::Theirs => Err(conflict()),
+            ReadBack::Unchanged if under_way => Err(unknown(failure.error)),
+            ReadBack::Unchanged => Err(store.unusable(failure.error)),
         },
         Err(_) => Err(unknown(failure.error)),
     }
 }
 
 /// What reading a record back shows about a write to it.
-enum Settled {
+enum ReadBack {
     Ours(Version),
     Theirs,
-    AsBefore,
+    Unchanged,
 }
 
-fn settled(put: &Put, found: Option<Found>) -> Settled {
+fn classify_read_back(put: &Put, found: Option<StoredRecord>) -> ReadBack {
     match (found, &put.expected) {
-        (Some(found), _) if found.bytes == put.bytes => Settled::Ours(found.version),
-        (Some(found), Some(expected)) if found.version == *expected => Settled::AsBefore,
-        (None, None) => Settled::AsBefore,
-        (Some(_), _) | (None, Some(_)) => Settled::Theirs,
+        (Some(found), _) if found.bytes == put.bytes => ReadBack::Ours(found.version),
+        (Some(found), Some(expected)) if found.version == *expected => ReadBack::Unchanged,
+        (None, None) => ReadBack::Unchanged,
+        (Some(_), _) | (None, Some(_)) => ReadBack::Theirs,
     }
 }
 
 /// Picks the error that leaves more uncertainty about what was written.
-fn worse(one: Option<StoreError>, other: StoreError) -> StoreError {
+fn more_severe(one: Option<StoreError>, other: StoreError) -> StoreError {
     let rank = |error: &StoreError| match error {
         StoreError::Unknown { .. } => 2,
         StoreError::Conflict(_) => 0,

@@ -6,7 +6,7 @@ use super::super::store::{Name, StoreError};
 
 /// Why a branch is not a valid ledger, or could not be written.
 #[derive(Debug, Error)]
-pub(super) enum Problem {
+pub(super) enum GitLedgerError {
     /// The branch is used for something else.
     #[error("it has no head.json, so it is no ledger; name another branch, or make the ledger")]
     NoLedger,
@@ -15,7 +15,7 @@ pub(super) enum Problem {
     Occupied(String),
     /// A ledger contains only regular files.
     #[error("{0:?} in it is a symlink or submodule, which no ledger has")]
-    Surprise(String),
+    NotRegularFile(String),
     /// A record's path is not a regular file.
     #[error("the place of record {0} is taken by something else")]
     Misplaced(Name),
@@ -32,10 +32,10 @@ pub(super) enum Problem {
     },
     /// The project branch that is pushed with the ledger has moved.
     #[error("it is no longer at commit {0}; fetch it, and plan again on top of it")]
-    Elsewhere(String),
+    BranchMoved(String),
     /// The push got no response, and reading back did not determine its outcome.
     #[error("{lost}; and afterwards: {after}")]
-    Lost {
+    ResponseLost {
         /// The error from the push.
         lost: String,
         /// The result of reading back.
@@ -43,7 +43,7 @@ pub(super) enum Problem {
     },
     /// The remote rejected the push, or only a duplicate of it, and reading back failed.
     #[error("the remote did not take the push: {said}; and afterwards: {after}")]
-    Unseen {
+    RejectionUnconfirmed {
         /// The remote's message.
         said: String,
         /// The error from reading back.
@@ -51,25 +51,25 @@ pub(super) enum Problem {
     },
     /// Timed out waiting for another process's fetch.
     #[error("another process has been fetching into this clone for {0} seconds")]
-    Turn(u64),
+    FetchLockTimeout(u64),
     /// The system's random number generator failed.
     #[error("the system gives no random bytes")]
     Random,
 }
 
-impl Problem {
+impl GitLedgerError {
     pub(super) fn into_error(self, place: &str) -> StoreError {
         match self {
             Self::Misplaced(name) => StoreError::Damaged(name),
             Self::NoLedger
             | Self::Occupied(_)
-            | Self::Surprise(_)
+            | Self::NotRegularFile(_)
             | Self::Refused(_)
             | Self::Busy { .. }
-            | Self::Elsewhere(_)
-            | Self::Turn(_)
+            | Self::BranchMoved(_)
+            | Self::FetchLockTimeout(_)
             | Self::Random => super::unusable(place, self),
-            Self::Lost { .. } | Self::Unseen { .. } => {
+            Self::ResponseLost { .. } | Self::RejectionUnconfirmed { .. } => {
                 StoreError::Unknown { place: place.to_owned(), source: Box::new(self) }
             }
         }

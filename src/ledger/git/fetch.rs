@@ -4,26 +4,26 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use super::super::store::StoreError;
-use super::{Git, Problem, unusable};
+use super::{GitLedgerError, GitStore, unusable};
 use crate::clock::Deadline;
-use crate::files::Hold;
+use crate::files::FileLock;
 use crate::files::failpoints::step;
 use crate::git::{Depth, GitError, ObjectId, RefName, Refspec};
 
 /// Lock file held while the tracking ref is updated and read.
-const HOLD: &str = "fetch.hold";
+const FETCH_LOCK_FILE: &str = "fetch.hold";
 /// How often to poll the lock file.
-const ASK: Duration = Duration::from_millis(5);
+const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Retry delays in milliseconds while git has the ref locked. An orphaned fetch finishes soon.
-const LOCKED: [u64; 5] = [20, 50, 100, 300, 600];
+const REF_LOCK_DELAYS_MS: [u64; 5] = [20, 50, 100, 300, 600];
 
-impl Git {
+impl GitStore {
     /// Fetches the branch and returns its tip, or `None` if the remote has no such branch.
     pub(super) fn fetch(&self, depth: Depth) -> Result<Option<ObjectId>, StoreError> {
-        let _hold = self.hold()?;
+        let _hold = self.acquire_fetch_lock()?;
         step("git fetch");
         let mut fetched = self.fetch_to(&self.tracking, depth);
-        for pause in LOCKED {
+        for pause in REF_LOCK_DELAYS_MS {
             if !matches!(&fetched, Err(error) if error.is_locked()) {
                 break;
             }
@@ -32,10 +32,10 @@ impl Git {
         }
         if matches!(&fetched, Err(error) if error.is_locked()) {
             // The ref lock may be a leftover of a killed git. We cannot tell, so use another ref.
-            fetched = self.fetch_aside(depth);
+            fetched = self.fetch_to_temporary_ref(depth);
         }
         step("git fetch: done");
-        fetched.map_err(|error| self.failed(error))
+        fetched.map_err(|error| self.store_error(error))
     }
 
     fn fetch_to(&self, to: &RefName, depth: Depth) -> Result<Option<ObjectId>, GitError> {
@@ -47,7 +47,7 @@ impl Git {
         }
     }
 
-    fn fetch_aside(&self, depth: Depth) -> Result<Option<ObjectId>, GitError> {
+    fn fetch_to_temporary_ref(&self, depth: Depth) -> Result<Option<ObjectId>, GitError> {
         let number = std::process::id();
         let aside: RefName = format!("refs/countersign/aside-{number}").parse()?;
         let fetched = self.fetch_to(&aside, depth);
@@ -56,15 +56,21 @@ impl Git {
         fetched
     }
 
-    fn hold(&self) -> Result<Hold, StoreError> {
-        let patience = self.repository.surroundings().patience;
+    fn acquire_fetch_lock(&self) -> Result<FileLock, StoreError> {
+        let patience = self.repository.environment().timeout;
         let deadline = Deadline::after(patience);
         loop {
-            let hold = self.folder.try_hold(HOLD).map_err(|error| unusable(&self.place, error))?;
+            let hold = self
+                .folder
+                .try_lock(FETCH_LOCK_FILE)
+                .map_err(|error| unusable(&self.location, error))?;
             match hold {
                 Some(hold) => return Ok(hold),
-                None if deadline.left().is_some() => sleep(ASK),
-                None => return Err(Problem::Turn(patience.as_secs()).into_error(&self.place)),
+                None if deadline.remaining().is_some() => sleep(LOCK_POLL_INTERVAL),
+                None => {
+                    return Err(GitLedgerError::FetchLockTimeout(patience.as_secs())
+                        .into_error(&self.location));
+                }
             }
         }
     }

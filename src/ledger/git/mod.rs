@@ -32,29 +32,31 @@ mod write;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::store::{Change, Found, Liveness, Name, Store, StoreError, Version};
+use super::store::{Change, Liveness, Name, Store, StoreError, StoredRecord, Version};
 use crate::document::ids::Digest;
 use crate::files::Folder;
-use crate::git::{Depth, GitError, ObjectId, Person, RefName, Remote, Repository, redacted};
-use error::Problem;
+use crate::git::{
+    CommitAuthor, Depth, GitError, ObjectId, RefName, Remote, Repository, redact_urls,
+};
+use error::GitLedgerError;
 use snapshot::Snapshot;
 
 /// The branch of a Git ledger, and the settings for writing to it.
 #[derive(Clone, Debug)]
-pub struct GitPlace {
+pub struct GitLocation {
     /// The remote's name in the clone, or its URL.
     pub remote: String,
     /// The branch, without `refs/heads/`.
     pub branch: String,
     /// The author of ledger commits.
-    pub author: Person,
+    pub author: CommitAuthor,
     /// How long a lock stays valid without renewal.
     pub lease: Duration,
 }
 
 /// A [`Store`] in a Git branch.
 #[derive(Debug)]
-pub struct Git {
+pub struct GitStore {
     repository: Repository,
     remote: Remote,
     branch: RefName,
@@ -62,28 +64,28 @@ pub struct Git {
     tracking: RefName,
     /// Countersign's folder in the clone.
     folder: Folder,
-    author: Person,
+    author: CommitAuthor,
     lease: Duration,
     /// The location, for messages.
-    place: String,
+    location: String,
     /// Whether the ledger is being created, so that the branch need not contain one yet.
-    new: bool,
+    creating: bool,
     /// Serializes this process's fetches and pushes, so that the snapshot only moves forward.
-    turn: Mutex<()>,
+    remote_lock: Mutex<()>,
     snapshot: Mutex<Snapshot>,
 }
 
-impl Git {
+impl GitStore {
     /// Opens the ledger in an existing branch and fetches once. Only that fetch can be interrupted:
     /// later git commands run until their timeout, so that an apply can record what it started.
     ///
     /// # Errors
     /// [`StoreError::Missing`] if the remote has no such branch; [`StoreError::Damaged`] or
     /// [`StoreError::Unusable`] if the branch is not a ledger or the remote cannot be read.
-    pub fn open(repository: &Repository, place: GitPlace) -> Result<Self, StoreError> {
-        let store = Self::at(repository, place, false)?;
+    pub fn open(repository: &Repository, place: GitLocation) -> Result<Self, StoreError> {
+        let store = Self::connect(repository, place, false)?;
         if store.snapshot().tip().is_none() {
-            return Err(StoreError::Missing(store.place));
+            return Err(StoreError::Missing(store.location));
         }
         Ok(store)
     }
@@ -93,14 +95,14 @@ impl Git {
     ///
     /// # Errors
     /// [`StoreError::Unusable`], including for a branch that contains unrelated files.
-    pub fn create(repository: &Repository, place: GitPlace) -> Result<Self, StoreError> {
-        Self::at(repository, place, true)
+    pub fn create(repository: &Repository, place: GitLocation) -> Result<Self, StoreError> {
+        Self::connect(repository, place, true)
     }
 
-    fn at(repository: &Repository, place: GitPlace, new: bool) -> Result<Self, StoreError> {
-        let GitPlace { remote, branch, author, lease } = place;
+    fn connect(repository: &Repository, place: GitLocation, new: bool) -> Result<Self, StoreError> {
+        let GitLocation { remote, branch, author, lease } = place;
         let shown =
-            format!("branch {} of {}", branch.escape_debug(), redacted(&remote).escape_debug());
+            format!("branch {} of {}", branch.escape_debug(), redact_urls(&remote).escape_debug());
         let wrong = |error| unusable(&shown, error);
         let remote: Remote = remote.parse().map_err(wrong)?;
         let branch = RefName::branch(&branch).map_err(wrong)?;
@@ -114,7 +116,7 @@ impl Git {
         let tracking = format!("refs/countersign/ledger-{key}").parse();
         let tracking = tracking.map_err(|error: GitError| unusable(&place, error))?;
         let folder = crate::files::open_folder(repository.common_folder())
-            .and_then(|folder| folder.folder_made("countersign"))
+            .and_then(|folder| folder.ensure_folder("countersign"))
             .map_err(|error| unusable(&place, error))?;
         let mut store = Self {
             repository: repository.clone(),
@@ -124,13 +126,13 @@ impl Git {
             folder,
             author,
             lease,
-            place,
-            new,
-            turn: Mutex::new(()),
+            location: place,
+            creating: new,
+            remote_lock: Mutex::new(()),
             snapshot: Mutex::new(Snapshot::default()),
         };
         store.refresh()?;
-        store.repository = repository.undisturbed();
+        store.repository = repository.uninterruptible();
         Ok(store)
     }
 
@@ -138,21 +140,21 @@ impl Git {
         self.snapshot.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn turn(&self) -> MutexGuard<'_, ()> {
-        self.turn.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_remote(&self) -> MutexGuard<'_, ()> {
+        self.remote_lock.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Fetches and moves the snapshot to the new tip. The caller must hold `remote_lock`.
     fn advance(&self) -> Result<(), StoreError> {
         let tip = self.fetch(Depth::Missing)?;
         let before = self.snapshot().tip().cloned();
-        let rewound = |what| StoreError::Rewound { place: self.place.clone(), what };
+        let rewound = |what| StoreError::Rewound { place: self.location.clone(), what };
         match (before, tip) {
             (None, None) => Ok(()),
             (Some(_), None) => Err(rewound("the branch is gone".to_owned())),
             (Some(before), Some(tip)) if before == tip => Ok(()),
             (Some(before), Some(tip)) => {
-                if !self.leads_to(&before, &tip)? {
+                if !self.is_ancestor(&before, &tip)? {
                     return Err(rewound(format!("commit {before} is no longer in its history")));
                 }
                 self.load(tip)
@@ -162,40 +164,43 @@ impl Git {
     }
 
     fn load(&self, tip: ObjectId) -> Result<(), StoreError> {
-        let entries = self.repository.tree(&tip, None).map_err(|error| self.failed(error))?;
-        let loaded = Snapshot::of(tip, entries, self.new);
-        let loaded = loaded.map_err(|problem| problem.into_error(&self.place))?;
+        let entries = self.repository.tree(&tip, None).map_err(|error| self.store_error(error))?;
+        let loaded = Snapshot::from_tree(tip, entries, self.creating);
+        let loaded = loaded.map_err(|problem| problem.into_error(&self.location))?;
         self.snapshot().replace(loaded);
         Ok(())
     }
 
-    fn leads_to(&self, earlier: &ObjectId, tip: &ObjectId) -> Result<bool, StoreError> {
-        let known = self.repository.contains(earlier).map_err(|error| self.failed(error))?;
+    fn is_ancestor(&self, earlier: &ObjectId, tip: &ObjectId) -> Result<bool, StoreError> {
+        let known = self.repository.contains(earlier).map_err(|error| self.store_error(error))?;
         Ok(known
-            && self.repository.is_ancestor(earlier, tip).map_err(|error| self.failed(error))?)
+            && self
+                .repository
+                .is_ancestor(earlier, tip)
+                .map_err(|error| self.store_error(error))?)
     }
 
-    fn failed(&self, error: GitError) -> StoreError {
-        unusable(&self.place, error)
+    fn store_error(&self, error: GitError) -> StoreError {
+        unusable(&self.location, error)
     }
 }
 
-impl Store for Git {
-    fn place(&self) -> String {
-        self.place.clone()
+impl Store for GitStore {
+    fn location(&self) -> String {
+        self.location.clone()
     }
 
     fn refresh(&self) -> Result<(), StoreError> {
-        let _turn = self.turn();
+        let _turn = self.lock_remote();
         self.advance()
     }
 
-    fn read(&self, names: &[Name]) -> Result<Vec<Option<Found>>, StoreError> {
+    fn read(&self, names: &[Name]) -> Result<Vec<Option<StoredRecord>>, StoreError> {
         let mut snapshot = self.snapshot();
-        let missing = snapshot.unread(names);
+        let missing = snapshot.uncached_blobs(names);
         let read = self.repository.blobs(&missing, snapshot::MAX_READ);
-        snapshot.add(missing, read.map_err(|error| self.failed(error))?);
-        names.iter().map(|name| snapshot.found(name)).collect()
+        snapshot.cache_blobs(missing, read.map_err(|error| self.store_error(error))?);
+        names.iter().map(|name| snapshot.get(name)).collect()
     }
 
     fn names(&self, prefix: &Name) -> Result<Vec<Name>, StoreError> {
@@ -203,8 +208,8 @@ impl Store for Git {
     }
 
     fn write(&self, change: &Change) -> Result<Vec<Version>, StoreError> {
-        let _turn = self.turn();
-        self.written(change)
+        let _turn = self.lock_remote();
+        self.write_change(change)
     }
 
     fn liveness(&self) -> Liveness<'_> {
@@ -215,28 +220,28 @@ impl Store for Git {
         self.snapshot().tip().map(ToString::to_string)
     }
 
-    fn follows(&self, earlier: &str) -> Result<bool, StoreError> {
+    fn descends_from(&self, earlier: &str) -> Result<bool, StoreError> {
         let Ok(earlier) = earlier.parse::<ObjectId>() else {
             return Ok(false);
         };
         let tip = {
             let snapshot = self.snapshot();
             match snapshot.tip() {
-                Some(_) if snapshot.is_after(&earlier) => return Ok(true),
+                Some(_) if snapshot.is_known_ancestor(&earlier) => return Ok(true),
                 Some(tip) => tip.clone(),
                 None => return Ok(false),
             }
         };
-        if self.leads_to(&earlier, &tip)? {
+        if self.is_ancestor(&earlier, &tip)? {
             return Ok(true);
         }
         if !self.repository.is_shallow() {
             return Ok(false);
         }
         // A shallow clone needs the branch's full history to decide.
-        let _turn = self.turn();
-        self.fetch(Depth::Whole)?;
-        self.leads_to(&earlier, &tip)
+        let _turn = self.lock_remote();
+        self.fetch(Depth::Full)?;
+        self.is_ancestor(&earlier, &tip)
     }
 }
 

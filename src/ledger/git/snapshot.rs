@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use super::super::store::{Found, Name, Put, StoreError, Version};
-use super::Problem;
+use super::super::store::{Name, Put, StoreError, StoredRecord, Version};
+use super::GitLedgerError;
 use crate::git::{EntryKind, ObjectId, TreeEntry};
 
 /// Maximum number of bytes read at once.
 pub(super) const MAX_READ: u64 = 256 << 20;
-const RECORD: &str = ".json";
+const RECORD_SUFFIX: &str = ".json";
 
 /// One commit of the branch.
 #[derive(Debug, Default)]
@@ -24,43 +24,47 @@ pub(super) struct Snapshot {
 
 /// The path of a record in the tree.
 pub(super) fn path(name: &Name) -> String {
-    format!("{name}{RECORD}")
+    format!("{name}{RECORD_SUFFIX}")
 }
 
-fn record(path: &str) -> Option<Name> {
-    path.strip_suffix(RECORD)?.parse().ok()
+fn record_name(path: &str) -> Option<Name> {
+    path.strip_suffix(RECORD_SUFFIX)?.parse().ok()
 }
 
 impl Snapshot {
     /// Indexes the records of a commit. With `new`, the commit need not contain a ledger yet.
-    pub(super) fn of(tip: ObjectId, entries: Vec<TreeEntry>, new: bool) -> Result<Self, Problem> {
+    pub(super) fn from_tree(
+        tip: ObjectId,
+        entries: Vec<TreeEntry>,
+        new: bool,
+    ) -> Result<Self, GitLedgerError> {
         let mut records = BTreeMap::new();
         let mut other = None;
         for TreeEntry { path, kind, id } in entries {
             // Reject a folder at a record's path.
             let folders = path.match_indices('/').filter_map(|(at, _)| path.get(..at));
-            if let Some(name) = folders.filter_map(record).next() {
-                return Err(Problem::Misplaced(name));
+            if let Some(name) = folders.filter_map(record_name).next() {
+                return Err(GitLedgerError::Misplaced(name));
             }
-            match (record(&path), kind) {
+            match (record_name(&path), kind) {
                 (Some(name), EntryKind::File) => {
                     records.insert(name, id);
                 }
                 (Some(name), EntryKind::Executable | EntryKind::Symlink | EntryKind::Submodule) => {
-                    return Err(Problem::Misplaced(name));
+                    return Err(GitLedgerError::Misplaced(name));
                 }
                 (None, EntryKind::File | EntryKind::Executable) => other = other.or(Some(path)),
                 (None, EntryKind::Symlink | EntryKind::Submodule) => {
-                    return Err(Problem::Surprise(path));
+                    return Err(GitLedgerError::NotRegularFile(path));
                 }
             }
         }
-        let is_ledger = record("head.json").is_some_and(|head| records.contains_key(&head));
+        let is_ledger = record_name("head.json").is_some_and(|head| records.contains_key(&head));
         match other {
             _ if is_ledger => {}
-            Some(path) if new => return Err(Problem::Occupied(path)),
+            Some(path) if new => return Err(GitLedgerError::Occupied(path)),
             None if new => {}
-            Some(_) | None => return Err(Problem::NoLedger),
+            Some(_) | None => return Err(GitLedgerError::NoLedger),
         }
         Ok(Self { tip: Some(tip), records, ..Self::default() })
     }
@@ -70,7 +74,7 @@ impl Snapshot {
     }
 
     /// Whether the commit is known to be the tip or its ancestor, without running git.
-    pub(super) fn is_after(&self, commit: &ObjectId) -> bool {
+    pub(super) fn is_known_ancestor(&self, commit: &ObjectId) -> bool {
         self.tip.as_ref() == Some(commit) || self.seen.contains(commit)
     }
 
@@ -86,7 +90,7 @@ impl Snapshot {
     }
 
     /// Moves to a commit that this process created on top of the tip.
-    pub(super) fn grow<'p>(
+    pub(super) fn apply_commit<'p>(
         &mut self,
         tip: ObjectId,
         puts: impl Iterator<Item = (&'p Put, ObjectId)>,
@@ -104,7 +108,7 @@ impl Snapshot {
     }
 
     /// The blob ids of those records that are not cached yet.
-    pub(super) fn unread(&self, names: &[Name]) -> Vec<ObjectId> {
+    pub(super) fn uncached_blobs(&self, names: &[Name]) -> Vec<ObjectId> {
         let mut ids: Vec<_> = names.iter().filter_map(|name| self.records.get(name)).collect();
         ids.retain(|id| !self.blobs.contains_key(*id));
         ids.sort();
@@ -112,19 +116,19 @@ impl Snapshot {
         ids.into_iter().cloned().collect()
     }
 
-    pub(super) fn add(&mut self, ids: Vec<ObjectId>, read: Vec<Option<Vec<u8>>>) {
+    pub(super) fn cache_blobs(&mut self, ids: Vec<ObjectId>, read: Vec<Option<Vec<u8>>>) {
         let read = ids.into_iter().zip(read);
         self.blobs.extend(read.filter_map(|(id, bytes)| Some((id, bytes?))));
     }
 
     /// Returns a record whose blob is cached.
-    pub(super) fn found(&self, name: &Name) -> Result<Option<Found>, StoreError> {
+    pub(super) fn get(&self, name: &Name) -> Result<Option<StoredRecord>, StoreError> {
         let Some(id) = self.records.get(name) else {
             return Ok(None);
         };
         match self.blobs.get(id) {
             Some(bytes) => {
-                Ok(Some(Found { bytes: bytes.clone(), version: Version(id.to_string()) }))
+                Ok(Some(StoredRecord { bytes: bytes.clone(), version: Version(id.to_string()) }))
             }
             // The tree refers to a blob that is missing from the clone.
             None => Err(StoreError::Damaged(name.clone())),

@@ -10,11 +10,11 @@ use crate::ledger::store::{Name, Version};
 use crate::targets::kubernetes::client::Kind;
 
 /// Annotation: the name of the record.
-const NAME: &str = "countersign/record";
+const NAME_ANNOTATION: &str = "countersign/record";
 /// Annotation of a Lease: the bytes of the record.
-const BYTES: &str = "countersign/bytes";
+const BYTES_ANNOTATION: &str = "countersign/bytes";
 /// Annotation on the head record: its object's uid. A copy of the object has a different uid.
-const UID: &str = "countersign/uid";
+const UID_ANNOTATION: &str = "countersign/uid";
 /// The record that exists for the lifetime of the ledger.
 const HEAD: &str = "head";
 /// Label prefix: `beneath-N` holds the first N segments of the record name.
@@ -25,8 +25,8 @@ const PARTS: &str = "parts";
 /// The first segment of the names of locks.
 const LOCK: &str = "lock";
 /// Maximum lengths of a label value and an object name.
-const LONGEST_LABEL: usize = 63;
-const LONGEST_NAME: usize = 253;
+const MAX_LABEL_LEN: usize = 63;
+const MAX_NAME_LEN: usize = 253;
 
 /// What the object of a record holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,14 +65,15 @@ pub(super) fn is_head(name: &Name) -> bool {
 /// Whether the object is a copy of the original, as after restoring a backup.
 pub(super) fn is_copy(object: &Value) -> bool {
     let own = object.pointer("/metadata/uid").and_then(Value::as_str);
-    text(object, "annotations", UID).is_some_and(|written| Some(written) != own)
+    metadata_entry(object, "annotations", UID_ANNOTATION)
+        .is_some_and(|written| Some(written) != own)
 }
 
 /// The unique object name for a record, or `None` if it would be invalid in Kubernetes.
 pub(super) fn object_name(name: &Name) -> Option<String> {
     let good = |part: &str| !part.starts_with('-') && !part.ends_with('-');
     let text = name.as_str();
-    (text.len() <= LONGEST_NAME && text.split('/').all(good)).then(|| text.replace('/', "."))
+    (text.len() <= MAX_NAME_LEN && text.split('/').all(good)).then(|| text.replace('/', "."))
 }
 
 /// A label selector that matches at least the records under a prefix.
@@ -85,7 +86,7 @@ pub(super) fn selector(prefix: &Name) -> String {
 fn label(segments: &str) -> String {
     let text = segments.replace('/', ".");
     // A label value cannot begin or end with `-`.
-    match text.len() <= LONGEST_LABEL && !text.starts_with('-') && !text.ends_with('-') {
+    match text.len() <= MAX_LABEL_LEN && !text.starts_with('-') && !text.ends_with('-') {
         true => text,
         false => {
             let digest = Digest::of(segments.as_bytes()).to_string();
@@ -110,15 +111,15 @@ pub(super) fn body(
         labels.insert(format!("{BENEATH}{}", at.saturating_add(1)), label(above).into());
     }
     let mut annotations = Map::new();
-    annotations.insert(NAME.to_owned(), name.as_str().into());
+    annotations.insert(NAME_ANNOTATION.to_owned(), name.as_str().into());
     let mut metadata = json!({
         "name": object_name, "namespace": namespace, "labels": labels,
     });
     let mut body = match (is_lock(name), content) {
         (true, Content::Whole(text)) => {
-            annotations.insert(BYTES.to_owned(), text.as_str().into());
+            annotations.insert(BYTES_ANNOTATION.to_owned(), text.as_str().into());
             json!({
-                "apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "spec": shown(text),
+                "apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "spec": lease_spec(text),
             })
         }
         (_, content) => {
@@ -134,7 +135,7 @@ pub(super) fn body(
     if let Value::Object(metadata) = &mut metadata {
         if let Some((uid, version)) = expected.and_then(|Version(text)| text.split_once('/')) {
             if is_head(name) {
-                annotations.insert(UID.to_owned(), uid.into());
+                annotations.insert(UID_ANNOTATION.to_owned(), uid.into());
             }
             metadata.insert("uid".to_owned(), uid.into());
             metadata.insert("resourceVersion".to_owned(), version.into());
@@ -148,7 +149,7 @@ pub(super) fn body(
 }
 
 /// The `spec` of a lock's Lease. It is informational and never read back.
-fn shown(record: &str) -> Value {
+fn lease_spec(record: &str) -> Value {
     let held = serde_json::from_str::<LockRecord>(record).ok().and_then(|record| record.held);
     let Some(LockView { holder, lease, .. }) = held else {
         return json!({});
@@ -169,19 +170,20 @@ fn shown(record: &str) -> Value {
 }
 
 /// The record name in an object's annotation, if it matches the object's own name.
-pub(super) fn named(object: &Value) -> Option<Name> {
-    let name: Name = text(object, "annotations", NAME)?.parse().ok()?;
+pub(super) fn record_name(object: &Value) -> Option<Name> {
+    let name: Name = metadata_entry(object, "annotations", NAME_ANNOTATION)?.parse().ok()?;
     let stands_at = object.get("metadata")?.get("name")?.as_str()?;
     (object_name(&name)? == stands_at).then_some(name)
 }
 
 /// The content of an object, if it is a valid encoding of this record.
 pub(super) fn content(name: &Name, object: &Value) -> Option<Content> {
-    if named(object)? != *name {
+    if record_name(object)? != *name {
         return None;
     }
     if is_lock(name) {
-        return text(object, "annotations", BYTES).map(|text| Content::Whole(text.to_owned()));
+        return metadata_entry(object, "annotations", BYTES_ANNOTATION)
+            .map(|text| Content::Whole(text.to_owned()));
     }
     let data = object.get("data")?.as_object()?;
     let mut entries = data.iter();
@@ -206,6 +208,6 @@ pub(super) fn version(object: &Value) -> Option<Version> {
     Some(Version(format!("{}/{}", text("uid")?, text("resourceVersion")?)))
 }
 
-fn text<'o>(object: &'o Value, map: &str, key: &str) -> Option<&'o str> {
+fn metadata_entry<'o>(object: &'o Value, map: &str, key: &str) -> Option<&'o str> {
     object.get("metadata")?.get(map)?.get(key)?.as_str()
 }

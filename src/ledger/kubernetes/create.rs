@@ -3,28 +3,34 @@
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::{NamespaceError, Open, codec, within};
-use crate::ledger::compare_and_swap::{Conditional as _, Proof, prove};
+use super::{NamespaceConnection, NamespaceError, codec, with_deadline};
+use crate::ledger::compare_and_swap::{CompareAndSwap as _, SelfTestReport, run_self_test};
 use crate::ledger::store::{Name, StoreError};
-use crate::targets::kubernetes::client::{Call, Change, Failure, Kind, Permission, Place, Reason};
+use crate::targets::kubernetes::client::{
+    ApiError, Kind, Mutation, ObjectRef, ObjectRequest, Permission, StatusReason,
+};
 
 /// The verbs that every apply needs.
 const VERBS: [&str; 4] = ["get", "list", "create", "update"];
 
-pub(super) async fn make(open: &Open, random: [u8; 16]) -> Result<Proof, StoreError> {
-    rights(open).await?;
-    match prove(open, random).await {
+pub(super) async fn prepare_namespace(
+    open: &NamespaceConnection,
+    random: [u8; 16],
+) -> Result<SelfTestReport, StoreError> {
+    check_permissions(open).await?;
+    match run_self_test(open, random).await {
         Err(StoreError::Missing(_)) => {
-            namespace(open).await?;
-            prove(open, random).await
+            create_namespace(open).await?;
+            run_self_test(open, random).await
         }
         proved => proved,
     }
 }
 
 /// Reports missing permissions when the ledger is created, rather than at the first apply.
-async fn rights(open: &Open) -> Result<(), StoreError> {
-    let kinds = [Name::of(&[&"head"]), Name::of(&[&"lock"])].map(|name| codec::kind(&name));
+async fn check_permissions(open: &NamespaceConnection) -> Result<(), StoreError> {
+    let kinds = [Name::from_segments(&[&"head"]), Name::from_segments(&[&"lock"])]
+        .map(|name| codec::kind(&name));
     let wanted = kinds.iter().flat_map(|kind| {
         VERBS.map(|verb| Permission {
             verb,
@@ -33,19 +39,19 @@ async fn rights(open: &Open) -> Result<(), StoreError> {
             name: String::new(),
         })
     });
-    let end = Instant::now() + open.patience;
-    let lacking = within(end, open.cluster.lacking(wanted.collect())).await;
-    let lacking = lacking.map_err(|ended| open.undone(open.failure(ended)))?;
+    let end = Instant::now() + open.timeout;
+    let lacking = with_deadline(end, open.cluster.missing_permissions(wanted.collect())).await;
+    let lacking = lacking.map_err(|ended| open.to_store_error(open.classify_failure(ended)))?;
     if lacking.is_empty() {
         return Ok(());
     }
     let lacking: Vec<_> =
         lacking.iter().map(|one| format!("{} {}", one.verb, one.kind.plural)).collect();
     let (lacking, namespace) = (lacking.join(", "), open.namespace.clone());
-    Err(open.unusable(NamespaceError::Rights { lacking, namespace }.into()))
+    Err(open.unusable(NamespaceError::MissingPermissions { lacking, namespace }.into()))
 }
 
-async fn namespace(open: &Open) -> Result<(), StoreError> {
+async fn create_namespace(open: &NamespaceConnection) -> Result<(), StoreError> {
     let kind = Kind {
         group: String::new(),
         version: "v1".to_owned(),
@@ -59,23 +65,25 @@ async fn namespace(open: &Open) -> Result<(), StoreError> {
         "apiVersion": "v1", "kind": "Namespace",
         "metadata": {"name": name, "labels": {"app.kubernetes.io/managed-by": "countersign"}},
     });
-    let place = Place { kind, namespace: String::new(), name };
-    let call = Call { place, change: Change::Create(body) };
-    let made = open.commit(call, Instant::now() + open.patience).await;
+    let place = ObjectRef { kind, namespace: String::new(), name };
+    let call = ObjectRequest { place, change: Mutation::Create(body) };
+    let made = open.commit(call, Instant::now() + open.timeout).await;
     let ended = match made {
         Ok(_) => return Ok(()),
         Err(ended) => ended,
     };
     let reason = match &ended {
-        super::Ended::Failed(Failure::Refused(refused)) => Some(&refused.reason),
-        super::Ended::Failed(Failure::Unanswered(_)) | super::Ended::Overdue(_) => None,
+        super::ApiCallError::Failed(ApiError::Refused(refused)) => Some(&refused.reason),
+        super::ApiCallError::Failed(ApiError::Unanswered(_)) | super::ApiCallError::Timeout(_) => {
+            None
+        }
     };
     match reason {
         // It was created concurrently.
-        Some(Reason::Exists) => Ok(()),
-        Some(Reason::Forbidden) => {
+        Some(StatusReason::Exists) => Ok(()),
+        Some(StatusReason::Forbidden) => {
             Err(open.unusable(NamespaceError::Absent(open.namespace.clone()).into()))
         }
-        Some(_) | None => Err(open.undone(open.failure(ended))),
+        Some(_) | None => Err(open.to_store_error(open.classify_failure(ended))),
     }
 }

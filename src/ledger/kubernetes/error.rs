@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use super::Ended;
+use super::ApiCallError;
 use crate::ledger::store::Name;
-use crate::targets::kubernetes::client::{ConnectError, Failure, Reason};
+use crate::targets::kubernetes::client::{ApiError, ConnectError, StatusReason};
 
 /// Why a namespace cannot be used as a ledger.
 #[derive(Debug, Error)]
@@ -26,7 +26,7 @@ pub enum NamespaceError {
     },
     /// The request failed.
     #[error(transparent)]
-    Failed(Failure),
+    Failed(ApiError),
     /// The caller may not do this.
     #[error(
         "the user of the context lacks a right; the Role of a ledger is in its namespace {namespace}, and gone with it if that was deleted"
@@ -35,7 +35,7 @@ pub enum NamespaceError {
         /// The namespace.
         namespace: String,
         /// The request.
-        source: Failure,
+        source: ApiError,
     },
     /// The cluster rejected the request, for example in admission control.
     #[error("the cluster does not take it, and says: {says}")]
@@ -43,19 +43,19 @@ pub enum NamespaceError {
         /// The server's message.
         says: String,
         /// The request.
-        source: Failure,
+        source: ApiError,
     },
     /// The request timed out.
     #[error("nothing came within {:.1} s", .0.as_secs_f32())]
-    Overdue(Duration),
+    Timeout(Duration),
     /// An internal error aborted the request.
     #[error("a request was broken off")]
-    Broken,
+    Aborted,
     /// The caller lacks permissions that every apply needs.
     #[error(
         "the user of the context may not {lacking} in namespace {namespace}; docs/ledgers.md#a-namespace-of-a-cluster has the Role that a ledger needs"
     )]
-    Rights {
+    MissingPermissions {
         /// Verbs and resources.
         lacking: String,
         /// The namespace.
@@ -81,10 +81,10 @@ pub enum NamespaceError {
     },
     /// A record is not valid UTF-8.
     #[error("the record {0} is no text")]
-    NoText(Name),
+    NotUtf8(Name),
     /// A record's name cannot be turned into an object name.
     #[error("no object can have the name of the record {0}")]
-    Unnameable(Name),
+    InvalidName(Name),
     /// The API server gave no uid or version.
     #[error("the cluster tells no version of {0}")]
     Unversioned(String),
@@ -101,35 +101,36 @@ pub enum NamespaceError {
 }
 
 impl NamespaceError {
-    pub(super) fn of(ended: Ended, namespace: &str) -> Self {
+    pub(super) fn from_request(ended: ApiCallError, namespace: &str) -> Self {
         let failure = match ended {
-            Ended::Overdue(time) => return Self::Overdue(time),
-            Ended::Failed(failure) => failure,
+            ApiCallError::Timeout(time) => return Self::Timeout(time),
+            ApiCallError::Failed(failure) => failure,
         };
         let says = match &failure {
-            Failure::Refused(refused) => match refused.reason {
-                Reason::Forbidden => {
+            ApiError::Refused(refused) => match refused.reason {
+                StatusReason::Forbidden => {
                     return Self::Forbidden { namespace: namespace.to_owned(), source: failure };
                 }
                 // Ledger requests contain no secrets, so the response cannot quote any.
-                Reason::Denied | Reason::Invalid | Reason::NamespaceEnding | Reason::Other => {
-                    refused.message.clone()
-                }
-                Reason::Conflict(_)
-                | Reason::Changed
-                | Reason::OtherObject
-                | Reason::Exists
-                | Reason::Absent
-                | Reason::NamespaceAbsent
-                | Reason::KindAbsent
-                | Reason::Immutable(_)
-                | Reason::Malformed
-                | Reason::NoDryRun
-                | Reason::Unauthorized
-                | Reason::Busy
-                | Reason::Expired => String::new(),
+                StatusReason::Denied
+                | StatusReason::Invalid
+                | StatusReason::NamespaceEnding
+                | StatusReason::Other => refused.message.clone(),
+                StatusReason::Conflict(_)
+                | StatusReason::Changed
+                | StatusReason::OtherObject
+                | StatusReason::Exists
+                | StatusReason::Absent
+                | StatusReason::NamespaceAbsent
+                | StatusReason::KindAbsent
+                | StatusReason::Immutable(_)
+                | StatusReason::Malformed
+                | StatusReason::NoDryRun
+                | StatusReason::Unauthorized
+                | StatusReason::Busy
+                | StatusReason::Expired => String::new(),
             },
-            Failure::Unanswered(_) => String::new(),
+            ApiError::Unanswered(_) => String::new(),
         };
         match says.is_empty() {
             true => Self::Failed(failure),

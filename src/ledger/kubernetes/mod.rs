@@ -36,11 +36,14 @@ use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
 
 use super::compare_and_swap::{
-    self, Conditional as _, Connected, Failure, Fate, Kept, Proof, await_on,
+    self, CasConnection, CasStore, CompareAndSwap as _, Failure, FailureKind, SelfTestReport,
+    run_blocking,
 };
 use super::store::{Change, Name, StoreError, Version};
 use crate::targets::kubernetes::client as remote;
-use crate::targets::kubernetes::client::{Access, Call, Cluster, Reason, Writer};
+use crate::targets::kubernetes::client::{
+    Cluster, ClusterConfig, ObjectRequest, StatusReason, Writer,
+};
 
 pub use error::NamespaceError;
 
@@ -49,7 +52,7 @@ pub use error::NamespaceError;
 #[derive(Clone, Debug)]
 pub struct Location {
     /// How to reach the cluster. Its timeout limits each read or write of a record.
-    pub access: Access,
+    pub access: ClusterConfig,
     /// uid of namespace `kube-system`.
     pub cluster: String,
     /// `sha256:` digest of the public key of the cluster's certificate authority.
@@ -62,54 +65,60 @@ pub struct Location {
 
 impl Location {
     /// The location for messages, independent of local context names.
-    pub fn place(&self) -> String {
+    pub fn describe(&self) -> String {
         format!("namespace {} of cluster {}", self.namespace, self.cluster)
     }
 }
 
 /// A store in a Kubernetes namespace.
-pub type Namespace = Kept<Open>;
+pub type NamespaceStore = CasStore<NamespaceConnection>;
 
 /// A connection to the ledger's namespace.
-pub struct Open {
+pub struct NamespaceConnection {
     cluster: Cluster,
     namespace: String,
-    place: String,
-    patience: Duration,
+    location: String,
+    timeout: Duration,
 }
 
-impl Namespace {
+impl NamespaceStore {
     /// Connects to the cluster and verifies its identity.
     ///
     /// # Errors
     /// [`StoreError::Unusable`] with [`NamespaceError`].
     pub fn open(location: &Location) -> Result<Self, StoreError> {
         let Location { access, cluster: pinned, ca, namespace, lease } = location;
-        let place = location.place();
+        let place = location.describe();
         let unusable = |error: NamespaceError| StoreError::Unusable {
             place: place.clone(),
             source: Box::new(error),
         };
-        let patience = access.patience;
+        let patience = access.timeout;
         // Leave time for reading back the result of a request.
-        let access = Access { patience: patience / 3, ..access.clone() };
+        let access = ClusterConfig { timeout: patience / 3, ..access.clone() };
         let cluster = Cluster::connect(&access, Some(ca))
             .map_err(|error| unusable(NamespaceError::Connect(error)))?
-            .giving_up_after(patience / 2);
+            .with_retry_timeout(patience / 2);
         let asked = cluster.clone();
         let identity = cluster.run(async move {
             let end = Instant::now() + patience;
-            within(end, async { asked.identity().await }).await
+            with_deadline(end, async { asked.identity().await }).await
         });
-        let identity = identity.ok_or_else(|| unusable(NamespaceError::Broken))?;
-        let found = identity.map_err(|error| unusable(NamespaceError::of(error, namespace)))?.uid;
+        let identity = identity.ok_or_else(|| unusable(NamespaceError::Aborted))?;
+        let found =
+            identity.map_err(|error| unusable(NamespaceError::from_request(error, namespace)))?.uid;
         if found != *pinned {
             let (context, pinned) = (access.context, pinned.clone());
             return Err(unusable(NamespaceError::Cluster { context, found, pinned }));
         }
-        let open = Open { cluster, namespace: namespace.clone(), place, patience };
+        let open = NamespaceConnection {
+            cluster,
+            namespace: namespace.clone(),
+            location: place,
+            timeout: patience,
+        };
         let open = Arc::new(open);
-        Ok(Self { open, lease: *lease })
+        Ok(Self { connection: open, lease: *lease })
     }
 
     /// Creates the namespace if needed, and tests that the cluster enforces preconditions with two
@@ -118,99 +127,108 @@ impl Namespace {
     /// # Errors
     /// [`StoreError::Unusable`] with [`NamespaceError`], or with [`super::SelfTestError`] if the
     /// cluster fails the test.
-    pub fn make(&self, random: [u8; 16]) -> Result<Proof, StoreError> {
-        await_on(self, |open| async move { create::make(&open, random).await })
+    pub fn prepare(&self, random: [u8; 16]) -> Result<SelfTestReport, StoreError> {
+        run_blocking(self, |open| async move { create::prepare_namespace(&open, random).await })
     }
 }
 
 /// Waits for a response until `end`.
-async fn within<T>(
+async fn with_deadline<T>(
     end: Instant,
-    request: impl Future<Output = Result<T, remote::Failure>>,
-) -> Result<T, Ended> {
+    request: impl Future<Output = Result<T, remote::ApiError>>,
+) -> Result<T, ApiCallError> {
     let start = Instant::now();
     match timeout_at(end, request).await {
-        Ok(answer) => answer.map_err(Ended::Failed),
-        Err(_) => Err(Ended::Overdue(start.elapsed())),
+        Ok(answer) => answer.map_err(ApiCallError::Failed),
+        Err(_) => Err(ApiCallError::Timeout(start.elapsed())),
     }
 }
 
 /// A request that failed or timed out.
-enum Ended {
-    Failed(remote::Failure),
+enum ApiCallError {
+    Failed(remote::ApiError),
     /// Timed out after this long.
-    Overdue(Duration),
+    Timeout(Duration),
 }
 
-impl Open {
+impl NamespaceConnection {
     /// Sends a write. The connection enforces `end` itself, so that it can report when a request
     /// was never sent.
-    async fn commit(&self, call: Call, end: Instant) -> Result<Value, Ended> {
+    async fn commit(&self, call: ObjectRequest, end: Instant) -> Result<Value, ApiCallError> {
         let left = end.saturating_duration_since(Instant::now());
-        let writer = Writer::of(&self.cluster.clone().giving_up_after(left));
-        writer.commit(call).await.map(|answer| answer.object).map_err(Ended::Failed)
+        let writer = Writer::of(&self.cluster.clone().with_retry_timeout(left));
+        writer.commit(call).await.map(|answer| answer.object).map_err(ApiCallError::Failed)
     }
 
     /// Classifies a failed request by its effect on the record.
-    fn failure(&self, ended: Ended) -> Failure {
+    fn classify_failure(&self, ended: ApiCallError) -> Failure {
         let fate = match &ended {
-            Ended::Overdue(_) => Fate::Silent,
-            Ended::Failed(remote::Failure::Unanswered(failed)) if failed.unsent => Fate::Unsent,
-            Ended::Failed(remote::Failure::Unanswered(_)) => Fate::Silent,
-            Ended::Failed(remote::Failure::Refused(refused)) => match refused.reason {
-                Reason::Exists | Reason::Changed | Reason::OtherObject => Fate::Lapsed,
-                Reason::Absent => Fate::Absent,
-                Reason::NamespaceAbsent => Fate::Missing,
+            ApiCallError::Timeout(_) => FailureKind::NoResponse,
+            ApiCallError::Failed(remote::ApiError::Unanswered(failed)) if failed.unsent => {
+                FailureKind::Unsent
+            }
+            ApiCallError::Failed(remote::ApiError::Unanswered(_)) => FailureKind::NoResponse,
+            ApiCallError::Failed(remote::ApiError::Refused(refused)) => match refused.reason {
+                StatusReason::Exists | StatusReason::Changed | StatusReason::OtherObject => {
+                    FailureKind::PreconditionFailed
+                }
+                StatusReason::Absent => FailureKind::RecordNotFound,
+                StatusReason::NamespaceAbsent => FailureKind::StoreNotFound,
                 // The server did not process it.
-                Reason::Busy => Fate::Unsent,
-                Reason::Conflict(_)
-                | Reason::NamespaceEnding
-                | Reason::KindAbsent
-                | Reason::Immutable(_)
-                | Reason::Invalid
-                | Reason::Malformed
-                | Reason::NoDryRun
-                | Reason::Forbidden
-                | Reason::Denied
-                | Reason::Unauthorized
-                | Reason::Expired
-                | Reason::Other => Fate::Refused,
+                StatusReason::Busy => FailureKind::Unsent,
+                StatusReason::Conflict(_)
+                | StatusReason::NamespaceEnding
+                | StatusReason::KindAbsent
+                | StatusReason::Immutable(_)
+                | StatusReason::Invalid
+                | StatusReason::Malformed
+                | StatusReason::NoDryRun
+                | StatusReason::Forbidden
+                | StatusReason::Denied
+                | StatusReason::Unauthorized
+                | StatusReason::Expired
+                | StatusReason::Other => FailureKind::Refused,
             },
         };
         let wait = match &ended {
-            Ended::Failed(remote::Failure::Refused(refused)) => refused.retry_after,
-            Ended::Failed(remote::Failure::Unanswered(_)) | Ended::Overdue(_) => None,
+            ApiCallError::Failed(remote::ApiError::Refused(refused)) => refused.retry_after,
+            ApiCallError::Failed(remote::ApiError::Unanswered(_)) | ApiCallError::Timeout(_) => {
+                None
+            }
         };
-        Failure { wait, ..Failure::new(fate, NamespaceError::of(ended, &self.namespace)) }
+        Failure {
+            retry_after: wait,
+            ..Failure::new(fate, NamespaceError::from_request(ended, &self.namespace))
+        }
     }
 }
 
-impl Connected for Open {
+impl CasConnection for NamespaceConnection {
     fn run<T: Send + 'static>(&self, task: impl Future<Output = T> + Send + 'static) -> Option<T> {
         self.cluster.run(task)
     }
 
-    fn broken(&self) -> compare_and_swap::Reason {
-        NamespaceError::Broken.into()
+    fn aborted_error(&self) -> compare_and_swap::BackendError {
+        NamespaceError::Aborted.into()
     }
 
     async fn list(&self, prefix: &Name) -> Result<Vec<Name>, StoreError> {
         let kind = codec::kind(prefix);
         let selector = codec::selector(prefix);
         let listed = self.cluster.list_metadata(&kind, &self.namespace, &selector);
-        let listed = within(Instant::now() + self.patience, listed).await;
-        let listed = listed.map_err(|ended| self.undone(self.failure(ended)))?;
+        let listed = with_deadline(Instant::now() + self.timeout, listed).await;
+        let listed = listed.map_err(|ended| self.to_store_error(self.classify_failure(ended)))?;
         let beneath = format!("{}/", prefix.as_str());
         let mut names = Vec::new();
         for found in &listed {
-            let name = codec::named(found).filter(|name| name.as_str().starts_with(&beneath));
+            let name = codec::record_name(found).filter(|name| name.as_str().starts_with(&beneath));
             names.push(name.ok_or_else(|| StoreError::Damaged(prefix.clone()))?);
         }
         names.sort();
         Ok(names)
     }
 
-    async fn change(&self, change: Change) -> Result<Vec<Version>, StoreError> {
+    async fn write_change(&self, change: Change) -> Result<Vec<Version>, StoreError> {
         chunks::write(self, change).await
     }
 }

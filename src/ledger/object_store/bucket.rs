@@ -11,16 +11,16 @@ use object_store::gcp::{GoogleCloudStorageBuilder, GoogleConfigKey as Google};
 use object_store::path::Path;
 use object_store::{BackoffConfig, ClientOptions, ObjectStore, RetryConfig};
 
-use super::Open;
+use super::BucketConnection;
 use super::error::LocationError;
 use super::response::Connector;
 use crate::files;
-use crate::remote::aws_credentials::Keys;
-use crate::remote::runtime::Worker;
+use crate::remote::aws_credentials::RefreshingCredentials;
+use crate::remote::runtime::RequestRuntime;
 use crate::targets::cloudformation::template::partition::domain_of_region;
 
 /// Time limit for establishing a connection.
-const CONNECT: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Environment variables with static S3 credentials.
 const S3_VARIABLES: [(&str, S3); 3] = [
@@ -39,8 +39,9 @@ const GOOGLE_VARIABLES: [(&str, Google); 5] = [
 ];
 
 /// The Google variables that hold a token, and the one that names a file.
-const TOKENS: [&str; 2] = ["CLOUDSDK_AUTH_ACCESS_TOKEN", "GOOGLE_OAUTH_ACCESS_TOKEN"];
-const FILE: &str = "GOOGLE_APPLICATION_CREDENTIALS";
+const GOOGLE_TOKEN_VARIABLES: [&str; 2] =
+    ["CLOUDSDK_AUTH_ACCESS_TOKEN", "GOOGLE_OAUTH_ACCESS_TOKEN"];
+const GOOGLE_FILE_VARIABLE: &str = "GOOGLE_APPLICATION_CREDENTIALS";
 
 /// Credential variables for Azure Blob Storage.
 const AZURE_VARIABLES: [(&str, Azure); 9] = [
@@ -71,7 +72,7 @@ pub struct Bucket {
     /// How long a lock may go without renewal before its holder is presumed dead.
     pub lease: Duration,
     /// Time limit for reading or writing a record.
-    pub patience: Duration,
+    pub timeout: Duration,
 }
 
 enum Provider<'u> {
@@ -81,7 +82,7 @@ enum Provider<'u> {
 }
 
 /// A parsed bucket URL.
-struct Parts<'u> {
+struct BucketUrl<'u> {
     provider: Provider<'u>,
     bucket: &'u str,
     prefix: &'u str,
@@ -89,9 +90,9 @@ struct Parts<'u> {
 
 impl Bucket {
     /// The URL and any custom endpoint, for messages.
-    pub(super) fn place(&self) -> String {
+    pub(super) fn location(&self) -> String {
         match &self.endpoint {
-            Some(endpoint) if good_endpoint(endpoint) => format!("{} at {endpoint}", self.url),
+            Some(endpoint) if is_valid_endpoint(endpoint) => format!("{} at {endpoint}", self.url),
             // A bad endpoint may hold a password.
             Some(_) | None => self.url.clone(),
         }
@@ -101,10 +102,10 @@ impl Bucket {
     pub(super) fn connect(
         &self,
         environment: &dyn Fn(&str) -> Option<String>,
-        worker: Worker,
-    ) -> Result<Open, LocationError> {
-        let Parts { provider, bucket, prefix } = parts(&self.url)?;
-        if self.endpoint.as_deref().is_some_and(|endpoint| !good_endpoint(endpoint)) {
+        worker: RequestRuntime,
+    ) -> Result<BucketConnection, LocationError> {
+        let BucketUrl { provider, bucket, prefix } = parse_url(&self.url)?;
+        if self.endpoint.as_deref().is_some_and(|endpoint| !is_valid_endpoint(endpoint)) {
             return Err(LocationError::Endpoint);
         }
         // Always set an endpoint, so that no other source can supply one.
@@ -125,14 +126,14 @@ impl Bucket {
             Provider::Google => self.google(bucket, &endpoint, environment),
             Provider::Azure { account } => self.azure(account, bucket, &endpoint, environment),
         }?;
-        Ok(Open {
+        Ok(BucketConnection {
             worker,
             store,
             prefix: Path::from(prefix),
-            place: self.place(),
+            location: self.location(),
             bucket: bucket.to_owned(),
-            patience: self.patience,
-            numbered,
+            timeout: self.timeout,
+            uses_generations: numbered,
         })
     }
 
@@ -141,7 +142,7 @@ impl Bucket {
         bucket: &str,
         endpoint: &str,
         environment: &dyn Fn(&str) -> Option<String>,
-        worker: &Worker,
+        worker: &RequestRuntime,
     ) -> Result<Arc<dyn ObjectStore>, LocationError> {
         let mut builder = AmazonS3Builder::new()
             .with_bucket_name(bucket)
@@ -152,23 +153,23 @@ impl Bucket {
             .with_checksum_algorithm(Checksum::SHA256)
             .with_disable_bulk_delete(true)
             .with_client_options(self.options(endpoint))
-            .with_retry(once())
+            .with_retry(no_retries())
             .with_http_connector(connector(endpoint));
         if let Some(region) = &self.region {
             builder = builder.with_region(region);
         }
-        let found = given(environment, &S3_VARIABLES);
+        let found = read_variables(environment, &S3_VARIABLES);
         let stand = found.iter().any(|(name, ..)| *name != "AWS_SESSION_TOKEN");
         if self.profile.is_some() || !stand {
             let region = self.region.clone().unwrap_or_else(|| "us-east-1".to_owned());
-            let keys = worker.run(Keys::find(self.profile.clone(), region));
+            let keys = worker.run(RefreshingCredentials::load(self.profile.clone(), region));
             let keys = keys.ok_or(LocationError::Credentials("none".to_owned()))??;
-            return built(builder.with_credentials(Arc::new(keys)).build(), &found);
+            return finish_build(builder.with_credentials(Arc::new(keys)).build(), &found);
         }
         for (_, key, value) in &found {
             builder = builder.with_config(*key, value);
         }
-        built(builder.build(), &found)
+        finish_build(builder.build(), &found)
     }
 
     fn google(
@@ -181,20 +182,20 @@ impl Bucket {
             .with_bucket_name(bucket)
             .with_base_url(endpoint)
             .with_client_options(self.options(endpoint))
-            .with_retry(once())
+            .with_retry(no_retries())
             .with_http_connector(connector(endpoint));
-        let mut found = given(environment, &GOOGLE_VARIABLES);
-        if found.iter().any(|(name, ..)| TOKENS.contains(name)) {
+        let mut found = read_variables(environment, &GOOGLE_VARIABLES);
+        if found.iter().any(|(name, ..)| GOOGLE_TOKEN_VARIABLES.contains(name)) {
             // Prefer the token: the file only describes how to obtain one.
-            found.retain(|(name, ..)| *name != FILE);
+            found.retain(|(name, ..)| *name != GOOGLE_FILE_VARIABLE);
         }
-        if found.iter().any(|(name, _, path)| *name == FILE && is_federated(path)) {
+        if found.iter().any(|(name, _, path)| *name == GOOGLE_FILE_VARIABLE && is_federated(path)) {
             return Err(LocationError::Federated);
         }
         for (_, key, value) in &found {
             builder = builder.with_config(*key, value);
         }
-        built(builder.build(), &found)
+        finish_build(builder.build(), &found)
     }
 
     fn azure(
@@ -209,20 +210,20 @@ impl Bucket {
             .with_container_name(container)
             .with_endpoint(endpoint.to_owned())
             .with_client_options(self.options(endpoint))
-            .with_retry(once())
+            .with_retry(no_retries())
             .with_http_connector(connector(endpoint));
-        let found = given(environment, &AZURE_VARIABLES);
+        let found = read_variables(environment, &AZURE_VARIABLES);
         for (_, key, value) in &found {
             builder = builder.with_config(*key, value);
         }
-        built(builder.build(), &found)
+        finish_build(builder.build(), &found)
     }
 
     fn options(&self, endpoint: &str) -> ClientOptions {
         ClientOptions::new()
             .with_allow_http(endpoint.starts_with("http://"))
-            .with_timeout(self.patience / 3)
-            .with_connect_timeout(CONNECT.min(self.patience / 6))
+            .with_timeout(self.timeout / 3)
+            .with_connect_timeout(CONNECT_TIMEOUT.min(self.timeout / 6))
             // A dummy proxy that excludes every host. Otherwise the environment's proxy would be
             // used, and could impersonate the store.
             .with_proxy_url("http://proxy.invalid")
@@ -231,14 +232,14 @@ impl Bucket {
 }
 
 /// Disables the library's retries: `compare_and_swap` must know about every request sent.
-fn once() -> RetryConfig {
+fn no_retries() -> RetryConfig {
     let none = Duration::ZERO;
     RetryConfig { backoff: BackoffConfig::default(), max_retries: 0, retry_timeout: none }
 }
 
 fn connector(endpoint: &str) -> Connector {
     let rest = endpoint.split_once("://").map_or(endpoint, |(_, rest)| rest);
-    Connector::of(rest.split('/').next().unwrap_or_default())
+    Connector::new(rest.split('/').next().unwrap_or_default())
 }
 
 /// Whether a Google credentials file is for workload identity federation.
@@ -248,12 +249,12 @@ fn is_federated(path: &str) -> bool {
     value.get("type").and_then(serde_json::Value::as_str) == Some("external_account")
 }
 
-type Given<K> = Vec<(&'static str, K, String)>;
+type CredentialVariables<K> = Vec<(&'static str, K, String)>;
 
-fn given<K: Copy>(
+fn read_variables<K: Copy>(
     environment: &dyn Fn(&str) -> Option<String>,
     variables: &[(&'static str, K)],
-) -> Given<K> {
+) -> CredentialVariables<K> {
     let set = |(name, key): &(&'static str, K)| {
         let value = environment(name).filter(|value| !value.is_empty())?;
         Some((*name, *key, value))
@@ -262,9 +263,9 @@ fn given<K: Copy>(
 }
 
 /// Wraps the built store. Discards the library's error, which can quote a key.
-fn built<K, S: ObjectStore>(
+fn finish_build<K, S: ObjectStore>(
     built: object_store::Result<S>,
-    found: &Given<K>,
+    found: &CredentialVariables<K>,
 ) -> Result<Arc<dyn ObjectStore>, LocationError> {
     match built {
         Ok(store) => Ok(Arc::new(store)),
@@ -276,14 +277,14 @@ fn built<K, S: ObjectStore>(
     }
 }
 
-fn parts(url: &str) -> Result<Parts<'_>, LocationError> {
+fn parse_url(url: &str) -> Result<BucketUrl<'_>, LocationError> {
     let (scheme, rest) = url.split_once("://").ok_or(LocationError::Scheme)?;
     let (provider, rest) = match scheme {
         "s3" => (Provider::S3, rest),
         "gs" => (Provider::Google, rest),
         "az" => {
             let (account, rest) = rest.split_once('/').ok_or(LocationError::Part("container"))?;
-            if !good_part(account) || account.contains(['.', '_']) {
+            if !is_valid_segment(account) || account.contains(['.', '_']) {
                 return Err(LocationError::Part("account"));
             }
             (Provider::Azure { account }, rest)
@@ -293,25 +294,25 @@ fn parts(url: &str) -> Result<Parts<'_>, LocationError> {
     };
     let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
     let prefix = prefix.strip_suffix('/').unwrap_or(prefix);
-    if !good_part(bucket) {
+    if !is_valid_segment(bucket) {
         return Err(LocationError::Part("bucket"));
     }
     if prefix.is_empty() {
         return Err(LocationError::Prefix);
     }
-    if !prefix.split('/').all(good_part) {
+    if !prefix.split('/').all(is_valid_segment) {
         return Err(LocationError::Part("prefix"));
     }
-    Ok(Parts { provider, bucket, prefix })
+    Ok(BucketUrl { provider, bucket, prefix })
 }
 
 /// Allows only characters that mean the same in URLs, keys and paths.
-fn good_part(part: &str) -> bool {
+fn is_valid_segment(part: &str) -> bool {
     let inner = |c: u8| c.is_ascii_alphanumeric() || matches!(c, b'-' | b'_' | b'.');
     !part.bytes().all(|c| c == b'.') && part.bytes().all(inner)
 }
 
-fn good_endpoint(endpoint: &str) -> bool {
+fn is_valid_endpoint(endpoint: &str) -> bool {
     let rest = endpoint.strip_prefix("https://").or_else(|| endpoint.strip_prefix("http://"));
     let inner = |c: u8| c.is_ascii_alphanumeric() || b"-_.:/[]".contains(&c);
     rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with('/') && rest.bytes().all(inner))

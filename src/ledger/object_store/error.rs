@@ -5,16 +5,16 @@ use std::fmt;
 
 use thiserror::Error;
 
-use crate::remote::aws_credentials::NoKeys;
+use crate::remote::aws_credentials::CredentialsNotFound;
 
 /// The operation that was requested from the store.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Doing {
+pub struct ObjectOperation {
     pub(super) verb: &'static str,
     pub(super) object: String,
 }
 
-impl fmt::Display for Doing {
+impl fmt::Display for ObjectOperation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.verb, self.object)
     }
@@ -23,7 +23,7 @@ impl fmt::Display for Doing {
 /// The root cause of a failure below HTTP, as reported by the OS or the TLS library.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{0}")]
-pub struct Reason(pub(super) String);
+pub struct RootCause(pub(super) String);
 
 /// Why an object store cannot be used.
 #[derive(Debug, Error)]
@@ -32,23 +32,23 @@ pub enum ObjectError {
     #[error("it cannot be reached to {doing}")]
     Unreachable {
         /// The operation.
-        doing: Doing,
+        doing: ObjectOperation,
         /// The cause.
-        source: Reason,
+        source: RootCause,
     },
     /// The request was sent, but the response is missing or incomplete.
     #[error("it gave no answer when asked to {doing}")]
-    Silent {
+    NoResponse {
         /// The operation.
-        doing: Doing,
+        doing: ObjectOperation,
         /// The cause.
-        source: Reason,
+        source: RootCause,
     },
     /// The store denied access.
     #[error("it refuses to {doing} (HTTP {status}{code}){hint}")]
     Refused {
         /// The operation.
-        doing: Doing,
+        doing: ObjectOperation,
         /// The HTTP status.
         status: u16,
         /// The error code with a leading space, or empty.
@@ -60,7 +60,7 @@ pub enum ObjectError {
     #[error("it failed to {doing} (HTTP {status}{code})")]
     Failed {
         /// The operation.
-        doing: Doing,
+        doing: ObjectOperation,
         /// The HTTP status.
         status: u16,
         /// The error code with a leading space, or empty.
@@ -80,16 +80,16 @@ pub enum ObjectError {
         /// The credential provider.
         host: String,
         /// The cause.
-        source: Reason,
+        source: RootCause,
     },
     /// No S3 credentials were found.
     #[error("{0}")]
-    Keys(Reason),
+    Keys(RootCause),
     /// The store does not support conditional writes.
     #[error("it cannot {doing} only if nobody else wrote it meanwhile{hint}")]
     Unconditional {
         /// The operation.
-        doing: Doing,
+        doing: ObjectOperation,
         /// What to do instead.
         hint: &'static str,
     },
@@ -106,18 +106,18 @@ pub enum ObjectError {
     Unversioned(String),
     /// Any other client error.
     #[error("it could not be asked to {doing}")]
-    Unasked {
+    Client {
         /// The operation.
-        doing: Doing,
+        doing: ObjectOperation,
         /// The cause.
-        source: Reason,
+        source: RootCause,
     },
     /// The bucket contains an object with an invalid key.
     #[error("it holds an object under a key that no ledger makes")]
-    Key(#[source] Reason),
+    Key(#[source] RootCause),
     /// The request thread could not be started, or aborted a request.
     #[error("the requests to it cannot be run")]
-    Worker(#[source] Reason),
+    Worker(#[source] RootCause),
     /// The configured location is invalid.
     #[error(transparent)]
     Location(#[from] LocationError),
@@ -150,7 +150,7 @@ pub enum LocationError {
     Region,
     /// No S3 credentials were found.
     #[error(transparent)]
-    Keys(#[from] NoKeys),
+    Keys(#[from] CredentialsNotFound),
     /// Workload identity federation credentials, which another tool must exchange for a token.
     #[error(
         "GOOGLE_APPLICATION_CREDENTIALS is of type external_account, which has to be exchanged for a token first; give that as GOOGLE_OAUTH_ACCESS_TOKEN (`gcloud auth print-access-token`, or `token_format: access_token` of google-github-actions/auth)"

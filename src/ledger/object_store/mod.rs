@@ -36,37 +36,38 @@ use object_store::{GetOptions, ObjectStore};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::compare_and_swap::{
-    self, Conditional as _, Connected, Failure, Fate, Kept, PAUSES, Proof, await_on, prove,
+    self, CasConnection, CasStore, CompareAndSwap as _, Failure, FailureKind, RETRY_DELAYS,
+    SelfTestReport, run_blocking, run_self_test,
 };
-use super::store::{Found, Name, StoreError, Version};
-use crate::remote::runtime::Worker;
-use response::{failure, overdue};
+use super::store::{Name, StoreError, StoredRecord, Version};
+use crate::remote::runtime::RequestRuntime;
+use response::{classify_error, timeout_failure};
 
 pub use bucket::Bucket;
-pub use error::{Doing, LocationError, ObjectError, Reason};
+pub use error::{LocationError, ObjectError, ObjectOperation, RootCause};
 
 /// Largest record that is read or written, in bytes.
 const MAX_RECORD: usize = 64 << 20;
-const RECORD: &str = ".json";
+const RECORD_SUFFIX: &str = ".json";
 
 /// A store in a bucket.
-pub type Objects = Kept<Open>;
+pub type BucketStore = CasStore<BucketConnection>;
 
 /// A connection to the ledger's bucket.
-pub struct Open {
-    worker: Worker,
+pub struct BucketConnection {
+    worker: RequestRuntime,
     store: Arc<dyn ObjectStore>,
     /// The common prefix of the ledger's objects.
     prefix: Path,
-    place: String,
+    location: String,
     /// The bucket name, for messages.
     bucket: String,
-    patience: Duration,
+    timeout: Duration,
     /// Whether preconditions need the object's generation number as well as its ETag.
-    numbered: bool,
+    uses_generations: bool,
 }
 
-impl Objects {
+impl BucketStore {
     /// Opens a bucket without sending it a request. `environment` looks up variables, and is used
     /// only for credentials, never for the location. If it has none for S3, the AWS credential
     /// chain is used, which reads the process's own environment and files.
@@ -77,36 +78,36 @@ impl Objects {
         bucket: &Bucket,
         environment: &dyn Fn(&str) -> Option<String>,
     ) -> Result<Self, StoreError> {
-        let place = bucket.place();
+        let place = bucket.location();
         let unusable = |error: LocationError| StoreError::Unusable {
             place: place.clone(),
             source: Box::new(ObjectError::from(error)),
         };
-        let opened = bucket.connect(environment, worker(&place)?).map_err(unusable)?;
-        Ok(Self { open: Arc::new(opened), lease: bucket.lease })
+        let opened = bucket.connect(environment, start_worker(&place)?).map_err(unusable)?;
+        Ok(Self { connection: Arc::new(opened), lease: bucket.lease })
     }
 
     /// Keeps records under a prefix of an already open store. `place` is used in messages.
     ///
     /// # Errors
     /// [`StoreError::Unusable`] if the request thread cannot be started.
-    pub fn over(
+    pub fn from_store(
         store: Arc<dyn ObjectStore>,
         prefix: &Name,
         place: &str,
         lease: Duration,
         patience: Duration,
     ) -> Result<Self, StoreError> {
-        let opened = Open {
-            worker: worker(place)?,
+        let opened = BucketConnection {
+            worker: start_worker(place)?,
             store,
             prefix: Path::from(prefix.as_str()),
-            place: place.to_owned(),
+            location: place.to_owned(),
             bucket: place.to_owned(),
-            patience,
-            numbered: false,
+            timeout: patience,
+            uses_generations: false,
         };
-        Ok(Self { open: Arc::new(opened), lease })
+        Ok(Self { connection: Arc::new(opened), lease })
     }
 
     /// Tests that the store enforces preconditions, which single use of approvals depends on. Sends
@@ -115,55 +116,58 @@ impl Objects {
     /// # Errors
     /// [`StoreError::Unusable`] with [`super::SelfTestError`] if the store fails the test, or with
     /// [`ObjectError`] if a request fails.
-    pub fn prove(&self, random: [u8; 16]) -> Result<Proof, StoreError> {
-        await_on(self, |open| async move { prove(&*open, random).await })
+    pub fn self_test(&self, random: [u8; 16]) -> Result<SelfTestReport, StoreError> {
+        run_blocking(self, |open| async move { run_self_test(&*open, random).await })
     }
 }
 
 /// Starts the thread that runs requests.
-fn worker(place: &str) -> Result<Worker, StoreError> {
-    Worker::start().map_err(|error| {
-        let source = Box::new(ObjectError::Worker(Reason(error.to_string())));
+fn start_worker(place: &str) -> Result<RequestRuntime, StoreError> {
+    RequestRuntime::start().map_err(|error| {
+        let source = Box::new(ObjectError::Worker(RootCause(error.to_string())));
         StoreError::Unusable { place: place.to_owned(), source }
     })
 }
 
-impl Open {
+impl BucketConnection {
     fn path(&self, name: &Name) -> Path {
         // Prefixes and names contain no characters that `Path` would escape.
-        let name = format!("{}{RECORD}", name.as_str());
+        let name = format!("{}{RECORD_SUFFIX}", name.as_str());
         Path::from_iter(self.prefix.parts().chain(Path::from(name).parts()))
     }
 
     /// Waits for one request, until `end` at the latest.
-    async fn ask<T>(
+    async fn send_request<T>(
         &self,
-        doing: &Doing,
+        doing: &ObjectOperation,
         end: Instant,
         request: impl Future<Output = object_store::Result<T>>,
     ) -> Result<T, Failure> {
         let start = Instant::now();
-        match timeout_at(end.min(start + self.attempt()), request).await {
+        match timeout_at(end.min(start + self.request_timeout()), request).await {
             Ok(Ok(answer)) => Ok(answer),
-            Ok(Err(error)) => Err(failure(&error, doing.clone(), &self.bucket)),
-            Err(_) => Err(overdue(doing.clone(), start.elapsed().as_secs_f32())),
+            Ok(Err(error)) => Err(classify_error(&error, doing.clone(), &self.bucket)),
+            Err(_) => Err(timeout_failure(doing.clone(), start.elapsed().as_secs_f32())),
         }
     }
 
     /// Retries a read-only request on transient failures until `end`.
-    async fn again<T, F>(&self, end: Instant, ask: impl Fn() -> F) -> Result<T, Failure>
+    async fn with_retries<T, F>(&self, end: Instant, ask: impl Fn() -> F) -> Result<T, Failure>
     where
         F: Future<Output = Result<T, Failure>>,
     {
-        let mut pauses = PAUSES.iter();
+        let mut pauses = RETRY_DELAYS.iter();
         loop {
             let failure = match ask().await {
                 Ok(answer) => return Ok(answer),
                 Err(failure) => failure,
             };
-            let helps = match failure.fate {
-                Fate::Unsent | Fate::Failed | Fate::Silent => true,
-                Fate::Absent | Fate::Lapsed | Fate::Missing | Fate::Refused => false,
+            let helps = match failure.kind {
+                FailureKind::Unsent | FailureKind::ServerError | FailureKind::NoResponse => true,
+                FailureKind::RecordNotFound
+                | FailureKind::PreconditionFailed
+                | FailureKind::StoreNotFound
+                | FailureKind::Refused => false,
             };
             match pauses.next() {
                 Some(pause) if helps && Instant::now() + *pause < end => sleep(*pause).await,
@@ -173,22 +177,26 @@ impl Open {
     }
 
     /// Reads the current state of a record.
-    async fn found(&self, path: &Path, end: Instant) -> Result<Option<Found>, Failure> {
-        let doing = Doing { verb: "read", object: path.to_string() };
-        let got = self.again(end, || self.ask(&doing, end, self.get(path))).await;
+    async fn read_object(
+        &self,
+        path: &Path,
+        end: Instant,
+    ) -> Result<Option<StoredRecord>, Failure> {
+        let doing = ObjectOperation { verb: "read", object: path.to_string() };
+        let got = self.with_retries(end, || self.send_request(&doing, end, self.get(path))).await;
         let (bytes, version) = match got {
             Ok(got) => got,
-            Err(Failure { fate: Fate::Absent, .. }) => return Ok(None),
+            Err(Failure { kind: FailureKind::RecordNotFound, .. }) => return Ok(None),
             Err(failure) => return Err(failure),
         };
         let object = path.to_string();
         let Some(bytes) = bytes else {
             let error = ObjectError::TooLarge { object, most: MAX_RECORD };
-            return Err(Failure::new(Fate::Refused, error));
+            return Err(Failure::new(FailureKind::Refused, error));
         };
         match version {
-            Some(version) => Ok(Some(Found { bytes, version })),
-            None => Err(Failure::new(Fate::Refused, ObjectError::Unversioned(object))),
+            Some(version) => Ok(Some(StoredRecord { bytes, version })),
+            None => Err(Failure::new(FailureKind::Refused, ObjectError::Unversioned(object))),
         }
     }
 
@@ -210,30 +218,30 @@ impl Open {
     /// Combines the ETag with the generation number, if preconditions need that.
     fn version(&self, e_tag: Option<&str>, number: Option<&str>) -> Option<Version> {
         // Neither can hold a line feed, because both are headers.
-        let number = number.filter(|_| self.numbered).unwrap_or_default();
+        let number = number.filter(|_| self.uses_generations).unwrap_or_default();
         e_tag.map(|e_tag| Version(format!("{e_tag}\n{number}")))
     }
 }
 
-impl Connected for Open {
+impl CasConnection for BucketConnection {
     fn run<T: Send + 'static>(&self, task: impl Future<Output = T> + Send + 'static) -> Option<T> {
         self.worker.run(task)
     }
 
-    fn broken(&self) -> compare_and_swap::Reason {
-        ObjectError::Worker(Reason("a request was broken off".to_owned())).into()
+    fn aborted_error(&self) -> compare_and_swap::BackendError {
+        ObjectError::Worker(RootCause("a request was broken off".to_owned())).into()
     }
 
     async fn list(&self, prefix: &Name) -> Result<Vec<Name>, StoreError> {
         let above = Path::from_iter(self.prefix.parts().chain(Path::from(prefix.as_str()).parts()));
         let start = format!("{}/", self.prefix.as_ref());
-        let doing = Doing { verb: "list", object: format!("{above}/") };
-        let end = Instant::now() + self.patience;
+        let doing = ObjectOperation { verb: "list", object: format!("{above}/") };
+        let end = Instant::now() + self.timeout;
         let listing = || async {
             let found = self.store.list(Some(&above)).map_ok(|meta| meta.location).try_collect();
-            self.ask(&doing, end, found).await
+            self.send_request(&doing, end, found).await
         };
-        let keys: Vec<Path> = self.again(end, listing).await.map_err(|failure| {
+        let keys: Vec<Path> = self.with_retries(end, listing).await.map_err(|failure| {
             // An invalid key, such as one with an empty segment.
             if matches!(failure.error.downcast_ref(), Some(ObjectError::Key(_))) {
                 StoreError::Damaged(prefix.clone())
@@ -242,7 +250,7 @@ impl Connected for Open {
             }
         })?;
         let name = |key: &Path| {
-            let name = key.as_ref().strip_prefix(&start)?.strip_suffix(RECORD)?;
+            let name = key.as_ref().strip_prefix(&start)?.strip_suffix(RECORD_SUFFIX)?;
             name.parse::<Name>().ok()
         };
         let mut names: Vec<_> = keys.iter().filter_map(name).collect();

@@ -12,17 +12,17 @@ use object_store::client::{
 };
 use thiserror::Error;
 
-use super::error::{Doing, ObjectError, Reason};
-use crate::ledger::compare_and_swap::{Failure, Fate};
-use crate::remote::aws_credentials::NoKeys;
+use super::error::{ObjectError, ObjectOperation, RootCause};
+use crate::ledger::compare_and_swap::{Failure, FailureKind};
+use crate::remote::aws_credentials::CredentialsNotFound;
 
 /// How many bytes of an error body are read.
-const MOST: usize = 64 << 10;
+const MAX_ERROR_BODY: usize = 64 << 10;
 
 /// An unsuccessful HTTP response.
 #[derive(Debug, Error)]
 #[error("HTTP {status} from {host}")]
-struct Answer {
+struct HttpStatusError {
     host: String,
     of_store: bool,
     status: u16,
@@ -33,7 +33,7 @@ struct Answer {
 /// A transport error from a host other than the store, that is, a credential provider.
 #[derive(Debug, Error)]
 #[error("no answer from {host}")]
-struct Elsewhere {
+struct CredentialHostError {
     host: String,
     #[source]
     source: HttpError,
@@ -48,13 +48,13 @@ pub(super) struct Connector {
 
 impl Connector {
     /// Creates a connector for the store at this host and port.
-    pub(super) fn of(authority: &str) -> Self {
-        Self { authority: alike(authority) }
+    pub(super) fn new(authority: &str) -> Self {
+        Self { authority: normalize_authority(authority) }
     }
 }
 
 /// Lowercases a host and strips a default port.
-fn alike(authority: &str) -> String {
+fn normalize_authority(authority: &str) -> String {
     let plain = authority.strip_suffix(":443").or_else(|| authority.strip_suffix(":80"));
     plain.unwrap_or(authority).to_ascii_lowercase()
 }
@@ -62,25 +62,28 @@ fn alike(authority: &str) -> String {
 impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
         let inner = ReqwestConnector::default().connect(options)?;
-        Ok(HttpClient::new(Witness { inner, authority: self.authority.clone() }))
+        Ok(HttpClient::new(InspectingClient { inner, authority: self.authority.clone() }))
     }
 }
 
-struct Witness {
+struct InspectingClient {
     inner: HttpClient,
     authority: String,
 }
 
-impl fmt::Debug for Witness {
+impl fmt::Debug for InspectingClient {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("InspectingClient").field("authority", &self.authority).finish_non_exhaustive()
+        f.debug_struct("InspectingClient")
+            .field("authority", &self.authority)
+            .finish_non_exhaustive()
     }
 }
 
 #[async_trait]
-impl HttpService for Witness {
+impl HttpService for InspectingClient {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let asked = request.uri().authority().map(|authority| alike(authority.as_str()));
+        let asked =
+            request.uri().authority().map(|authority| normalize_authority(authority.as_str()));
         let host = asked.unwrap_or_default();
         let of_store = host == self.authority;
         let response = match self.inner.execute(request).await {
@@ -88,7 +91,7 @@ impl HttpService for Witness {
             Err(error) if of_store => return Err(error),
             Err(source) => {
                 let kind = source.kind();
-                return Err(HttpError::new(kind, Elsewhere { host, source }));
+                return Err(HttpError::new(kind, CredentialHostError { host, source }));
             }
         };
         if response.status().is_success() {
@@ -96,90 +99,102 @@ impl HttpService for Witness {
         }
         let status = response.status().as_u16();
         let region = response.headers().get("x-amz-bucket-region");
-        let region = region.and_then(|value| value.to_str().ok()).map(plain);
+        let region = region.and_then(|value| value.to_str().ok()).map(sanitize_word);
         let mut text = Vec::new();
         let mut body = response.into_body().bytes_stream();
         // The status is still useful if the body cannot be read.
         while let Some(Ok(more)) = body.next().await {
             text.extend_from_slice(&more);
-            if text.len() > MOST {
+            if text.len() > MAX_ERROR_BODY {
                 break;
             }
         }
-        let answer = Answer { host, of_store, status, code: code(&text), region };
+        let answer = HttpStatusError { host, of_store, status, code: error_code(&text), region };
         Err(HttpError::new(HttpErrorKind::Decode, answer))
     }
 }
 
 /// The error code in an XML response body, or an empty string.
-fn code(text: &[u8]) -> String {
+fn error_code(text: &[u8]) -> String {
     let text = String::from_utf8_lossy(text);
     let inner = text.split_once("<Code>").and_then(|(_, rest)| rest.split_once("</Code>"));
-    inner.map(|(code, _)| plain(code)).unwrap_or_default()
+    inner.map(|(code, _)| sanitize_word(code)).unwrap_or_default()
 }
 
 /// Returns untrusted text if it is one short word, and an empty string otherwise.
-fn plain(text: &str) -> String {
+fn sanitize_word(text: &str) -> String {
     let word = text.len() <= 64 && text.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'-');
     if word { text.to_owned() } else { String::new() }
 }
 
 /// Classifies an `object_store` error.
-pub(super) fn failure(error: &object_store::Error, doing: Doing, bucket: &str) -> Failure {
+pub(super) fn classify_error(
+    error: &object_store::Error,
+    doing: ObjectOperation,
+    bucket: &str,
+) -> Failure {
     let (mut answer, mut elsewhere, mut transport, mut keys) = (None, None, None, None);
     let mut innermost: &(dyn std::error::Error + 'static) = error;
     while let Some(source) = innermost.source() {
         innermost = source;
-        answer = answer.or(source.downcast_ref::<Answer>());
-        elsewhere = elsewhere.or(source.downcast_ref::<Elsewhere>());
+        answer = answer.or(source.downcast_ref::<HttpStatusError>());
+        elsewhere = elsewhere.or(source.downcast_ref::<CredentialHostError>());
         transport = transport.or(source.downcast_ref::<HttpError>());
-        keys = keys.or(source.downcast_ref::<NoKeys>());
+        keys = keys.or(source.downcast_ref::<CredentialsNotFound>());
     }
-    let reason = Reason(innermost.to_string());
+    let reason = RootCause(innermost.to_string());
     if let Some(answer) = answer {
-        return answered(answer, doing, bucket);
+        return classify_response(answer, doing, bucket);
     }
     if let Some(keys) = keys {
-        return refused(ObjectError::Keys(Reason(keys.to_string())));
+        return refused(ObjectError::Keys(RootCause(keys.to_string())));
     }
-    if let Some(Elsewhere { host, .. }) = elsewhere {
+    if let Some(CredentialHostError { host, .. }) = elsewhere {
         let host = host.clone();
         return refused(ObjectError::Credentials { host, source: reason });
     }
     if let Some(transport) = transport {
         return match transport.kind() {
-            HttpErrorKind::Connect => {
-                Failure::new(Fate::Unsent, ObjectError::Unreachable { doing, source: reason })
-            }
+            HttpErrorKind::Connect => Failure::new(
+                FailureKind::Unsent,
+                ObjectError::Unreachable { doing, source: reason },
+            ),
             // Includes future kinds: a request may have taken effect unless it is known unsent.
             HttpErrorKind::Request
             | HttpErrorKind::Timeout
             | HttpErrorKind::Interrupted
             | HttpErrorKind::Decode
             | HttpErrorKind::Unknown
-            | _ => Failure::new(Fate::Silent, ObjectError::Silent { doing, source: reason }),
+            | _ => Failure::new(
+                FailureKind::NoResponse,
+                ObjectError::NoResponse { doing, source: reason },
+            ),
         };
     }
-    unanswered(error, doing, told(innermost))
+    classify_client_error(error, doing, safe_cause(innermost))
 }
 
 /// Keeps only the message of I/O errors. Others may quote their input, which can be a token.
-fn told(innermost: &(dyn std::error::Error + 'static)) -> Reason {
+fn safe_cause(innermost: &(dyn std::error::Error + 'static)) -> RootCause {
     match innermost.downcast_ref::<std::io::Error>() {
-        Some(error) => Reason(error.to_string()),
-        None => Reason("its answer, or what the credentials are in, cannot be read".to_owned()),
+        Some(error) => RootCause(error.to_string()),
+        None => RootCause("its answer, or what the credentials are in, cannot be read".to_owned()),
     }
 }
 
 /// Classifies an error from a non-HTTP store, or one raised before anything was sent.
-fn unanswered(error: &object_store::Error, doing: Doing, source: Reason) -> Failure {
+fn classify_client_error(
+    error: &object_store::Error,
+    doing: ObjectOperation,
+    source: RootCause,
+) -> Failure {
     use object_store::Error;
     match error {
         Error::NotFound { .. } => {
-            Failure::new(Fate::Absent, ObjectError::Unasked { doing, source })
+            Failure::new(FailureKind::RecordNotFound, ObjectError::Client { doing, source })
         }
         Error::AlreadyExists { .. } | Error::Precondition { .. } | Error::NotModified { .. } => {
-            Failure::new(Fate::Lapsed, ObjectError::Unasked { doing, source })
+            Failure::new(FailureKind::PreconditionFailed, ObjectError::Client { doing, source })
         }
         Error::NotImplemented { implementer, .. } => {
             let folder = implementer.contains("LocalFileSystem");
@@ -193,16 +208,17 @@ fn unanswered(error: &object_store::Error, doing: Doing, source: Reason) -> Fail
         | Error::PermissionDenied { .. }
         | Error::Unauthenticated { .. }
         | Error::UnknownConfigurationKey { .. }
-        | _ => Failure::new(Fate::Silent, ObjectError::Unasked { doing, source }),
+        | _ => Failure::new(FailureKind::NoResponse, ObjectError::Client { doing, source }),
     }
 }
 
-fn answered(answer: &Answer, doing: Doing, bucket: &str) -> Failure {
-    let Answer { host, of_store, status, code, region } = answer;
+fn classify_response(answer: &HttpStatusError, doing: ObjectOperation, bucket: &str) -> Failure {
+    let HttpStatusError { host, of_store, status, code, region } = answer;
     let status = *status;
     if !of_store {
-        let source = Reason(format!("it answered with HTTP {status}"));
-        let fate = if status >= 500 || status == 429 { Fate::Unsent } else { Fate::Refused };
+        let source = RootCause(format!("it answered with HTTP {status}"));
+        let fate =
+            if status >= 500 || status == 429 { FailureKind::Unsent } else { FailureKind::Refused };
         return Failure::new(fate, ObjectError::Credentials { host: host.clone(), source });
     }
     let spaced = if code.is_empty() { String::new() } else { format!(" {code}") };
@@ -212,15 +228,15 @@ fn answered(answer: &Answer, doing: Doing, bucket: &str) -> Failure {
         (404, "NoSuchBucket" | "ContainerNotFound") => {
             refused(ObjectError::NoBucket(bucket.to_owned()))
         }
-        (404, "NoSuchKey" | "BlobNotFound") => says(Fate::Absent, doing),
+        (404, "NoSuchKey" | "BlobNotFound") => says(FailureKind::RecordNotFound, doing),
         (301 | 307, _) | (400, "AuthorizationHeaderMalformed") if region.is_some() => {
             refused(ObjectError::Region(region.clone().unwrap_or_default()))
         }
-        (304 | 409 | 412, _) => says(Fate::Lapsed, doing),
+        (304 | 409 | 412, _) => says(FailureKind::PreconditionFailed, doing),
         (501, _) => refused(ObjectError::Unconditional { doing, hint: "" }),
         // A gateway gave up, but the store may still process the request.
-        (502 | 504, _) => says(Fate::Silent, doing),
-        (408 | 429 | 500.., _) => says(Fate::Failed, doing),
+        (502 | 504, _) => says(FailureKind::NoResponse, doing),
+        (408 | 429 | 500.., _) => says(FailureKind::ServerError, doing),
         (401 | 403, code) => {
             let reads = doing.verb == "read" && code == "AccessDenied";
             let hint = if reads {
@@ -230,16 +246,16 @@ fn answered(answer: &Answer, doing: Doing, bucket: &str) -> Failure {
             };
             refused(ObjectError::Refused { doing, status, code: spaced, hint })
         }
-        _ => says(Fate::Refused, doing),
+        _ => says(FailureKind::Refused, doing),
     }
 }
 
 fn refused(error: ObjectError) -> Failure {
-    Failure::new(Fate::Refused, error)
+    Failure::new(FailureKind::Refused, error)
 }
 
 /// The failure for a request that timed out.
-pub(super) fn overdue(doing: Doing, seconds: f32) -> Failure {
-    let source = Reason(format!("nothing came within {seconds:.1} s"));
-    Failure::new(Fate::Silent, ObjectError::Silent { doing, source })
+pub(super) fn timeout_failure(doing: ObjectOperation, seconds: f32) -> Failure {
+    let source = RootCause(format!("nothing came within {seconds:.1} s"));
+    Failure::new(FailureKind::NoResponse, ObjectError::NoResponse { doing, source })
 }

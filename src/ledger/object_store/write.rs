@@ -7,29 +7,29 @@ use object_store::path::Path;
 use object_store::{PutMode, PutOptions, PutPayload, UpdateVersion};
 use tokio::time::Instant;
 
-use super::error::{Doing, ObjectError};
-use super::{MAX_RECORD, Open};
-use crate::ledger::compare_and_swap::{Conditional, Failure, Reason};
-use crate::ledger::store::{Found, Name, Put, Version};
+use super::error::{ObjectError, ObjectOperation};
+use super::{BucketConnection, MAX_RECORD};
+use crate::ledger::compare_and_swap::{BackendError, CompareAndSwap, Failure};
+use crate::ledger::store::{Name, Put, StoredRecord, Version};
 
-impl Conditional for Open {
-    const WHAT: &'static str = "a bucket";
+impl CompareAndSwap for BucketConnection {
+    const DESCRIPTION: &'static str = "a bucket";
 
-    fn place(&self) -> &str {
-        &self.place
+    fn location(&self) -> &str {
+        &self.location
     }
 
-    fn patience(&self) -> Duration {
-        self.patience
+    fn timeout(&self) -> Duration {
+        self.timeout
     }
 
-    fn shown(&self, name: &Name) -> String {
+    fn record_location(&self, name: &Name) -> String {
         self.path(name).to_string()
     }
 
-    fn check(&self, put: &Put) -> Result<(), Reason> {
+    fn check(&self, put: &Put) -> Result<(), BackendError> {
         if put.bytes.len() > MAX_RECORD {
-            let object = self.shown(&put.name);
+            let object = self.record_location(&put.name);
             return Err(ObjectError::TooLarge { object, most: MAX_RECORD }.into());
         }
         Ok(())
@@ -37,21 +37,25 @@ impl Conditional for Open {
 
     async fn send(&self, put: &Put, end: Instant) -> Result<Option<Version>, Failure> {
         let path = self.path(&put.name);
-        let doing = Doing { verb: "write", object: path.to_string() };
-        self.ask(&doing, end, self.put(&path, &put.bytes, put.expected.as_ref())).await
+        let doing = ObjectOperation { verb: "write", object: path.to_string() };
+        self.send_request(&doing, end, self.put(&path, &put.bytes, put.expected.as_ref())).await
     }
 
-    fn unversioned(&self, name: &Name) -> Reason {
-        ObjectError::Unversioned(self.shown(name)).into()
+    fn missing_version_error(&self, name: &Name) -> BackendError {
+        ObjectError::Unversioned(self.record_location(name)).into()
     }
 
-    async fn look(&self, name: &Name, end: Instant) -> Result<Option<Found>, Failure> {
-        self.found(&self.path(name), end).await
+    async fn read_record(
+        &self,
+        name: &Name,
+        end: Instant,
+    ) -> Result<Option<StoredRecord>, Failure> {
+        self.read_object(&self.path(name), end).await
     }
 
     async fn remove(&self, name: &Name, end: Instant) -> bool {
         let path = self.path(name);
-        let doing = Doing { verb: "remove", object: path.to_string() };
+        let doing = ObjectOperation { verb: "remove", object: path.to_string() };
         let paths = stream::iter([Ok(path)]).boxed();
         let removed = async {
             let mut removed = self.store.delete_stream(paths);
@@ -60,11 +64,11 @@ impl Conditional for Open {
             }
             Ok(())
         };
-        self.ask(&doing, end, removed).await.is_ok()
+        self.send_request(&doing, end, removed).await.is_ok()
     }
 }
 
-impl Open {
+impl BucketConnection {
     /// Sends one write. Returns `None` if the response lacks the new version.
     async fn put(
         &self,

@@ -7,10 +7,10 @@ use std::ops::Range;
 use serde_json::{Map, Value};
 
 /// The maximum number of item pairs to compare. Above this, items are matched by position.
-const MOST_PAIRS: usize = 1 << 12;
+const MAX_PAIRS: usize = 1 << 12;
 
 /// The score of two equal items. Similar items score less.
-const EQUAL: u32 = 1_000;
+const EQUAL_SCORE: u32 = 1_000;
 
 /// For each new item, the index of the matching old item. Matches are one-to-one and in order.
 pub(super) fn align(old: &[Value], new: &[Value]) -> Vec<Option<usize>> {
@@ -28,17 +28,17 @@ pub(super) fn align(old: &[Value], new: &[Value]) -> Vec<Option<usize>> {
     (0..head).for_each(|at| pair(at, at));
     (0..tail).for_each(|at| pair(old_end + at, new_end + at));
     let (mut i, mut j) = (head, head);
-    for (next_i, next_j) in anchors(old, head..old_end, new, head..new_end) {
-        between(old, i..next_i, new, j..next_j, &mut pair);
+    for (next_i, next_j) in unique_matches(old, head..old_end, new, head..new_end) {
+        match_by_similarity(old, i..next_i, new, j..next_j, &mut pair);
         pair(next_i, next_j);
         (i, j) = (next_i + 1, next_j + 1);
     }
-    between(old, i..old_end, new, j..new_end, &mut pair);
+    match_by_similarity(old, i..old_end, new, j..new_end, &mut pair);
     found
 }
 
 /// Matches items whose key is unique in both lists, as long as their order is preserved.
-fn anchors(
+fn unique_matches(
     old: &[Value],
     old_range: Range<usize>,
     new: &[Value],
@@ -50,7 +50,7 @@ fn anchors(
     let mut places: HashMap<String, [Vec<usize>; 2]> = HashMap::new();
     for (side, items, range) in [(0, old, old_range), (1, new, new_range)] {
         for at in range {
-            let Some(label) = items.get(at).map(label) else { continue };
+            let Some(label) = items.get(at).map(item_key) else { continue };
             if let Some(places) = places.entry(label).or_default().get_mut(side) {
                 places.push(at);
             }
@@ -64,11 +64,11 @@ fn anchors(
         })
         .collect();
     pairs.sort_unstable_by_key(|(_, j)| *j);
-    in_order(&pairs)
+    longest_increasing(&pairs)
 }
 
 /// The longest subsequence of `pairs` whose first elements increase.
-fn in_order(pairs: &[(usize, usize)]) -> Vec<(usize, usize)> {
+fn longest_increasing(pairs: &[(usize, usize)]) -> Vec<(usize, usize)> {
     // `ends` has the smallest last pair for each length, `before` the predecessor of each pair.
     let mut ends: Vec<usize> = Vec::new();
     let mut before: Vec<Option<usize>> = Vec::with_capacity(pairs.len());
@@ -93,7 +93,7 @@ fn in_order(pairs: &[(usize, usize)]) -> Vec<(usize, usize)> {
 
 /// The key that identifies an item: kind, namespace and name for a Kubernetes object, `name` for
 /// other maps, and otherwise the whole value.
-fn label(item: &Value) -> String {
+fn item_key(item: &Value) -> String {
     let text = |pointer| item.pointer(pointer).and_then(Value::as_str);
     match (text("/kind"), text("/metadata/name"), text("/name")) {
         (Some(kind), Some(name), _) => {
@@ -106,7 +106,7 @@ fn label(item: &Value) -> String {
 }
 
 /// Matches the items of two short ranges so that their total similarity is highest.
-fn between(
+fn match_by_similarity(
     old: &[Value],
     old_range: Range<usize>,
     new: &[Value],
@@ -114,13 +114,13 @@ fn between(
     pair: &mut impl FnMut(usize, usize),
 ) {
     let (rows, columns) = (old_range.len(), new_range.len());
-    if rows.saturating_mul(columns) > MOST_PAIRS {
+    if rows.saturating_mul(columns) > MAX_PAIRS {
         old_range.zip(new_range).for_each(|(i, j)| pair(i, j));
         return;
     }
     let alike = |i: usize, j: usize| {
         let pair = old.get(old_range.start + i).zip(new.get(new_range.start + j));
-        pair.map_or(0, |(old, new)| likeness(old, new))
+        pair.map_or(0, |(old, new)| similarity(old, new))
     };
     let likeness: Vec<Vec<u32>> =
         (0..rows).map(|i| (0..columns).map(|j| alike(i, j)).collect()).collect();
@@ -154,13 +154,13 @@ fn between(
 }
 
 /// Scores how similar two items are. Returns 0 if one cannot be edited into the other in place.
-fn likeness(old: &Value, new: &Value) -> u32 {
+fn similarity(old: &Value, new: &Value) -> u32 {
     match (old, new) {
-        _ if old == new => EQUAL,
+        _ if old == new => EQUAL_SCORE,
         (Value::Object(old), Value::Object(new)) => {
             // A different name suggests a different item, unless the other fields match.
             let renamed = old.get("name") != new.get("name");
-            (shared(old, new) / if renamed { 4 } else { 1 }).max(1)
+            (map_similarity(old, new) / if renamed { 4 } else { 1 }).max(1)
         }
         (Value::String(old), Value::String(new)) => {
             let head = old.bytes().zip(new.bytes()).take_while(|(o, n)| o == n).count();
@@ -174,7 +174,7 @@ fn likeness(old: &Value, new: &Value) -> u32 {
 }
 
 /// Scores two maps by the fraction of keys and values that they share.
-fn shared(old: &Map<String, Value>, new: &Map<String, Value>) -> u32 {
+fn map_similarity(old: &Map<String, Value>, new: &Map<String, Value>) -> u32 {
     let same = old.iter().filter(|(name, value)| new.get(*name) == Some(value)).count();
     let known = old.keys().filter(|name| new.contains_key(*name)).count();
     let all = (old.len() + new.len() - known).max(1);

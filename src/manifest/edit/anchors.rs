@@ -17,7 +17,7 @@ pub(super) struct Anchors<'v> {
 
 impl<'v> Anchors<'v> {
     /// The anchors of a document before any edit.
-    pub(super) fn of(node: &Node, value: &'v Value) -> Self {
+    pub(super) fn new(node: &Node, value: &'v Value) -> Self {
         let mut before = HashMap::new();
         collect(node, value, &mut before);
         Self { before, changes: Vec::new() }
@@ -39,9 +39,9 @@ impl<'v> Anchors<'v> {
     }
 
     /// Marks all anchors in a deleted or rewritten node as removed.
-    pub(super) fn lose(&mut self, node: &Node) {
+    pub(super) fn remove_within(&mut self, node: &Node) {
         if !self.before.is_empty() {
-            each(node, &mut |node| {
+            walk(node, &mut |node| {
                 if node.anchor > 0 {
                     self.changes.push((node.anchor, None));
                 }
@@ -50,10 +50,10 @@ impl<'v> Anchors<'v> {
     }
 
     /// Whether the node contains an alias whose value has changed.
-    pub(super) fn affect(&self, node: &Node) -> bool {
+    pub(super) fn has_changed_alias(&self, node: &Node) -> bool {
         let mut found = false;
         if !self.changes.is_empty() {
-            each(node, &mut |node| {
+            walk(node, &mut |node| {
                 let NodeKind::Alias(anchor) = node.kind else { return };
                 found |= self.value(anchor) != self.before.get(&anchor).copied();
             });
@@ -62,12 +62,14 @@ impl<'v> Anchors<'v> {
     }
 
     /// The members that merge keys add to a map, or `None` if they cannot be resolved.
-    pub(super) fn merged(&self, sources: &[&Node]) -> Option<Map<String, Value>> {
+    pub(super) fn merged_members(&self, sources: &[&Node]) -> Option<Map<String, Value>> {
         let mut merged = Map::new();
         for source in sources {
             let members = match &source.kind {
                 NodeKind::Alias(anchor) => self.value(*anchor)?.as_object()?.clone(),
-                NodeKind::List { items, .. } => self.merged(&items.iter().collect::<Vec<_>>())?,
+                NodeKind::List { items, .. } => {
+                    self.merged_members(&items.iter().collect::<Vec<_>>())?
+                }
                 NodeKind::Scalar(_) | NodeKind::Map { .. } => return None,
             };
             // The first source that has a key wins.
@@ -79,12 +81,12 @@ impl<'v> Anchors<'v> {
     }
 
     /// Returns a checkpoint for [`Self::roll_back`].
-    pub(super) fn mark(&self) -> usize {
+    pub(super) fn checkpoint(&self) -> usize {
         self.changes.len()
     }
 
     /// Discards the changes made since a checkpoint.
-    pub(super) fn reset(&mut self, mark: usize) {
+    pub(super) fn roll_back(&mut self, mark: usize) {
         self.changes.truncate(mark);
     }
 }
@@ -109,22 +111,22 @@ fn collect<'v>(node: &Node, value: &'v Value, found: &mut HashMap<usize, &'v Val
 }
 
 /// Calls `visit` on a node and all its descendants.
-fn each(node: &Node, visit: &mut impl FnMut(&Node)) {
+fn walk(node: &Node, visit: &mut impl FnMut(&Node)) {
     visit(node);
     match &node.kind {
         NodeKind::Scalar(_) | NodeKind::Alias(_) => {}
-        NodeKind::List { items, .. } => items.iter().for_each(|item| each(item, visit)),
+        NodeKind::List { items, .. } => items.iter().for_each(|item| walk(item, visit)),
         NodeKind::Map { members, merges, .. } => {
-            merges.iter().for_each(|(_, source)| each(source, visit));
-            members.iter().for_each(|(_, _, member)| each(member, visit));
+            merges.iter().for_each(|(_, source)| walk(source, visit));
+            members.iter().for_each(|(_, _, member)| walk(member, visit));
         }
     }
 }
 
 /// Counts the aliases of `anchor` in `node` that start after offset `at`.
-pub(super) fn later_uses(node: &Node, anchor: usize, at: usize) -> usize {
+pub(super) fn count_later_aliases(node: &Node, anchor: usize, at: usize) -> usize {
     let mut count = 0;
-    each(node, &mut |node| {
+    walk(node, &mut |node| {
         count += usize::from(
             matches!(node.kind, NodeKind::Alias(id) if id == anchor) && node.span.start > at,
         );

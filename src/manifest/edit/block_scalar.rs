@@ -4,33 +4,33 @@ use std::ops::Range;
 
 use similar::{Algorithm, DiffOp, capture_diff_slices};
 
-use super::folding::{self, Margin, Prose};
+use super::folding::{self, FoldStyle, Margin};
 use super::scan;
 use crate::manifest::emit;
 
 /// The location of a block scalar in the source.
-pub(super) struct Block {
+pub(super) struct BlockScalar {
     /// The `|` or `>` with its indentation and chomping indicators.
     pub(super) header: Range<usize>,
     /// The content lines below the header.
     pub(super) body: Range<usize>,
 }
 
-impl Block {
+impl BlockScalar {
     /// Locates a block scalar from the content range that the parser reported.
     pub(super) fn find(text: &str, content: &Range<usize>) -> Option<Self> {
-        let start = match scan::is_first(text, content.start) {
+        let start = match scan::only_spaces_before(text, content.start) {
             // The header is on the nearest line above that is not empty.
             true => text.get(..scan::line_start(text, content.start))?.trim_end().len(),
             // The range of an empty block scalar starts at its header.
             false => content.start,
         };
         let line = scan::line_start(text, start);
-        let header = header(text.get(line..)?.lines().next()?)?;
+        let header = find_header(text.get(line..)?.lines().next()?)?;
         let header = line + header.start..line + header.end;
         let from = scan::next_line(text, header.end);
         let last = scan::line_start(text, content.end);
-        let to = match scan::is_first(text, content.end) && content.end < text.len() {
+        let to = match scan::only_spaces_before(text, content.end) && content.end < text.len() {
             true => last.max(from),
             false => content.end.max(from),
         };
@@ -69,7 +69,7 @@ impl Block {
 
     /// Returns the range to replace and its replacement, or `None` if the block cannot represent
     /// `new`. `column` is the column of its key or dash.
-    pub(super) fn changed(
+    pub(super) fn edit(
         &self,
         text: &str,
         column: usize,
@@ -82,7 +82,7 @@ impl Block {
         }
         let token = text.get(self.header.clone())?;
         let body = text.get(self.body.clone())?;
-        let end = scan::line_end(text, self.body.start);
+        let end = scan::line_ending(text, self.body.start);
         let first = body.lines().find(|line| !line.trim().is_empty())?;
         let deep = first.len() - first.trim_start_matches(' ').len();
         let indicator = token.find(|c: char| c.is_ascii_digit()).and_then(|at| token.get(at..=at));
@@ -97,11 +97,11 @@ impl Block {
         let tail = lines.iter().rev().take_while(|line| is_empty(line)).count();
         let (lines, tail) = lines.split_at_checked(lines.len() - tail)?;
         let written = if token.starts_with('|') {
-            literal(lines, margin, old_text, new_text)?
+            edit_literal(lines, margin, old_text, new_text)?
         } else {
             let source = lines.concat();
             let bare = source.trim_end_matches('\n').trim_end_matches('\r');
-            let changed = folding::edit(Prose::Folded, bare, margin, old_text, new_text)?;
+            let changed = folding::edit(FoldStyle::Folded, bare, margin, old_text, new_text)?;
             changed + source.get(bare.len()..)?
         };
 
@@ -135,7 +135,7 @@ impl Block {
 }
 
 /// Edits the lines of a literal block scalar, keeping unchanged lines byte for byte.
-fn literal(lines: &[&str], margin: Margin<'_>, old: &str, new: &str) -> Option<String> {
+fn edit_literal(lines: &[&str], margin: Margin<'_>, old: &str, new: &str) -> Option<String> {
     let content = |line: &&str| {
         let line = line.strip_suffix('\n').map_or(*line, |line| line.trim_end_matches('\r'));
         let lead = line.bytes().take(margin.indent).take_while(|c| *c == b' ').count();
@@ -172,7 +172,7 @@ fn literal(lines: &[&str], margin: Margin<'_>, old: &str, new: &str) -> Option<S
 }
 
 /// Finds the block scalar header at the end of a line.
-fn header(line: &str) -> Option<Range<usize>> {
+fn find_header(line: &str) -> Option<Range<usize>> {
     let indicators = line.char_indices().filter(|(_, c)| matches!(c, '|' | '>'));
     indicators.map(|(at, _)| at).find_map(|at| {
         let (before, rest) = line.split_at_checked(at)?;
@@ -199,7 +199,7 @@ mod tests {
             ("a: b|", None),
             ("a: | b", None),
         ] {
-            assert_eq!(header(line).map(|at| &line[at]), found, "{line}");
+            assert_eq!(find_header(line).map(|at| &line[at]), found, "{line}");
         }
     }
 }

@@ -19,11 +19,11 @@ pub(super) struct Entry {
     /// The offset after its last character.
     pub(super) end: usize,
     /// Whether the edit removes it.
-    pub(super) gone: bool,
+    pub(super) removed: bool,
 }
 
 /// A map member or list item to insert.
-pub(super) struct Added {
+pub(super) struct Insertion {
     /// The index of the entry to insert it before.
     pub(super) before: usize,
     /// Its source text. In block style, this has a final newline but no leading indentation.
@@ -34,7 +34,7 @@ pub(super) struct Added {
 
 impl Editor<'_> {
     /// Changes the members of a map.
-    pub(super) fn map(
+    pub(super) fn edit_map(
         &mut self,
         at: &Pointer,
         node: &Node,
@@ -59,30 +59,30 @@ impl Editor<'_> {
         for (name, span, child) in &parts {
             let Some(name) = name else {
                 // To remove one merged member, drop the merge key and write out the others.
-                let inherits = self.inherited(child, old, &explicit);
+                let inherits = self.inherited_members(child, old, &explicit);
                 let stays = inherits
                     .as_ref()
                     .is_some_and(|members| members.keys().all(|name| new.contains_key(name)));
                 if stays {
                     given.extend(inherits.unwrap_or_default());
                 } else {
-                    self.anchors.lose(child);
+                    self.anchors.remove_within(child);
                     merge.get_or_insert(entries.len());
                 }
                 entries.push((*span, *child, !stays));
                 continue;
             };
             let Some(value) = new.get(*name) else {
-                self.anchors.lose(child);
+                self.anchors.remove_within(child);
                 entries.push((*span, *child, true));
                 continue;
             };
             let before = old.get(*name)?;
-            if !self.stays(child, before, value) {
-                let after = self.after_name(span, flow)?;
-                let kind = if flow { SlotKind::Flow } else { SlotKind::Name };
+            if !self.is_unchanged(child, before, value) {
+                let after = self.after_key_colon(span, flow)?;
+                let kind = if flow { SlotKind::Flow } else { SlotKind::Key };
                 let slot = Slot { kind, start: span.start, after, column };
-                self.value(&at.join(name), slot, child, before, value)?;
+                self.edit_value(&at.join(name), slot, child, before, value)?;
             }
             entries.push((*span, *child, false));
         }
@@ -96,11 +96,11 @@ impl Editor<'_> {
                 continue;
             };
             let text = if flow {
-                self.flow_member(name, value, first)
+                self.render_flow_member(name, value, first)
             } else {
-                self.ended(&emit::member(name, value, column, self.indent()))
+                self.with_line_endings(&emit::member(name, value, column, self.indent()))
             };
-            added.push(Added { before: place, text, block: !flow && ends_in_block(value) });
+            added.push(Insertion { before: place, text, block: !flow && ends_in_block(value) });
         }
         if added.is_empty() && entries.iter().all(|(.., gone)| !gone) {
             return Some(());
@@ -110,38 +110,38 @@ impl Editor<'_> {
             .map(|(name, child, gone)| Entry {
                 start: name.start,
                 end: self.member_end(name, child),
-                gone,
+                removed: gone,
             })
             .collect::<Vec<_>>();
-        self.entries(at, node, flow, &entries, added)
+        self.edit_entries(at, node, flow, &entries, added)
     }
 
     /// The offset after a member's colon, or `None` if the colon does not follow the key.
-    fn after_name(&self, name: &Range<usize>, flow: bool) -> Option<usize> {
+    fn after_key_colon(&self, name: &Range<usize>, flow: bool) -> Option<usize> {
         if !flow {
             return scan::after_colon(self.text, name.end);
         }
-        let colon = scan::skip(self.text, name.end);
+        let colon = scan::skip_trivia(self.text, name.end);
         self.text.get(colon..)?.starts_with(':').then_some(colon + 1)
     }
 
     /// The members that a merge key adds, or `None` if they must be written out explicitly.
-    fn inherited(
+    fn inherited_members(
         &self,
         source: &Node,
         old: &Map<String, Value>,
         explicit: &impl Fn(&str) -> bool,
     ) -> Option<Map<String, Value>> {
-        if let Some(members) = self.anchors.merged(&[source]) {
+        if let Some(members) = self.anchors.merged_members(&[source]) {
             return Some(members);
         }
-        let unchanged = !self.anchors.affect(source);
+        let unchanged = !self.anchors.has_changed_alias(source);
         let members = old.iter().filter(|(name, _)| !explicit(name));
         unchanged.then(|| members.map(|(name, value)| (name.clone(), value.clone())).collect())
     }
 
     /// Changes the items of a list.
-    pub(super) fn list(
+    pub(super) fn edit_list(
         &mut self,
         at: &Pointer,
         slot: Slot,
@@ -164,20 +164,20 @@ impl Editor<'_> {
         let mut entries = Vec::with_capacity(items.len());
         let mut behind = slot.after;
         for ((item, before), successor) in items.iter().zip(old).zip(successors) {
-            let start = if flow { item.span.start } else { self.dash(behind)? };
+            let start = if flow { item.span.start } else { self.next_dash(behind)? };
             let after = if flow { start } else { start + 1 };
             match successor.and_then(|to| Some((to, new.get(to)?))) {
-                Some((to, value)) if !self.stays(item, before, value) => {
+                Some((to, value)) if !self.is_unchanged(item, before, value) => {
                     let kind = if flow { SlotKind::Flow } else { SlotKind::Dash };
                     let column = scan::column(self.text, start);
                     let slot = Slot { kind, start, after, column };
-                    self.value(&at.join(&to.to_string()), slot, item, before, value)?;
+                    self.edit_value(&at.join(&to.to_string()), slot, item, before, value)?;
                 }
                 Some(_) => {}
-                None => self.anchors.lose(item),
+                None => self.anchors.remove_within(item),
             }
-            behind = self.end(item, after);
-            entries.push(Entry { start, end: behind, gone: successor.is_none() });
+            behind = self.value_end(item, after);
+            entries.push(Entry { start, end: behind, removed: successor.is_none() });
         }
 
         let first = entries.first()?.start;
@@ -190,40 +190,40 @@ impl Editor<'_> {
                 continue;
             }
             let text = if flow {
-                self.flow_item(value, items, first)
+                self.render_flow_item(value, items, first)
             } else {
                 let beside = items.get(before.saturating_sub(1));
-                self.ended(&self.item(value, column, beside))
+                self.with_line_endings(&self.render_block_item(value, column, beside))
             };
-            added.push(Added { before, text, block: !flow && ends_in_block(value) });
+            added.push(Insertion { before, text, block: !flow && ends_in_block(value) });
         }
-        if added.is_empty() && entries.iter().all(|entry| !entry.gone) {
+        if added.is_empty() && entries.iter().all(|entry| !entry.removed) {
             return Some(());
         }
-        self.entries(at, node, flow, &entries, added)
+        self.edit_entries(at, node, flow, &entries, added)
     }
 
     /// The offset of the next token after `behind`, if it is a dash.
-    fn dash(&self, behind: usize) -> Option<usize> {
+    fn next_dash(&self, behind: usize) -> Option<usize> {
         let (_, dash) = scan::value_start(self.text, behind);
         self.text.get(dash..)?.starts_with('-').then_some(dash)
     }
 
-    fn entries(
+    fn edit_entries(
         &mut self,
         at: &Pointer,
         node: &Node,
         flow: bool,
         entries: &[Entry],
-        added: Vec<Added>,
+        added: Vec<Insertion>,
     ) -> Option<()> {
-        if entries.iter().all(|entry| entry.gone) {
+        if entries.iter().all(|entry| entry.removed) {
             return None;
         }
         if flow {
-            self.flow_entries(at, node, entries, added)
+            self.edit_flow_entries(at, node, entries, added)
         } else {
-            self.lines(at, entries, added)
+            self.edit_block_entries(at, entries, added)
         }
     }
 }

@@ -9,8 +9,8 @@ use granit_parser::ScalarStyle;
 use serde_json::Value;
 
 use super::anchors::Anchors;
-use super::block_scalar::Block;
-use super::scalar::{self, Place};
+use super::block_scalar::BlockScalar;
+use super::scalar::{self, ScalarContext};
 use super::{Source, indent, json, scan};
 use crate::document::ids::Pointer;
 use crate::manifest::emit::Indent;
@@ -26,7 +26,7 @@ struct Splice {
 }
 
 /// The text of a document after its edits.
-pub(super) struct Spliced {
+pub(super) struct SplicedDocument {
     pub(super) text: String,
     /// The offset of each edit in `text`, and the value that it edits.
     pub(super) edits: Vec<(usize, Pointer)>,
@@ -50,7 +50,7 @@ pub(super) enum SlotKind {
     /// None: the value is the document root.
     Document,
     /// A key in a block map.
-    Name,
+    Key,
     /// A dash.
     Dash,
     /// A key, comma or opening bracket in a flow collection.
@@ -69,7 +69,7 @@ pub(super) struct Editor<'t> {
     indent: OnceCell<Indent>,
     splices: Vec<Splice>,
     /// Values to rewrite from scratch because editing them in place failed.
-    whole: &'t BTreeSet<Pointer>,
+    to_rewrite: &'t BTreeSet<Pointer>,
 }
 
 /// Edits a document to have the value `new`. Returns `None` if it must be rewritten entirely.
@@ -78,30 +78,31 @@ pub(super) fn splice(
     document: &Document,
     new: &Value,
     whole: &BTreeSet<Pointer>,
-) -> Option<Spliced> {
+) -> Option<SplicedDocument> {
     let Source { text, documents, json } = source;
     let Range { start, end } = document.span;
     let anchors = match document.aliased {
-        true => Anchors::of(&document.node, &document.value),
+        true => Anchors::new(&document.node, &document.value),
         false => Anchors::default(),
     };
     let mut editor = Editor {
         text,
         document,
         anchors,
-        json: json::Style::of(text, &document.node, json),
-        line_end: scan::line_end(text, start),
+        json: json::Style::detect(text, &document.node, json),
+        line_end: scan::line_ending(text, start),
         all: documents,
         indent: OnceCell::new(),
         splices: Vec::new(),
-        whole,
+        to_rewrite: whole,
     };
     let content = document.node.span.start;
     let slot = Slot { kind: SlotKind::Document, start: content, after: content, column: 0 };
-    editor.value(&Pointer::default(), slot, &document.node, &document.value, new)?;
+    editor.edit_value(&Pointer::default(), slot, &document.node, &document.value, new)?;
     let mut splices = editor.splices;
     splices.sort_by_key(|splice| (splice.range.start, splice.range.end));
-    let mut spliced = Spliced { text: String::with_capacity(end - start), edits: Vec::new() };
+    let mut spliced =
+        SplicedDocument { text: String::with_capacity(end - start), edits: Vec::new() };
     let mut done = start;
     for Splice { range, with, at } in splices {
         spliced.text.push_str(text.get(done..range.start)?);
@@ -115,7 +116,7 @@ pub(super) fn splice(
 
 impl Editor<'_> {
     /// Changes `old` to `new`. Returns `None` if the parent must be rewritten instead.
-    pub(super) fn value(
+    pub(super) fn edit_value(
         &mut self,
         at: &Pointer,
         slot: Slot,
@@ -123,13 +124,13 @@ impl Editor<'_> {
         old: &Value,
         new: &Value,
     ) -> Option<()> {
-        if self.stays(node, old, new) {
+        if self.is_unchanged(node, old, new) {
             return Some(());
         }
-        let mark = (self.splices.len(), self.anchors.mark());
-        if self.whole.contains(at) || self.parts(at, slot, node, old, new).is_none() {
+        let mark = (self.splices.len(), self.anchors.checkpoint());
+        if self.to_rewrite.contains(at) || self.edit_in_place(at, slot, node, old, new).is_none() {
             self.splices.truncate(mark.0);
-            self.anchors.reset(mark.1);
+            self.anchors.roll_back(mark.1);
             return self.rewrite(at, slot, node, new);
         }
         if old != new {
@@ -139,12 +140,12 @@ impl Editor<'_> {
     }
 
     /// Whether a value needs no edits.
-    pub(super) fn stays(&self, node: &Node, old: &Value, new: &Value) -> bool {
-        old == new && self.whole.is_empty() && !self.anchors.affect(node)
+    pub(super) fn is_unchanged(&self, node: &Node, old: &Value, new: &Value) -> bool {
+        old == new && self.to_rewrite.is_empty() && !self.anchors.has_changed_alias(node)
     }
 
     /// Edits only the parts of a value that differ. Returns `None` if it must be rewritten.
-    fn parts(
+    fn edit_in_place(
         &mut self,
         at: &Pointer,
         slot: Slot,
@@ -162,8 +163,8 @@ impl Editor<'_> {
                 Value::String(old),
                 Value::String(new),
             ) => {
-                let block = Block::find(self.text, &node.span)?;
-                let (range, with) = block.changed(self.text, slot.column, old, new)?;
+                let block = BlockScalar::find(self.text, &node.span)?;
+                let (range, with) = block.edit(self.text, slot.column, old, new)?;
                 self.splice(at, range, with);
                 Some(())
             }
@@ -171,17 +172,19 @@ impl Editor<'_> {
             (NodeKind::Scalar(style), ..) => {
                 let source =
                     self.text.get(node.span.clone()).filter(|source| !source.is_empty())?;
-                let place =
-                    Place { in_flow: slot.kind == SlotKind::Flow, json: self.json.is_some() };
-                let with = scalar::changed(source, *style, old, new, place)?;
+                let place = ScalarContext {
+                    in_flow: slot.kind == SlotKind::Flow,
+                    json: self.json.is_some(),
+                };
+                let with = scalar::edit(source, *style, old, new, place)?;
                 self.splice(at, node.span.clone(), with);
                 Some(())
             }
             (NodeKind::Map { .. }, Value::Object(old), Value::Object(new)) => {
-                self.map(at, node, old, new)
+                self.edit_map(at, node, old, new)
             }
             (NodeKind::List { .. }, Value::Array(old), Value::Array(new)) => {
-                self.list(at, slot, node, old, new)
+                self.edit_list(at, slot, node, old, new)
             }
             (NodeKind::Map { .. } | NodeKind::List { .. }, ..) => None,
         }
@@ -197,12 +200,12 @@ impl Editor<'_> {
 
     /// How the document is indented.
     pub(super) fn indent(&self) -> Indent {
-        let find = || indent::of(self.text, Some(&self.document.node), self.all);
+        let find = || indent::detect(self.text, Some(&self.document.node), self.all);
         *self.indent.get_or_init(find)
     }
 
     /// Converts `text` to the document's line endings.
-    pub(super) fn ended(&self, text: &str) -> String {
-        super::line_ends(self.line_end, text)
+    pub(super) fn with_line_endings(&self, text: &str) -> String {
+        super::convert_line_endings(self.line_end, text)
     }
 }

@@ -5,7 +5,7 @@ use std::ops::Range;
 use granit_parser::ScalarStyle;
 use serde_json::Value;
 
-use super::collections::{Added, Entry};
+use super::collections::{Entry, Insertion};
 use super::document::Editor;
 use super::scan;
 use crate::document::ids::Pointer;
@@ -13,9 +13,9 @@ use crate::manifest::emit;
 use crate::manifest::span::{Node, NodeKind};
 
 /// The index ranges of consecutive removed entries.
-fn gone(entries: &[Entry]) -> Vec<Range<usize>> {
+fn removed_runs(entries: &[Entry]) -> Vec<Range<usize>> {
     let mut runs: Vec<Range<usize>> = Vec::new();
-    for (at, _) in entries.iter().enumerate().filter(|(_, entry)| entry.gone) {
+    for (at, _) in entries.iter().enumerate().filter(|(_, entry)| entry.removed) {
         match runs.last_mut().filter(|run| run.end == at) {
             Some(run) => run.end = at + 1,
             None => runs.push(at..at + 1),
@@ -25,8 +25,8 @@ fn gone(entries: &[Entry]) -> Vec<Range<usize>> {
 }
 
 /// Moves an insertion point that is inside a run of removed entries to the end of that run.
-fn place(entries: &[Entry], mut before: usize) -> usize {
-    let is_gone = |at: Option<usize>| at.and_then(|at| entries.get(at)).is_some_and(|e| e.gone);
+fn insertion_index(entries: &[Entry], mut before: usize) -> usize {
+    let is_gone = |at: Option<usize>| at.and_then(|at| entries.get(at)).is_some_and(|e| e.removed);
     while is_gone(before.checked_sub(1)) && is_gone(Some(before)) {
         before += 1;
     }
@@ -35,23 +35,23 @@ fn place(entries: &[Entry], mut before: usize) -> usize {
 
 impl Editor<'_> {
     /// Inserts and removes entries of a block collection. At least one entry must remain.
-    pub(super) fn lines(
+    pub(super) fn edit_block_entries(
         &mut self,
         at: &Pointer,
         entries: &[Entry],
-        added: Vec<Added>,
+        added: Vec<Insertion>,
     ) -> Option<()> {
         let text = self.text;
         let first = entries.first()?.start;
         let column = scan::column(text, first);
         // False if the first entry shares a line with the dash of the enclosing list.
-        let own_line = scan::is_first(text, first);
+        let own_line = scan::only_spaces_before(text, first);
         let top = |at: usize, floor: usize| {
             scan::comments_above(text, scan::line_start(text, at), column, floor)
         };
         let bottom =
             |entry: &Entry| scan::comments_below(text, scan::next_line(text, entry.end), column);
-        let runs = gone(entries);
+        let runs = removed_runs(entries);
         for run in &runs {
             let (from, to) = (entries.get(run.start)?, entries.get(run.end - 1)?);
             let end = bottom(to);
@@ -68,12 +68,12 @@ impl Editor<'_> {
         }
         let pad = " ".repeat(column);
         let moved_up = runs.first().filter(|run| run.start == 0 && !own_line).map(|run| run.end);
-        for Added { before, text: new, block } in added {
-            let before = place(entries, before);
+        for Insertion { before, text: new, block } in added {
+            let before = insertion_index(entries, before);
             match before.checked_sub(1).filter(|_| moved_up != Some(before)) {
                 Some(above) => {
                     let end = bottom(entries.get(above)?);
-                    self.put_lines(at, end..end, &format!("{pad}{new}"), block);
+                    self.replace_lines(at, end..end, &format!("{pad}{new}"), block);
                 }
                 None if own_line => {
                     let start = top(first, self.document.span.start);
@@ -86,18 +86,18 @@ impl Editor<'_> {
     }
 
     /// Inserts and removes entries of a flow collection. At least one entry must remain.
-    pub(super) fn flow_entries(
+    pub(super) fn edit_flow_entries(
         &mut self,
         at: &Pointer,
         node: &Node,
         entries: &[Entry],
-        added: Vec<Added>,
+        added: Vec<Insertion>,
     ) -> Option<()> {
         let text = self.text;
         let open = node.span.start + 1;
         let (first, last) = (entries.first()?, entries.last()?);
         let comma = |entry: &Entry| {
-            let next = scan::skip(text, entry.end);
+            let next = scan::skip_trivia(text, entry.end);
             text.get(next..)?.starts_with(',').then_some(next)
         };
         // An entry's text starts after the preceding comma and that comma's trailing comment.
@@ -110,8 +110,8 @@ impl Editor<'_> {
         };
         let own_lines = text.get(open..first.start)?.contains('\n');
         let trailing = comma(last);
-        let appends = added.iter().any(|new| place(entries, new.before) == entries.len());
-        for run in gone(entries) {
+        let appends = added.iter().any(|new| insertion_index(entries, new.before) == entries.len());
+        for run in removed_runs(entries) {
             let from = entries.get(run.start)?;
             match entries.get(run.end) {
                 Some(next)
@@ -139,9 +139,9 @@ impl Editor<'_> {
             false => blank.to_owned(),
         };
         let mut tail = String::new();
-        for Added { before, text: new, .. } in added {
-            let before = place(entries, before);
-            let next = entries.iter().enumerate().skip(before).find(|(_, entry)| !entry.gone);
+        for Insertion { before, text: new, .. } in added {
+            let before = insertion_index(entries, before);
+            let next = entries.iter().enumerate().skip(before).find(|(_, entry)| !entry.removed);
             match next {
                 Some((next, _)) if own_lines => {
                     let start = lead(next)?;
@@ -159,7 +159,7 @@ impl Editor<'_> {
             let (end, close) = match trailing {
                 Some(comma) => (comma + 1, ","),
                 None => {
-                    let comma = if last.gone { "" } else { "," };
+                    let comma = if last.removed { "" } else { "," };
                     self.splice(at, last.end..last.end, comma);
                     (last.end, "")
                 }
@@ -171,45 +171,52 @@ impl Editor<'_> {
     }
 
     /// Renders a new member of a flow map. `beside` is the offset of the first member.
-    pub(super) fn flow_member(&self, name: &str, value: &Value, beside: usize) -> String {
+    pub(super) fn render_flow_member(&self, name: &str, value: &Value, beside: usize) -> String {
         let quoted = self.text.get(beside..).is_some_and(|text| text.starts_with('"'));
         let name =
             if quoted { Value::from(name).to_string() } else { emit::scalar_text(name, true) };
         let blank = self.json.map_or(" ", |style| style.blank);
-        let name = if self.json.is_some() { format!("{name}:") } else { emit::flow_name(&name) };
-        format!("{name}{blank}{}", self.in_flow(value, beside))
+        let name = if self.json.is_some() { format!("{name}:") } else { emit::flow_key(&name) };
+        format!("{name}{blank}{}", self.render_flow_value(value, beside))
     }
 
     /// Renders a new item of a flow list, quoted like the first item.
-    pub(super) fn flow_item(&self, value: &Value, items: &[Node], beside: usize) -> String {
+    pub(super) fn render_flow_item(&self, value: &Value, items: &[Node], beside: usize) -> String {
         match (value, items.first().map(|item| &item.kind)) {
             (Value::String(text), Some(NodeKind::Scalar(style))) if self.json.is_none() => {
-                like(text, *style, true).unwrap_or_else(|| emit::flow(value))
+                render_in_style(text, *style, true).unwrap_or_else(|| emit::flow(value))
             }
-            _ => self.in_flow(value, beside),
+            _ => self.render_flow_value(value, beside),
         }
     }
 
     /// Renders a new item of a block list, quoted like its neighbour.
-    pub(super) fn item(&self, value: &Value, column: usize, beside: Option<&Node>) -> String {
+    pub(super) fn render_block_item(
+        &self,
+        value: &Value,
+        column: usize,
+        beside: Option<&Node>,
+    ) -> String {
         let indent = self.indent();
         let style = match beside.map(|beside| &beside.kind) {
             Some(NodeKind::Scalar(style)) => Some(*style),
             Some(NodeKind::Alias(_) | NodeKind::List { .. } | NodeKind::Map { .. }) | None => None,
         };
         match (value, style) {
-            (Value::String(text), Some(style)) if !text.contains('\n') => like(text, style, false)
-                .map(|text| format!("-{}{text}\n", " ".repeat(indent.item - 1)))
-                .unwrap_or_else(|| emit::item(value, column, indent)),
+            (Value::String(text), Some(style)) if !text.contains('\n') => {
+                render_in_style(text, style, false)
+                    .map(|text| format!("-{}{text}\n", " ".repeat(indent.item - 1)))
+                    .unwrap_or_else(|| emit::item(value, column, indent))
+            }
             _ => emit::item(value, column, indent),
         }
     }
 }
 
 /// Renders a string in `style`, if that style can represent it.
-fn like(text: &str, style: ScalarStyle, in_flow: bool) -> Option<String> {
+fn render_in_style(text: &str, style: ScalarStyle, in_flow: bool) -> Option<String> {
     match style {
-        ScalarStyle::Plain => emit::stays_plain(text, "", in_flow).then(|| text.to_owned()),
+        ScalarStyle::Plain => emit::can_stay_plain(text, "", in_flow).then(|| text.to_owned()),
         ScalarStyle::SingleQuoted => super::scalar::single_quoted(text),
         ScalarStyle::DoubleQuoted => Some(emit::double_quoted(text)),
         ScalarStyle::Literal | ScalarStyle::Folded => None,

@@ -11,7 +11,7 @@ use crate::manifest::emit;
 
 /// The style of a folded scalar.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Prose {
+pub(super) enum FoldStyle {
     /// The body of a `>` block scalar.
     Folded,
     /// A plain scalar.
@@ -40,29 +40,29 @@ pub(super) struct Margin<'t> {
 
 /// Edits `source` from the value `old` to `new`. Returns `None` if the style cannot represent it.
 pub(super) fn edit(
-    prose: Prose,
+    prose: FoldStyle,
     source: &str,
     margin: Margin<'_>,
     old: &str,
     new: &str,
 ) -> Option<String> {
-    let (text, lines) = read(prose, source, margin.indent)?;
+    let (text, lines) = unfold(prose, source, margin.indent)?;
     if text != old {
         return None;
     }
     let reads =
-        |source: &String| read(prose, source, margin.indent).is_some_and(|(text, _)| text == new);
-    let cuts = cuts(old, new, &lines);
-    let edited = assembled(prose, source, margin, (old, new), &lines, &cuts);
+        |source: &String| unfold(prose, source, margin.indent).is_some_and(|(text, _)| text == new);
+    let cuts = preserved_breaks(old, new, &lines);
+    let edited = assemble_lines(prose, source, margin, (old, new), &lines, &cuts);
     edited.filter(reads).or_else(|| {
-        let whole = assembled(prose, source, margin, (old, new), &lines, &[]);
+        let whole = assemble_lines(prose, source, margin, (old, new), &lines, &[]);
         whole.filter(reads)
     })
 }
 
 /// Builds the new source, breaking lines at `cuts` and copying unchanged segments verbatim.
-fn assembled(
-    prose: Prose,
+fn assemble_lines(
+    prose: FoldStyle,
     source: &str,
     margin: Margin<'_>,
     (old, new): (&str, &str),
@@ -87,7 +87,7 @@ fn assembled(
             out.push_str(written);
         } else {
             let width = if line == *until { usize::MAX } else { width };
-            out.push_str(&wrapped(prose, written, before, after, margin, width));
+            out.push_str(&render_wrapped(prose, written, before, after, margin, width));
         }
         if let Some(next) = lines.get(until + 1) {
             out.push_str(source.get(to.source.end..next.source.start)?);
@@ -99,9 +99,9 @@ fn assembled(
 }
 
 /// The line breaks to keep, each as the index of the preceding line and its range in `new`.
-fn cuts(old: &str, new: &str, lines: &[Line]) -> Vec<(usize, Range<usize>)> {
-    let (old_words, new_words) = (words(old), words(new));
-    let (old_texts, new_texts) = (texts(old, &old_words), texts(new, &new_words));
+fn preserved_breaks(old: &str, new: &str, lines: &[Line]) -> Vec<(usize, Range<usize>)> {
+    let (old_words, new_words) = (word_ranges(old), word_ranges(new));
+    let (old_texts, new_texts) = (word_slices(old, &old_words), word_slices(new, &new_words));
     let mut partners: Vec<Option<&Range<usize>>> = vec![None; old_words.len()];
     for operation in capture_diff_slices(Algorithm::Myers, &old_texts, &new_texts) {
         if let DiffOp::Equal { old_index, new_index, len } = operation {
@@ -147,7 +147,7 @@ fn cuts(old: &str, new: &str, lines: &[Line]) -> Vec<(usize, Range<usize>)> {
 }
 
 /// The ranges of the whitespace-separated words.
-fn words(text: &str) -> Vec<Range<usize>> {
+fn word_ranges(text: &str) -> Vec<Range<usize>> {
     let (mut found, mut at) = (Vec::new(), 0);
     for word in text.split([' ', '\n', '\t']) {
         if !word.is_empty() {
@@ -158,13 +158,13 @@ fn words(text: &str) -> Vec<Range<usize>> {
     found
 }
 
-fn texts<'t>(text: &'t str, words: &[Range<usize>]) -> Vec<&'t str> {
+fn word_slices<'t>(text: &'t str, words: &[Range<usize>]) -> Vec<&'t str> {
     words.iter().filter_map(|word| text.get(word.clone())).collect()
 }
 
 /// Renders `text` as a replacement for `before`, wrapped at `width` where spaces allow.
-fn wrapped(
-    prose: Prose,
+fn render_wrapped(
+    prose: FoldStyle,
     written: &str,
     before: &str,
     text: &str,
@@ -172,32 +172,36 @@ fn wrapped(
     width: usize,
 ) -> String {
     let next = format!("{}{}", margin.end, " ".repeat(margin.indent));
-    let broken = |line: &str| broken(line, width).join(&next);
+    let broken = |line: &str| wrap_line(line, width).join(&next);
     match prose {
-        Prose::Double if !written.contains('\n') => quoted::changed(written, before, text),
-        Prose::Double => {
-            let lines = self::broken(text, width);
-            let lines: Vec<_> = lines.iter().map(|line| quoted::escaped(line)).collect();
+        FoldStyle::Double if !written.contains('\n') => quoted::edit(written, before, text),
+        FoldStyle::Double => {
+            let lines = self::wrap_line(text, width);
+            let lines: Vec<_> = lines.iter().map(|line| quoted::escape(line)).collect();
             // Folding would strip an unescaped leading space.
             let lead = if text.starts_with(' ') && written.starts_with('\\') { "\\" } else { "" };
             format!("{lead}{}", lines.join(&next))
         }
-        Prose::Single => paragraphs(text, false, margin, |line| broken(line).replace('\'', "''")),
-        Prose::Plain => paragraphs(text, false, margin, broken),
-        Prose::Folded => paragraphs(text, true, margin, |line| match is_deeper(line) {
-            true => line.to_owned(),
-            false => broken(line),
-        }),
+        FoldStyle::Single => {
+            render_paragraphs(text, false, margin, |line| broken(line).replace('\'', "''"))
+        }
+        FoldStyle::Plain => render_paragraphs(text, false, margin, broken),
+        FoldStyle::Folded => {
+            render_paragraphs(text, true, margin, |line| match is_more_indented(line) {
+                true => line.to_owned(),
+                false => broken(line),
+            })
+        }
     }
 }
 
 /// Whether a line of a `>` scalar is more indented, which preserves the breaks around it.
-fn is_deeper(line: &str) -> bool {
+fn is_more_indented(line: &str) -> bool {
     line.starts_with([' ', '\t'])
 }
 
 /// Renders each line of `text`, adding the extra line breaks that folding consumes.
-fn paragraphs(
+fn render_paragraphs(
     text: &str,
     block: bool,
     margin: Margin<'_>,
@@ -210,20 +214,20 @@ fn paragraphs(
         if line.is_empty() {
             continue;
         }
-        let kept = block && (deeper || is_deeper(line));
+        let kept = block && (deeper || is_more_indented(line));
         if breaks > 0 {
             let more = usize::from(!kept && !out.is_empty());
             out.extend(std::iter::repeat_n(margin.end, breaks + more));
             out.extend(std::iter::repeat_n(' ', margin.indent));
         }
         out.push_str(&write(line));
-        (breaks, deeper) = (0, is_deeper(line));
+        (breaks, deeper) = (0, is_more_indented(line));
     }
     out
 }
 
 /// Wraps a line at `width`, breaking only at single spaces.
-fn broken(line: &str, width: usize) -> Vec<String> {
+fn wrap_line(line: &str, width: usize) -> Vec<String> {
     let mut pieces: Vec<String> = Vec::new();
     let mut length = 0;
     // Consecutive spaces produce empty words, which stay on the current line.
@@ -247,7 +251,7 @@ fn broken(line: &str, width: usize) -> Vec<String> {
 }
 
 /// Returns the unfolded string, without its final line ending, and the content lines.
-fn read(prose: Prose, source: &str, indent: usize) -> Option<(String, Vec<Line>)> {
+fn unfold(prose: FoldStyle, source: &str, indent: usize) -> Option<(String, Vec<Line>)> {
     let mut text = String::new();
     let mut lines: Vec<Line> = Vec::new();
     let (mut blank, mut escaped, mut deeper) = (0, false, false);
@@ -258,13 +262,13 @@ fn read(prose: Prose, source: &str, indent: usize) -> Option<(String, Vec<Line>)
         let line = whole.strip_suffix('\n').map_or(whole, |line| line.trim_end_matches('\r'));
         let ends = whole.len() > line.len();
         let (first, last) = (start == 0, at == source.len() && !ends);
-        let (lead, content, joined) = part(prose, line, indent, (first, last));
-        let is_content = !content.is_empty() || (prose != Prose::Folded && (first || last));
+        let (lead, content, joined) = split_line(prose, line, indent, (first, last));
+        let is_content = !content.is_empty() || (prose != FoldStyle::Folded && (first || last));
         if !is_content {
             blank += 1;
             continue;
         }
-        let kept = prose == Prose::Folded && (deeper || is_deeper(content));
+        let kept = prose == FoldStyle::Folded && (deeper || is_more_indented(content));
         if lines.is_empty() {
             text.extend(std::iter::repeat_n('\n', blank));
         } else if kept {
@@ -276,26 +280,26 @@ fn read(prose: Prose, source: &str, indent: usize) -> Option<(String, Vec<Line>)
         }
         let begin = text.len();
         match prose {
-            Prose::Folded | Prose::Plain => text.push_str(content),
-            Prose::Single => text.push_str(&content.replace("''", "'")),
-            Prose::Double => text.push_str(&quoted::unescaped(content)?),
+            FoldStyle::Folded | FoldStyle::Plain => text.push_str(content),
+            FoldStyle::Single => text.push_str(&content.replace("''", "'")),
+            FoldStyle::Double => text.push_str(&quoted::unescape(content)?),
         }
         let from = start + lead;
         lines.push(Line { source: from..from + content.len(), text: begin..text.len() });
-        (blank, escaped, deeper) = (0, joined, is_deeper(content));
+        (blank, escaped, deeper) = (0, joined, is_more_indented(content));
     }
     Some((text, lines))
 }
 
 /// Returns a line's indentation in bytes, its content, and whether its line break is escaped.
-fn part(
-    prose: Prose,
+fn split_line(
+    prose: FoldStyle,
     line: &str,
     indent: usize,
     (first, last): (bool, bool),
 ) -> (usize, &str, bool) {
     const BLANK: [char; 2] = [' ', '\t'];
-    if prose == Prose::Folded {
+    if prose == FoldStyle::Folded {
         let lead = line.bytes().take(indent).take_while(|c| *c == b' ').count();
         return (lead, line.get(lead..).unwrap_or_default(), false);
     }
@@ -306,7 +310,7 @@ fn part(
     }
     let content = bare.trim_end_matches(BLANK);
     let slashes = content.len() - content.trim_end_matches('\\').len();
-    if prose != Prose::Double || slashes % 2 == 0 {
+    if prose != FoldStyle::Double || slashes % 2 == 0 {
         return (lead, content, false);
     }
     match content.len() == bare.len() {
@@ -318,6 +322,6 @@ fn part(
 }
 
 /// Whether `text` can still be written as a multi-line plain scalar.
-pub(super) fn stays_plain(text: &str, old: &str, in_flow: bool) -> bool {
-    emit::stays_plain(&text.replace('\n', " "), old, in_flow)
+pub(super) fn can_stay_plain(text: &str, old: &str, in_flow: bool) -> bool {
+    emit::can_stay_plain(&text.replace('\n', " "), old, in_flow)
 }

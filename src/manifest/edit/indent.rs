@@ -16,7 +16,7 @@ struct Votes {
 }
 
 /// The most common indentation in a document, falling back to that of the whole file.
-pub(super) fn of(text: &str, document: Option<&Node>, all: &[Document]) -> Indent {
+pub(super) fn detect(text: &str, document: Option<&Node>, all: &[Document]) -> Indent {
     let (mut own, mut others) = (Votes::default(), Votes::default());
     if let Some(node) = document {
         own.count(text, node);

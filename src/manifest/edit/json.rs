@@ -16,7 +16,7 @@ pub(super) struct Style<'t> {
 
 impl<'t> Style<'t> {
     /// Detects the style, or returns `None` for YAML. `known` means the file is known to be JSON.
-    pub(super) fn of(text: &'t str, root: &Node, known: bool) -> Option<Self> {
+    pub(super) fn detect(text: &'t str, root: &Node, known: bool) -> Option<Self> {
         let quoted = |at: usize| text.get(at..).is_some_and(|rest| rest.starts_with('"'));
         let first = match &root.kind {
             NodeKind::Map { flow: true, members, .. } => members.first(),
@@ -40,7 +40,7 @@ impl<'t> Style<'t> {
     }
 
     /// Renders a value. `lead` is the indentation of its entry, if that entry starts a line.
-    pub(super) fn text(&self, value: &Value, lead: Option<&str>) -> String {
+    pub(super) fn render(&self, value: &Value, lead: Option<&str>) -> String {
         let mut out = String::new();
         self.write(value, lead, &mut out);
         out
@@ -111,9 +111,9 @@ mod tests {
         let value = json!({"b": [1, {}], "a": "x"});
         let lines = Style { unit: Some("\t"), blank: " " };
         let text = "{\n\t\t\"a\": \"x\",\n\t\t\"b\": [\n\t\t\t1,\n\t\t\t{}\n\t\t]\n\t}";
-        assert_eq!(lines.text(&value, Some("\t")), text);
-        assert_eq!(lines.text(&value, None), r#"{"a": "x", "b": [1, {}]}"#);
+        assert_eq!(lines.render(&value, Some("\t")), text);
+        assert_eq!(lines.render(&value, None), r#"{"a": "x", "b": [1, {}]}"#);
         let tight = Style { unit: None, blank: "" };
-        assert_eq!(tight.text(&value, Some("")), r#"{"a":"x","b":[1,{}]}"#);
+        assert_eq!(tight.render(&value, Some("")), r#"{"a":"x","b":[1,{}]}"#);
     }
 }

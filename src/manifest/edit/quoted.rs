@@ -3,12 +3,12 @@
 use crate::manifest::emit;
 
 /// Edits `source`, given without its quotes, from the value `old` to `new`.
-pub(super) fn changed(source: &str, old: &str, new: &str) -> String {
-    changed_as(source, old, new, escaped)
+pub(super) fn edit(source: &str, old: &str, new: &str) -> String {
+    edit_with(source, old, new, escape)
 }
 
 /// Like [`edit`], but escapes new text with `write`.
-pub(super) fn changed_as(
+pub(super) fn edit_with(
     source: &str,
     old: &str,
     new: &str,
@@ -28,7 +28,9 @@ pub(super) fn changed_as(
         if text >= old.len() - tail && keep_tail.is_none() {
             keep_tail = Some((at, text));
         }
-        let Some((size, letter)) = source.get(at..).and_then(unit) else { return write(new) };
+        let Some((size, letter)) = source.get(at..).and_then(decode_char) else {
+            return write(new);
+        };
         (at, text) = (at + size, text + letter.len_utf8());
     }
     if text != old.len() {
@@ -46,13 +48,13 @@ pub(super) fn changed_as(
 }
 
 /// Escapes a string for use between double quotes.
-pub(super) fn escaped(text: &str) -> String {
+pub(super) fn escape(text: &str) -> String {
     let quoted = emit::double_quoted(text);
     quoted.get(1..quoted.len() - 1).unwrap_or_default().to_owned()
 }
 
 /// Unescapes one line of a double-quoted scalar.
-pub(super) fn unescaped(source: &str) -> Option<String> {
+pub(super) fn unescape(source: &str) -> Option<String> {
     let mut text = String::with_capacity(source.len());
     let mut at = 0;
     while at < source.len() {
@@ -61,7 +63,7 @@ pub(super) fn unescaped(source: &str) -> Option<String> {
         text.push_str(rest.get(..plain)?);
         at += plain;
         if at < source.len() {
-            let (size, letter) = unit(source.get(at..)?)?;
+            let (size, letter) = decode_char(source.get(at..)?)?;
             text.push(letter);
             at += size;
         }
@@ -70,7 +72,7 @@ pub(super) fn unescaped(source: &str) -> Option<String> {
 }
 
 /// Decodes the first character or escape. Returns its length in `source` and its value.
-fn unit(source: &str) -> Option<(usize, char)> {
+fn decode_char(source: &str) -> Option<(usize, char)> {
     let mut letters = source.chars();
     let first = letters.next()?;
     if first != '\\' {
@@ -120,7 +122,7 @@ mod tests {
     #[test]
     fn escapes_beside_a_change_stay() {
         let source = r#"caf\u00e9 \/ \uD83D\uDE00 end"#;
-        let old = unescaped(source).unwrap();
+        let old = unescape(source).unwrap();
         assert_eq!(old, "caf\u{e9} / \u{1f600} end");
         for (new, written) in [
             ("caf\u{e9} / \u{1f600} END", r#"caf\u00e9 \/ \uD83D\uDE00 END"#),
@@ -129,8 +131,8 @@ mod tests {
             ("caf\u{ea} / \u{1f600} end", "caf\u{ea} \\/ \\uD83D\\uDE00 end"),
             ("", ""),
         ] {
-            assert_eq!(changed(source, &old, new), written);
-            assert_eq!(unescaped(&changed(source, &old, new)).as_deref(), Some(new));
+            assert_eq!(edit(source, &old, new), written);
+            assert_eq!(unescape(&edit(source, &old, new)).as_deref(), Some(new));
         }
     }
 }

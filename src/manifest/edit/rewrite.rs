@@ -5,7 +5,7 @@ use std::ops::Range;
 use granit_parser::ScalarStyle;
 use serde_json::Value;
 
-use super::block_scalar::Block;
+use super::block_scalar::BlockScalar;
 use super::document::{Editor, Slot, SlotKind};
 use super::{anchors, scan};
 use crate::document::ids::Pointer;
@@ -24,7 +24,7 @@ impl Editor<'_> {
         if slot.kind == SlotKind::Document {
             return None;
         }
-        let end = self.end(node, slot.after);
+        let end = self.value_end(node, slot.after);
         let empty = matches!(node.kind, NodeKind::Scalar(_)) && node.span.is_empty();
         let (properties, start) =
             if empty { (end, end) } else { scan::value_start(self.text, slot.after) };
@@ -34,27 +34,28 @@ impl Editor<'_> {
         let from = if tagged { behind } else { start };
 
         let moved = self.moved_anchor(node);
-        self.anchors.lose(node);
+        self.anchors.remove_within(node);
         self.anchors.set(node.anchor, new);
         if let (NodeKind::Alias(anchor), Some(_)) = (&node.kind, &moved) {
             self.anchors.set(*anchor, new);
         }
         let named = moved.map(|name| format!(" &{name}")).unwrap_or_default();
 
-        if slot.kind == SlotKind::Flow || keeps_brackets(node, new) {
-            let blank = from == behind && self.blank_before(slot);
+        if slot.kind == SlotKind::Flow || keeps_flow_style(node, new) {
+            let blank = from == behind && self.needs_leading_space(slot);
             let lead = if named.is_empty() && !blank { "" } else { " " };
-            let text = self.in_flow(new, slot.start);
+            let text = self.render_flow_value(new, slot.start);
             self.splice(at, from..end, format!("{}{lead}{text}", named.trim_start()));
             return Some(());
         }
-        let fresh = named.clone() + &self.behind(new, slot, node.anchor > 0 || !named.is_empty());
+        let fresh = named.clone()
+            + &self.render_block_value(new, slot, node.anchor > 0 || !named.is_empty());
         let (first, lines) = fresh.split_once('\n')?;
         let own_line = self.text.get(behind..start)?.contains('\n');
         let next = scan::next_line(self.text, end);
         // The ranges to replace: part of the line with the key or dash, and whole lines below.
         let (head, body) = if is_block_scalar(node) {
-            let block = Block::find(self.text, &node.span)?;
+            let block = BlockScalar::find(self.text, &node.span)?;
             (from..block.header.end, block.body.start..next.max(block.body.start))
         } else if own_line && (is_block(node) || !lines.is_empty()) {
             let last = scan::comments_below(self.text, next, slot.column);
@@ -69,7 +70,7 @@ impl Editor<'_> {
             let first = if head.start > behind { first.trim_start() } else { first };
             self.splice(at, head, first);
         }
-        self.put_lines(at, body, &self.ended(lines), ends_in_block(new));
+        self.replace_lines(at, body, &self.with_line_endings(lines), ends_in_block(new));
         Some(())
     }
 
@@ -77,22 +78,22 @@ impl Editor<'_> {
     fn moved_anchor(&self, node: &Node) -> Option<String> {
         let NodeKind::Alias(anchor) = node.kind else { return None };
         let gone = self.anchors.value(anchor).is_none();
-        let uses = || anchors::later_uses(&self.document.node, anchor, node.span.start);
+        let uses = || anchors::count_later_aliases(&self.document.node, anchor, node.span.start);
         let name = self.text.get(node.span.clone())?.strip_prefix('*')?;
         (gone && uses() > 0).then(|| name.to_owned())
     }
 
     /// Whether a flow-style value needs a leading space.
-    fn blank_before(&self, slot: Slot) -> bool {
+    fn needs_leading_space(&self, slot: Slot) -> bool {
         slot.after > slot.start && self.json.is_none_or(|style| !style.blank.is_empty())
     }
 
     /// Renders a value to follow its colon, dash or anchor, including the final newline.
-    fn behind(&self, value: &Value, slot: Slot, anchored: bool) -> String {
+    fn render_block_value(&self, value: &Value, slot: Slot, anchored: bool) -> String {
         let indent = self.indent();
         let mut out = String::new();
-        if slot.kind == SlotKind::Name {
-            emit::after_colon(value, slot.column, indent, &mut out);
+        if slot.kind == SlotKind::Key {
+            emit::write_after_colon(value, slot.column, indent, &mut out);
             return out;
         }
         let parts = match value {
@@ -103,25 +104,25 @@ impl Editor<'_> {
         if anchored && parts {
             // On the same line, the anchor would attach to the first key instead.
             out.push('\n');
-            emit::lines(value, slot.column + indent.item, indent, &mut out);
+            emit::write_collection(value, slot.column + indent.item, indent, &mut out);
         } else {
-            emit::after_dash(value, slot.column, indent, &mut out);
+            emit::write_after_dash(value, slot.column, indent, &mut out);
         }
         out
     }
 
     /// Renders a value in flow style for the entry that begins at `start`.
-    pub(super) fn in_flow(&self, value: &Value, start: usize) -> String {
+    pub(super) fn render_flow_value(&self, value: &Value, start: usize) -> String {
         let Some(style) = self.json else { return emit::flow(value) };
-        let lead = scan::is_indented(self.text, start)
+        let lead = scan::only_whitespace_before(self.text, start)
             .then(|| self.text.get(scan::line_start(self.text, start)..start))
             .flatten();
-        self.ended(&style.text(value, lead))
+        self.with_line_endings(&style.render(value, lead))
     }
 
     /// Replaces whole lines. A file without a final newline stays that way, unless `block` is set:
     /// the lines then end in a block scalar whose value includes the newline.
-    pub(super) fn put_lines(
+    pub(super) fn replace_lines(
         &mut self,
         at: &Pointer,
         mut range: Range<usize>,
@@ -145,22 +146,22 @@ impl Editor<'_> {
     /// The offset after the last character of a member.
     pub(super) fn member_end(&self, name: &Range<usize>, child: &Node) -> usize {
         match scan::after_colon(self.text, name.end) {
-            Some(after) => self.end(child, after),
+            Some(after) => self.value_end(child, after),
             // For `? key` without a value, the parser reports the position of the next token.
             None if child.span.is_empty() => {
-                let next = scan::skip(self.text, name.end);
+                let next = scan::skip_trivia(self.text, name.end);
                 let has_colon = self.text.get(next..).is_some_and(|rest| rest.starts_with(':'));
                 if has_colon { next + 1 } else { name.end }
             }
-            None => self.end(child, name.end),
+            None => self.value_end(child, name.end),
         }
     }
 
     /// The offset after the last character of a value. `after` is the end of its colon or dash.
-    pub(super) fn end(&self, node: &Node, after: usize) -> usize {
+    pub(super) fn value_end(&self, node: &Node, after: usize) -> usize {
         match &node.kind {
             NodeKind::Scalar(ScalarStyle::Literal | ScalarStyle::Folded) => {
-                let block = Block::find(self.text, &node.span);
+                let block = BlockScalar::find(self.text, &node.span);
                 block.map_or(node.span.end, |block| block.end(self.text))
             }
             NodeKind::Scalar(_)
@@ -168,7 +169,7 @@ impl Editor<'_> {
             | NodeKind::List { flow: true, .. }
             | NodeKind::Map { flow: true, .. } => node.span.end.max(after),
             NodeKind::List { items, .. } => {
-                items.last().map_or(after, |item| self.end(item, after))
+                items.last().map_or(after, |item| self.value_end(item, after))
             }
             NodeKind::Map { members, merges, .. } => {
                 let members = members.iter().map(|(_, name, member)| (name, member));
@@ -190,7 +191,7 @@ fn is_block(node: &Node) -> bool {
 
 /// Whether a collection should stay in flow style. An empty `[]` or `{}` has no block form, so it
 /// does not indicate a preference.
-fn keeps_brackets(node: &Node, new: &Value) -> bool {
+fn keeps_flow_style(node: &Node, new: &Value) -> bool {
     match (&node.kind, new) {
         (NodeKind::List { flow: true, items }, Value::Array(_)) => !items.is_empty(),
         (NodeKind::Map { flow: true, members, .. }, Value::Object(_)) => !members.is_empty(),

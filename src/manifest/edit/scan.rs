@@ -2,14 +2,14 @@
 //! boundary, where `#` starts a comment.
 
 /// The byte order mark.
-pub(super) const MARK: char = '\u{feff}';
+pub(super) const BYTE_ORDER_MARK: char = '\u{feff}';
 
 /// The start of the line that contains `at`, after any byte order mark.
 pub(super) fn line_start(text: &str, at: usize) -> usize {
     let start =
         text.get(..at).and_then(|before| before.rfind(['\n', '\r'])).map_or(0, |end| end + 1);
-    let marked = text.get(start..at).is_some_and(|before| before.starts_with(MARK));
-    if marked { start + MARK.len_utf8() } else { start }
+    let marked = text.get(start..at).is_some_and(|before| before.starts_with(BYTE_ORDER_MARK));
+    if marked { start + BYTE_ORDER_MARK.len_utf8() } else { start }
 }
 
 /// The start of the next line after `at`, or the end of the text.
@@ -26,19 +26,19 @@ pub(super) fn column(text: &str, at: usize) -> usize {
 }
 
 /// Whether only spaces precede `at` on its line.
-pub(super) fn is_first(text: &str, at: usize) -> bool {
+pub(super) fn only_spaces_before(text: &str, at: usize) -> bool {
     let before = text.get(line_start(text, at)..at).unwrap_or_default();
     before.bytes().all(|c| c == b' ')
 }
 
 /// Whether only spaces and tabs precede `at` on its line.
-pub(super) fn is_indented(text: &str, at: usize) -> bool {
+pub(super) fn only_whitespace_before(text: &str, at: usize) -> bool {
     let before = text.get(line_start(text, at)..at).unwrap_or_default();
     before.bytes().all(|c| matches!(c, b' ' | b'\t'))
 }
 
 /// The line ending in use at `at`.
-pub(super) fn line_end(text: &str, at: usize) -> &'static str {
+pub(super) fn line_ending(text: &str, at: usize) -> &'static str {
     let next = text.get(at..).and_then(|rest| rest.find('\n')).map(|end| at + end);
     let end = next.or_else(|| text.get(..at).and_then(|before| before.rfind('\n')));
     let before = end.and_then(|end| text.get(..end));
@@ -46,7 +46,7 @@ pub(super) fn line_end(text: &str, at: usize) -> &'static str {
 }
 
 /// Skips whitespace and comments from `at` and returns the next offset.
-pub(super) fn skip(text: &str, mut at: usize) -> usize {
+pub(super) fn skip_trivia(text: &str, mut at: usize) -> usize {
     loop {
         let rest = text.get(at..).unwrap_or_default();
         let blank = rest.len() - rest.trim_start_matches([' ', '\t', '\r', '\n']).len();
@@ -75,11 +75,11 @@ pub(super) fn dash_before(text: &str, at: usize) -> Option<usize> {
 /// Skips a value's anchor and tag, starting `after` its colon or dash. Returns the end of the
 /// anchor and tag, and the start of the value.
 pub(super) fn value_start(text: &str, after: usize) -> (usize, usize) {
-    let (mut end, mut at) = (after, skip(text, after));
+    let (mut end, mut at) = (after, skip_trivia(text, after));
     while text.get(at..).is_some_and(|rest| rest.starts_with(['&', '!'])) {
         let rest = text.get(at..).unwrap_or_default();
         end = at + rest.find([' ', '\t', '\r', '\n', ',', ']', '}']).unwrap_or(rest.len());
-        at = skip(text, end);
+        at = skip_trivia(text, end);
     }
     (end, at)
 }
@@ -134,6 +134,6 @@ mod tests {
         assert_eq!(comments_above(text, at("c: 3"), 2, 0), at("c: 3"));
         assert_eq!(comments_below(text, at("  # of a"), 0), at("\n# far"));
         assert_eq!(comments_below(text, at("# of c"), 0), at("# of c"));
-        assert_eq!(skip(text, 4), at("b: 2"));
+        assert_eq!(skip_trivia(text, 4), at("b: 2"));
     }
 }

@@ -4,7 +4,7 @@ use super::{Document, Reader};
 
 impl Reader<'_> {
     /// The start of a document without `---`: the line after the previous document's `...`.
-    pub(super) fn behind_end_marker(&self, at: usize) -> usize {
+    pub(super) fn after_end_marker(&self, at: usize) -> usize {
         let above = self.text.get(self.start..at).unwrap_or_default();
         let marker = above.rfind("\n...").filter(|_| self.root.is_some());
         let line =
@@ -18,18 +18,18 @@ impl Reader<'_> {
             && !value.is_null()
         {
             let Self { line, comments, aliased, .. } = *self;
-            self.found.push(Document {
+            self.documents.push(Document {
                 value,
                 span: self.start..at,
                 line,
                 node,
                 aliased,
-                expanded: self.expanded - self.settled,
+                expanded: self.expanded - self.expanded_before,
                 comments,
-                beyond: self.beyond.take(),
-                replaced: std::mem::take(&mut self.replaced),
+                unsafe_integer: self.unsafe_integer.take(),
+                overridden: std::mem::take(&mut self.overridden),
             });
-            (self.start, self.comments, self.settled) = (at, 0, self.expanded);
+            (self.start, self.comments, self.expanded_before) = (at, 0, self.expanded);
         }
         self.aliased = false;
         self.anchors.clear();

@@ -5,40 +5,46 @@ use std::ops::Range;
 use granit_parser::{ScalarStyle, Span};
 use serde_json::Value;
 
-use super::{Key, Open, OpenKind, Reader};
+use super::{Key, OpenCollection, OpenKind, Reader};
 use crate::manifest::cloudformation_tags::Dialect;
 use crate::manifest::emit::double_quoted;
 use crate::manifest::resolve::resolve;
-use crate::manifest::scalar::{ambiguity, is_letter};
+use crate::manifest::scalar::{ambiguity, is_one_letter_bool};
 
 /// The message for a duplicate key.
-pub(super) const TWICE: &str = "duplicate key";
+pub(super) const DUPLICATE_KEY: &str = "duplicate key";
 
 impl Reader<'_> {
     /// Handles a scalar in key position.
-    pub(super) fn name(&mut self, text: &str, style: ScalarStyle, at: Range<usize>, span: &Span) {
+    pub(super) fn on_scalar_key(
+        &mut self,
+        text: &str,
+        style: ScalarStyle,
+        at: Range<usize>,
+        span: &Span,
+    ) {
         if style != ScalarStyle::Plain || self.dialect == Dialect::Deployed {
-            return self.key(Key::Name(text.to_owned(), at), span);
+            return self.set_key(Key::Name(text.to_owned(), at), span);
         }
-        if is_letter(text) && self.in_template() {
-            return self.key(Key::Name(text.to_owned(), at), span);
+        if is_one_letter_bool(text) && self.in_template() {
+            return self.set_key(Key::Name(text.to_owned(), at), span);
         }
         if text == "<<" && !self.in_template() {
-            return self.key(Key::Merge(at), span);
+            return self.set_key(Key::Merge(at), span);
         }
-        let resolved = resolve(text).name(text);
+        let resolved = resolve(text).to_key(text);
         if self.dialect == Dialect::Kubernetes
             && let Some(name) = &resolved
         {
-            return self.key(Key::Name(name.as_ref().to_owned(), at), span);
+            return self.set_key(Key::Name(name.as_ref().to_owned(), at), span);
         }
         let how = ambiguity(text);
-        self.key(Key::Name(text.to_owned(), at), span);
+        self.set_key(Key::Name(text.to_owned(), at), span);
         if how.is_none() && resolved.as_deref() == Some(text) {
             return;
         }
         let message = match how {
-            Some(how) => format!("the name{} is {how}", self.shown(text)),
+            Some(how) => format!("the name{} is {how}", self.quote_for_message(text)),
             None => "a name of a member that is not a text".to_owned(),
         };
         let quoted = double_quoted(text);
@@ -48,30 +54,31 @@ impl Reader<'_> {
             }
             Some(_) | None => format!("write {quoted}"),
         };
-        self.problem(message, &hint, span);
+        self.report(message, &hint, span);
     }
 
     /// Handles a key that is an alias or has an anchor or tag.
-    pub(super) fn value_as_name(&mut self, value: Value, at: Range<usize>, span: &Span) {
+    pub(super) fn on_value_key(&mut self, value: Value, at: Range<usize>, span: &Span) {
         let (name, good) = match value {
             Value::String(name) => (name, true),
             Value::Bool(_) | Value::Number(_) => (value.to_string(), true),
             Value::Null | Value::Array(_) | Value::Object(_) => (value.to_string(), false),
         };
-        self.key(Key::Name(name, at), span);
+        self.set_key(Key::Name(name, at), span);
         if !good {
-            self.problem("a name of a member that is not a text", "quote it", span);
+            self.report("a name of a member that is not a text", "quote it", span);
         }
     }
 
     /// Kubernetes treats a colon directly before a bracket or comma as part of the scalar, so
     /// `[fd00::]` is a list with one address. Other parsers read it as a list with one map.
-    pub(super) fn colon_in_flow(&mut self, span: &Span) {
-        let Some(Open { kind: OpenKind::Map(map), flow: true, start, .. }) = self.stack.last_mut()
+    pub(super) fn on_trailing_colon(&mut self, span: &Span) {
+        let Some(OpenCollection { kind: OpenKind::Map(map), flow: true, start, .. }) =
+            self.stack.last_mut()
         else {
             return;
         };
-        let Some((name, at)) = map.name_mut() else { return };
+        let Some((name, at)) = map.pending_key_mut() else { return };
         let plain = !self.text.get(at.clone()).is_some_and(|text| text.starts_with(['"', '\'']));
         let mut behind = self.text.get(at.end..).unwrap_or_default().chars();
         if !plain || behind.next() != Some(':') || !matches!(behind.next(), Some(',' | ']' | '}')) {
@@ -84,25 +91,27 @@ impl Reader<'_> {
                 Some(text) => text.clone_into(name),
                 None => name.push(':'),
             }
-            map.lone = (at.start == *start).then(|| name.clone());
+            map.as_scalar = (at.start == *start).then(|| name.clone());
         } else if !self.in_template() {
             let message =
                 "a colon right before a bracket or comma, which some readers take for text";
-            self.problem(message, "add a space after the colon, or quote the string", span);
+            self.report(message, "add a space after the colon, or quote the string", span);
         }
     }
 
-    fn key(&mut self, key: Key, span: &Span) {
+    fn set_key(&mut self, key: Key, span: &Span) {
         let strict = !matches!(self.dialect, Dialect::Kubernetes | Dialect::Deployed);
-        let Some(Open { kind: OpenKind::Map(map), .. }) = self.stack.last_mut() else { return };
+        let Some(OpenCollection { kind: OpenKind::Map(map), .. }) = self.stack.last_mut() else {
+            return;
+        };
         let twice = strict
             && match &key {
-                Key::Name(name, _) => map.has(name),
-                Key::Merge(_) => map.merges(),
+                Key::Name(name, _) => map.has_explicit_key(name),
+                Key::Merge(_) => map.has_merge(),
             };
-        map.key(key);
+        map.set_key(key);
         if twice {
-            self.problem(TWICE, "keep one of them", span);
+            self.report(DUPLICATE_KEY, "keep one of them", span);
         }
     }
 }

@@ -19,10 +19,10 @@ pub(super) struct OpenMap {
     /// Keys whose current value comes from a merge.
     inherited: BTreeSet<String>,
     /// Overridden keys, each with the index of the first member that is not overridden.
-    replaced: Vec<(String, usize)>,
+    overridden: Vec<(String, usize)>,
     key: Option<Key>,
     /// Set if the apparent map is really a plain scalar, like the item in `[fd00::]`.
-    pub(super) lone: Option<String>,
+    pub(super) as_scalar: Option<String>,
 }
 
 /// A key that is waiting for its value.
@@ -36,9 +36,9 @@ pub(super) enum Key {
 /// Why a merge is invalid or ambiguous.
 pub(super) enum MergeError {
     /// The merged value is neither a map nor a list of maps.
-    NoMap,
+    NotAMap,
     /// This key is also set above the merge. Parsers disagree on which value wins.
-    Above(String),
+    OverridesKey(String),
 }
 
 impl OpenMap {
@@ -48,7 +48,7 @@ impl OpenMap {
     }
 
     /// The key that is waiting for its value.
-    pub(super) fn name(&self) -> Option<&str> {
+    pub(super) fn pending_key(&self) -> Option<&str> {
         match &self.key {
             Some(Key::Name(name, _)) => Some(name),
             Some(Key::Merge(_)) => Some("<<"),
@@ -57,22 +57,22 @@ impl OpenMap {
     }
 
     /// Whether the key has been set explicitly, not by a merge.
-    pub(super) fn has(&self, name: &str) -> bool {
+    pub(super) fn has_explicit_key(&self, name: &str) -> bool {
         self.values.contains_key(name) && !self.inherited.contains(name)
     }
 
     /// Whether the map already has a merge key.
-    pub(super) fn merges(&self) -> bool {
+    pub(super) fn has_merge(&self) -> bool {
         !self.merges.is_empty()
     }
 
     /// Sets the key for the next value.
-    pub(super) fn key(&mut self, key: Key) {
+    pub(super) fn set_key(&mut self, key: Key) {
         self.key = Some(key);
     }
 
     /// The pending key and its byte range.
-    pub(super) fn name_mut(&mut self) -> Option<(&mut String, &mut Range<usize>)> {
+    pub(super) fn pending_key_mut(&mut self) -> Option<(&mut String, &mut Range<usize>)> {
         match &mut self.key {
             Some(Key::Name(name, span)) => Some((name, span)),
             Some(Key::Merge(_)) | None => None,
@@ -83,21 +83,21 @@ impl OpenMap {
     ///
     /// # Errors
     /// [`MergeError`]. The map remains usable.
-    pub(super) fn value(&mut self, value: Value, node: Node) -> Result<(), MergeError> {
+    pub(super) fn insert_value(&mut self, value: Value, node: Node) -> Result<(), MergeError> {
         match self.key.take() {
             Some(Key::Name(name, span)) => {
                 if self.values.insert(name.clone(), value).is_some()
                     && !self.inherited.remove(&name)
                 {
-                    self.replaced.push((name.clone(), self.members.len()));
+                    self.overridden.push((name.clone(), self.members.len()));
                 }
                 self.members.push((name, span, node));
                 Ok(())
             }
             Some(Key::Merge(span)) => {
-                let merged = merged(value, &node);
+                let merged = merged_members(value, &node);
                 self.merges.push((span, node));
-                self.merge(merged.ok_or(MergeError::NoMap)?)
+                self.merge(merged.ok_or(MergeError::NotAMap)?)
             }
             None => Ok(()),
         }
@@ -106,20 +106,28 @@ impl OpenMap {
     fn merge(&mut self, merged: Map<String, Value>) -> Result<(), MergeError> {
         let mut above = None;
         for (name, value) in merged {
-            if self.has(&name) {
-                self.replaced.push((name.clone(), self.members.len()));
+            if self.has_explicit_key(&name) {
+                self.overridden.push((name.clone(), self.members.len()));
                 above.get_or_insert_with(|| name.clone());
             }
             self.inherited.insert(name.clone());
             self.values.insert(name, value);
         }
-        above.map_or(Ok(()), |name| Err(MergeError::Above(name)))
+        above.map_or(Ok(()), |name| Err(MergeError::OverridesKey(name)))
     }
 
     /// Returns the value and its syntax node. Overridden members are left out, and their byte
     /// ranges are added to `dead`.
     pub(super) fn finish(self, flow: bool, dead: &mut Vec<Range<usize>>) -> (Value, NodeKind) {
-        let Self { values, mut members, merges, inherited: _, replaced, key: _, lone: _ } = self;
+        let Self {
+            values,
+            mut members,
+            merges,
+            inherited: _,
+            overridden: replaced,
+            key: _,
+            as_scalar: _,
+        } = self;
         if !replaced.is_empty() {
             // The last entry for a key has the highest index.
             let from: HashMap<String, usize> = replaced.into_iter().collect();
@@ -138,7 +146,7 @@ impl OpenMap {
 }
 
 /// The members that `<<` merges from a map or a list of maps. Earlier maps take precedence.
-fn merged(value: Value, node: &Node) -> Option<Map<String, Value>> {
+fn merged_members(value: Value, node: &Node) -> Option<Map<String, Value>> {
     match (value, &node.kind) {
         (Value::Object(members), _) => Some(members),
         (Value::Array(maps), NodeKind::List { .. }) => {

@@ -9,8 +9,8 @@ use serde_json::{Number, Value};
 use super::Reader;
 use crate::document::canonical::{self, MAX_INTEGER};
 use crate::manifest::cloudformation_tags::Dialect;
-use crate::manifest::resolve::{self, Resolved, resolve};
-use crate::manifest::scalar::{Plain, is_letter, plain, timestamp};
+use crate::manifest::resolve::{self, ResolvedScalar, resolve};
+use crate::manifest::scalar::{PlainScalar, is_one_letter_bool, is_timestamp, parse_plain};
 
 impl Reader<'_> {
     pub(super) fn scalar(&mut self, text: Cow<'_, str>, style: ScalarStyle, span: &Span) -> Value {
@@ -21,19 +21,20 @@ impl Reader<'_> {
             return self.strict_scalar(text.into_owned(), span);
         }
         let resolved = resolve(&text);
-        if resolved == Resolved::Text {
+        if resolved == ResolvedScalar::Text {
             return Value::String(text.into_owned());
         }
-        self.held(resolved.value(""), &text, span)
+        self.check_number(resolved.to_json(""), &text, span)
     }
 
     /// The value of a scalar with a standard YAML tag.
     pub(super) fn tagged_scalar(&mut self, tag: &str, text: Cow<'_, str>, span: &Span) -> Value {
-        match resolve::tagged(tag, &text) {
-            Some(value) => self.held(Some(value), &text, span),
+        match resolve::resolve_tagged(tag, &text) {
+            Some(value) => self.check_number(Some(value), &text, span),
             None => {
-                let message = format!("the scalar{} is no `!!{tag}`", self.shown(&text));
-                self.problem(message, "leave the tag out", span);
+                let message =
+                    format!("the scalar{} is no `!!{tag}`", self.quote_for_message(&text));
+                self.report(message, "leave the tag out", span);
                 Value::Null
             }
         }
@@ -41,16 +42,16 @@ impl Reader<'_> {
 
     /// Reports numbers that a plan cannot represent. In the Kubernetes dialect, an unsafe integer
     /// is only recorded on the document.
-    fn held(&mut self, value: Option<Value>, text: &str, span: &Span) -> Value {
+    fn check_number(&mut self, value: Option<Value>, text: &str, span: &Span) -> Value {
         match value {
-            Some(Value::Number(number)) if beyond(&number) => {
+            Some(Value::Number(number)) if is_unsafe_integer(&number) => {
                 let message = format!(
                     "the number{} is beyond +-(2^53-1), which readers round",
-                    self.shown(text)
+                    self.quote_for_message(text)
                 );
-                let problem = self.placed(message, "quote it, if a text is meant", span);
+                let problem = self.problem_at(message, "quote it, if a text is meant", span);
                 if self.dialect == Dialect::Kubernetes {
-                    self.beyond.get_or_insert(problem);
+                    self.unsafe_integer.get_or_insert(problem);
                 } else {
                     self.problems.push(problem);
                 }
@@ -58,17 +59,19 @@ impl Reader<'_> {
             }
             Some(value) => value,
             None => {
-                let message =
-                    format!("the number{} is one that JSON cannot hold", self.shown(text));
-                self.problem(message, "quote it", span);
+                let message = format!(
+                    "the number{} is one that JSON cannot hold",
+                    self.quote_for_message(text)
+                );
+                self.report(message, "quote it", span);
                 Value::Null
             }
         }
     }
 
     fn strict_scalar(&mut self, text: String, span: &Span) -> Value {
-        match plain(&text) {
-            Plain::Value(Value::Number(number)) if !beyond(&number) => {
+        match parse_plain(&text) {
+            PlainScalar::Value(Value::Number(number)) if !is_unsafe_integer(&number) => {
                 // In a template, `1.30` stays a string so that it is sent as written.
                 let same = || canonical::to_jcs(&number).is_ok_and(|is| is == text.as_bytes());
                 match self.in_template() && !same() {
@@ -76,16 +79,16 @@ impl Reader<'_> {
                     false => Value::Number(number),
                 }
             }
-            Plain::Value(value) => self.held(Some(value), &text, span),
-            Plain::Unrepresentable => self.held(None, &text, span),
-            Plain::Ambiguous(_) if self.is_plain_text(&text) => Value::String(text),
-            Plain::Ambiguous(how) => {
-                let shown = self.shown(&text);
+            PlainScalar::Value(value) => self.check_number(Some(value), &text, span),
+            PlainScalar::Unrepresentable => self.check_number(None, &text, span),
+            PlainScalar::Ambiguous(_) if self.is_plain_text(&text) => Value::String(text),
+            PlainScalar::Ambiguous(how) => {
+                let shown = self.quote_for_message(&text);
                 let hint = match shown.is_empty() || self.in_template() {
                     true => "quote it".to_owned(),
-                    false => resolve::unmistakable(&text),
+                    false => resolve::disambiguation_hint(&text),
                 };
-                self.problem(format!("the plain scalar{shown} is {how}"), &hint, span);
+                self.report(format!("the plain scalar{shown} is {how}"), &hint, span);
                 Value::String(text)
             }
         }
@@ -96,11 +99,11 @@ impl Reader<'_> {
     fn is_plain_text(&self, text: &str) -> bool {
         text == "="
             || self.dialect == Dialect::Deployed
-            || ((timestamp(text) || is_letter(text)) && self.in_template())
+            || ((is_timestamp(text) || is_one_letter_bool(text)) && self.in_template())
     }
 
     /// Quotes a scalar for a message. Omits possible Secret values and truncates long ones.
-    pub(super) fn shown(&self, text: &str) -> String {
+    pub(super) fn quote_for_message(&self, text: &str) -> String {
         let pointer = self.pointer();
         let within = |name: &str| pointer.segments().any(|segment| segment == name);
         if within("stringData") || (within("data") && self.text.contains("Secret")) {
@@ -111,7 +114,7 @@ impl Reader<'_> {
 }
 
 /// Whether a number is an integer outside +-(2^53-1), which other parsers would round.
-pub fn beyond(number: &Number) -> bool {
+pub fn is_unsafe_integer(number: &Number) -> bool {
     if let Some(value) = number.as_i64() {
         return value.unsigned_abs() > MAX_INTEGER;
     }

@@ -9,14 +9,14 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
-use self::types::{Form, Object};
+use self::types::{FieldType, ObjectType};
 use super::nearest::nearest;
 use crate::document::ids::Pointer;
 
 /// The maximum number of mismatches reported per object.
-const MOST: usize = 100;
+const MAX_MISMATCHES: usize = 100;
 /// How many levels to search for the correct location of a misplaced field.
-const DEPTH_OF_SEARCH: usize = 6;
+const MAX_SEARCH_DEPTH: usize = 6;
 
 /// A schema violation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,10 +34,11 @@ pub fn mismatches(object: &Value) -> Vec<Mismatch> {
     let text = |name| object.get(name).and_then(Value::as_str).unwrap_or_default();
     // `sops` adds its own field and replaces values of any type with strings.
     let encrypted = object.get("sops").is_some_and(Value::is_object);
-    match Object::of_kind(text("apiVersion"), text("kind")) {
+    match ObjectType::of_kind(text("apiVersion"), text("kind")) {
         Some(kind) if !encrypted => {
-            let mut check = Check { kind: text("kind").to_lowercase(), ..Check::default() };
-            check.value(Form::Object(kind), object);
+            let mut check =
+                SchemaChecker { kind: text("kind").to_lowercase(), ..SchemaChecker::default() };
+            check.check_value(FieldType::Object(kind), object);
             check.found
         }
         _ => Vec::new(),
@@ -52,9 +53,9 @@ pub fn introduced(before: &Value, after: &Value) -> Vec<Mismatch> {
     }
     let mut known: BTreeMap<(String, String), usize> = BTreeMap::new();
     for mismatch in mismatches(before) {
-        *known.entry(mismatch.wherever()).or_default() += 1;
+        *known.entry(mismatch.stable_key()).or_default() += 1;
     }
-    found.retain(|mismatch| match known.get_mut(&mismatch.wherever()) {
+    found.retain(|mismatch| match known.get_mut(&mismatch.stable_key()) {
         Some(left) if *left > 0 => {
             *left -= 1;
             false
@@ -66,7 +67,7 @@ pub fn introduced(before: &Value, after: &Value) -> Vec<Mismatch> {
 
 impl Mismatch {
     /// Identifies a mismatch without list indexes, since items can move.
-    fn wherever(&self) -> (String, String) {
+    fn stable_key(&self) -> (String, String) {
         let names = |segment: &String| segment.parse::<usize>().is_err();
         let names: Vec<_> = self.pointer.segments().filter(names).collect();
         (names.join("/"), self.message.clone())
@@ -74,95 +75,96 @@ impl Mismatch {
 }
 
 #[derive(Default)]
-struct Check {
+struct SchemaChecker {
     /// The kind in lower case, for `kubectl explain` hints.
     kind: String,
     path: Vec<String>,
     /// The enclosing types, each with the length of its path.
-    around: Vec<(Object, usize)>,
+    ancestors: Vec<(ObjectType, usize)>,
     found: Vec<Mismatch>,
 }
 
-impl Check {
+impl SchemaChecker {
     fn pointer(&self) -> Pointer {
         self.path.iter().fold(Pointer::default(), |pointer, segment| pointer.join(segment))
     }
 
     fn report(&mut self, message: impl Into<String>, hint: impl Into<String>) {
-        if self.found.len() < MOST {
+        if self.found.len() < MAX_MISMATCHES {
             let (pointer, message, hint) = (self.pointer(), message.into(), hint.into());
             self.found.push(Mismatch { pointer, message, hint });
         }
     }
 
-    fn value(&mut self, form: Form, value: &Value) {
+    fn check_value(&mut self, form: FieldType, value: &Value) {
         // The API server treats null as an absent field.
         if value.is_null() || is_placeholder(value) {
             return;
         }
         match (form, value) {
-            (Form::Any, _)
-            | (Form::Text, Value::String(_))
-            | (Form::Bool, Value::Bool(_))
-            | (Form::Number | Form::Quantity, Value::Number(_)) => {}
-            (Form::OneOf(values), Value::String(text)) => self.one_of(values, text),
-            (Form::Integer(least, most), Value::Number(number)) => match whole(number) {
+            (FieldType::Any, _)
+            | (FieldType::Text, Value::String(_))
+            | (FieldType::Bool, Value::Bool(_))
+            | (FieldType::Number | FieldType::Quantity, Value::Number(_)) => {}
+            (FieldType::OneOf(values), Value::String(text)) => self.check_enum(values, text),
+            (FieldType::Integer(least, most), Value::Number(number)) => match as_integer(number) {
                 Some(number) if (least..=most).contains(&number) => {}
                 Some(_) => self.report(format!("{number} is too large"), "write a smaller number"),
-                None => self.wrong("a whole number", value),
+                None => self.report_wrong_type("a whole number", value),
             },
-            (Form::Base64, Value::String(text)) => {
+            (FieldType::Base64, Value::String(text)) => {
                 let plain: String = text.chars().filter(|c| !matches!(c, '\r' | '\n')).collect();
                 if STANDARD.decode(plain).is_err() {
-                    self.report(
-                        "is not valid base64",
-                        "encode it with `base64 -w0 FILE`",
-                    );
+                    self.report("is not valid base64", "encode it with `base64 -w0 FILE`");
                 }
             }
-            (Form::Quantity, Value::String(text)) => {
+            (FieldType::Quantity, Value::String(text)) => {
                 if !is_quantity(text) {
                     let hint = "write a number with a Kubernetes unit: `500m`, `512Mi`, `2G`";
-                    self.report(format!("{} is not a valid quantity", shown(value)), hint);
+                    self.report(format!("{} is not a valid quantity", describe_value(value)), hint);
                 }
             }
-            (Form::IntegerOrText, Value::Number(number)) if whole(number).is_some() => {}
-            (Form::IntegerOrText, Value::String(text)) => {
+            (FieldType::IntegerOrText, Value::Number(number)) if as_integer(number).is_some() => {}
+            (FieldType::IntegerOrText, Value::String(text)) => {
                 // A quoted number would be parsed as a name or a percentage, but is neither.
                 if !text.is_empty() && text.bytes().all(|c| c.is_ascii_digit()) {
-                    self.wrong("a number, a name or a percentage", value);
+                    self.report_wrong_type("a number, a name or a percentage", value);
                 }
             }
-            (Form::List(inner), Value::Array(items)) => {
-                let form = Form::of(inner);
+            (FieldType::List(inner), Value::Array(items)) => {
+                let form = FieldType::parse(inner);
                 for (index, item) in items.iter().enumerate() {
-                    self.inside(index.to_string(), form, item);
+                    self.check_child(index.to_string(), form, item);
                 }
             }
-            (Form::Map(inner), Value::Object(members)) => {
-                let form = Form::of(inner);
+            (FieldType::Map(inner), Value::Object(members)) => {
+                let form = FieldType::parse(inner);
                 for (name, value) in members {
-                    self.inside(name.clone(), form, value);
+                    self.check_child(name.clone(), form, value);
                 }
             }
-            (Form::Object(object), Value::Object(members)) => self.members(object, members),
-            _ => self.wrong(expected(form), value),
+            (FieldType::Object(object), Value::Object(members)) => {
+                self.check_members(object, members)
+            }
+            _ => self.report_wrong_type(describe_type(form), value),
         }
     }
 
-    fn inside(&mut self, segment: String, form: Form, value: &Value) {
+    fn check_child(&mut self, segment: String, form: FieldType, value: &Value) {
         self.path.push(segment);
-        self.value(form, value);
+        self.check_value(form, value);
         self.path.pop();
     }
 
-    fn members(&mut self, object: Object, members: &serde_json::Map<String, Value>) {
-        self.around.push((object, self.path.len()));
+    fn check_members(&mut self, object: ObjectType, members: &serde_json::Map<String, Value>) {
+        self.ancestors.push((object, self.path.len()));
         for (name, value) in members {
             match object.member(name) {
-                Some(member) => self.inside(name.clone(), Form::of(member.form), value),
+                Some(member) => {
+                    self.check_child(name.clone(), FieldType::parse(member.form), value)
+                }
                 None => {
-                    let hint = self.instead_of(object, name);
+                    let hint = self.unknown_field_hint(object, name);
                     self.path.push(name.clone());
                     self.report("unknown field", hint);
                     self.path.pop();
@@ -173,15 +175,15 @@ impl Check {
         for member in object.members().filter(|member| member.required) {
             if missing(member.name) {
                 self.path.push(member.name.to_owned());
-                let hint = self.explain();
+                let hint = self.explain_hint();
                 self.report("missing required field", hint);
                 self.path.pop();
             }
         }
-        self.around.pop();
+        self.ancestors.pop();
     }
 
-    fn one_of(&mut self, values: &str, text: &str) {
+    fn check_enum(&mut self, values: &str, text: &str) {
         let mut known = values.split('|');
         if text.is_empty() || known.any(|value| value == text) {
             return;
@@ -191,10 +193,10 @@ impl Check {
             Some(near) => format!("did you mean `{near}`?"),
             None => format!("write one of {}", known().take(12).collect::<Vec<_>>().join(", ")),
         };
-        self.report(format!("{} is not an allowed value", shown(&text.into())), hint);
+        self.report(format!("{} is not an allowed value", describe_value(&text.into())), hint);
     }
 
-    fn wrong(&mut self, expected: &str, value: &Value) {
+    fn report_wrong_type(&mut self, expected: &str, value: &Value) {
         let unquoted = value.as_str().filter(|text| {
             let read = serde_json::from_str::<Value>(text);
             read.is_ok_and(|read| !read.is_string() && !read.is_array() && !read.is_object())
@@ -207,21 +209,21 @@ impl Check {
             ("a string", Value::Bool(_)) => "quote it".to_owned(),
             ("a string", Value::Number(_)) => format!("quote it: \"{value}\""),
             ("a list", _) => "begin each item with `- `".to_owned(),
-            _ => self.explain(),
+            _ => self.explain_hint(),
         };
-        self.report(format!("must be {expected}, but is {}", shown(value)), hint);
+        self.report(format!("must be {expected}, but is {}", describe_value(value)), hint);
     }
 
     /// Suggests the correct spelling or location of an unknown field.
-    fn instead_of(&self, object: Object, name: &str) -> String {
+    fn unknown_field_hint(&self, object: ObjectType, name: &str) -> String {
         let near = nearest(name, object.members().map(|member| member.name));
         let slip = near.filter(|near| strsim::damerau_levenshtein(name, near) <= 2);
         if let Some(near) = slip {
             return format!("did you mean `{near}`?");
         }
         let outside =
-            self.around.iter().rev().skip(1).find(|(outer, _)| outer.member(name).is_some());
-        let inside = || beneath(object, name, DEPTH_OF_SEARCH);
+            self.ancestors.iter().rev().skip(1).find(|(outer, _)| outer.member(name).is_some());
+        let inside = || find_nested_field(object, name, MAX_SEARCH_DEPTH);
         let path: Option<Vec<String>> = match outside {
             Some((_, length)) => Some(self.path.iter().take(*length).cloned().collect()),
             None => inside().map(|path| self.path.iter().cloned().chain(path).collect()),
@@ -231,11 +233,13 @@ impl Check {
                 let path: String = path.iter().map(|segment| format!("/{segment}")).collect();
                 format!("did you mean {path}/{name}?")
             }
-            None => near.map_or_else(|| self.explain(), |near| format!("did you mean `{near}`?")),
+            None => {
+                near.map_or_else(|| self.explain_hint(), |near| format!("did you mean `{near}`?"))
+            }
         }
     }
 
-    fn explain(&self) -> String {
+    fn explain_hint(&self) -> String {
         let names = self.path.iter().filter(|segment| segment.parse::<usize>().is_err());
         let path: String = names.map(|name| format!(".{name}")).collect();
         format!("see `kubectl explain {}{path}`", self.kind)
@@ -243,22 +247,22 @@ impl Check {
 }
 
 /// The path to the nearest nested type that has a field called `name`.
-fn beneath(object: Object, name: &str, depth: usize) -> Option<Vec<String>> {
-    (1..=depth).find_map(|depth| exactly_beneath(object, name, depth))
+fn find_nested_field(object: ObjectType, name: &str, depth: usize) -> Option<Vec<String>> {
+    (1..=depth).find_map(|depth| find_field_at_depth(object, name, depth))
 }
 
-fn exactly_beneath(object: Object, name: &str, depth: usize) -> Option<Vec<String>> {
+fn find_field_at_depth(object: ObjectType, name: &str, depth: usize) -> Option<Vec<String>> {
     object.members().find_map(|member| {
-        let mut form = Form::of(member.form);
+        let mut form = FieldType::parse(member.form);
         let mut item = None;
-        if let Form::List(inner) = form {
-            (form, item) = (Form::of(inner), Some("0".to_owned()));
+        if let FieldType::List(inner) = form {
+            (form, item) = (FieldType::parse(inner), Some("0".to_owned()));
         }
-        let Form::Object(inner) = form else { return None };
+        let FieldType::Object(inner) = form else { return None };
         let path = [Some(member.name.to_owned()), item].into_iter().flatten();
         match depth {
             1 => inner.member(name).map(|_| path.collect()),
-            _ => exactly_beneath(inner, name, depth - 1).map(|rest| path.chain(rest).collect()),
+            _ => find_field_at_depth(inner, name, depth - 1).map(|rest| path.chain(rest).collect()),
         }
     })
 }
@@ -270,27 +274,27 @@ fn is_placeholder(value: &Value) -> bool {
     value.as_str().is_some_and(|text| marks.iter().any(|mark| text.contains(mark)))
 }
 
-fn whole(number: &serde_json::Number) -> Option<i64> {
+fn as_integer(number: &serde_json::Number) -> Option<i64> {
     let integral = |float: f64| float.fract() == 0.0 && float.abs() < 9e15;
     number.as_i64().or_else(|| number.as_f64().filter(|float| integral(*float)).map(|f| f as i64))
 }
 
-fn expected(form: Form) -> &'static str {
+fn describe_type(form: FieldType) -> &'static str {
     match form {
-        Form::Any => "anything",
-        Form::Text | Form::OneOf(_) | Form::Base64 => "a string",
-        Form::Bool => "true or false",
-        Form::Integer(..) => "a whole number",
-        Form::Number => "a number",
-        Form::Quantity => "a quantity",
-        Form::IntegerOrText => "a whole number or a string",
-        Form::List(_) => "a list",
-        Form::Map(_) | Form::Object(_) => "a map",
+        FieldType::Any => "anything",
+        FieldType::Text | FieldType::OneOf(_) | FieldType::Base64 => "a string",
+        FieldType::Bool => "true or false",
+        FieldType::Integer(..) => "a whole number",
+        FieldType::Number => "a number",
+        FieldType::Quantity => "a quantity",
+        FieldType::IntegerOrText => "a whole number or a string",
+        FieldType::List(_) => "a list",
+        FieldType::Map(_) | FieldType::Object(_) => "a map",
     }
 }
 
 /// Describes a value for a message, truncating long strings.
-fn shown(value: &Value) -> String {
+fn describe_value(value: &Value) -> String {
     let short = |text: String| match text.chars().count() {
         0..=40 => text,
         _ => text.chars().take(40).chain("...".chars()).collect(),

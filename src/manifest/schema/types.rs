@@ -14,7 +14,7 @@ static LINES: LazyLock<HashMap<&str, &str>> = LazyLock::new(|| {
 
 /// The type of a field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Form {
+pub(super) enum FieldType {
     Any,
     Text,
     /// One of these `|`-separated strings.
@@ -29,12 +29,12 @@ pub(super) enum Form {
     IntegerOrText,
     List(&'static str),
     Map(&'static str),
-    Object(Object),
+    Object(ObjectType),
 }
 
 /// A type with members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Object(&'static str);
+pub(super) struct ObjectType(&'static str);
 
 /// One member of a type.
 #[derive(Clone, Copy, Debug)]
@@ -44,9 +44,9 @@ pub(super) struct Member {
     pub(super) required: bool,
 }
 
-impl Form {
+impl FieldType {
     /// Parses a type from its notation in the table.
-    pub(super) fn of(text: &'static str) -> Self {
+    pub(super) fn parse(text: &'static str) -> Self {
         match text {
             "text" => Self::Text,
             "bool" => Self::Bool,
@@ -60,13 +60,13 @@ impl Form {
                 (Some(item), ..) => Self::List(item),
                 (_, Some(value), _) => Self::Map(value),
                 (.., Some(values)) => Self::OneOf(values),
-                _ => LINES.get(text).map_or(Self::Any, |members| Self::Object(Object(members))),
+                _ => LINES.get(text).map_or(Self::Any, |members| Self::Object(ObjectType(members))),
             },
         }
     }
 }
 
-impl Object {
+impl ObjectType {
     /// The type of a kind; `None` if it is not known.
     pub(super) fn of_kind(api_version: &str, kind: &str) -> Option<Self> {
         let name = LINES.get(format!("{api_version} {kind}").as_str())?;
@@ -97,9 +97,9 @@ mod tests {
             let Some((_, members)) = line.split_once(' ').filter(|_| !line.contains(" = ")) else {
                 continue;
             };
-            for member in Object(members).members() {
+            for member in ObjectType(members).members() {
                 let inner = member.form.trim_start_matches(['[', ']', '{', '}']);
-                let known = inner == "any" || Form::of(inner) != Form::Any;
+                let known = inner == "any" || FieldType::parse(inner) != FieldType::Any;
                 assert!(known, "{line}: {}", member.name);
                 seen += 1;
             }
@@ -108,7 +108,7 @@ mod tests {
         for (api_version, kind) in
             [("v1", "Pod"), ("apps/v1", "Deployment"), ("batch/v1", "CronJob")]
         {
-            assert!(Object::of_kind(api_version, kind).is_some(), "{kind}");
+            assert!(ObjectType::of_kind(api_version, kind).is_some(), "{kind}");
         }
     }
 }

@@ -2,11 +2,11 @@
 
 use crate::document::effect::{Certainty, Class};
 
-pub(crate) const D: Class = Class::DataLoss;
-pub(crate) const O: Class = Class::Outage;
-pub(crate) const R: Class = Class::Disruptive;
-pub(crate) const M: Class = Class::Mutating;
-pub(crate) const A: Class = Class::Additive;
-pub(crate) const SURE: Certainty = Certainty::Certain;
-pub(crate) const MAY: Certainty = Certainty::Possible;
-pub(crate) const UNREAD: Certainty = Certainty::Unknown;
+pub(crate) const DATA_LOSS: Class = Class::DataLoss;
+pub(crate) const OUTAGE: Class = Class::Outage;
+pub(crate) const DISRUPTIVE: Class = Class::Disruptive;
+pub(crate) const MUTATING: Class = Class::Mutating;
+pub(crate) const ADDITIVE: Class = Class::Additive;
+pub(crate) const CERTAIN: Certainty = Certainty::Certain;
+pub(crate) const POSSIBLE: Certainty = Certainty::Possible;
+pub(crate) const UNKNOWN: Certainty = Certainty::Unknown;

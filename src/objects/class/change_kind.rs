@@ -4,19 +4,19 @@ use crate::document::effect::Step;
 
 /// What a change does to the object as a whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verb {
+pub(crate) enum ChangeKind {
     Create,
     Update,
     Delete,
     Replace,
-    Nothing,
+    NoOp,
 }
 
-impl Verb {
+impl ChangeKind {
     /// Any unrecognized sequence of steps counts as a replacement, the worst case.
-    pub(crate) fn of(actions: &[Step]) -> Self {
+    pub(crate) fn from_steps(actions: &[Step]) -> Self {
         match actions {
-            [] => Self::Nothing,
+            [] => Self::NoOp,
             [Step::Create] => Self::Create,
             [Step::Update] => Self::Update,
             [Step::Delete] => Self::Delete,
@@ -25,7 +25,7 @@ impl Verb {
     }
 
     /// Whether the existing object is deleted.
-    pub(crate) fn goes(self) -> bool {
+    pub(crate) fn deletes(self) -> bool {
         matches!(self, Self::Delete | Self::Replace)
     }
 }

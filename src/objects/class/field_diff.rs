@@ -11,33 +11,33 @@ use crate::document::operation::ResourceRef;
 
 /// The diff of one change, computed once and shared.
 #[derive(Clone, Debug, Default)]
-pub struct Difference<'a> {
+pub struct ObjectDiff<'a> {
     /// The changed fields, sorted by path. Empty unless the object exists on both sides.
-    pub(crate) changed: Vec<Changed<'a>>,
+    pub(crate) changed: Vec<ChangedField<'a>>,
     /// See [`ObjectDiff::immutable_paths`].
-    fixed: Vec<Pointer>,
+    immutable_paths: Vec<Pointer>,
 }
 
-impl<'a> Difference<'a> {
+impl<'a> ObjectDiff<'a> {
     /// Diffs two versions of an object. Null means that the object does not exist.
     pub fn between(resource: &ResourceRef, before: &'a Value, after: &'a Value) -> Self {
         if before.is_null() || after.is_null() {
             return Self::default();
         }
-        let changed = changed(before, after);
-        let fixed = immutable::among(resource, before, after, &changed);
-        Self { changed, fixed }
+        let changed = changed_fields(before, after);
+        let fixed = immutable::changed_paths(resource, before, after, &changed);
+        Self { changed, immutable_paths: fixed }
     }
 
     /// The changed immutable paths, sorted. Any of them turns an update into a replacement.
-    pub fn fixed(&self) -> &[Pointer] {
-        &self.fixed
+    pub fn immutable_paths(&self) -> &[Pointer] {
+        &self.immutable_paths
     }
 }
 
 /// One changed field.
 #[derive(Clone, Debug)]
-pub(crate) struct Changed<'a> {
+pub(crate) struct ChangedField<'a> {
     /// The path of the field.
     pub(crate) pointer: Pointer,
     /// The same, as unescaped segments.
@@ -49,7 +49,7 @@ pub(crate) struct Changed<'a> {
 }
 
 /// The changed fields, sorted by path.
-fn changed<'a>(before: &'a Value, after: &'a Value) -> Vec<Changed<'a>> {
+fn changed_fields<'a>(before: &'a Value, after: &'a Value) -> Vec<ChangedField<'a>> {
     let mut found = Vec::new();
     descend(&mut Vec::new(), Some(before), Some(after), &mut found);
     found
@@ -59,7 +59,7 @@ fn descend<'a>(
     path: &mut Vec<String>,
     before: Option<&'a Value>,
     after: Option<&'a Value>,
-    found: &mut Vec<Changed<'a>>,
+    found: &mut Vec<ChangedField<'a>>,
 ) {
     if before == after {
         return;
@@ -79,12 +79,12 @@ fn descend<'a>(
         return;
     }
     let pointer = path.iter().fold(Pointer::default(), |pointer, part| pointer.join(part));
-    found.push(Changed { pointer, segments: path.clone(), before, after });
+    found.push(ChangedField { pointer, segments: path.clone(), before, after });
 }
 
 /// Scores how specifically a pattern matches, or returns `None` if it does not. `*` matches one
 /// segment, `prefix*` one with that prefix, and a final `**` zero or more segments.
-pub(crate) fn fit(pattern: &str, segments: &[String]) -> Option<u32> {
+pub(crate) fn match_score(pattern: &str, segments: &[String]) -> Option<u32> {
     let mut score = 0;
     let mut rest = segments.iter();
     for part in pattern.split('/').skip(1) {

@@ -7,15 +7,15 @@ use std::sync::LazyLock;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::field_diff::{Changed, fit};
+use super::field_diff::{ChangedField, match_score};
 use crate::document::ids::Pointer;
 use crate::document::operation::ResourceRef;
-use crate::objects::object_fields::{list, text, yes};
+use crate::objects::object_fields::{is_true_at, list, text};
 
 /// The immutable fields of one kind. `immutable.toml` documents the format.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Fixed {
+struct ImmutableFields {
     group: String,
     kind: String,
     fields: Vec<String>,
@@ -26,30 +26,31 @@ struct Fixed {
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Table {
-    kind: Vec<Fixed>,
+    kind: Vec<ImmutableFields>,
 }
 
-static FIXED: LazyLock<Table> =
+static IMMUTABLE_FIELDS: LazyLock<Table> =
     LazyLock::new(|| toml::from_str(include_str!("immutable.toml")).unwrap_or_default());
 
 /// The immutable paths among the changed fields, sorted.
-pub(super) fn among(
+pub(super) fn changed_paths(
     resource: &ResourceRef,
     before: &Value,
     after: &Value,
-    changed: &[Changed<'_>],
+    changed: &[ChangedField<'_>],
 ) -> Vec<Pointer> {
     let own = (resource.group(), resource.kind.as_str());
-    let rule = FIXED.kind.iter().find(|rule| (rule.group.as_str(), rule.kind.as_str()) == own);
+    let rule =
+        IMMUTABLE_FIELDS.kind.iter().find(|rule| (rule.group.as_str(), rule.kind.as_str()) == own);
     let Some(rule) = rule else { return Vec::new() };
     let mut found = BTreeSet::new();
     for changed in changed {
         let segments = &changed.segments;
-        if rule.except.iter().any(|path| fit(path, segments).is_some()) {
+        if rule.except.iter().any(|path| match_score(path, segments).is_some()) {
             continue;
         }
         for path in &rule.fields {
-            if fit(path, segments).is_none() || !holds(own, path, before, after) {
+            if match_score(path, segments).is_none() || !rule_applies(own, path, before, after) {
                 continue;
             }
             let depth = path.split('/').skip(1).filter(|part| *part != "**").count();
@@ -58,16 +59,16 @@ pub(super) fn among(
         }
     }
     if own == ("", "Pod") {
-        found.extend(pod(before, after));
+        found.extend(changed_pod_paths(before, after));
     }
     found.into_iter().collect()
 }
 
 /// Whether a conditionally immutable path is immutable for this object.
-fn holds(own: (&str, &str), path: &str, before: &Value, after: &Value) -> bool {
+fn rule_applies(own: (&str, &str), path: &str, before: &Value, after: &Value) -> bool {
     match own {
         ("batch", "Job") => match path {
-            "/spec/template/**" => !yes(before, "/spec/suspend"),
+            "/spec/template/**" => !is_true_at(before, "/spec/suspend"),
             // Indexed Jobs may grow and shrink.
             "/spec/completions" => text(before, "/spec/completionMode") != "Indexed",
             _ => true,
@@ -80,13 +81,13 @@ fn holds(own: (&str, &str), path: &str, before: &Value, after: &Value) -> bool {
                 && text(after, "/spec/type") != "ExternalName"
                 && text(before, "/spec/type") != "ExternalName"
         }
-        ("", "ConfigMap" | "Secret") => path == "/type" || yes(before, "/immutable"),
+        ("", "ConfigMap" | "Secret") => path == "/type" || is_true_at(before, "/immutable"),
         _ => true,
     }
 }
 
 /// A pod allows updates only to its images, resources and deadline, and added tolerations.
-fn pod(before: &Value, after: &Value) -> Vec<Pointer> {
+fn changed_pod_paths(before: &Value, after: &Value) -> Vec<Pointer> {
     let mut found = Vec::new();
     let pointer = |name: &str| Pointer::default().join("spec").join(name);
     for name in ["containers", "initContainers"] {
@@ -122,7 +123,7 @@ mod tests {
     fn the_table_is_read_and_has_each_kind_once() {
         let table: Table = toml::from_str(include_str!("immutable.toml")).unwrap();
         let mut kinds = BTreeSet::new();
-        for Fixed { group, kind, fields, except } in &table.kind {
+        for ImmutableFields { group, kind, fields, except } in &table.kind {
             assert!(kinds.insert((group, kind)), "{group}/{kind}");
             assert!(fields.iter().chain(except).all(|path| path.starts_with('/')), "{kind}");
         }

@@ -5,27 +5,27 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::change_kind::Verb;
-use super::field_diff::{Changed, fit};
+use super::change_kind::ChangeKind;
+use super::field_diff::{ChangedField, match_score};
 use crate::document::effect::{
     Certainty, Class, ContentFact, DeclaredFact, Edge, Facts, Flag, InstanceFact, Known,
     OwnerState, PreviewState, RoleFact, Selected, Selection, VolumeFact,
 };
 use crate::document::ids::{Pointer, ResourceId};
-use crate::objects::assessment::{Case, Reason};
+use crate::objects::assessment::{ChangeView, Reason};
 use crate::objects::facts::edge_types;
 
 /// The facts of a plan, indexed by object.
-pub(crate) struct Index<'a> {
-    into: BTreeMap<&'a ResourceId, Vec<&'a Edge>>,
-    out: BTreeMap<&'a ResourceId, Vec<&'a Edge>>,
+pub(crate) struct FactIndex<'a> {
+    incoming: BTreeMap<&'a ResourceId, Vec<&'a Edge>>,
+    outgoing: BTreeMap<&'a ResourceId, Vec<&'a Edge>>,
     volumes: BTreeMap<&'a ResourceId, &'a VolumeFact>,
     roles: BTreeMap<&'a ResourceId, &'a RoleFact>,
     instances: BTreeMap<&'a ResourceId, &'a InstanceFact>,
     owners: BTreeMap<(&'a ResourceId, &'a str), OwnerState>,
     contents: BTreeMap<&'a str, &'a ContentFact>,
     declared: BTreeMap<&'a ResourceId, &'a DeclaredFact>,
-    cases: BTreeMap<&'a ResourceId, &'a Case<'a>>,
+    cases: BTreeMap<&'a ResourceId, &'a ChangeView<'a>>,
     /// By Service.
     selections: BTreeMap<&'a ResourceId, &'a Selection>,
     /// By workload. The Services of a selection are equivalent, so only the first is stored.
@@ -34,7 +34,7 @@ pub(crate) struct Index<'a> {
 
 /// A Service and a workload that it selects.
 #[derive(Clone, Copy)]
-pub(crate) struct Selects<'a> {
+pub(crate) struct ServiceMatch<'a> {
     pub(crate) service: &'a ResourceId,
     pub(crate) workload: &'a ResourceId,
     pub(crate) by: &'a str,
@@ -42,22 +42,22 @@ pub(crate) struct Selects<'a> {
     pub(crate) after: bool,
 }
 
-impl<'a> Selects<'a> {
-    fn of(service: &'a ResourceId, selected: &'a Selected) -> Self {
+impl<'a> ServiceMatch<'a> {
+    fn new(service: &'a ResourceId, selected: &'a Selected) -> Self {
         let Selected { workload, by, before, after } = selected;
         Self { service, workload, by, before: *before, after: *after }
     }
 }
 
-impl<'a> From<&'a Edge> for Selects<'a> {
+impl<'a> From<&'a Edge> for ServiceMatch<'a> {
     fn from(edge: &'a Edge) -> Self {
         let Edge { from, to, by, optional: _, before, after } = edge;
         Self { service: from, workload: to, by, before: *before, after: *after }
     }
 }
 
-impl<'a> Index<'a> {
-    pub(crate) fn of(cases: &'a [Case<'a>], facts: &'a Facts) -> Self {
+impl<'a> FactIndex<'a> {
+    pub(crate) fn new(cases: &'a [ChangeView<'a>], facts: &'a Facts) -> Self {
         let Facts { edges, volumes, roles, instances, owners, contents, declared, selections } =
             facts;
         let mut into: BTreeMap<&ResourceId, Vec<&Edge>> = BTreeMap::new();
@@ -80,8 +80,8 @@ impl<'a> Index<'a> {
         Self {
             selections: selections.iter().flat_map(by_service).collect(),
             selected,
-            into,
-            out,
+            incoming: into,
+            outgoing: out,
             volumes: volumes.iter().map(|fact| (&fact.claim, fact)).collect(),
             roles: roles.iter().map(|fact| (&fact.role, fact)).collect(),
             instances: instances.iter().map(|fact| (&fact.crd, fact)).collect(),
@@ -97,19 +97,19 @@ impl<'a> Index<'a> {
 }
 
 /// One change and the facts available to its rules.
-pub(crate) struct Look<'a> {
-    pub(crate) case: &'a Case<'a>,
-    pub(crate) verb: Verb,
-    index: &'a Index<'a>,
+pub(crate) struct RuleContext<'a> {
+    pub(crate) case: &'a ChangeView<'a>,
+    pub(crate) verb: ChangeKind,
+    index: &'a FactIndex<'a>,
 }
 
-impl<'a> Look<'a> {
-    pub(crate) fn at(case: &'a Case<'a>, index: &'a Index<'a>) -> Self {
-        Self { case, verb: Verb::of(case.actions), index }
+impl<'a> RuleContext<'a> {
+    pub(crate) fn new(case: &'a ChangeView<'a>, index: &'a FactIndex<'a>) -> Self {
+        Self { case, verb: ChangeKind::from_steps(case.actions), index }
     }
 
     /// The changed fields. Empty unless the object exists on both sides.
-    pub(crate) fn changed(&self) -> &'a [Changed<'a>] {
+    pub(crate) fn changed(&self) -> &'a [ChangedField<'a>] {
         &self.case.difference.changed
     }
 
@@ -136,7 +136,7 @@ impl<'a> Look<'a> {
 
     /// Whether any changed field matches `pattern`.
     pub(crate) fn touches(&self, pattern: &str) -> bool {
-        self.changed().iter().any(|changed| fit(pattern, &changed.segments).is_some())
+        self.changed().iter().any(|changed| match_score(pattern, &changed.segments).is_some())
     }
 
     /// Same as [`ChangeView::differs`].
@@ -145,15 +145,15 @@ impl<'a> Look<'a> {
     }
 
     /// The edges of one type that end at this object.
-    pub(crate) fn into(&self, row: &'static str) -> impl Iterator<Item = &'a Edge> + use<'a> {
-        let edges = self.index.into.get(&self.case.id).into_iter().flatten().copied();
-        edges.filter(move |edge| edge_types::row(&edge.by) == row)
+    pub(crate) fn incoming(&self, row: &'static str) -> impl Iterator<Item = &'a Edge> + use<'a> {
+        let edges = self.index.incoming.get(&self.case.id).into_iter().flatten().copied();
+        edges.filter(move |edge| edge_types::type_of(&edge.by) == row)
     }
 
     /// The edges of one type that start at this object.
-    pub(crate) fn out(&self, row: &'static str) -> impl Iterator<Item = &'a Edge> + use<'a> {
-        let edges = self.index.out.get(&self.case.id).into_iter().flatten().copied();
-        edges.filter(move |edge| edge_types::row(&edge.by) == row)
+    pub(crate) fn outgoing(&self, row: &'static str) -> impl Iterator<Item = &'a Edge> + use<'a> {
+        let edges = self.index.outgoing.get(&self.case.id).into_iter().flatten().copied();
+        edges.filter(move |edge| edge_types::type_of(&edge.by) == row)
     }
 
     /// The workloads that `service` selects through edges of one type.
@@ -161,41 +161,45 @@ impl<'a> Look<'a> {
         &self,
         service: &ResourceId,
         row: &'static str,
-    ) -> impl Iterator<Item = Selects<'a>> + use<'a> {
-        let edges = self.index.out.get(service).into_iter().flatten().copied().map(Selects::from);
+    ) -> impl Iterator<Item = ServiceMatch<'a>> + use<'a> {
+        let edges =
+            self.index.outgoing.get(service).into_iter().flatten().copied().map(ServiceMatch::from);
         let selection = self.index.selections.get_key_value(service).into_iter();
         let selected = selection.flat_map(|(service, selection)| {
-            selection.selects.iter().map(|selected| Selects::of(service, selected))
+            selection.selects.iter().map(|selected| ServiceMatch::new(service, selected))
         });
-        edges.chain(selected).filter(move |one| edge_types::row(one.by) == row)
+        edges.chain(selected).filter(move |one| edge_types::type_of(one.by) == row)
     }
 
     /// The Services that select this workload. A group of equivalent ones yields only its first.
-    pub(crate) fn selected(
+    pub(crate) fn selected_by(
         &self,
         row: &'static str,
-    ) -> impl Iterator<Item = Selects<'a>> + use<'a> {
-        let edges = self.index.into.get(&self.case.id).into_iter().flatten().copied();
+    ) -> impl Iterator<Item = ServiceMatch<'a>> + use<'a> {
+        let edges = self.index.incoming.get(&self.case.id).into_iter().flatten().copied();
         let selected = self.index.selected.get(&self.case.id).into_iter().flatten();
-        let selected = selected.map(|(service, selected)| Selects::of(service, selected));
-        edges.map(Selects::from).chain(selected).filter(move |one| edge_types::row(one.by) == row)
+        let selected = selected.map(|(service, selected)| ServiceMatch::new(service, selected));
+        edges
+            .map(ServiceMatch::from)
+            .chain(selected)
+            .filter(move |one| edge_types::type_of(one.by) == row)
     }
 
     /// The plan's change to an object, if any.
-    pub(crate) fn other(&self, id: &ResourceId) -> Option<&'a Case<'a>> {
+    pub(crate) fn change_for(&self, id: &ResourceId) -> Option<&'a ChangeView<'a>> {
         self.index.cases.get(id).copied()
     }
 
     /// Whether an object that this one refers to exists after the plan is applied.
-    pub(crate) fn stands(&self, row: &'static str, to: &ResourceId) -> Known {
-        if let Some(case) = self.other(to) {
+    pub(crate) fn exists_after(&self, row: &'static str, to: &ResourceId) -> Known {
+        if let Some(case) = self.change_for(to) {
             return if case.after.is_null() { Known::No } else { Known::Yes };
         }
-        if self.out(row).any(|edge| edge.to == *to) {
+        if self.outgoing(row).any(|edge| edge.to == *to) {
             return Known::Yes;
         }
         let absent = format!("{row}-absent");
-        let edges = self.index.out.get(&self.case.id).into_iter().flatten();
+        let edges = self.index.outgoing.get(&self.case.id).into_iter().flatten();
         if edges.into_iter().any(|edge| edge.to == *to && edge.by == absent) {
             Known::No
         } else {
@@ -229,7 +233,7 @@ impl<'a> Look<'a> {
     }
 
     /// Whether the preview came from a cluster and so includes server-generated fields.
-    pub(crate) fn filled_in(&self) -> bool {
+    pub(crate) fn has_server_preview(&self) -> bool {
         match self.case.preview.state {
             PreviewState::Server => true,
             PreviewState::Local
@@ -257,11 +261,11 @@ impl Findings {
         rule: &str,
         says: &'static str,
     ) {
-        self.at(&Pointer::default(), class, certainty, rule, says);
+        self.add_at(&Pointer::default(), class, certainty, rule, says);
     }
 
     /// Adds a finding for one field.
-    pub(crate) fn at(
+    pub(crate) fn add_at(
         &mut self,
         path: &Pointer,
         class: Class,
@@ -288,11 +292,11 @@ impl Findings {
     }
 
     /// Merges in other findings. Unless `premise` is certain, it replaces their certainty.
-    pub(crate) fn absorb(&mut self, other: Self, premise: Certainty) {
+    pub(crate) fn merge(&mut self, other: Self, premise: Certainty) {
         self.flags.extend(other.flags);
         for ((rule, class, certainty, says), path) in other.reasons {
             let certainty = if premise == Certainty::Certain { certainty } else { premise };
-            self.at(&path, class, certainty, &rule, says);
+            self.add_at(&path, class, certainty, &rule, says);
         }
     }
 

@@ -5,41 +5,42 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::graph::{Graph, Node, Side};
-use super::selections::Needed;
+use super::selections::RequiredSelections;
 use super::{
     Coverage, edge_types, implicit_dependents, properties as of, references, required_lists,
     selected_by,
 };
 use crate::document::effect::{DeclaredFact, Edge, Facts};
 use crate::document::ids::ResourceId;
-use crate::objects::assessment::Case;
-use crate::objects::class::change_kind::Verb;
+use crate::objects::assessment::ChangeView;
+use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::object_fields::{
-    Workload, containers, controller, is_stateful, labels, list, number, size, template, text,
+    Workload, containers, controller, declared_pods, is_stateful, labels, list, number, template,
+    text,
 };
 
 /// The fields of a ConfigMap or Secret that contain values.
-const HOLDERS: [&str; 3] = ["data", "binaryData", "stringData"];
+const DATA_FIELDS: [&str; 3] = ["data", "binaryData", "stringData"];
 
 /// Edges that rules read for one change.
 pub(super) fn rule_edges(
     graph: &Graph<'_>,
-    case: &Case<'_>,
+    case: &ChangeView<'_>,
     changed: &BTreeSet<&ResourceId>,
-    (edges, needed): (&mut BTreeSet<Edge>, &mut Needed),
+    (edges, needed): (&mut BTreeSet<Edge>, &mut RequiredSelections),
 ) {
-    let verb = verb_of(case);
-    if verb == Verb::Nothing && graph.target == Coverage::Whole {
+    let verb = effective_change_kind(case);
+    if verb == ChangeKind::NoOp && graph.coverage == Coverage::Whole {
         // No rules run on a no-op.
         return;
     }
     // A missing owner or a removed finalizer can delete the object too.
-    let goes = verb.goes()
+    let goes = verb.deletes()
         || case.differs("/metadata/ownerReferences")
         || case.differs("/metadata/finalizers");
     let id = &case.id;
     let mut into = |rows: &[&str], keep: &dyn Fn(&Edge) -> bool| {
-        edges.extend(graph.tied(id, rows).into_iter().filter(|edge| keep(edge)));
+        edges.extend(graph.incoming(id, rows).into_iter().filter(|edge| keep(edge)));
     };
     match (id.group.as_str(), id.kind.as_str()) {
         ("", "ConfigMap" | "Secret") if goes => {
@@ -47,17 +48,17 @@ pub(super) fn rule_edges(
                 edge_types::part(&edge.by).is_empty()
             });
         }
-        ("", "ConfigMap" | "Secret") if verb == Verb::Update => {
+        ("", "ConfigMap" | "Secret") if verb == ChangeKind::Update => {
             let dropped = |part: &str| {
                 let holds = |object: &Value| {
-                    HOLDERS
+                    DATA_FIELDS
                         .iter()
                         .any(|member| object.get(member).is_some_and(|m| m.get(part).is_some()))
                 };
                 !part.is_empty() && holds(case.before) && !holds(case.after)
             };
             into(&[edge_types::RELOAD], &|_| true);
-            if loses_a_key(case) {
+            if removes_key(case) {
                 let named = [edge_types::CONFIG, edge_types::SECRET];
                 into(&named, &|edge| dropped(edge_types::part(&edge.by)));
             }
@@ -66,19 +67,19 @@ pub(super) fn rule_edges(
             if goes {
                 into(&[edge_types::BACKEND, edge_types::CALLBACK, edge_types::SLICE], &|_| true);
             }
-            if verb != Verb::Create
+            if verb != ChangeKind::Create
                 && (goes || case.differs("/spec/selector") || case.differs("/spec/ports"))
             {
-                graph.need_selected(id, needed);
+                graph.require_selected(id, needed);
             }
         }
         ("", "Node") if goes => into(&[edge_types::PINNED], &|_| true),
-        ("rbac.authorization.k8s.io", "Role" | "ClusterRole") if verb != Verb::Create => {
+        ("rbac.authorization.k8s.io", "Role" | "ClusterRole") if verb != ChangeKind::Create => {
             into(&[edge_types::GRANTS, edge_types::AGGREGATES], &|edge| {
                 edge.by == edge_types::GRANTS || edge.before != edge.after
             });
         }
-        ("networking.k8s.io", "NetworkPolicy") if verb == Verb::Create => {
+        ("networking.k8s.io", "NetworkPolicy") if verb == ChangeKind::Create => {
             let taken =
                 implicit_dependents::dependents(graph, id, &|row| row == edge_types::POLICY);
             let taken = taken.into_iter().find(|edge| {
@@ -87,9 +88,11 @@ pub(super) fn rule_edges(
             });
             edges.extend(taken);
         }
-        ("networking.k8s.io", "Ingress") | ("gateway.networking.k8s.io", _) if !gone(case) => {
-            referred(graph, case, edge_types::BACKEND, changed, edges);
-            ports(graph, case, edges);
+        ("networking.k8s.io", "Ingress") | ("gateway.networking.k8s.io", _)
+            if !is_deleted(case) =>
+        {
+            collect_references(graph, case, edge_types::BACKEND, changed, edges);
+            collect_port_edges(graph, case, edges);
         }
         (
             "admissionregistration.k8s.io",
@@ -98,31 +101,37 @@ pub(super) fn rule_edges(
         ("admissionregistration.k8s.io", _)
         | ("apiregistration.k8s.io", "APIService")
         | ("apiextensions.k8s.io", "CustomResourceDefinition")
-            if !gone(case) =>
+            if !is_deleted(case) =>
         {
-            referred(graph, case, edge_types::CALLBACK, changed, edges);
+            collect_references(graph, case, edge_types::CALLBACK, changed, edges);
         }
-        ("", "Namespace") if verb == Verb::Update && labels(case.before) != labels(case.after) => {
-            edges.extend(selected_by::holds(graph, id));
+        ("", "Namespace")
+            if verb == ChangeKind::Update && labels(case.before) != labels(case.after) =>
+        {
+            edges.extend(selected_by::selection_changes(graph, id));
         }
         _ => {}
     }
-    if Workload::is(id) {
-        workload(graph, case, Verb::of(case.actions), (edges, needed));
+    if Workload::is_workload(id) {
+        collect_workload_edges(graph, case, ChangeKind::from_steps(case.actions), (edges, needed));
     }
 }
 
 /// The kind of a change, counting an update of an immutable field as a replacement.
-pub(super) fn verb_of(case: &Case<'_>) -> Verb {
-    match Verb::of(case.actions) {
-        Verb::Update if !case.difference.fixed().is_empty() => Verb::Replace,
-        verb @ (Verb::Create | Verb::Update | Verb::Delete | Verb::Replace | Verb::Nothing) => verb,
+pub(super) fn effective_change_kind(case: &ChangeView<'_>) -> ChangeKind {
+    match ChangeKind::from_steps(case.actions) {
+        ChangeKind::Update if !case.difference.immutable_paths().is_empty() => ChangeKind::Replace,
+        verb @ (ChangeKind::Create
+        | ChangeKind::Update
+        | ChangeKind::Delete
+        | ChangeKind::Replace
+        | ChangeKind::NoOp) => verb,
     }
 }
 
 /// Whether a key is removed from a ConfigMap or Secret.
-fn loses_a_key(case: &Case<'_>) -> bool {
-    HOLDERS.iter().any(|member| {
+fn removes_key(case: &ChangeView<'_>) -> bool {
+    DATA_FIELDS.iter().any(|member| {
         let keys = |object: &Value| -> BTreeSet<String> {
             let held = object.get(member).and_then(Value::as_object);
             held.into_iter().flat_map(|held| held.keys().cloned()).collect()
@@ -132,7 +141,7 @@ fn loses_a_key(case: &Case<'_>) -> bool {
 }
 
 /// Whether a change to a workload can affect which Services route to it.
-fn serves(case: &Case<'_>) -> bool {
+fn affects_routing(case: &ChangeView<'_>) -> bool {
     let id = &case.id;
     let of = |object| {
         let template = template(&id.group, &id.kind, object);
@@ -141,54 +150,56 @@ fn serves(case: &Case<'_>) -> bool {
             .flat_map(containers)
             .filter_map(|container| container.get("ports"))
             .collect();
-        (template.and_then(labels), ports, size(id, object) == 0)
+        (template.and_then(labels), ports, declared_pods(id, object) == 0)
     };
     of(case.before) != of(case.after)
 }
 
-fn gone(case: &Case<'_>) -> bool {
+fn is_deleted(case: &ChangeView<'_>) -> bool {
     case.after.is_null()
 }
 
-fn workload(
+fn collect_workload_edges(
     graph: &Graph<'_>,
-    case: &Case<'_>,
-    verb: Verb,
-    (edges, needed): (&mut BTreeSet<Edge>, &mut Needed),
+    case: &ChangeView<'_>,
+    verb: ChangeKind,
+    (edges, needed): (&mut BTreeSet<Edge>, &mut RequiredSelections),
 ) {
     let id = &case.id;
-    if verb == Verb::Create {
-        edges.extend(graph.tied(id, &[edge_types::ADOPTS]));
+    if verb == ChangeKind::Create {
+        edges.extend(graph.incoming(id, &[edge_types::ADOPTS]));
         return;
     }
-    if verb != Verb::Update {
+    if verb != ChangeKind::Update {
         return;
     }
-    edges.extend(graph.tied(id, &[edge_types::CONTROLS]));
-    graph.need_moved(id, serves(case), needed);
+    edges.extend(graph.incoming(id, &[edge_types::CONTROLS]));
+    graph.require_if_selection_changes(id, affects_routing(case), needed);
     let pods = |object| template(&id.group, &id.kind, object).and_then(labels);
     if pods(case.before) != pods(case.after) {
-        edges.extend(selected_by::holds(graph, id));
+        edges.extend(selected_by::selection_changes(graph, id));
         let own = graph.dependencies(id, &[edge_types::BUDGET]).into_iter();
         edges.extend(own.filter(|e| e.before != e.after));
     }
 }
 
 /// Collects a changed object's references of one type, including those to missing objects.
-fn referred(
+fn collect_references(
     graph: &Graph<'_>,
-    case: &Case<'_>,
+    case: &ChangeView<'_>,
     row: &str,
     changed: &BTreeSet<&ResourceId>,
     edges: &mut BTreeSet<Edge>,
 ) {
     let own = graph.dependencies(&case.id, &[row]).into_iter();
     edges.extend(own.filter(|edge| edge.after && !changed.contains(&edge.to)));
-    if graph.target == Coverage::Tree {
+    if graph.coverage == Coverage::Tree {
         return;
     }
-    for link in references::of(&case.id, case.after).into_iter().filter(|link| link.row == row) {
-        let lacking = graph.lacks(|lists| required_lists::named(lists, link.to));
+    for link in
+        references::extract(&case.id, case.after).into_iter().filter(|link| link.edge_type == row)
+    {
+        let lacking = graph.any_unread(|lists| required_lists::for_object(lists, link.to));
         if graph.find(link.to).is_none() && !lacking {
             let (group, kind, namespace, name) = link.to;
             edges.insert(Edge {
@@ -204,7 +215,7 @@ fn referred(
 }
 
 /// Collects edges to the existing named Service ports that a changed Ingress refers to.
-fn ports(graph: &Graph<'_>, case: &Case<'_>, edges: &mut BTreeSet<Edge>) {
+fn collect_port_edges(graph: &Graph<'_>, case: &ChangeView<'_>, edges: &mut BTreeSet<Edge>) {
     for mut edge in graph.dependencies(&case.id, &[edge_types::BACKEND_PORT]) {
         let port = edge_types::part(&edge.by).to_owned();
         let [before, after] = Side::BOTH.map(|side| {
@@ -220,13 +231,13 @@ fn ports(graph: &Graph<'_>, case: &Case<'_>, edges: &mut BTreeSet<Edge>) {
 }
 
 /// Collects the single-object facts for all changes.
-pub(super) fn properties(graph: &Graph<'_>, cases: &[Case<'_>]) -> Facts {
+pub(super) fn properties(graph: &Graph<'_>, cases: &[ChangeView<'_>]) -> Facts {
     let mut facts = Facts::default();
-    let judged = |case: &&Case<'_>| {
-        graph.target == Coverage::Tree || Verb::of(case.actions) != Verb::Nothing
+    let judged = |case: &&ChangeView<'_>| {
+        graph.coverage == Coverage::Tree || ChangeKind::from_steps(case.actions) != ChangeKind::NoOp
     };
     for case in cases.iter().filter(judged) {
-        of::of_case(graph, case, &mut facts);
+        of::collect_for_change(graph, case, &mut facts);
     }
     facts.volumes.sort();
     facts.volumes.dedup();
@@ -237,24 +248,25 @@ pub(super) fn properties(graph: &Graph<'_>, cases: &[Case<'_>]) -> Facts {
     facts.owners.dedup();
     facts.contents.sort();
     let scaled = cases.iter().filter(|case| {
-        Workload::is(&case.id)
+        Workload::is_workload(&case.id)
             && case.before.pointer("/spec/replicas") != case.after.pointer("/spec/replicas")
-            && Verb::of(case.actions) == Verb::Update
+            && ChangeKind::from_steps(case.actions) == ChangeKind::Update
     });
-    facts.declared = declared(graph, scaled.map(|case| &case.id)).collect();
+    facts.declared = declared_sizes(graph, scaled.map(|case| &case.id)).collect();
     facts.declared.sort();
     facts
 }
 
 /// Declared sizes of the workloads among `ids`.
-pub(super) fn declared<'g>(
+pub(super) fn declared_sizes<'g>(
     graph: &'g Graph<'_>,
     ids: impl Iterator<Item = &'g ResourceId>,
 ) -> impl Iterator<Item = DeclaredFact> {
-    ids.filter(|id| Workload::is(id)).filter_map(|id| Some(size_of(graph, graph.node(id)?)))
+    ids.filter(|id| Workload::is_workload(id))
+        .filter_map(|id| Some(declared_size(graph, graph.node(id)?)))
 }
 
-fn size_of(graph: &Graph<'_>, node: &Node<'_>) -> DeclaredFact {
+fn declared_size(graph: &Graph<'_>, node: &Node<'_>) -> DeclaredFact {
     let sides = Side::BOTH.map(|side| node.on(side));
     let objects = || sides.iter().flatten();
     let scalers: Vec<ResourceId> = graph
@@ -279,7 +291,9 @@ fn size_of(graph: &Graph<'_>, node: &Node<'_>) -> DeclaredFact {
     DeclaredFact {
         workload: node.id.clone(),
         // With an autoscaler, the live replica count is not stable.
-        n: max.or_else(|| objects().map(|object| size(node.id, object)).max()).unwrap_or(0),
+        n: max
+            .or_else(|| objects().map(|object| declared_pods(node.id, object)).max())
+            .unwrap_or(0),
         min: min.into_iter().min(),
         max,
         stateful: objects().any(|object| is_stateful(node.id, object)),

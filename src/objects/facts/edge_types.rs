@@ -103,17 +103,17 @@ pub(crate) const ALL: [&str; 46] = [
 
 /// When the blast radius follows an edge to its dependent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum On {
+enum FollowOn {
     /// On any change to the dependency.
     Change,
     /// Only when the dependency is deleted.
-    Gone,
+    Deletion,
     /// Never. Only classification rules use the edge.
     Never,
 }
 
 /// The type of an edge, without its `:part` suffix.
-pub(crate) fn row(by: &str) -> &str {
+pub(crate) fn type_of(by: &str) -> &str {
     by.split_once(':').map_or(by, |(row, _)| row)
 }
 
@@ -123,28 +123,28 @@ pub(crate) fn part(by: &str) -> &str {
 }
 
 /// When an edge of this type is followed.
-fn on(by: &str) -> On {
-    match row(by) {
+fn follow_on(by: &str) -> FollowOn {
+    match type_of(by) {
         NAMESPACE | OWNER | API | RETENTION | RECLAIM | STORAGE_CLASS | DRIVER | SNAPSHOT
-        | SLICE | SCALES | PINNED => On::Gone,
-        ADMITS_NAMESPACE | POLICY_NAMESPACE | CONTROLS | BACKEND_PORT => On::Never,
-        row if row.ends_with("-absent") => On::Never,
-        _ => On::Change,
+        | SLICE | SCALES | PINNED => FollowOn::Deletion,
+        ADMITS_NAMESPACE | POLICY_NAMESPACE | CONTROLS | BACKEND_PORT => FollowOn::Never,
+        row if row.ends_with("-absent") => FollowOn::Never,
+        _ => FollowOn::Change,
     }
 }
 
 /// Whether an edge is followed. `goes` is true if the dependency is deleted.
-pub(crate) fn followed(by: &str, goes: bool) -> bool {
-    match on(by) {
-        On::Change => true,
-        On::Gone => goes,
-        On::Never => false,
+pub(crate) fn is_followed(by: &str, goes: bool) -> bool {
+    match follow_on(by) {
+        FollowOn::Change => true,
+        FollowOn::Deletion => goes,
+        FollowOn::Never => false,
     }
 }
 
 /// Whether the dependent is deleted. `gone` is true if the dependency is deleted.
-pub(crate) fn carries(by: &str, gone: bool) -> bool {
-    match row(by) {
+pub(crate) fn deletes_dependent(by: &str, gone: bool) -> bool {
+    match type_of(by) {
         NAMESPACE | OWNER | INSTANCE | RETENTION | RECLAIM => gone,
         row => row == SHED,
     }

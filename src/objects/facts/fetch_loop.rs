@@ -8,16 +8,16 @@ use std::convert::Infallible;
 
 use super::graph::Graph;
 use super::required_lists::{Lists, covers};
-use super::{Coverage, Follow, Rules, extract, followed};
+use super::{Coverage, Follow, RuleFacts, extract, with_dependents};
 use crate::document::effect::Facts;
-use crate::objects::assessment::Case;
-use crate::objects::observed::{ResourceList, Surroundings, UnparsedObjects};
+use crate::objects::assessment::ChangeView;
+use crate::objects::observed::{RelatedObjects, ResourceList, UnparsedObjects};
 
 /// Enough for each level of the walk plus the rules' indirect lookups. The limit ends the loop if a
 /// cluster answers differently every time.
-const STEPS: usize = 24;
+const MAX_ITERATIONS: usize = 24;
 
-fn missing(asked: Lists, read: &BTreeSet<ResourceList>) -> BTreeSet<ResourceList> {
+fn lists_to_fetch(asked: Lists, read: &BTreeSet<ResourceList>) -> BTreeSet<ResourceList> {
     let new: Vec<ResourceList> = asked
         .into_iter()
         .filter(|list| !list.kind.is_empty() && !read.iter().any(|read| covers(read, list)))
@@ -32,11 +32,12 @@ fn missing(asked: Lists, read: &BTreeSet<ResourceList>) -> BTreeSet<ResourceList
 ///
 /// # Errors
 /// Any error from `look`.
-pub fn surround<E>(
-    cases: &[Case<'_>],
-    look: impl FnMut(&BTreeSet<ResourceList>) -> Result<Surroundings, E>,
-) -> Result<(Surroundings, Facts), E> {
-    let (mut around, facts) = fill(cases, Surroundings::default(), Coverage::Whole, look)?;
+pub fn fetch_related<E>(
+    cases: &[ChangeView<'_>],
+    look: impl FnMut(&BTreeSet<ResourceList>) -> Result<RelatedObjects, E>,
+) -> Result<(RelatedObjects, Facts), E> {
+    let (mut around, facts) =
+        fetch_until_complete(cases, RelatedObjects::default(), Coverage::Whole, look)?;
     let facts = facts.unwrap_or_else(|| {
         let left = "objects related to the changes: different at each read";
         around.unresolved.insert(left.to_owned());
@@ -47,20 +48,20 @@ pub fn surround<E>(
 
 /// Extracts the facts for changes in a folder, parsing as few files as possible. `around` has the
 /// objects that are already parsed.
-pub fn surround_in_folder(
-    cases: &[Case<'_>],
-    around: Surroundings,
+pub fn fetch_related_in_folder(
+    cases: &[ChangeView<'_>],
+    around: RelatedObjects,
     related: Option<Box<dyn UnparsedObjects>>,
-) -> (Surroundings, Facts) {
+) -> (RelatedObjects, Facts) {
     let Some(mut related) = related else {
         let facts = extract(cases, &around, Coverage::Tree);
         return (around, facts);
     };
-    let of = |objects| Surroundings { objects, ..Surroundings::default() };
+    let of = |objects| RelatedObjects { objects, ..RelatedObjects::default() };
     let filled = match related.is_small() {
         true => Ok((around, None)),
-        false => fill(cases, around, Coverage::Tree, |lists| {
-            Ok::<_, Infallible>(of(related.lists(lists)))
+        false => fetch_until_complete(cases, around, Coverage::Tree, |lists| {
+            Ok::<_, Infallible>(of(related.take_lists(lists)))
         }),
     };
     let (mut around, facts) = match filled {
@@ -68,40 +69,40 @@ pub fn surround_in_folder(
         Err(never) => match never {},
     };
     let facts = facts.unwrap_or_else(|| {
-        around.objects.extend(related.everything());
+        around.objects.extend(related.take_remaining());
         extract(cases, &around, Coverage::Tree)
     });
     (around, facts)
 }
 
 /// Fetches until nothing is missing. Returns no facts if it hits the iteration limit.
-fn fill<E>(
-    cases: &[Case<'_>],
-    mut around: Surroundings,
+fn fetch_until_complete<E>(
+    cases: &[ChangeView<'_>],
+    mut around: RelatedObjects,
     target: Coverage,
-    mut look: impl FnMut(&BTreeSet<ResourceList>) -> Result<Surroundings, E>,
-) -> Result<(Surroundings, Option<Facts>), E> {
+    mut look: impl FnMut(&BTreeSet<ResourceList>) -> Result<RelatedObjects, E>,
+) -> Result<(RelatedObjects, Option<Facts>), E> {
     let mut read = BTreeSet::new();
     let mut more = |asked: Lists| {
-        let open = missing(asked, &read);
-        let found = if open.is_empty() { Surroundings::default() } else { look(&open)? };
+        let open = lists_to_fetch(asked, &read);
+        let found = if open.is_empty() { RelatedObjects::default() } else { look(&open)? };
         read.extend(open);
         Ok(found)
     };
-    for _ in 0..STEPS {
-        let graph = Graph::asking(cases, &around, target);
-        let rules = Rules::of(&graph, cases);
-        let mut found = more(graph.take_asked())?;
+    for _ in 0..MAX_ITERATIONS {
+        let graph = Graph::with_tracking(cases, &around, target);
+        let rules = RuleFacts::collect(&graph, cases);
+        let mut found = more(graph.take_requested())?;
         // If nothing new was fetched, the graph and its facts are still current.
-        if found == Surroundings::default() {
-            let facts = followed(&graph, cases, rules, Follow::Disruptive);
-            found = more(graph.take_asked())?;
-            if found == Surroundings::default() {
+        if found == RelatedObjects::default() {
+            let facts = with_dependents(&graph, cases, rules, Follow::Disruptive);
+            found = more(graph.take_requested())?;
+            if found == RelatedObjects::default() {
                 drop(graph);
                 return Ok((around, Some(facts)));
             }
         }
-        let Surroundings { objects, unresolved, unread, unread_files: _ } = found;
+        let RelatedObjects { objects, unresolved, unread, unread_files: _ } = found;
         around.objects.extend(objects);
         around.unresolved.extend(unresolved);
         around.unread.extend(unread);

@@ -6,15 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::references::{self, Key, key};
+use super::references::{self, ObjectKey, key};
 use super::required_lists::Lists;
-use super::selections::Groups;
+use super::selections::ServiceGroups;
 use super::{Coverage, edge_types, implicit_dependents, selected_by};
 use crate::document::effect::Edge;
 use crate::document::ids::ResourceId;
-use crate::objects::assessment::Case;
+use crate::objects::assessment::ChangeView;
 use crate::objects::object_fields::{Workload, controller, id, labels, list, template, text};
-use crate::objects::observed::{ResourceList, Surroundings};
+use crate::objects::observed::{RelatedObjects, ResourceList};
 
 /// The state before or after the plan is applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,10 +63,10 @@ type Sides<'a> = (Option<&'a Value>, Option<&'a Value>, bool);
 
 /// A stored edge between two node indexes.
 #[derive(Clone, Copy)]
-pub(super) struct Tie<'a> {
+pub(super) struct IndexedEdge<'a> {
     pub(super) to: u32,
     pub(super) from: u32,
-    pub(super) row: &'static str,
+    pub(super) edge_type: &'static str,
     pub(super) part: &'a str,
     /// For each side: whether the edge exists, and whether the dependency is optional.
     pub(super) sides: [(bool, bool); 2],
@@ -75,43 +75,43 @@ pub(super) struct Tie<'a> {
 /// The changed and related objects with their dependencies on both sides.
 pub(super) struct Graph<'a> {
     pub(super) nodes: Vec<Node<'a>>,
-    pub(super) by_key: BTreeMap<Key<'a>, u32>,
+    pub(super) by_key: BTreeMap<ObjectKey<'a>, u32>,
     by_namespace: BTreeMap<&'a str, Vec<u32>>,
     pod_labels: [ByLabel<'a>; 2],
     by_uid: BTreeMap<&'a str, u32>,
-    policies: selected_by::Policies<'a>,
+    policies: selected_by::NetworkPolicyIndex<'a>,
     /// The workloads that Services select. These are not in `edges`.
-    pub(super) groups: Groups<'a>,
+    pub(super) groups: ServiceGroups<'a>,
     /// Sorted by the node that is depended on.
-    ties: Vec<Tie<'a>>,
+    edges: Vec<IndexedEdge<'a>>,
     /// Indexes into `edges`, sorted by dependent.
-    outward: Vec<u32>,
-    pub(super) target: Coverage,
+    outgoing: Vec<u32>,
+    pub(super) coverage: Coverage,
     /// Lists that could not be read.
     pub(super) unread: &'a BTreeSet<ResourceList>,
     /// The lists that lookups have needed, if tracking is enabled.
-    pub(super) asked: Option<RefCell<Lists>>,
+    pub(super) requested: Option<RefCell<Lists>>,
 }
 
 impl<'a> Graph<'a> {
     /// Builds a graph that tracks which lists its lookups need, for a partially read target.
-    pub(super) fn asking(
-        cases: &'a [Case<'a>],
-        surroundings: &'a Surroundings,
+    pub(super) fn with_tracking(
+        cases: &'a [ChangeView<'a>],
+        surroundings: &'a RelatedObjects,
         target: Coverage,
     ) -> Self {
-        let graph = Self::of(cases, surroundings, target);
-        Self { asked: Some(RefCell::default()), ..graph }
+        let graph = Self::new(cases, surroundings, target);
+        Self { requested: Some(RefCell::default()), ..graph }
     }
 
     /// Returns the lists requested since the last call.
-    pub(super) fn take_asked(&self) -> Lists {
-        self.asked.as_ref().map(RefCell::take).unwrap_or_default()
+    pub(super) fn take_requested(&self) -> Lists {
+        self.requested.as_ref().map(RefCell::take).unwrap_or_default()
     }
 
-    pub(super) fn of(
-        cases: &'a [Case<'a>],
-        surroundings: &'a Surroundings,
+    pub(super) fn new(
+        cases: &'a [ChangeView<'a>],
+        surroundings: &'a RelatedObjects,
         target: Coverage,
     ) -> Self {
         let mut found: BTreeMap<&'a ResourceId, Sides<'a>> =
@@ -124,7 +124,7 @@ impl<'a> Graph<'a> {
             .into_iter()
             .map(|(id, (before, after, changed))| {
                 let owned = before.or(after).and_then(controller).is_some();
-                let workload = Workload::of(&id.group, &id.kind).filter(|_| !owned);
+                let workload = Workload::from_kind(&id.group, &id.kind).filter(|_| !owned);
                 Node { id, before, after, changed, workload, owned: owned && !changed }
             })
             .collect();
@@ -134,26 +134,26 @@ impl<'a> Graph<'a> {
             by_namespace: BTreeMap::new(),
             pod_labels: [BTreeMap::new(), BTreeMap::new()],
             by_uid: BTreeMap::new(),
-            policies: selected_by::Policies::default(),
-            groups: Groups::default(),
-            ties: Vec::new(),
-            outward: Vec::new(),
-            target,
+            policies: selected_by::NetworkPolicyIndex::default(),
+            groups: ServiceGroups::default(),
+            edges: Vec::new(),
+            outgoing: Vec::new(),
+            coverage: target,
             unread: &surroundings.unread,
-            asked: None,
+            requested: None,
         };
-        graph.index();
+        graph.build_indexes();
         for case in cases.iter().filter(|case| !case.uid.is_empty()) {
             if let Some(place) = graph.find(key(&case.id)) {
                 graph.by_uid.insert(case.uid, place);
             }
         }
-        graph.link();
-        graph.groups = Groups::of(&graph);
+        graph.build_edges();
+        graph.groups = ServiceGroups::new(&graph);
         graph
     }
 
-    fn index(&mut self) {
+    fn build_indexes(&mut self) {
         for (place, node) in (0u32..).zip(&self.nodes) {
             self.by_key.insert(key(node.id), place);
             self.policies.add(node, place);
@@ -177,7 +177,7 @@ impl<'a> Graph<'a> {
         }
     }
 
-    fn link(&mut self) {
+    fn build_edges(&mut self) {
         let mut ties = Vec::new();
         for node in &self.nodes {
             let same =
@@ -190,17 +190,17 @@ impl<'a> Graph<'a> {
                     Side::After if same => continue,
                     Side::After => [false, true],
                 };
-                self.named(node, object, sides, &mut ties);
+                self.add_reference_edges(node, object, sides, &mut ties);
             }
             for side in Side::BOTH {
-                self.selected(node, side, &mut ties);
+                self.add_selector_edges(node, side, &mut ties);
             }
-            self.retained(node, &mut ties);
+            self.add_claim_edges(node, &mut ties);
         }
-        ties.sort_by_key(|tie| (tie.to, tie.from, tie.row, tie.part));
+        ties.sort_by_key(|tie| (tie.to, tie.from, tie.edge_type, tie.part));
         ties.dedup_by(|next, kept| {
-            let same = (next.to, next.from, next.row, next.part)
-                == (kept.to, kept.from, kept.row, kept.part);
+            let same = (next.to, next.from, next.edge_type, next.part)
+                == (kept.to, kept.from, kept.edge_type, kept.part);
             if same {
                 for (kept, next) in kept.sides.iter_mut().zip(next.sides) {
                     // A dependency is optional only if every reference to it is.
@@ -215,20 +215,28 @@ impl<'a> Graph<'a> {
             same
         });
         let mut outward: Vec<u32> = (0u32..).take(ties.len()).collect();
-        let from = |place: &u32| ties.get(at(*place)).map(|tie: &Tie<'a>| (tie.from, tie.to));
+        let from = |place: &u32| {
+            ties.get(to_usize(*place)).map(|tie: &IndexedEdge<'a>| (tie.from, tie.to))
+        };
         outward.sort_by_key(from);
-        self.ties = ties;
-        self.outward = outward;
+        self.edges = ties;
+        self.outgoing = outward;
     }
 
     /// Adds edges for an object's references by name and its owner references.
-    fn named(&self, node: &Node<'a>, object: &'a Value, sides: [bool; 2], ties: &mut Vec<Tie<'a>>) {
-        for link in references::of(node.id, object) {
+    fn add_reference_edges(
+        &self,
+        node: &Node<'a>,
+        object: &'a Value,
+        sides: [bool; 2],
+        ties: &mut Vec<IndexedEdge<'a>>,
+    ) {
+        for link in references::extract(node.id, object) {
             let (Some(from), Some(to)) = (self.find(link.from), self.find(link.to)) else {
                 continue;
             };
             let sides = sides.map(|stands| (stands, link.optional));
-            ties.push(Tie { to, from, row: link.row, part: link.part, sides });
+            ties.push(IndexedEdge { to, from, edge_type: link.edge_type, part: link.part, sides });
         }
         let own = self.find(key(node.id));
         for owner in list(object, "/metadata/ownerReferences") {
@@ -236,19 +244,19 @@ impl<'a> Graph<'a> {
             let to = self.by_uid.get(uid).copied().filter(|to| self.may_own(*to, node.id));
             if let (Some(from), Some(to)) = (own, to) {
                 let sides = sides.map(|stands| (stands, false));
-                ties.push(Tie { to, from, row: edge_types::OWNER, part: "", sides });
+                ties.push(IndexedEdge { to, from, edge_type: edge_types::OWNER, part: "", sides });
             }
         }
     }
 
     /// Whether `owner` can own `object`. The garbage collector ignores owners in other namespaces.
     fn may_own(&self, owner: u32, object: &ResourceId) -> bool {
-        let space = self.nodes.get(at(owner)).map(|node| node.id.namespace.as_str());
+        let space = self.nodes.get(to_usize(owner)).map(|node| node.id.namespace.as_str());
         space.is_some_and(|space| space.is_empty() || space == object.namespace)
     }
 
     /// The workloads in a namespace, optionally only those whose pods have `label`.
-    pub(super) fn taken<'s>(
+    pub(super) fn candidate_workloads<'s>(
         &'s self,
         namespace: &str,
         label: Option<(&str, &str)>,
@@ -264,14 +272,14 @@ impl<'a> Graph<'a> {
             None => narrow_names(&self.by_namespace).get(namespace),
         };
         let places = places.into_iter().flatten();
-        let node = |place: &u32| self.nodes.get(at(*place)).map(|node| (*place, node, side));
+        let node = |place: &u32| self.nodes.get(to_usize(*place)).map(|node| (*place, node, side));
         places.filter_map(node).filter(|(_, node, _)| node.workload.is_some()).collect()
     }
 
     /// Every node in a namespace.
     pub(super) fn in_namespace<'s>(&'s self, name: &str) -> impl Iterator<Item = &'s Node<'a>> {
         let places = narrow_names(&self.by_namespace).get(name).into_iter().flatten();
-        places.filter_map(|place| self.nodes.get(at(*place)))
+        places.filter_map(|place| self.nodes.get(to_usize(*place)))
     }
 
     /// Every node of a kind.
@@ -282,78 +290,78 @@ impl<'a> Graph<'a> {
     ) -> impl Iterator<Item = (u32, &'s Node<'a>)> {
         let all = narrow(&self.by_key).range((group, kind, "", "")..);
         all.take_while(move |((g, k, _, _), _)| (*g, *k) == (group, kind))
-            .filter_map(|(_, place)| self.nodes.get(at(*place)).map(|node| (*place, node)))
+            .filter_map(|(_, place)| self.nodes.get(to_usize(*place)).map(|node| (*place, node)))
     }
 
-    pub(super) fn find(&self, key: Key<'_>) -> Option<u32> {
+    pub(super) fn find(&self, key: ObjectKey<'_>) -> Option<u32> {
         narrow(&self.by_key).get(&key).copied()
     }
 
     pub(super) fn node(&self, id: &ResourceId) -> Option<&Node<'a>> {
-        self.nodes.get(at(self.find(key(id))?))
+        self.nodes.get(to_usize(self.find(key(id))?))
     }
 
     pub(super) fn by_uid(&self, uid: &str) -> Option<&Node<'a>> {
         let place = self.by_uid.get(uid)?;
-        self.nodes.get(at(*place))
+        self.nodes.get(to_usize(*place))
     }
 
     /// The NetworkPolicies that may start or stop selecting a workload when its pod labels change.
     pub(super) fn policies_by_labels(&self, node: &Node<'a>) -> Vec<&Node<'a>> {
-        let places = self.policies.of(node);
-        places.into_iter().filter_map(|place| self.nodes.get(at(place))).collect()
+        let places = self.policies.candidates_for(node);
+        places.into_iter().filter_map(|place| self.nodes.get(to_usize(place))).collect()
     }
 
     /// The edges from all dependents of an object. `goes` is true if the object is deleted.
     pub(super) fn dependents(&self, to: &ResourceId, goes: bool) -> Vec<Edge> {
         let Some(node) = self.node(to) else { return Vec::new() };
-        self.ask(|lists| {
-            let followed = edge_types::ALL.iter().filter(|row| edge_types::followed(row, goes));
-            followed.for_each(|row| self.wants(node, row, lists));
+        self.request(|lists| {
+            let followed = edge_types::ALL.iter().filter(|row| edge_types::is_followed(row, goes));
+            followed.for_each(|row| self.add_dependent_lists(node, row, lists));
         });
-        let mut edges = self.ties_to(to);
+        let mut edges = self.stored_edges_to(to);
         edges.extend(implicit_dependents::dependents(self, to, &|row| {
-            edge_types::followed(row, goes)
+            edge_types::is_followed(row, goes)
         }));
         edges.sort();
         edges
     }
 
     /// The stored edges of the given types that end at an object.
-    pub(super) fn tied(&self, to: &ResourceId, rows: &[&str]) -> Vec<Edge> {
+    pub(super) fn incoming(&self, to: &ResourceId, rows: &[&str]) -> Vec<Edge> {
         if let Some(node) = self.node(to) {
-            self.ask_dependents(node, rows);
+            self.request_dependents(node, rows);
         }
-        let mut edges = self.ties_to(to);
-        edges.retain(|edge| rows.contains(&edge_types::row(&edge.by)));
+        let mut edges = self.stored_edges_to(to);
+        edges.retain(|edge| rows.contains(&edge_types::type_of(&edge.by)));
         edges
     }
 
     /// All stored edges that end at an object. Excludes implicit dependents.
-    fn ties_to(&self, to: &ResourceId) -> Vec<Edge> {
+    fn stored_edges_to(&self, to: &ResourceId) -> Vec<Edge> {
         let Some(place) = self.find(key(to)) else { return Vec::new() };
-        let start = self.ties.partition_point(|tie| tie.to < place);
-        let ties = self.ties.iter().skip(start).take_while(|tie| tie.to == place);
+        let start = self.edges.partition_point(|tie| tie.to < place);
+        let ties = self.edges.iter().skip(start).take_while(|tie| tie.to == place);
         ties.filter_map(|tie| self.edge(tie)).collect()
     }
 
     /// The stored edges of the given types that start at an object.
     pub(super) fn dependencies(&self, from: &ResourceId, rows: &[&str]) -> Vec<Edge> {
         let Some(place) = self.find(key(from)) else { return Vec::new() };
-        if let Some(node) = self.nodes.get(at(place)) {
-            self.ask_dependencies(node, rows);
+        if let Some(node) = self.nodes.get(to_usize(place)) {
+            self.request_dependencies(node, rows);
         }
-        let tie = |index: &u32| self.ties.get(at(*index));
+        let tie = |index: &u32| self.edges.get(to_usize(*index));
         let start =
-            self.outward.partition_point(|index| tie(index).is_some_and(|tie| tie.from < place));
-        let ties = self.outward.iter().skip(start).map_while(tie);
+            self.outgoing.partition_point(|index| tie(index).is_some_and(|tie| tie.from < place));
+        let ties = self.outgoing.iter().skip(start).map_while(tie);
         let own = ties.take_while(|tie| tie.from == place);
-        own.filter(|tie| rows.contains(&tie.row)).filter_map(|tie| self.edge(tie)).collect()
+        own.filter(|tie| rows.contains(&tie.edge_type)).filter_map(|tie| self.edge(tie)).collect()
     }
 
-    fn edge(&self, tie: &Tie<'a>) -> Option<Edge> {
-        let from = self.nodes.get(at(tie.from))?;
-        let to = self.nodes.get(at(tie.to))?;
+    fn edge(&self, tie: &IndexedEdge<'a>) -> Option<Edge> {
+        let from = self.nodes.get(to_usize(tie.from))?;
+        let to = self.nodes.get(to_usize(tie.to))?;
         if from.owned {
             return None;
         }
@@ -361,7 +369,7 @@ impl<'a> Graph<'a> {
         Some(Edge {
             from: from.id.clone(),
             to: to.id.clone(),
-            by: by(tie.row, tie.part),
+            by: edge_label(tie.edge_type, tie.part),
             optional: if after.0 { after.1 } else { before.1 },
             before: before.0,
             after: after.0,
@@ -369,17 +377,19 @@ impl<'a> Graph<'a> {
     }
 }
 
-pub(super) fn by(row: &str, part: &str) -> String {
+pub(super) fn edge_label(row: &str, part: &str) -> String {
     if part.is_empty() { row.to_owned() } else { format!("{row}:{part}") }
 }
 
 /// Indexes fit in 32 bits because the size of the input is limited.
-pub(super) fn at(place: u32) -> usize {
+pub(super) fn to_usize(place: u32) -> usize {
     usize::try_from(place).unwrap_or(usize::MAX)
 }
 
 // These functions shorten the lifetime of a map's keys, to allow lookups with short-lived keys.
-pub(super) fn narrow<'s, 'a: 's>(map: &'s BTreeMap<Key<'a>, u32>) -> &'s BTreeMap<Key<'s>, u32> {
+pub(super) fn narrow<'s, 'a: 's>(
+    map: &'s BTreeMap<ObjectKey<'a>, u32>,
+) -> &'s BTreeMap<ObjectKey<'s>, u32> {
     map
 }
 fn narrow_names<'s, 'a: 's>(
@@ -394,6 +404,6 @@ fn narrow_labels<'s, 'a: 's>(map: &'s ByLabel<'a>) -> &'s ByLabel<'s> {
 }
 
 /// An ID that represents every object of a kind.
-pub(super) fn pattern(group: &str, kind: &str, namespace: &str) -> ResourceId {
+pub(super) fn wildcard_id(group: &str, kind: &str, namespace: &str) -> ResourceId {
     id(group, kind, namespace, "*")
 }

@@ -6,27 +6,29 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value};
 
-use super::graph::{Graph, Node, Side, by, pattern};
+use super::graph::{Graph, Node, Side, edge_label, wildcard_id};
 use super::{edge_types, required_lists};
 use crate::document::effect::Edge;
 use crate::document::ids::ResourceId;
 use crate::manifest::object::is_builtin;
-use crate::objects::label_selector::{matches, required};
-use crate::objects::object_fields::{annotation, labels, list, members, template, text, yes};
+use crate::objects::label_selector::{matches, required_label};
+use crate::objects::object_fields::{
+    annotation, is_true_at, labels, list, members, template, text,
+};
 
 /// Collects the dependents of one node on both sides, for the wanted edge types.
-struct Found<'g> {
+struct DependentCollector<'g> {
     to: &'g ResourceId,
     wants: &'g dyn Fn(&str) -> bool,
     edges: BTreeMap<(ResourceId, String), [bool; 2]>,
 }
 
-impl Found<'_> {
+impl DependentCollector<'_> {
     fn add(&mut self, from: &ResourceId, row: &str, side: Side) {
         if from == self.to || !(self.wants)(row) {
             return;
         }
-        let sides = self.edges.entry((from.clone(), by(row, ""))).or_default();
+        let sides = self.edges.entry((from.clone(), edge_label(row, ""))).or_default();
         let [before, after] = sides;
         match side {
             Side::Before => *before = true,
@@ -54,21 +56,21 @@ pub(super) fn dependents(
     wants: &dyn Fn(&str) -> bool,
 ) -> Vec<Edge> {
     let Some(node) = graph.node(to) else { return Vec::new() };
-    let mut found = Found { to, wants, edges: BTreeMap::new() };
+    let mut found = DependentCollector { to, wants, edges: BTreeMap::new() };
     for side in Side::BOTH {
         if let Some(object) = node.on(side) {
-            on_one_side(graph, node, object, side, &mut found);
+            collect_for_side(graph, node, object, side, &mut found);
         }
     }
     found.into_edges().collect()
 }
 
-fn on_one_side(
+fn collect_for_side(
     graph: &Graph<'_>,
     node: &Node<'_>,
     object: &Value,
     side: Side,
-    found: &mut Found<'_>,
+    found: &mut DependentCollector<'_>,
 ) {
     let id = node.id;
     match (id.group.as_str(), id.kind.as_str()) {
@@ -80,18 +82,18 @@ fn on_one_side(
         }
         ("networking.k8s.io", "NetworkPolicy") => {
             let peers = (found.wants)(edge_types::POLICY_PEER);
-            for (from, row) in policed(graph, id, object, side, peers) {
+            for (from, row) in policy_workloads(graph, id, object, side, peers) {
                 found.add(from, row, side);
             }
         }
         ("", "ResourceQuota" | "LimitRange") => {
             for other in graph.in_namespace(&id.namespace).filter(|other| !other.owned) {
-                if other.on(side).is_some() && bounded(id, object, other) {
+                if other.on(side).is_some() && quota_applies(id, object, other) {
                     found.add(other.id, edge_types::QUOTA, side);
                 }
             }
         }
-        ("scheduling.k8s.io", "PriorityClass") if yes(object, "/globalDefault") => {
+        ("scheduling.k8s.io", "PriorityClass") if is_true_at(object, "/globalDefault") => {
             for other in graph.nodes.iter().filter(|other| other.workload.is_some()) {
                 let named =
                     other.on(side).and_then(|o| template(&other.id.group, &other.id.kind, o));
@@ -103,7 +105,7 @@ fn on_one_side(
         ("storage.k8s.io", "StorageClass")
             if annotation(object, "storageclass.kubernetes.io/is-default-class") == "true" =>
         {
-            unclassed(
+            collect_default_class_users(
                 graph,
                 ("", "PersistentVolumeClaim"),
                 "/spec/storageClassName",
@@ -115,7 +117,7 @@ fn on_one_side(
         ("networking.k8s.io", "IngressClass")
             if annotation(object, "ingressclass.kubernetes.io/is-default-class") == "true" =>
         {
-            unclassed(
+            collect_default_class_users(
                 graph,
                 ("networking.k8s.io", "Ingress"),
                 "/spec/ingressClassName",
@@ -144,12 +146,12 @@ fn on_one_side(
             }
         }
         ("admissionregistration.k8s.io", _) if (found.wants)(edge_types::ADMITS) => {
-            for from in admitted(graph, object) {
+            for from in admission_targets(graph, object) {
                 found.add(&from, edge_types::ADMITS, side);
             }
         }
         ("rbac.authorization.k8s.io", "RoleBinding" | "ClusterRoleBinding") => {
-            for from in groups(id, object) {
+            for from in group_accounts(id, object) {
                 found.add(&from, edge_types::SUBJECT, side);
             }
         }
@@ -157,13 +159,13 @@ fn on_one_side(
     }
 }
 
-fn unclassed(
+fn collect_default_class_users(
     graph: &Graph<'_>,
     (group, kind): (&str, &str),
     at: &str,
     row: &str,
     side: Side,
-    found: &mut Found<'_>,
+    found: &mut DependentCollector<'_>,
 ) {
     for (_, other) in graph.of_kind(group, kind) {
         // An empty name means no class, not the default class.
@@ -174,7 +176,7 @@ fn unclassed(
 }
 
 /// Whether a quota or limit range applies to an object.
-fn bounded(quota: &ResourceId, object: &Value, other: &Node<'_>) -> bool {
+fn quota_applies(quota: &ResourceId, object: &Value, other: &Node<'_>) -> bool {
     if other.workload.is_some() {
         return true;
     }
@@ -193,7 +195,7 @@ fn bounded(quota: &ResourceId, object: &Value, other: &Node<'_>) -> bool {
 }
 
 /// The workloads that a NetworkPolicy selects and, if `with_peers` is set, its peers.
-fn policed<'g>(
+fn policy_workloads<'g>(
     graph: &'g Graph<'_>,
     policy: &ResourceId,
     object: &Value,
@@ -204,8 +206,8 @@ fn policed<'g>(
     let everything = Value::Object(Map::new());
     let own = object.pointer("/spec/podSelector").unwrap_or(&everything);
     let mut take = |namespace: &str, selector: &Value, row| {
-        graph.ask(|lists| required_lists::pods(lists, namespace));
-        for (_, other, _) in graph.taken(namespace, required(selector), side) {
+        graph.request(|lists| required_lists::workloads(lists, namespace));
+        for (_, other, _) in graph.candidate_workloads(namespace, required_label(selector), side) {
             if other.pod_labels(side).is_some_and(|pods| matches(selector, pods)) {
                 found.push((other.id, row));
             }
@@ -216,11 +218,11 @@ fn policed<'g>(
         let pods = peer.get("podSelector");
         match peer.get("namespaceSelector") {
             Some(spaces) => {
-                graph.ask(required_lists::namespaces);
+                graph.request(required_lists::namespaces);
                 for (_, space) in graph.of_kind("", "Namespace") {
                     if space
                         .on(side)
-                        .is_some_and(|s| matches(spaces, with_name(space.id, s).as_ref()))
+                        .is_some_and(|s| matches(spaces, namespace_labels(space.id, s).as_ref()))
                     {
                         take(&space.id.name, pods.unwrap_or(&everything), edge_types::POLICY_PEER);
                     }
@@ -243,14 +245,14 @@ pub(super) fn peers(policy: &Value) -> impl Iterator<Item = &Value> {
 }
 
 /// The labels of a namespace, including the name label that the API server adds.
-pub(super) fn with_name(id: &ResourceId, object: &Value) -> Option<Map<String, Value>> {
+pub(super) fn namespace_labels(id: &ResourceId, object: &Value) -> Option<Map<String, Value>> {
     let mut all = labels(object).cloned().unwrap_or_default();
     all.insert("kubernetes.io/metadata.name".to_owned(), Value::String(id.name.clone()));
     Some(all)
 }
 
 /// A wildcard ID for each kind that the admission rules match.
-fn admitted(graph: &Graph<'_>, object: &Value) -> BTreeSet<ResourceId> {
+fn admission_targets(graph: &Graph<'_>, object: &Value) -> BTreeSet<ResourceId> {
     let hooks = list(object, "/webhooks").iter().flat_map(|hook| list(hook, "/rules"));
     let constraint = list(object, "/spec/matchConstraints/resourceRules").iter();
     let bound = list(object, "/spec/matchResources/resourceRules").iter();
@@ -259,7 +261,7 @@ fn admitted(graph: &Graph<'_>, object: &Value) -> BTreeSet<ResourceId> {
         for group in list(rule, "/apiGroups").iter().filter_map(Value::as_str) {
             for resource in list(rule, "/resources").iter().filter_map(Value::as_str) {
                 let plural = resource.split('/').next().unwrap_or_default();
-                kinds.insert(pattern(group, &kind_of(graph, group, plural), ""));
+                kinds.insert(wildcard_id(group, &kind_of(graph, group, plural), ""));
             }
         }
     }
@@ -267,17 +269,17 @@ fn admitted(graph: &Graph<'_>, object: &Value) -> BTreeSet<ResourceId> {
 }
 
 /// Wildcard IDs for the ServiceAccounts in a binding's `Group` subjects.
-fn groups(binding: &ResourceId, object: &Value) -> BTreeSet<ResourceId> {
+fn group_accounts(binding: &ResourceId, object: &Value) -> BTreeSet<ResourceId> {
     let subjects = list(object, "/subjects").iter();
     let named = subjects.filter(|subject| text(subject, "/kind") == "Group");
     named
         .filter_map(|subject| match text(subject, "/name") {
             "system:serviceaccounts" | "system:authenticated" => {
-                Some(pattern("", "ServiceAccount", &binding.namespace))
+                Some(wildcard_id("", "ServiceAccount", &binding.namespace))
             }
             group => {
                 let namespace = group.strip_prefix("system:serviceaccounts:")?;
-                Some(pattern("", "ServiceAccount", namespace))
+                Some(wildcard_id("", "ServiceAccount", namespace))
             }
         })
         .collect()
@@ -286,7 +288,7 @@ fn groups(binding: &ResourceId, object: &Value) -> BTreeSet<ResourceId> {
 /// Maps a plural resource name to its kind via CRDs and built-in kinds, or returns it unchanged.
 fn kind_of(graph: &Graph<'_>, group: &str, plural: &str) -> String {
     if !is_builtin(group) && group != "*" && plural != "*" {
-        graph.ask(required_lists::definitions);
+        graph.request(required_lists::crds);
     }
     let defined = graph.of_kind("apiextensions.k8s.io", "CustomResourceDefinition");
     let mut defined = defined.filter_map(|(_, node)| node.before.or(node.after));

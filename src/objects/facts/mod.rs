@@ -16,17 +16,17 @@ mod implicit_dependents;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::assessment::Case;
+use super::assessment::ChangeView;
 use super::blast_radius;
-use super::blast_radius::Links;
+use super::blast_radius::GraphQueries;
 use super::class;
 use crate::document::effect::{Class, Edge, Facts};
 use crate::document::ids::ResourceId;
-use crate::objects::observed::Surroundings;
+use crate::objects::observed::RelatedObjects;
 
-use selections::Needed;
+use selections::RequiredSelections;
 
-pub use fetch_loop::{surround, surround_in_folder};
+pub use fetch_loop::{fetch_related, fetch_related_in_folder};
 
 /// How complete the set of related objects is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,31 +46,35 @@ enum Follow {
 }
 
 /// Extracts the facts that a plan's changes need about other objects, before and after the plan.
-pub fn extract(cases: &[Case<'_>], surroundings: &Surroundings, target: Coverage) -> Facts {
-    gather(&graph::Graph::of(cases, surroundings, target), cases, Follow::Disruptive)
+pub fn extract(cases: &[ChangeView<'_>], surroundings: &RelatedObjects, target: Coverage) -> Facts {
+    gather(&graph::Graph::new(cases, surroundings, target), cases, Follow::Disruptive)
 }
 
 /// Like [`extract`], but includes the dependents of changes of every class. For display only.
-pub fn survey(cases: &[Case<'_>], surroundings: &Surroundings, target: Coverage) -> Facts {
-    gather(&graph::Graph::of(cases, surroundings, target), cases, Follow::All)
+pub fn extract_all(
+    cases: &[ChangeView<'_>],
+    surroundings: &RelatedObjects,
+    target: Coverage,
+) -> Facts {
+    gather(&graph::Graph::new(cases, surroundings, target), cases, Follow::All)
 }
 
-fn changed<'c>(cases: &'c [Case<'_>]) -> BTreeSet<&'c ResourceId> {
+fn changed_ids<'c>(cases: &'c [ChangeView<'_>]) -> BTreeSet<&'c ResourceId> {
     cases.iter().map(|case| &case.id).collect()
 }
 
 /// The facts that the classification rules need.
 #[derive(Clone)]
-struct Rules {
+struct RuleFacts {
     facts: Facts,
     edges: BTreeSet<Edge>,
-    needed: Needed,
+    needed: RequiredSelections,
 }
 
-impl Rules {
-    fn of(graph: &graph::Graph<'_>, cases: &[Case<'_>]) -> Self {
-        let changed = changed(cases);
-        let (mut edges, mut needed) = (BTreeSet::new(), Needed::default());
+impl RuleFacts {
+    fn collect(graph: &graph::Graph<'_>, cases: &[ChangeView<'_>]) -> Self {
+        let changed = changed_ids(cases);
+        let (mut edges, mut needed) = (BTreeSet::new(), RequiredSelections::default());
         for case in cases {
             collect::rule_edges(graph, case, &changed, (&mut edges, &mut needed));
         }
@@ -87,32 +91,37 @@ impl Rules {
 }
 
 /// Collects the facts for the rules and the dependents of each followed change.
-fn gather(graph: &graph::Graph<'_>, cases: &[Case<'_>], follow: Follow) -> Facts {
-    followed(graph, cases, Rules::of(graph, cases), follow)
+fn gather(graph: &graph::Graph<'_>, cases: &[ChangeView<'_>], follow: Follow) -> Facts {
+    with_dependents(graph, cases, RuleFacts::collect(graph, cases), follow)
 }
 
 /// Extends `rules` with the dependents of each followed change.
-fn followed(graph: &graph::Graph<'_>, cases: &[Case<'_>], rules: Rules, follow: Follow) -> Facts {
-    let changed = changed(cases);
+fn with_dependents(
+    graph: &graph::Graph<'_>,
+    cases: &[ChangeView<'_>],
+    rules: RuleFacts,
+    follow: Follow,
+) -> Facts {
+    let changed = changed_ids(cases);
     let starts: BTreeMap<ResourceId, bool> = cases
         .iter()
         .zip(class::classify(cases, &rules.clone().into_facts(graph)))
         .filter(|(_, judgement)| follow == Follow::All || judgement.class >= Class::Disruptive)
-        .map(|(case, _)| (case.id.clone(), blast_radius::goes(case)))
+        .map(|(case, _)| (case.id.clone(), blast_radius::deletes_object(case)))
         .collect();
-    let Rules { facts, mut edges, needed } = rules;
+    let RuleFacts { facts, mut edges, needed } = rules;
     let needed = RefCell::new(needed);
-    let links = Links {
-        into: &|to, goes| graph.dependents(to, goes),
-        selecting: &|workload| graph.selecting(workload, &mut needed.borrow_mut()),
+    let links = GraphQueries {
+        edges_into: &|to, goes| graph.dependents(to, goes),
+        selecting: &|workload| graph.selecting_services(workload, &mut needed.borrow_mut()),
     };
     let walk = blast_radius::walk(&starts, &changed, &links);
     let mut needed = needed.into_inner();
-    walk.selecting.iter().for_each(|service| graph.met(service, &mut needed));
+    walk.selecting.iter().for_each(|service| graph.mark_reached(service, &mut needed));
     edges.extend(walk.edges);
-    let mut facts = Rules { facts, edges, needed }.into_facts(graph);
+    let mut facts = RuleFacts { facts, edges, needed }.into_facts(graph);
     let reached = walk.reached.iter().chain(starts.keys());
-    facts.declared.extend(collect::declared(graph, reached));
+    facts.declared.extend(collect::declared_sizes(graph, reached));
     facts.declared.sort();
     facts.declared.dedup();
     facts

@@ -14,66 +14,68 @@ use crate::document::effect::{
 };
 use crate::document::ids::ResourceId;
 use crate::manifest::object::is_builtin;
-use crate::objects::assessment::Case;
-use crate::objects::class::change_kind::Verb;
-use crate::objects::object_fields::{claim_templates, group_of, id, list, ordinals, size, text};
+use crate::objects::assessment::ChangeView;
+use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::object_fields::{
+    claim_templates, declared_pods, group_of, id, list, ordinals, text,
+};
 
 /// The maximum number of StatefulSet ordinals to check. Further claims count as unread.
 pub(crate) const MAX_ORDINALS: usize = 1_000;
 
 /// Adds the facts that one change needs.
-pub(super) fn of_case(graph: &Graph<'_>, case: &Case<'_>, facts: &mut Facts) {
-    let verb = collect::verb_of(case);
-    let goes = verb.goes();
+pub(super) fn collect_for_change(graph: &Graph<'_>, case: &ChangeView<'_>, facts: &mut Facts) {
+    let verb = collect::effective_change_kind(case);
+    let goes = verb.deletes();
     let own = &case.id;
     if !case.after.is_null() && case.differs("/metadata/ownerReferences") {
-        owners(graph, case, facts);
+        collect_owner_facts(graph, case, facts);
     }
     // A change to its owners or finalizers can delete the object too.
     let ends =
         goes || case.differs("/metadata/ownerReferences") || case.differs("/metadata/finalizers");
     match (own.group.as_str(), own.kind.as_str()) {
-        ("", "PersistentVolumeClaim") if ends && verb != Verb::Create => {
-            facts.volumes.push(volume(graph, own));
+        ("", "PersistentVolumeClaim") if ends && verb != ChangeKind::Create => {
+            facts.volumes.push(volume_fact(graph, own));
         }
-        ("snapshot.storage.k8s.io", "VolumeSnapshot") if ends && verb != Verb::Create => {
-            facts.volumes.push(snapshot(graph, own));
+        ("snapshot.storage.k8s.io", "VolumeSnapshot") if ends && verb != ChangeKind::Create => {
+            facts.volumes.push(snapshot_fact(graph, own));
         }
         ("apps", "StatefulSet") => {
             // An update that requires a replacement is evaluated as both.
-            let verbs = [Verb::of(case.actions), verb];
+            let verbs = [ChangeKind::from_steps(case.actions), verb];
             let names: BTreeSet<ResourceId> =
                 verbs.into_iter().flat_map(|verb| endangered_claims(case, verb)).collect();
-            facts.volumes.extend(names.iter().map(|name| volume(graph, name)));
+            facts.volumes.extend(names.iter().map(|name| volume_fact(graph, name)));
         }
         ("rbac.authorization.k8s.io", "RoleBinding" | "ClusterRoleBinding")
             if !case.after.is_null() =>
         {
-            facts.roles.extend(role(graph, case));
+            facts.roles.extend(role_fact(graph, case));
         }
         ("apiextensions.k8s.io", "CustomResourceDefinition") if ends => {
             let definition = case.before;
             let (group, kind) =
                 (text(definition, "/spec/group"), text(definition, "/spec/names/kind"));
-            let lacking = graph.lacks(|lists| {
+            let lacking = graph.any_unread(|lists| {
                 if let Some(node) = graph.node(own) {
                     required_lists::dependents(node, edge_types::INSTANCE, lists);
                 }
             });
             let some = graph.of_kind(group, kind).any(|(_, node)| node.before.is_some());
-            let some = known(graph, some, lacking);
+            let some = presence(graph, some, lacking);
             facts.instances.push(InstanceFact { crd: own.clone(), some });
         }
-        ("", "Namespace") if ends && verb != Verb::Create => {
-            facts.contents.push(contents(graph, &own.name));
+        ("", "Namespace") if ends && verb != ChangeKind::Create => {
+            facts.contents.push(content_fact(graph, &own.name));
         }
         _ => {}
     }
 }
 
 /// An object is known to be absent only if coverage is complete and no list is `lacking`.
-fn known(graph: &Graph<'_>, found: bool, lacking: bool) -> Known {
-    match (found, graph.target) {
+fn presence(graph: &Graph<'_>, found: bool, lacking: bool) -> Known {
+    match (found, graph.coverage) {
         (true, _) => Known::Yes,
         (false, Coverage::Whole) if !lacking => Known::No,
         (false, Coverage::Whole | Coverage::Tree) => Known::Unread,
@@ -81,23 +83,27 @@ fn known(graph: &Graph<'_>, found: bool, lacking: bool) -> Known {
 }
 
 /// The claims that a change to a StatefulSet deletes, derived from their naming convention.
-pub(crate) fn endangered_claims(case: &Case<'_>, verb: Verb) -> Vec<ResourceId> {
+pub(crate) fn endangered_claims(case: &ChangeView<'_>, verb: ChangeKind) -> Vec<ResourceId> {
     let deletes = |object: &Value, when: &str| {
         text(object, &format!("/spec/persistentVolumeClaimRetentionPolicy/{when}")) == "Delete"
     };
     let (before, after) = (ordinals(case.before), ordinals(case.after));
     let either = |when| deletes(case.before, when) || deletes(case.after, when);
     let lost: Vec<i64> = match verb {
-        Verb::Delete | Verb::Replace if either("whenDeleted") => {
+        ChangeKind::Delete | ChangeKind::Replace if either("whenDeleted") => {
             before.take(MAX_ORDINALS).collect()
         }
-        Verb::Update if either("whenScaled") => {
+        ChangeKind::Update if either("whenScaled") => {
             // Ordinals can be dropped at either end. Iterate over only those two ranges.
             let below = before.start..after.start.min(before.end);
             let above = after.end.max(before.start)..before.end;
             below.chain(above).take(MAX_ORDINALS).collect::<BTreeSet<_>>().into_iter().collect()
         }
-        Verb::Create | Verb::Update | Verb::Delete | Verb::Replace | Verb::Nothing => Vec::new(),
+        ChangeKind::Create
+        | ChangeKind::Update
+        | ChangeKind::Delete
+        | ChangeKind::Replace
+        | ChangeKind::NoOp => Vec::new(),
     };
     let own = &case.id;
     claim_templates(case.before)
@@ -109,49 +115,50 @@ pub(crate) fn endangered_claims(case: &Case<'_>, verb: Verb) -> Vec<ResourceId> 
         .collect()
 }
 
-fn volume(graph: &Graph<'_>, claim: &ResourceId) -> VolumeFact {
+fn volume_fact(graph: &Graph<'_>, claim: &ResourceId) -> VolumeFact {
     let node = graph.node(claim);
     let planned = node.is_some_and(|node| node.changed);
-    let lacking = graph.lacks(|lists| {
+    let lacking = graph.any_unread(|lists| {
         required_lists::volumes(lists);
         if !planned {
-            required_lists::named(lists, key(claim));
+            required_lists::for_object(lists, key(claim));
         }
     });
-    let unmounted = graph.lacks(|lists| required_lists::pods(lists, &claim.namespace));
+    let unmounted = graph.any_unread(|lists| required_lists::workloads(lists, &claim.namespace));
     let object = node.and_then(|node| node.before);
     let tied = graph.dependencies(claim, &[edge_types::VOLUME]).into_iter().next();
     let named = object.map(|object| text(object, "/spec/volumeName")).unwrap_or_default();
     let volume = tied.map_or_else(|| named.to_owned(), |edge| edge.to.name.clone());
     let holder = id("", "PersistentVolume", "", &volume);
-    let reclaim = policy(graph, &holder, "/spec/persistentVolumeReclaimPolicy");
-    let mounts = !graph.tied(claim, &[edge_types::CLAIM]).is_empty();
+    let reclaim = worst_reclaim_policy(graph, &holder, "/spec/persistentVolumeReclaimPolicy");
+    let mounts = !graph.incoming(claim, &[edge_types::CLAIM]).is_empty();
     VolumeFact {
         claim: claim.clone(),
-        bound: known(graph, !volume.is_empty(), lacking),
+        bound: presence(graph, !volume.is_empty(), lacking),
         reclaim: reclaim.to_owned(),
-        mounted: known(graph, mounts, unmounted),
+        mounted: presence(graph, mounts, unmounted),
         volume,
     }
 }
 
 /// An object's reclaim or deletion policy: the more destructive of its current and planned values.
-fn policy<'g>(graph: &'g Graph<'_>, holder: &ResourceId, member: &str) -> &'g str {
+fn worst_reclaim_policy<'g>(graph: &'g Graph<'_>, holder: &ResourceId, member: &str) -> &'g str {
     let Some(node) = graph.node(holder) else { return "" };
     let [before, after] = Side::BOTH.map(|side| node.on(side).map(|object| text(object, member)));
     if after == Some("Delete") { after } else { before.or(after) }.unwrap_or_default()
 }
 
 /// Describes a snapshot's content in the same form as a claim's volume.
-fn snapshot(graph: &Graph<'_>, own: &ResourceId) -> VolumeFact {
-    let lacking = graph.lacks(required_lists::snapshot_contents);
-    let policy = |content: &ResourceId| policy(graph, content, "/spec/deletionPolicy");
+fn snapshot_fact(graph: &Graph<'_>, own: &ResourceId) -> VolumeFact {
+    let lacking = graph.any_unread(required_lists::snapshot_contents);
+    let policy =
+        |content: &ResourceId| worst_reclaim_policy(graph, content, "/spec/deletionPolicy");
     let edges = graph.dependencies(own, &[edge_types::SNAPSHOT]).into_iter();
     let contents = edges.map(|edge| edge.to).filter(|to| to.kind == "VolumeSnapshotContent");
     // Any content can reference the snapshot. If several do, use the most destructive policy.
     let content = contents.max_by_key(|content| policy(content) != "Retain");
     // Unless the snapshot references that content too, others may exist that were not read.
-    let all = !lacking && graph.target == Coverage::Whole;
+    let all = !lacking && graph.coverage == Coverage::Whole;
     let object = graph.node(own).and_then(|node| node.before);
     let is_named = |content: &&ResourceId| {
         let names =
@@ -162,7 +169,7 @@ fn snapshot(graph: &Graph<'_>, own: &ResourceId) -> VolumeFact {
         content.as_ref().filter(|content| all || is_named(content) || policy(content) == "Delete");
     VolumeFact {
         claim: own.clone(),
-        bound: known(graph, content.is_some(), lacking),
+        bound: presence(graph, content.is_some(), lacking),
         reclaim: believed.map(policy).unwrap_or_default().to_owned(),
         mounted: Known::No,
         volume: content.map(|content| content.name.clone()).unwrap_or_default(),
@@ -170,19 +177,19 @@ fn snapshot(graph: &Graph<'_>, own: &ResourceId) -> VolumeFact {
 }
 
 /// The rules of the bound role, or `None` if the role itself is part of the plan.
-fn role(graph: &Graph<'_>, case: &Case<'_>) -> Option<RoleFact> {
+fn role_fact(graph: &Graph<'_>, case: &ChangeView<'_>) -> Option<RoleFact> {
     let role = bound_role(&case.id, case.after)?;
     let node = graph.node(&role);
     if node.is_some_and(|node| node.changed) {
         return None;
     }
-    let lacking = graph.lacks(|lists| required_lists::named(lists, key(&role)));
+    let lacking = graph.any_unread(|lists| required_lists::for_object(lists, key(&role)));
     let object = node.and_then(|node| node.before);
     // The cluster fills in the rules of an aggregated role, so a manifest does not have them.
     let opaque = object.is_some_and(|o| o.get("aggregationRule").is_some());
-    let present = match (opaque, graph.target) {
+    let present = match (opaque, graph.coverage) {
         (true, Coverage::Tree) => Known::Unread,
-        (true | false, _) => known(graph, object.is_some(), lacking),
+        (true | false, _) => presence(graph, object.is_some(), lacking),
     };
     let rules = match present {
         Known::Yes => object.and_then(|object| object.get("rules")).cloned(),
@@ -200,7 +207,7 @@ pub(crate) fn bound_role(binding: &ResourceId, object: &Value) -> Option<Resourc
     named.then(|| id(&binding.group, kind, namespace, name))
 }
 
-fn owners(graph: &Graph<'_>, case: &Case<'_>, facts: &mut Facts) {
+fn collect_owner_facts(graph: &Graph<'_>, case: &ChangeView<'_>, facts: &mut Facts) {
     let references = |object: &Value| -> BTreeSet<String> {
         let all = list(object, "/metadata/ownerReferences").iter();
         all.map(|owner| text(owner, "/uid").to_owned()).collect()
@@ -211,7 +218,7 @@ fn owners(graph: &Graph<'_>, case: &Case<'_>, facts: &mut Facts) {
         if old.contains(uid) {
             continue;
         }
-        let state = match graph.target {
+        let state = match graph.coverage {
             Coverage::Tree => OwnerState::Unread,
             Coverage::Whole => owner_state(graph, &case.id, owner),
         };
@@ -223,9 +230,9 @@ fn owner_state(graph: &Graph<'_>, object: &ResourceId, owner: &Value) -> OwnerSt
     let group = group_of(text(owner, "/apiVersion"));
     let (kind, name) = (text(owner, "/kind"), text(owner, "/name"));
     let wanted = |lists: &mut Lists| {
-        required_lists::named(lists, (group, kind, &object.namespace, name));
+        required_lists::for_object(lists, (group, kind, &object.namespace, name));
     };
-    let lacking = graph.lacks(wanted);
+    let lacking = graph.any_unread(wanted);
     // The garbage collector ignores owners in other namespaces.
     let near = |space: &str| space.is_empty() || space == object.namespace;
     let found = graph.by_uid(text(owner, "/uid")).filter(|node| near(&node.id.namespace));
@@ -251,11 +258,11 @@ fn owner_state(graph: &Graph<'_>, object: &ResourceId, owner: &Value) -> OwnerSt
     }
 }
 
-fn contents(graph: &Graph<'_>, namespace: &str) -> ContentFact {
+fn content_fact(graph: &Graph<'_>, namespace: &str) -> ContentFact {
     let mut cases = BTreeSet::new();
-    let lacking = graph.lacks(|lists| required_lists::contents(lists, namespace));
+    let lacking = graph.any_unread(|lists| required_lists::contents(lists, namespace));
     // The live namespace may contain objects that are not in the folder.
-    if lacking || graph.target == Coverage::Tree {
+    if lacking || graph.coverage == Coverage::Tree {
         cases.insert("unreadable");
     }
     for node in graph.in_namespace(namespace) {
@@ -263,7 +270,7 @@ fn contents(graph: &Graph<'_>, namespace: &str) -> ContentFact {
         let controlled = collect::is_controlled(object);
         let case = match (node.id.group.as_str(), node.id.kind.as_str()) {
             ("", "PersistentVolumeClaim") => {
-                let fact = volume(graph, node.id);
+                let fact = volume_fact(graph, node.id);
                 match (fact.bound, fact.reclaim.as_str()) {
                     (Known::No, _) | (Known::Yes, "Retain") => "other",
                     (Known::Yes, "Delete") => "volume-delete",
@@ -272,7 +279,7 @@ fn contents(graph: &Graph<'_>, namespace: &str) -> ContentFact {
             }
             ("", "Secret") if !controlled => "secret",
             (group, _) if !is_builtin(group) => "custom",
-            _ if node.workload.is_some() && size(node.id, object) > 0 => "workload",
+            _ if node.workload.is_some() && declared_pods(node.id, object) > 0 => "workload",
             _ => "other",
         };
         cases.insert(case);

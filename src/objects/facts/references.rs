@@ -5,20 +5,21 @@ use serde_json::Value;
 use super::edge_types;
 use crate::document::ids::ResourceId;
 use crate::objects::object_fields::{
-    Workload, containers, controller, group_of, label, list, members, reloads, template, text, yes,
+    Workload, containers, controller, group_of, has_reload_annotation, is_true_at, label, list,
+    members, template, text,
 };
 
 /// A borrowed object ID: group, kind, namespace and name.
-pub(crate) type Key<'a> = (&'a str, &'a str, &'a str, &'a str);
+pub(crate) type ObjectKey<'a> = (&'a str, &'a str, &'a str, &'a str);
 
 /// A dependency that an object declares.
 pub(crate) struct Link<'a> {
     /// The dependent.
-    pub(crate) from: Key<'a>,
+    pub(crate) from: ObjectKey<'a>,
     /// What it depends on.
-    pub(crate) to: Key<'a>,
+    pub(crate) to: ObjectKey<'a>,
     /// The edge type.
-    pub(crate) row: &'static str,
+    pub(crate) edge_type: &'static str,
     /// The part of the other object; empty for the whole.
     pub(crate) part: &'a str,
     /// Whether the reference is optional.
@@ -26,21 +27,21 @@ pub(crate) struct Link<'a> {
 }
 
 /// Collects the links of one object.
-pub(crate) struct Links<'a> {
-    own: Key<'a>,
+pub(crate) struct LinkCollector<'a> {
+    own: ObjectKey<'a>,
     found: Vec<Link<'a>>,
 }
 
-pub(crate) fn key(id: &ResourceId) -> Key<'_> {
+pub(crate) fn key(id: &ResourceId) -> ObjectKey<'_> {
     (&id.group, &id.kind, &id.namespace, &id.name)
 }
 
-impl<'a> Links<'a> {
-    fn to(&mut self, row: &'static str, group: &'a str, kind: &'a str, name: &'a str) {
-        self.within(row, group, kind, self.own.2, name);
+impl<'a> LinkCollector<'a> {
+    fn add_local(&mut self, row: &'static str, group: &'a str, kind: &'a str, name: &'a str) {
+        self.add(row, group, kind, self.own.2, name);
     }
 
-    fn within(
+    fn add(
         &mut self,
         row: &'static str,
         group: &'a str,
@@ -53,23 +54,23 @@ impl<'a> Links<'a> {
 
     fn push(
         &mut self,
-        from: Key<'a>,
-        to: Key<'a>,
+        from: ObjectKey<'a>,
+        to: ObjectKey<'a>,
         row: &'static str,
         part: &'a str,
         optional: bool,
     ) {
         if !from.3.is_empty() && !to.3.is_empty() {
-            self.found.push(Link { from, to, row, part, optional });
+            self.found.push(Link { from, to, edge_type: row, part, optional });
         }
     }
 }
 
 /// Every link that `object` declares, whether it is the dependent or the dependency.
-pub(crate) fn of<'a>(id: &'a ResourceId, object: &'a Value) -> Vec<Link<'a>> {
-    let mut links = Links { own: key(id), found: Vec::new() };
+pub(crate) fn extract<'a>(id: &'a ResourceId, object: &'a Value) -> Vec<Link<'a>> {
+    let mut links = LinkCollector { own: key(id), found: Vec::new() };
     let (group, kind) = (id.group.as_str(), id.kind.as_str());
-    let workload = Workload::of(group, kind);
+    let workload = Workload::from_kind(group, kind);
     // Skip workloads that have a controller: it represents them, and their names are unstable.
     if (workload.is_none() || controller(object).is_none())
         && let Some(template) = template(group, kind, object)
@@ -84,26 +85,20 @@ pub(crate) fn of<'a>(id: &'a ResourceId, object: &'a Value) -> Vec<Link<'a>> {
                     | Workload::ReplicationController
             )
         );
-        pod(&mut links, template, rolled && reloads(object));
+        add_pod_links(&mut links, template, rolled && has_reload_annotation(object));
     }
     match (group, kind) {
         ("apps", "StatefulSet") => {
-            links.to(edge_types::GOVERNS, "", "Service", text(object, "/spec/serviceName"))
+            links.add_local(edge_types::GOVERNS, "", "Service", text(object, "/spec/serviceName"))
         }
-        ("", "PersistentVolumeClaim") => claim(&mut links, object),
-        ("", "PersistentVolume") => volume(&mut links, object),
+        ("", "PersistentVolumeClaim") => add_claim_links(&mut links, object),
+        ("", "PersistentVolume") => add_volume_links(&mut links, object),
         ("storage.k8s.io", "VolumeAttachment") => {
-            links.within(
-                edge_types::DRIVER,
-                group,
-                "CSIDriver",
-                "",
-                text(object, "/spec/attacher"),
-            );
+            links.add(edge_types::DRIVER, group, "CSIDriver", "", text(object, "/spec/attacher"));
         }
         ("snapshot.storage.k8s.io", "VolumeSnapshot") => {
             let source = |name| text(object, name);
-            links.to(
+            links.add_local(
                 edge_types::SNAPSHOT,
                 "",
                 "PersistentVolumeClaim",
@@ -112,13 +107,7 @@ pub(crate) fn of<'a>(id: &'a ResourceId, object: &'a Value) -> Vec<Link<'a>> {
             for name in
                 ["/spec/source/volumeSnapshotContentName", "/status/boundVolumeSnapshotContentName"]
             {
-                links.within(
-                    edge_types::SNAPSHOT,
-                    group,
-                    "VolumeSnapshotContent",
-                    "",
-                    source(name),
-                );
+                links.add(edge_types::SNAPSHOT, group, "VolumeSnapshotContent", "", source(name));
             }
         }
         ("snapshot.storage.k8s.io", "VolumeSnapshotContent") => {
@@ -129,29 +118,38 @@ pub(crate) fn of<'a>(id: &'a ResourceId, object: &'a Value) -> Vec<Link<'a>> {
             links.push(snapshot, links.own, edge_types::SNAPSHOT, "", false);
         }
         ("rbac.authorization.k8s.io", "RoleBinding" | "ClusterRoleBinding") => {
-            binding(&mut links, object)
+            add_binding_links(&mut links, object)
         }
         ("discovery.k8s.io", "EndpointSlice")
             if controller(object).is_none() && managed_by(object).is_empty() =>
         {
-            links.to(edge_types::SLICE, "", "Service", label(object, "kubernetes.io/service-name"));
+            links.add_local(
+                edge_types::SLICE,
+                "",
+                "Service",
+                label(object, "kubernetes.io/service-name"),
+            );
         }
-        ("networking.k8s.io", "Ingress") => ingress(&mut links, object),
-        ("gateway.networking.k8s.io", "Gateway") => gateway(&mut links, object),
-        ("gateway.networking.k8s.io", _) if kind.ends_with("Route") => route(&mut links, object),
+        ("networking.k8s.io", "Ingress") => add_ingress_links(&mut links, object),
+        ("gateway.networking.k8s.io", "Gateway") => add_gateway_links(&mut links, object),
+        ("gateway.networking.k8s.io", _) if kind.ends_with("Route") => {
+            add_route_links(&mut links, object)
+        }
         ("autoscaling", "HorizontalPodAutoscaler") => {
-            scaler(&mut links, object, "/spec/scaleTargetRef")
+            add_autoscaler_links(&mut links, object, "/spec/scaleTargetRef")
         }
         ("autoscaling.k8s.io", "VerticalPodAutoscaler") => {
-            scaler(&mut links, object, "/spec/targetRef")
+            add_autoscaler_links(&mut links, object, "/spec/targetRef")
         }
-        ("keda.sh", "ScaledObject") => scaler(&mut links, object, "/spec/scaleTargetRef"),
+        ("keda.sh", "ScaledObject") => {
+            add_autoscaler_links(&mut links, object, "/spec/scaleTargetRef")
+        }
         ("apiregistration.k8s.io", "APIService") => {
-            callback(&mut links, object.pointer("/spec/service"))
+            add_callback_link(&mut links, object.pointer("/spec/service"))
         }
         ("apiextensions.k8s.io", "CustomResourceDefinition") => {
             let webhook = object.pointer("/spec/conversion/webhook/clientConfig/service");
-            callback(
+            add_callback_link(
                 &mut links,
                 webhook.or_else(|| object.pointer("/spec/conversion/webhookClientConfig/service")),
             );
@@ -161,7 +159,7 @@ pub(crate) fn of<'a>(id: &'a ResourceId, object: &'a Value) -> Vec<Link<'a>> {
             "ValidatingWebhookConfiguration" | "MutatingWebhookConfiguration",
         ) => {
             for webhook in list(object, "/webhooks") {
-                callback(&mut links, webhook.pointer("/clientConfig/service"));
+                add_callback_link(&mut links, webhook.pointer("/clientConfig/service"));
             }
         }
         (
@@ -169,7 +167,7 @@ pub(crate) fn of<'a>(id: &'a ResourceId, object: &'a Value) -> Vec<Link<'a>> {
             "ValidatingAdmissionPolicyBinding" | "MutatingAdmissionPolicyBinding",
         ) => {
             let policy = kind.strip_suffix("Binding").unwrap_or(kind);
-            links.within(edge_types::BINDS, group, policy, "", text(object, "/spec/policyName"));
+            links.add(edge_types::BINDS, group, policy, "", text(object, "/spec/policyName"));
         }
         _ => {}
     }
@@ -182,14 +180,21 @@ pub(crate) fn managed_by(object: &Value) -> &str {
     if by.ends_with("controller.k8s.io") { by } else { "" }
 }
 
-fn pod<'a>(links: &mut Links<'a>, template: &'a Value, reloads: bool) {
+fn add_pod_links<'a>(links: &mut LinkCollector<'a>, template: &'a Value, reloads: bool) {
     let own = links.own;
     let ns = own.2;
     let first = links.found.len();
-    let reference = |links: &mut Links<'a>, row, source: &'a Value, name: &str, part: &'a str| {
-        let kind = if row == edge_types::CONFIG { "ConfigMap" } else { "Secret" };
-        links.push(own, ("", kind, ns, text(source, name)), row, part, yes(source, "/optional"));
-    };
+    let reference =
+        |links: &mut LinkCollector<'a>, row, source: &'a Value, name: &str, part: &'a str| {
+            let kind = if row == edge_types::CONFIG { "ConfigMap" } else { "Secret" };
+            links.push(
+                own,
+                ("", kind, ns, text(source, name)),
+                row,
+                part,
+                is_true_at(source, "/optional"),
+            );
+        };
     for volume in list(template, "/spec/volumes") {
         let projected = list(volume, "/projected/sources").iter();
         for source in projected.chain([volume]) {
@@ -214,9 +219,9 @@ fn pod<'a>(links: &mut Links<'a>, template: &'a Value, reloads: bool) {
         for source in csi.into_iter().chain(legacy) {
             reference(links, edge_types::SECRET, source, "/name", "");
         }
-        links.to(edge_types::SECRET, "", "Secret", text(volume, "/azureFile/secretName"));
+        links.add_local(edge_types::SECRET, "", "Secret", text(volume, "/azureFile/secretName"));
         let claim = text(volume, "/persistentVolumeClaim/claimName");
-        links.to(edge_types::CLAIM, "", "PersistentVolumeClaim", claim);
+        links.add_local(edge_types::CLAIM, "", "PersistentVolumeClaim", claim);
     }
     for container in containers(template) {
         for from in list(container, "/env") {
@@ -246,7 +251,8 @@ fn pod<'a>(links: &mut Links<'a>, template: &'a Value, reloads: bool) {
     }
     if reloads {
         let found = links.found.iter().skip(first);
-        let named = |link: &&Link<'a>| matches!(link.row, edge_types::CONFIG | edge_types::SECRET);
+        let named =
+            |link: &&Link<'a>| matches!(link.edge_type, edge_types::CONFIG | edge_types::SECRET);
         let again: Vec<_> = found.filter(named).map(|link| link.to).collect();
         for to in again {
             links.push(own, to, edge_types::RELOAD, "", true);
@@ -254,33 +260,33 @@ fn pod<'a>(links: &mut Links<'a>, template: &'a Value, reloads: bool) {
     }
     let account = ["/spec/serviceAccountName", "/spec/serviceAccount"];
     let account = account.iter().map(|at| text(template, at)).find(|name| !name.is_empty());
-    links.to(edge_types::ACCOUNT, "", "ServiceAccount", account.unwrap_or("default"));
+    links.add_local(edge_types::ACCOUNT, "", "ServiceAccount", account.unwrap_or("default"));
     let priority = text(template, "/spec/priorityClassName");
-    links.within(edge_types::PRIORITY, "scheduling.k8s.io", "PriorityClass", "", priority);
+    links.add(edge_types::PRIORITY, "scheduling.k8s.io", "PriorityClass", "", priority);
     let runtime = text(template, "/spec/runtimeClassName");
-    links.within(edge_types::RUNTIME, "node.k8s.io", "RuntimeClass", "", runtime);
-    links.within(edge_types::NODE, "", "Node", "", text(template, "/spec/nodeName"));
+    links.add(edge_types::RUNTIME, "node.k8s.io", "RuntimeClass", "", runtime);
+    links.add(edge_types::NODE, "", "Node", "", text(template, "/spec/nodeName"));
     for claim in list(template, "/spec/resourceClaims") {
         for (kind, name) in [
             ("ResourceClaim", "/resourceClaimName"),
             ("ResourceClaimTemplate", "/resourceClaimTemplateName"),
         ] {
-            links.to(edge_types::RESOURCE_CLAIM, "resource.k8s.io", kind, text(claim, name));
+            links.add_local(edge_types::RESOURCE_CLAIM, "resource.k8s.io", kind, text(claim, name));
         }
     }
 }
 
-fn claim<'a>(links: &mut Links<'a>, object: &'a Value) {
-    links.within(edge_types::VOLUME, "", "PersistentVolume", "", text(object, "/spec/volumeName"));
+fn add_claim_links<'a>(links: &mut LinkCollector<'a>, object: &'a Value) {
+    links.add(edge_types::VOLUME, "", "PersistentVolume", "", text(object, "/spec/volumeName"));
     for (kind, name) in [
         ("StorageClass", "/spec/storageClassName"),
         ("VolumeAttributesClass", "/spec/volumeAttributesClassName"),
     ] {
-        links.within(edge_types::STORAGE_CLASS, "storage.k8s.io", kind, "", text(object, name));
+        links.add(edge_types::STORAGE_CLASS, "storage.k8s.io", kind, "", text(object, name));
     }
 }
 
-fn volume<'a>(links: &mut Links<'a>, object: &'a Value) {
+fn add_volume_links<'a>(links: &mut LinkCollector<'a>, object: &'a Value) {
     let own = links.own;
     let claim = (
         "",
@@ -292,7 +298,7 @@ fn volume<'a>(links: &mut Links<'a>, object: &'a Value) {
     if text(object, "/spec/persistentVolumeReclaimPolicy") == "Delete" {
         links.push(own, claim, edge_types::RECLAIM, "", false);
     }
-    links.within(
+    links.add(
         edge_types::DRIVER,
         "storage.k8s.io",
         "CSIDriver",
@@ -304,7 +310,7 @@ fn volume<'a>(links: &mut Links<'a>, object: &'a Value) {
             if text(wanted, "/key") == "kubernetes.io/hostname" && text(wanted, "/operator") == "In"
             {
                 for node in list(wanted, "/values") {
-                    links.within(
+                    links.add(
                         edge_types::PINNED,
                         "",
                         "Node",
@@ -317,7 +323,7 @@ fn volume<'a>(links: &mut Links<'a>, object: &'a Value) {
     }
 }
 
-fn binding<'a>(links: &mut Links<'a>, object: &'a Value) {
+fn add_binding_links<'a>(links: &mut LinkCollector<'a>, object: &'a Value) {
     let own = links.own;
     let kind = text(object, "/roleRef/kind");
     let namespace = if kind == "Role" { own.2 } else { "" };
@@ -332,7 +338,7 @@ fn binding<'a>(links: &mut Links<'a>, object: &'a Value) {
     }
 }
 
-fn ingress<'a>(links: &mut Links<'a>, object: &'a Value) {
+fn add_ingress_links<'a>(links: &mut LinkCollector<'a>, object: &'a Value) {
     let rules = list(object, "/spec/rules").iter();
     let paths = rules.flat_map(|rule| list(rule, "/http/paths"));
     let backends = paths.filter_map(|path| path.get("backend"));
@@ -345,32 +351,38 @@ fn ingress<'a>(links: &mut Links<'a>, object: &'a Value) {
         }
     }
     for tls in list(object, "/spec/tls") {
-        links.to(edge_types::TLS, "", "Secret", text(tls, "/secretName"));
+        links.add_local(edge_types::TLS, "", "Secret", text(tls, "/secretName"));
     }
     let class = text(object, "/spec/ingressClassName");
-    links.within(edge_types::CLASS, "networking.k8s.io", "IngressClass", "", class);
+    links.add(edge_types::CLASS, "networking.k8s.io", "IngressClass", "", class);
 }
 
-fn gateway<'a>(links: &mut Links<'a>, object: &'a Value) {
+fn add_gateway_links<'a>(links: &mut LinkCollector<'a>, object: &'a Value) {
     let own = links.own;
-    links.within(
-        edge_types::CLASS,
-        own.0,
-        "GatewayClass",
-        "",
-        text(object, "/spec/gatewayClassName"),
-    );
+    links.add(edge_types::CLASS, own.0, "GatewayClass", "", text(object, "/spec/gatewayClassName"));
     for listener in list(object, "/spec/listeners") {
         for reference in list(listener, "/tls/certificateRefs") {
-            links.push(own, referred(reference, "", "Secret", own.2), edge_types::TLS, "", false);
+            links.push(
+                own,
+                resolve_reference(reference, "", "Secret", own.2),
+                edge_types::TLS,
+                "",
+                false,
+            );
         }
     }
 }
 
-fn route<'a>(links: &mut Links<'a>, object: &'a Value) {
+fn add_route_links<'a>(links: &mut LinkCollector<'a>, object: &'a Value) {
     let own = links.own;
     for parent in list(object, "/spec/parentRefs") {
-        links.push(own, referred(parent, own.0, "Gateway", own.2), edge_types::PARENT, "", false);
+        links.push(
+            own,
+            resolve_reference(parent, own.0, "Gateway", own.2),
+            edge_types::PARENT,
+            "",
+            false,
+        );
     }
     for rule in list(object, "/spec/rules") {
         let filters = list(rule, "/filters").iter();
@@ -378,7 +390,7 @@ fn route<'a>(links: &mut Links<'a>, object: &'a Value) {
         for backend in list(rule, "/backendRefs").iter().chain(mirrors) {
             links.push(
                 own,
-                referred(backend, "", "Service", own.2),
+                resolve_reference(backend, "", "Service", own.2),
                 edge_types::BACKEND,
                 "",
                 false,
@@ -388,19 +400,19 @@ fn route<'a>(links: &mut Links<'a>, object: &'a Value) {
 }
 
 /// Resolves a reference, using the given defaults for omitted fields.
-fn referred<'a>(
+fn resolve_reference<'a>(
     reference: &'a Value,
     group: &'a str,
     kind: &'a str,
     namespace: &'a str,
-) -> Key<'a> {
+) -> ObjectKey<'a> {
     let or = |pointer: &str, default: &'a str| {
         reference.pointer(pointer).and_then(Value::as_str).unwrap_or(default)
     };
     (or("/group", group), or("/kind", kind), or("/namespace", namespace), text(reference, "/name"))
 }
 
-fn scaler<'a>(links: &mut Links<'a>, object: &'a Value, at: &str) {
+fn add_autoscaler_links<'a>(links: &mut LinkCollector<'a>, object: &'a Value, at: &str) {
     let own = links.own;
     let Some(target) = object.pointer(at) else { return };
     // A ScaledObject may leave kind and version to their defaults.
@@ -411,9 +423,9 @@ fn scaler<'a>(links: &mut Links<'a>, object: &'a Value, at: &str) {
     links.push(own, workload, edge_types::SCALES, "", false);
 }
 
-fn callback<'a>(links: &mut Links<'a>, service: Option<&'a Value>) {
+fn add_callback_link<'a>(links: &mut LinkCollector<'a>, service: Option<&'a Value>) {
     if let Some(service) = service {
         let (namespace, name) = (text(service, "/namespace"), text(service, "/name"));
-        links.within(edge_types::CALLBACK, "", "Service", namespace, name);
+        links.add(edge_types::CALLBACK, "", "Service", namespace, name);
     }
 }

@@ -13,26 +13,26 @@ use crate::objects::observed::ResourceList;
 pub(super) type Lists = BTreeSet<ResourceList>;
 
 /// Group and kind.
-type Of = (&'static str, &'static str);
+type GroupKind = (&'static str, &'static str);
 
-const PVC: Of = ("", "PersistentVolumeClaim");
-const PV: Of = ("", "PersistentVolume");
-const POD: Of = ("", "Pod");
-const SERVICE: Of = ("", "Service");
-const INGRESS: Of = ("networking.k8s.io", "Ingress");
-const GATEWAY: Of = ("gateway.networking.k8s.io", "Gateway");
-const NETWORK_POLICY: Of = ("networking.k8s.io", "NetworkPolicy");
-const BUDGET: Of = ("policy", "PodDisruptionBudget");
-const STATEFUL_SET: Of = ("apps", "StatefulSet");
-const CLUSTER_ROLE: Of = ("rbac.authorization.k8s.io", "ClusterRole");
-const ROLE_BINDING: Of = ("rbac.authorization.k8s.io", "RoleBinding");
-const CLUSTER_ROLE_BINDING: Of = ("rbac.authorization.k8s.io", "ClusterRoleBinding");
-const DEFINITION: Of = ("apiextensions.k8s.io", "CustomResourceDefinition");
-const SNAPSHOT: Of = ("snapshot.storage.k8s.io", "VolumeSnapshot");
-const SNAPSHOT_CONTENT: Of = ("snapshot.storage.k8s.io", "VolumeSnapshotContent");
+const PVC: GroupKind = ("", "PersistentVolumeClaim");
+const PV: GroupKind = ("", "PersistentVolume");
+const POD: GroupKind = ("", "Pod");
+const SERVICE: GroupKind = ("", "Service");
+const INGRESS: GroupKind = ("networking.k8s.io", "Ingress");
+const GATEWAY: GroupKind = ("gateway.networking.k8s.io", "Gateway");
+const NETWORK_POLICY: GroupKind = ("networking.k8s.io", "NetworkPolicy");
+const BUDGET: GroupKind = ("policy", "PodDisruptionBudget");
+const STATEFUL_SET: GroupKind = ("apps", "StatefulSet");
+const CLUSTER_ROLE: GroupKind = ("rbac.authorization.k8s.io", "ClusterRole");
+const ROLE_BINDING: GroupKind = ("rbac.authorization.k8s.io", "RoleBinding");
+const CLUSTER_ROLE_BINDING: GroupKind = ("rbac.authorization.k8s.io", "ClusterRoleBinding");
+const CRD: GroupKind = ("apiextensions.k8s.io", "CustomResourceDefinition");
+const SNAPSHOT: GroupKind = ("snapshot.storage.k8s.io", "VolumeSnapshot");
+const SNAPSHOT_CONTENT: GroupKind = ("snapshot.storage.k8s.io", "VolumeSnapshotContent");
 
 /// Kinds that run pods. An object with a controller is represented by that controller.
-const PODS: [Of; 8] = [
+const WORKLOADS: [GroupKind; 8] = [
     ("apps", "Deployment"),
     STATEFUL_SET,
     ("apps", "DaemonSet"),
@@ -44,7 +44,7 @@ const PODS: [Of; 8] = [
 ];
 
 /// Workload kinds that a Service can route to.
-const SERVING: [Of; 7] = [
+const SERVING: [GroupKind; 7] = [
     ("apps", "Deployment"),
     STATEFUL_SET,
     ("apps", "DaemonSet"),
@@ -55,17 +55,17 @@ const SERVING: [Of; 7] = [
 ];
 
 /// Workload kinds that a reloader can restart when their configuration changes.
-const RELOADED: [Of; 4] =
+const RELOADED: [GroupKind; 4] =
     [("apps", "Deployment"), STATEFUL_SET, ("apps", "DaemonSet"), ("batch", "CronJob")];
 
 /// Autoscalers. The first two control the number of pods.
-const SCALERS: [Of; 3] = [
+const SCALERS: [GroupKind; 3] = [
     ("autoscaling", "HorizontalPodAutoscaler"),
     ("keda.sh", "ScaledObject"),
     ("autoscaling.k8s.io", "VerticalPodAutoscaler"),
 ];
 
-const ROUTES: [Of; 5] = [
+const ROUTES: [GroupKind; 5] = [
     ("gateway.networking.k8s.io", "HTTPRoute"),
     ("gateway.networking.k8s.io", "GRPCRoute"),
     ("gateway.networking.k8s.io", "TCPRoute"),
@@ -73,19 +73,19 @@ const ROUTES: [Of; 5] = [
     ("gateway.networking.k8s.io", "UDPRoute"),
 ];
 
-const WEBHOOKS: [Of; 2] = [
+const WEBHOOKS: [GroupKind; 2] = [
     ("admissionregistration.k8s.io", "ValidatingWebhookConfiguration"),
     ("admissionregistration.k8s.io", "MutatingWebhookConfiguration"),
 ];
 
-const BINDINGS: [Of; 2] = [
+const BINDINGS: [GroupKind; 2] = [
     ("admissionregistration.k8s.io", "ValidatingAdmissionPolicyBinding"),
     ("admissionregistration.k8s.io", "MutatingAdmissionPolicyBinding"),
 ];
 
 /// Namespaced kinds that commonly have a non-controlling owner. Controlled objects are never listed
 /// as dependents. Secrets are left out so that planning does not need permission to list them.
-const OWNED: [Of; 15] = [
+const OWNED: [GroupKind; 15] = [
     ("", "ConfigMap"),
     PVC,
     SERVICE,
@@ -104,9 +104,9 @@ const OWNED: [Of; 15] = [
 ];
 
 /// The namespace value for a cluster-wide list.
-const ANYWHERE: &str = "";
+const ALL_NAMESPACES: &str = "";
 
-fn one(lists: &mut Lists, (group, kind): (&str, &str), namespace: &str) {
+fn add_kind(lists: &mut Lists, (group, kind): (&str, &str), namespace: &str) {
     lists.insert(ResourceList {
         group: group.to_owned(),
         kind: kind.to_owned(),
@@ -114,70 +114,74 @@ fn one(lists: &mut Lists, (group, kind): (&str, &str), namespace: &str) {
     });
 }
 
-fn all(lists: &mut Lists, kinds: &[Of], namespace: &str) {
+fn add_kinds(lists: &mut Lists, kinds: &[GroupKind], namespace: &str) {
     for kind in kinds {
-        one(lists, *kind, namespace);
+        add_kind(lists, *kind, namespace);
     }
 }
 
 /// The list that contains one named object.
-pub(super) fn named(lists: &mut Lists, (group, kind, namespace, _): references::Key<'_>) {
+pub(super) fn for_object(
+    lists: &mut Lists,
+    (group, kind, namespace, _): references::ObjectKey<'_>,
+) {
     // A reference to a cluster-scoped object may carry the namespace of the referring object.
-    let namespace = if is_cluster_scoped(group, kind) == Some(true) { ANYWHERE } else { namespace };
-    one(lists, (group, kind), namespace);
+    let namespace =
+        if is_cluster_scoped(group, kind) == Some(true) { ALL_NAMESPACES } else { namespace };
+    add_kind(lists, (group, kind), namespace);
 }
 
 /// Everything in a namespace.
 pub(super) fn contents(lists: &mut Lists, namespace: &str) {
-    one(lists, ("", "*"), namespace);
+    add_kind(lists, ("", "*"), namespace);
 }
 
 /// Every Namespace.
 pub(super) fn namespaces(lists: &mut Lists) {
-    one(lists, ("", "Namespace"), ANYWHERE);
+    add_kind(lists, ("", "Namespace"), ALL_NAMESPACES);
 }
 
 /// Every workload in a namespace.
-pub(super) fn pods(lists: &mut Lists, namespace: &str) {
-    all(lists, &PODS, namespace);
+pub(super) fn workloads(lists: &mut Lists, namespace: &str) {
+    add_kinds(lists, &WORKLOADS, namespace);
 }
 
 /// Pods in a namespace.
 pub(super) fn bare_pods(lists: &mut Lists, namespace: &str) {
-    one(lists, POD, namespace);
+    add_kind(lists, POD, namespace);
 }
 
 /// Every CustomResourceDefinition.
-pub(super) fn definitions(lists: &mut Lists) {
-    one(lists, DEFINITION, ANYWHERE);
+pub(super) fn crds(lists: &mut Lists) {
+    add_kind(lists, CRD, ALL_NAMESPACES);
 }
 
 /// NetworkPolicies in all namespaces, since any of them can select a pod as a peer.
 pub(super) fn policies(lists: &mut Lists) {
-    one(lists, NETWORK_POLICY, ANYWHERE);
+    add_kind(lists, NETWORK_POLICY, ALL_NAMESPACES);
 }
 
 /// Kinds that select namespaces by label.
-pub(super) fn takers(lists: &mut Lists) {
+pub(super) fn namespace_selectors(lists: &mut Lists) {
     policies(lists);
-    all(lists, &WEBHOOKS, ANYWHERE);
-    all(lists, &BINDINGS, ANYWHERE);
+    add_kinds(lists, &WEBHOOKS, ALL_NAMESPACES);
+    add_kinds(lists, &BINDINGS, ALL_NAMESPACES);
 }
 
 /// Volumes.
 pub(super) fn volumes(lists: &mut Lists) {
-    one(lists, PV, ANYWHERE);
+    add_kind(lists, PV, ALL_NAMESPACES);
 }
 
 /// Every VolumeSnapshotContent.
 pub(super) fn snapshot_contents(lists: &mut Lists) {
-    one(lists, SNAPSHOT_CONTENT, ANYWHERE);
+    add_kind(lists, SNAPSHOT_CONTENT, ALL_NAMESPACES);
 }
 
 /// The autoscalers that control replica counts in a namespace.
 pub(super) fn scalers(lists: &mut Lists, namespace: &str) {
     let [hpa, keda, _] = SCALERS;
-    all(lists, &[hpa, keda], namespace);
+    add_kinds(lists, &[hpa, keda], namespace);
 }
 
 /// Adds the lists that can contain dependents of `node` for one edge type, if any.
@@ -186,107 +190,115 @@ pub(super) fn dependents(node: &Node<'_>, row: &str, lists: &mut Lists) {
     let ns = id.namespace.as_str();
     let (group, kind) = (id.group.as_str(), id.kind.as_str());
     let objects = || node.before.into_iter().chain(node.after);
-    let is = |of: Of| (group, kind) == of;
+    let is = |of: GroupKind| (group, kind) == of;
     match row {
         edge_types::NAMESPACE if is(("", "Namespace")) => contents(lists, &id.name),
-        edge_types::OWNER if !ns.is_empty() => all(lists, &OWNED, ns),
-        edge_types::INSTANCE if is(DEFINITION) => {
+        edge_types::OWNER if !ns.is_empty() => add_kinds(lists, &OWNED, ns),
+        edge_types::INSTANCE if is(CRD) => {
             for object in objects() {
                 let of = (text(object, "/spec/group"), text(object, "/spec/names/kind"));
-                one(lists, of, ANYWHERE);
+                add_kind(lists, of, ALL_NAMESPACES);
             }
         }
         edge_types::API if is(("apiregistration.k8s.io", "APIService")) => {
             for object in objects() {
-                one(lists, (text(object, "/spec/group"), "*"), ANYWHERE);
+                add_kind(lists, (text(object, "/spec/group"), "*"), ALL_NAMESPACES);
             }
         }
-        edge_types::CONFIG if is(("", "ConfigMap")) => pods(lists, ns),
-        edge_types::SECRET if is(("", "Secret")) => pods(lists, ns),
+        edge_types::CONFIG if is(("", "ConfigMap")) => workloads(lists, ns),
+        edge_types::SECRET if is(("", "Secret")) => workloads(lists, ns),
         edge_types::RELOAD if matches!((group, kind), ("", "ConfigMap" | "Secret")) => {
-            all(lists, &RELOADED, ns);
+            add_kinds(lists, &RELOADED, ns);
         }
         edge_types::TLS if is(("", "Secret")) => {
-            one(lists, INGRESS, ns);
-            one(lists, GATEWAY, ANYWHERE);
+            add_kind(lists, INGRESS, ns);
+            add_kind(lists, GATEWAY, ALL_NAMESPACES);
         }
-        edge_types::CLAIM if is(PVC) => pods(lists, ns),
+        edge_types::CLAIM if is(PVC) => workloads(lists, ns),
         edge_types::RECLAIM if is(PVC) => volumes(lists),
-        edge_types::SNAPSHOT if is(PVC) => one(lists, SNAPSHOT, ns),
-        edge_types::SNAPSHOT if is(SNAPSHOT_CONTENT) => one(lists, SNAPSHOT, ANYWHERE),
+        edge_types::SNAPSHOT if is(PVC) => add_kind(lists, SNAPSHOT, ns),
+        edge_types::SNAPSHOT if is(SNAPSHOT_CONTENT) => add_kind(lists, SNAPSHOT, ALL_NAMESPACES),
         edge_types::VOLUME if is(PV) => claims_of_volume(node, lists),
         edge_types::STORAGE_CLASS if group == "storage.k8s.io" && kind.ends_with("Class") => {
-            one(lists, PVC, ANYWHERE);
+            add_kind(lists, PVC, ALL_NAMESPACES);
         }
         edge_types::DRIVER if is(("storage.k8s.io", "CSIDriver")) => {
             volumes(lists);
-            one(lists, ("storage.k8s.io", "VolumeAttachment"), ANYWHERE);
+            add_kind(lists, ("storage.k8s.io", "VolumeAttachment"), ALL_NAMESPACES);
         }
         edge_types::PINNED if is(("", "Node")) => volumes(lists),
-        edge_types::NODE if is(("", "Node")) => pods(lists, ANYWHERE),
-        edge_types::PRIORITY if is(("scheduling.k8s.io", "PriorityClass")) => pods(lists, ANYWHERE),
-        edge_types::RUNTIME if is(("node.k8s.io", "RuntimeClass")) => pods(lists, ANYWHERE),
+        edge_types::NODE if is(("", "Node")) => workloads(lists, ALL_NAMESPACES),
+        edge_types::PRIORITY if is(("scheduling.k8s.io", "PriorityClass")) => {
+            workloads(lists, ALL_NAMESPACES)
+        }
+        edge_types::RUNTIME if is(("node.k8s.io", "RuntimeClass")) => {
+            workloads(lists, ALL_NAMESPACES)
+        }
         edge_types::RESOURCE_CLAIM
             if group == "resource.k8s.io" && kind.starts_with("ResourceClaim") =>
         {
-            pods(lists, ns);
+            workloads(lists, ns);
         }
-        edge_types::ACCOUNT if is(("", "ServiceAccount")) => pods(lists, ns),
+        edge_types::ACCOUNT if is(("", "ServiceAccount")) => workloads(lists, ns),
         edge_types::SUBJECT if is(ROLE_BINDING) || is(CLUSTER_ROLE_BINDING) => {
-            accounts(node, lists)
+            subject_accounts(node, lists)
         }
         edge_types::GRANTS if is(("rbac.authorization.k8s.io", "Role")) => {
-            one(lists, ROLE_BINDING, ns);
+            add_kind(lists, ROLE_BINDING, ns);
         }
         edge_types::GRANTS if is(CLUSTER_ROLE) => {
-            all(lists, &[ROLE_BINDING, CLUSTER_ROLE_BINDING], ANYWHERE);
+            add_kinds(lists, &[ROLE_BINDING, CLUSTER_ROLE_BINDING], ALL_NAMESPACES);
         }
-        edge_types::AGGREGATES if is(CLUSTER_ROLE) => one(lists, CLUSTER_ROLE, ANYWHERE),
-        edge_types::SELECTS | edge_types::PORT if Workload::is(id) => one(lists, SERVICE, ns),
-        edge_types::SLICE if is(SERVICE) => one(lists, ("discovery.k8s.io", "EndpointSlice"), ns),
-        edge_types::GOVERNS if is(SERVICE) => one(lists, STATEFUL_SET, ns),
+        edge_types::AGGREGATES if is(CLUSTER_ROLE) => add_kind(lists, CLUSTER_ROLE, ALL_NAMESPACES),
+        edge_types::SELECTS | edge_types::PORT if Workload::is_workload(id) => {
+            add_kind(lists, SERVICE, ns)
+        }
+        edge_types::SLICE if is(SERVICE) => {
+            add_kind(lists, ("discovery.k8s.io", "EndpointSlice"), ns)
+        }
+        edge_types::GOVERNS if is(SERVICE) => add_kind(lists, STATEFUL_SET, ns),
         edge_types::BACKEND if is(SERVICE) => {
-            one(lists, INGRESS, ns);
-            all(lists, &ROUTES, ANYWHERE);
+            add_kind(lists, INGRESS, ns);
+            add_kinds(lists, &ROUTES, ALL_NAMESPACES);
         }
         edge_types::CALLBACK if is(SERVICE) => {
-            all(lists, &WEBHOOKS, ANYWHERE);
-            one(lists, ("apiregistration.k8s.io", "APIService"), ANYWHERE);
-            definitions(lists);
+            add_kinds(lists, &WEBHOOKS, ALL_NAMESPACES);
+            add_kind(lists, ("apiregistration.k8s.io", "APIService"), ALL_NAMESPACES);
+            crds(lists);
         }
         edge_types::CLASS if is(("networking.k8s.io", "IngressClass")) => {
-            one(lists, INGRESS, ANYWHERE);
+            add_kind(lists, INGRESS, ALL_NAMESPACES);
         }
         edge_types::CLASS if is(("gateway.networking.k8s.io", "GatewayClass")) => {
-            one(lists, GATEWAY, ANYWHERE);
+            add_kind(lists, GATEWAY, ALL_NAMESPACES);
         }
-        edge_types::PARENT if is(GATEWAY) => all(lists, &ROUTES, ANYWHERE),
-        edge_types::SCALED if SCALERS.contains(&(group, kind)) => scaled(node, lists),
-        edge_types::SCALES if Workload::is(id) || !is_builtin(group) && !ns.is_empty() => {
-            all(lists, &SCALERS, ns);
+        edge_types::PARENT if is(GATEWAY) => add_kinds(lists, &ROUTES, ALL_NAMESPACES),
+        edge_types::SCALED if SCALERS.contains(&(group, kind)) => scale_targets(node, lists),
+        edge_types::SCALES if Workload::is_workload(id) || !is_builtin(group) && !ns.is_empty() => {
+            add_kinds(lists, &SCALERS, ns);
         }
-        edge_types::BUDGET if is(BUDGET) => pods(lists, ns),
-        edge_types::POLICY if is(NETWORK_POLICY) => pods(lists, ns),
+        edge_types::BUDGET if is(BUDGET) => workloads(lists, ns),
+        edge_types::POLICY if is(NETWORK_POLICY) => workloads(lists, ns),
         edge_types::QUOTA if matches!((group, kind), ("", "ResourceQuota" | "LimitRange")) => {
-            pods(lists, ns);
-            all(lists, &[PVC, SERVICE], ns);
+            workloads(lists, ns);
+            add_kinds(lists, &[PVC, SERVICE], ns);
         }
         edge_types::RETENTION | edge_types::SHED
             if is(STATEFUL_SET) && objects().any(|set| claim_templates(set).next().is_some()) =>
         {
-            one(lists, PVC, ns);
+            add_kind(lists, PVC, ns);
         }
         edge_types::ADOPTS if adopts(node) => bare_pods(lists, ns),
         edge_types::CONTROLS if is(POD) => {
             for owner in objects().filter_map(controller) {
                 let group = group_of(text(owner, "/apiVersion"));
-                named(lists, (group, text(owner, "/kind"), ns, text(owner, "/name")));
+                for_object(lists, (group, text(owner, "/kind"), ns, text(owner, "/name")));
             }
         }
         edge_types::BINDS
             if group == "admissionregistration.k8s.io" && kind.ends_with("Policy") =>
         {
-            all(lists, &BINDINGS, ANYWHERE);
+            add_kinds(lists, &BINDINGS, ALL_NAMESPACES);
         }
         _ => {}
     }
@@ -297,15 +309,17 @@ pub(super) fn dependencies(node: &Node<'_>, row: &str, lists: &mut Lists) {
     let ns = node.id.namespace.as_str();
     let of = (node.id.group.as_str(), node.id.kind.as_str());
     match row {
-        edge_types::SELECTS | edge_types::PORT if of == SERVICE => all(lists, &SERVING, ns),
-        edge_types::BUDGET if node.workload.is_some() => one(lists, BUDGET, ns),
-        edge_types::SCALED if Workload::is(node.id) => scalers(lists, ns),
+        edge_types::SELECTS | edge_types::PORT if of == SERVICE => add_kinds(lists, &SERVING, ns),
+        edge_types::BUDGET if node.workload.is_some() => add_kind(lists, BUDGET, ns),
+        edge_types::SCALED if Workload::is_workload(node.id) => scalers(lists, ns),
         edge_types::VOLUME if of == PVC => volumes(lists),
         edge_types::SNAPSHOT if of == SNAPSHOT => snapshot_contents(lists),
         edge_types::BACKEND | edge_types::BACKEND_PORT | edge_types::CALLBACK => {
             for object in node.before.into_iter().chain(node.after) {
-                for link in references::of(node.id, object).iter().filter(|link| link.row == row) {
-                    named(lists, link.to);
+                for link in
+                    references::extract(node.id, object).iter().filter(|link| link.edge_type == row)
+                {
+                    for_object(lists, link.to);
                 }
             }
         }
@@ -324,69 +338,72 @@ fn adopts(node: &Node<'_>) -> bool {
 /// Claims in the namespace of the volume's `claimRef`, or in all namespaces if it has none.
 fn claims_of_volume(node: &Node<'_>, lists: &mut Lists) {
     for volume in node.before.into_iter().chain(node.after) {
-        one(lists, PVC, text(volume, "/spec/claimRef/namespace"));
+        add_kind(lists, PVC, text(volume, "/spec/claimRef/namespace"));
     }
 }
 
-fn accounts(node: &Node<'_>, lists: &mut Lists) {
+fn subject_accounts(node: &Node<'_>, lists: &mut Lists) {
     for binding in node.before.into_iter().chain(node.after) {
         let subjects = list(binding, "/subjects").iter();
         for subject in subjects.filter(|one| text(one, "/kind") == "ServiceAccount") {
             let named = text(subject, "/namespace");
             let space = if named.is_empty() { &node.id.namespace } else { named };
             if !space.is_empty() {
-                one(lists, ("", "ServiceAccount"), space);
+                add_kind(lists, ("", "ServiceAccount"), space);
             }
         }
     }
 }
 
 /// The target of an autoscaler.
-fn scaled(node: &Node<'_>, lists: &mut Lists) {
+fn scale_targets(node: &Node<'_>, lists: &mut Lists) {
     for object in node.before.into_iter().chain(node.after) {
-        for link in
-            references::of(node.id, object).iter().filter(|link| link.row == edge_types::SCALED)
+        for link in references::extract(node.id, object)
+            .iter()
+            .filter(|link| link.edge_type == edge_types::SCALED)
         {
-            named(lists, link.from);
+            for_object(lists, link.from);
         }
     }
 }
 
 impl<'a> Graph<'a> {
     /// Records that the lists are needed. Does nothing unless tracking is enabled.
-    pub(super) fn ask(&self, lists: impl FnOnce(&mut Lists)) {
-        if let Some(asked) = &self.asked {
+    pub(super) fn request(&self, lists: impl FnOnce(&mut Lists)) {
+        if let Some(asked) = &self.requested {
             lists(&mut asked.borrow_mut());
         }
     }
 
     /// Like [`Graph::request`], and returns whether any of the lists could not be read.
-    pub(super) fn lacks(&self, lists: impl Fn(&mut Lists)) -> bool {
-        self.ask(&lists);
+    pub(super) fn any_unread(&self, lists: impl Fn(&mut Lists)) -> bool {
+        self.request(&lists);
         if self.unread.is_empty() {
             return false;
         }
         let mut needed = Lists::new();
         lists(&mut needed);
-        needed.iter().any(|needed| self.unread.iter().any(|unread| meet(needed, unread)))
+        needed.iter().any(|needed| self.unread.iter().any(|unread| may_overlap(needed, unread)))
     }
 
     /// Requests the dependents of an object for these edge types.
-    pub(super) fn ask_dependents(&self, node: &Node<'_>, rows: &[&str]) {
-        self.ask(|lists| rows.iter().for_each(|row| self.wants(node, row, lists)));
+    pub(super) fn request_dependents(&self, node: &Node<'_>, rows: &[&str]) {
+        self.request(|lists| {
+            rows.iter().for_each(|row| self.add_dependent_lists(node, row, lists))
+        });
     }
 
     /// Adds the lists that can contain dependents for one edge type. In a folder, the few manifests
     /// with owner references are parsed up front, so they need no list.
-    pub(super) fn wants(&self, node: &Node<'_>, row: &str, lists: &mut Lists) {
-        if row != edge_types::OWNER || self.target == Coverage::Whole {
+    pub(super) fn add_dependent_lists(&self, node: &Node<'_>, row: &str, lists: &mut Lists) {
+        if row != edge_types::OWNER || self.coverage == Coverage::Whole {
             dependents(node, row, lists);
         }
     }
 
     /// Requests the dependencies of an object for these edge types.
-    pub(super) fn ask_dependencies(&self, node: &Node<'_>, rows: &[&str]) {
-        self.ask(|lists| rows.iter().for_each(|row| dependencies(node, row, lists)));
+    pub(super) fn request_dependencies(&self, node: &Node<'_>, rows: &[&str]) {
+        self.request(|lists| rows.iter().for_each(|row| dependencies(node, row, lists)));
     }
 }
 
@@ -402,7 +419,7 @@ pub(super) fn covers(wide: &ResourceList, narrow: &ResourceList) -> bool {
 }
 
 /// Whether two lists may hold the same object.
-fn meet(one: &ResourceList, other: &ResourceList) -> bool {
+fn may_overlap(one: &ResourceList, other: &ResourceList) -> bool {
     let space =
         one.namespace == other.namespace || one.namespace.is_empty() || other.namespace.is_empty();
     let wild = |list: &ResourceList, of: &ResourceList| {

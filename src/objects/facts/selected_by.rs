@@ -6,37 +6,37 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Map, Value};
 
 use super::graph::{Graph, Node, Side};
-use super::implicit_dependents::{peers, with_name};
+use super::implicit_dependents::{namespace_labels, peers};
 use super::{edge_types, required_lists};
 use crate::document::effect::Edge;
 use crate::document::ids::ResourceId;
-use crate::objects::label_selector::{matches, required};
+use crate::objects::label_selector::{matches, required_label};
 use crate::objects::object_fields::{id, list};
 
 /// The edges from a workload or namespace to each policy that starts or stops selecting it.
-pub(super) fn holds(graph: &Graph<'_>, from: &ResourceId) -> Vec<Edge> {
+pub(super) fn selection_changes(graph: &Graph<'_>, from: &ResourceId) -> Vec<Edge> {
     let Some(node) = graph.node(from) else { return Vec::new() };
     let mut edges: BTreeSet<Edge> = BTreeSet::new();
     if node.workload.is_some() {
-        graph.ask(required_lists::policies);
+        graph.request(required_lists::policies);
         for policy in graph.policies_by_labels(node) {
-            edges.extend(held(
+            edges.extend(edges_if_changed(
                 policy,
                 |object, side| {
                     let pods = node.pod_labels(side)?;
-                    covers(policy.id, object, node, graph, side, pods)
+                    policy_edge_type(policy.id, object, node, graph, side, pods)
                 },
                 from,
             ));
         }
     }
     if (from.group.as_str(), from.kind.as_str()) == ("", "Namespace") {
-        graph.ask(required_lists::takers);
+        graph.request(required_lists::namespace_selectors);
         for (_, policy) in graph.of_kind("networking.k8s.io", "NetworkPolicy") {
-            edges.extend(held(
+            edges.extend(edges_if_changed(
                 policy,
                 |object, side| {
-                    let own = with_name(from, node.on(side)?);
+                    let own = namespace_labels(from, node.on(side)?);
                     let taken = peers(object).filter_map(|peer| peer.get("namespaceSelector"));
                     taken
                         .into_iter()
@@ -53,10 +53,10 @@ pub(super) fn holds(graph: &Graph<'_>, from: &ResourceId) -> Vec<Edge> {
             "MutatingAdmissionPolicyBinding",
         ] {
             for (_, hook) in graph.of_kind("admissionregistration.k8s.io", kind) {
-                edges.extend(held(
+                edges.extend(edges_if_changed(
                     hook,
                     |object, side| {
-                        let own = with_name(from, node.on(side)?);
+                        let own = namespace_labels(from, node.on(side)?);
                         let hooks = list(object, "/webhooks").iter();
                         let selectors = hooks.map(|hook| hook.get("namespaceSelector"));
                         let bound = kind
@@ -74,7 +74,7 @@ pub(super) fn holds(graph: &Graph<'_>, from: &ResourceId) -> Vec<Edge> {
 }
 
 /// Returns edges to `holder` if the edge type that `hold` returns differs between the sides.
-fn held(
+fn edges_if_changed(
     holder: &Node<'_>,
     hold: impl Fn(&Value, Side) -> Option<&'static str>,
     from: &ResourceId,
@@ -97,7 +97,7 @@ fn held(
 }
 
 /// Whether a policy selects a workload directly or, failing that, as a peer.
-fn covers(
+fn policy_edge_type(
     policy: &ResourceId,
     object: &Value,
     node: &Node<'_>,
@@ -111,10 +111,10 @@ fn covers(
         return Some(edge_types::POLICY);
     }
     if peers(object).any(|peer| peer.get("namespaceSelector").is_some()) {
-        graph.ask(required_lists::namespaces);
+        graph.request(required_lists::namespaces);
     }
     let space = graph.node(&id("", "Namespace", "", &node.id.namespace));
-    let space = space.and_then(|space| with_name(space.id, space.on(side)?));
+    let space = space.and_then(|space| namespace_labels(space.id, space.on(side)?));
     let peer = peers(object).any(|peer| {
         let by_pods = peer.get("podSelector").is_none_or(|s| matches(s, pods));
         let by_space = match peer.get("namespaceSelector") {
@@ -129,12 +129,12 @@ fn covers(
 /// NetworkPolicies indexed by a pod label that their selectors require. Selectors that match all
 /// pods are left out. An empty namespace means any namespace.
 #[derive(Default)]
-pub(super) struct Policies<'a> {
+pub(super) struct NetworkPolicyIndex<'a> {
     by_label: BTreeMap<(&'a str, &'a str, &'a str), Vec<u32>>,
     others: BTreeMap<&'a str, Vec<u32>>,
 }
 
-impl<'a> Policies<'a> {
+impl<'a> NetworkPolicyIndex<'a> {
     pub(super) fn add(&mut self, node: &Node<'a>, place: u32) {
         let id = node.id;
         if (id.group.as_str(), id.kind.as_str()) != ("networking.k8s.io", "NetworkPolicy") {
@@ -148,7 +148,7 @@ impl<'a> Policies<'a> {
                 Some((space, peer.get("podSelector")?))
             });
             for (space, pods) in own.into_iter().chain(peers) {
-                let places = match required(pods) {
+                let places = match required_label(pods) {
                     Some((key, value)) => self.by_label.entry((space, key, value)).or_default(),
                     None if list(pods, "/matchExpressions").is_empty() => continue,
                     None => self.others.entry(space).or_default(),
@@ -161,7 +161,7 @@ impl<'a> Policies<'a> {
     }
 
     /// The indexes of policies that may select a workload by its current or planned labels.
-    pub(super) fn of(&self, node: &Node<'a>) -> BTreeSet<u32> {
+    pub(super) fn candidates_for(&self, node: &Node<'a>) -> BTreeSet<u32> {
         let mut found = BTreeSet::new();
         for space in ["", node.id.namespace.as_str()] {
             found.extend(self.others.get(space).into_iter().flatten());

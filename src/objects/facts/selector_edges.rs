@@ -5,26 +5,34 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::edge_types;
-use super::graph::{Graph, Node, Side, Tie, at, narrow};
-use super::references::{Key, key};
-use crate::objects::label_selector::{map_matches, matches, required};
+use super::graph::{Graph, IndexedEdge, Node, Side, narrow, to_usize};
+use super::references::{ObjectKey, key};
+use crate::objects::label_selector::{map_matches, matches, required_label};
 use crate::objects::object_fields::{
     claim_templates, controller, group_of, labels, list, ordinals, text,
 };
 
 impl<'a> Graph<'a> {
     /// Adds label-based edges for disruption budgets, aggregated roles and pod controllers.
-    pub(super) fn selected(&self, node: &Node<'a>, side: Side, ties: &mut Vec<Tie<'a>>) {
+    pub(super) fn add_selector_edges(
+        &self,
+        node: &Node<'a>,
+        side: Side,
+        ties: &mut Vec<IndexedEdge<'a>>,
+    ) {
         let (Some(object), Some(own)) = (node.on(side), self.find(key(node.id))) else { return };
         let sides = [(side == Side::Before, false), (side == Side::After, false)];
-        let mut push = |from, to, row, part| ties.push(Tie { to, from, row, part, sides });
+        let mut push =
+            |from, to, row, part| ties.push(IndexedEdge { to, from, edge_type: row, part, sides });
         match (node.id.group.as_str(), node.id.kind.as_str()) {
             ("policy", "PodDisruptionBudget") => {
                 let Some(selector) = object.pointer("/spec/selector") else { return };
                 if selector.is_null() {
                     return;
                 }
-                for (place, other, _) in self.taken(&node.id.namespace, required(selector), side) {
+                for (place, other, _) in
+                    self.candidate_workloads(&node.id.namespace, required_label(selector), side)
+                {
                     if other.pod_labels(side).is_some_and(|pods| matches(selector, pods)) {
                         push(place, own, edge_types::BUDGET, "");
                     }
@@ -43,10 +51,10 @@ impl<'a> Graph<'a> {
             ("apps", "ReplicaSet" | "StatefulSet") | ("", "ReplicationController")
                 if node.changed && node.before.is_none() =>
             {
-                self.adopted(node, object, own, side, &mut push);
+                self.add_adoption_edges(node, object, own, side, &mut push);
             }
             ("", "Pod") if node.changed => {
-                if let Some(place) = self.controlling(node, object, side) {
+                if let Some(place) = self.matching_controller(node, object, side) {
                     push(place, own, edge_types::CONTROLS, "");
                 }
             }
@@ -55,17 +63,17 @@ impl<'a> Graph<'a> {
     }
 
     /// The controller of a pod, if its selector matches the pod.
-    fn controlling(&self, node: &Node<'a>, pod: &'a Value, side: Side) -> Option<u32> {
+    fn matching_controller(&self, node: &Node<'a>, pod: &'a Value, side: Side) -> Option<u32> {
         let owner = controller(pod)?;
         let group = group_of(text(owner, "/apiVersion"));
         let (kind, name) = (text(owner, "/kind"), text(owner, "/name"));
         let place = self.find((group, kind, &node.id.namespace, name))?;
-        let selector = self.nodes.get(at(place))?.on(side)?.pointer("/spec/selector")?;
+        let selector = self.nodes.get(to_usize(place))?.on(side)?.pointer("/spec/selector")?;
         matches(selector, labels(pod)).then_some(place)
     }
 
     /// Adds edges for the bare pods that a new controller adopts.
-    fn adopted(
+    fn add_adoption_edges(
         &self,
         node: &Node<'a>,
         object: &'a Value,
@@ -82,7 +90,7 @@ impl<'a> Graph<'a> {
             }
             let Some(pods) = other.pod_labels(side) else { continue };
             let takes = if plain { map_matches(selector, pods) } else { matches(selector, pods) };
-            let ordinal = ordinal(&other.id.name, &node.id.name);
+            let ordinal = parse_ordinal(&other.id.name, &node.id.name);
             let fits =
                 node.id.kind != "StatefulSet" || ordinal.is_some_and(|n| ordinals.contains(&n));
             if takes && fits {
@@ -92,7 +100,7 @@ impl<'a> Graph<'a> {
     }
 
     /// Adds edges for the claims that belong to a StatefulSet by name.
-    pub(super) fn retained(&self, node: &Node<'a>, ties: &mut Vec<Tie<'a>>) {
+    pub(super) fn add_claim_edges(&self, node: &Node<'a>, ties: &mut Vec<IndexedEdge<'a>>) {
         if node.id.kind != "StatefulSet" || node.id.group != "apps" {
             return;
         }
@@ -119,10 +127,10 @@ impl<'a> Graph<'a> {
                     let named = node.on(side).into_iter().flat_map(claim_templates);
                     range.contains(&ordinal) && named.into_iter().any(|name| name == template)
                 });
-                let tie = |from, to, row, sides: [bool; 2]| Tie {
+                let tie = |from, to, row, sides: [bool; 2]| IndexedEdge {
                     to,
                     from,
-                    row,
+                    edge_type: row,
                     part: "",
                     sides: sides.map(|stands| (stands, false)),
                 };
@@ -145,18 +153,18 @@ impl<'a> Graph<'a> {
 
     /// Claims in a namespace that are named `<stem>-<ordinal>`.
     fn claims_of(&self, namespace: &str, stem: &str) -> Vec<(u32, i64)> {
-        let from: Key<'_> = ("", "PersistentVolumeClaim", namespace, stem);
+        let from: ObjectKey<'_> = ("", "PersistentVolumeClaim", namespace, stem);
         let all = narrow(&self.by_key).range(from..);
         all.take_while(|((group, kind, ns, name), _)| {
             (*group, *kind, *ns) == (from.0, from.1, from.2) && name.starts_with(stem)
         })
-        .filter_map(|((_, _, _, name), place)| Some((*place, ordinal(name, stem)?)))
+        .filter_map(|((_, _, _, name), place)| Some((*place, parse_ordinal(name, stem)?)))
         .collect()
     }
 }
 
 /// The ordinal in a name `<stem>-<ordinal>`.
-fn ordinal(name: &str, stem: &str) -> Option<i64> {
+fn parse_ordinal(name: &str, stem: &str) -> Option<i64> {
     let digits = name.strip_prefix(stem)?.strip_prefix('-')?;
     let plain = digits.bytes().all(|c| c.is_ascii_digit())
         && (digits.len() == 1 || !digits.starts_with('0'));

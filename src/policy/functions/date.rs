@@ -5,7 +5,7 @@ use time::{Date, Duration, Month, OffsetDateTime};
 
 use super::CallError;
 
-const DAY: i128 = 86_400_000_000_000;
+const NANOS_PER_DAY: i128 = 86_400_000_000_000;
 
 pub(super) fn add_date(arguments: &[Value]) -> Result<Value, CallError> {
     let whole = |index: usize| {
@@ -30,6 +30,6 @@ pub(super) fn add_date(arguments: &[Value]) -> Result<Value, CallError> {
     let days = Duration::seconds(days.checked_mul(86_400).ok_or_else(range)?);
     let end = first.checked_add(days).ok_or_else(range)?;
     let midnight = end.midnight().assume_utc().unix_timestamp_nanos();
-    let sum = i64::try_from(midnight + start.rem_euclid(DAY)).map_err(|_| range())?;
+    let sum = i64::try_from(midnight + start.rem_euclid(NANOS_PER_DAY)).map_err(|_| range())?;
     Ok(Value::from(sum))
 }

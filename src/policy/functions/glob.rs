@@ -7,16 +7,16 @@ use std::sync::Mutex;
 
 use regorus::Value;
 
-use super::{CallError, regex, text};
+use super::{CallError, regex, string_arg};
 
 /// Glob metacharacters.
 const SPECIAL: &[char] = &['*', '?', '\\', '[', ']', '{', '}'];
 
-static KEPT: regex::Kept = Mutex::new(None);
+static CACHE: regex::RegexCache = Mutex::new(None);
 
 pub(super) fn quote_meta(arguments: &[Value]) -> Result<Value, CallError> {
     let mut quoted = String::new();
-    for character in text(arguments, 0)?.chars() {
+    for character in string_arg(arguments, 0)?.chars() {
         if SPECIAL.contains(&character) {
             quoted.push('\\');
         }
@@ -27,7 +27,7 @@ pub(super) fn quote_meta(arguments: &[Value]) -> Result<Value, CallError> {
 
 pub(super) fn matches(arguments: &[Value]) -> Result<Value, CallError> {
     const WANTED: &str = "null, or a list of single characters";
-    let pattern = text(arguments, 0)?;
+    let pattern = string_arg(arguments, 0)?;
     let delimiters = match arguments.get(1) {
         Some(Value::Null) => Vec::new(),
         Some(Value::Array(list)) if list.is_empty() => vec!['.'],
@@ -45,8 +45,8 @@ pub(super) fn matches(arguments: &[Value]) -> Result<Value, CallError> {
     let wrong = |why: &str| CallError::Pattern { pattern: pattern.to_owned(), why: why.to_owned() };
     let key = format!("{}\0{pattern}", delimiters.iter().collect::<String>());
     let translated = || translate(pattern, &delimiters).map_err(wrong);
-    let compiled = regex::compile(&KEPT, (&key, pattern), translated)?;
-    Ok(Value::from(compiled.is_match(text(arguments, 2)?)))
+    let compiled = regex::compile(&CACHE, (&key, pattern), translated)?;
+    Ok(Value::from(compiled.is_match(string_arg(arguments, 2)?)))
 }
 
 fn translate(pattern: &str, delimiters: &[char]) -> Result<String, &'static str> {

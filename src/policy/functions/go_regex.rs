@@ -16,7 +16,7 @@ const CLASSES: [&str; 14] = [
 /// # Errors
 /// Go would reject the pattern, or it contains an invalid code point.
 pub(super) fn translate(pattern: &str) -> Result<String, &'static str> {
-    let mut reader = Reader { rest: pattern, out: String::new() };
+    let mut reader = Translator { rest: pattern, out: String::new() };
     let mut repeated = false;
     while let Some(first) = reader.rest.chars().next() {
         let repeats = match first {
@@ -57,12 +57,12 @@ fn repetition(text: &str) -> Result<Option<usize>, &'static str> {
     Ok(Some(inner.len() + 2))
 }
 
-struct Reader<'a> {
+struct Translator<'a> {
     rest: &'a str,
     out: String,
 }
 
-impl Reader<'_> {
+impl Translator<'_> {
     fn skip(&mut self, length: usize) {
         self.rest = self.rest.get(length..).unwrap_or_default();
     }
@@ -76,7 +76,7 @@ impl Reader<'_> {
 
     fn literal(&mut self) -> bool {
         if let Some(character) = self.rest.chars().next() {
-            write(&mut self.out, character);
+            write_literal(&mut self.out, character);
             self.skip(character.len_utf8());
         }
         false
@@ -127,7 +127,7 @@ impl Reader<'_> {
             Some(b'Q') => {
                 self.skip(2);
                 let (quoted, rest) = self.rest.split_once("\\E").unwrap_or((self.rest, ""));
-                quoted.chars().for_each(|character| write(&mut self.out, character));
+                quoted.chars().for_each(|character| write_literal(&mut self.out, character));
                 self.rest = rest;
                 return Ok(false);
             }
@@ -138,17 +138,17 @@ impl Reader<'_> {
             self.skip(2);
             return Ok(false);
         }
-        if let Some(group) = self.named()? {
+        if let Some(group) = self.named_class()? {
             self.out.push_str(&group);
             return Ok(false);
         }
         let character = self.character()?;
-        write(&mut self.out, character);
+        write_literal(&mut self.out, character);
         Ok(false)
     }
 
     /// Translates a named class such as `\d` or `\p{Greek}`.
-    fn named(&mut self) -> Result<Option<String>, &'static str> {
+    fn named_class(&mut self) -> Result<Option<String>, &'static str> {
         let class = match self.rest.as_bytes() {
             [b'\\', b'd', ..] => "[0-9]",
             [b'\\', b'D', ..] => "[^0-9]",
@@ -252,16 +252,16 @@ impl Reader<'_> {
                 self.copy(name.len() + 4);
                 continue;
             }
-            if let Some(group) = self.named()? {
+            if let Some(group) = self.named_class()? {
                 self.out.push_str(&group);
                 continue;
             }
             let low = self.character()?;
-            write(&mut self.out, low);
+            write_literal(&mut self.out, low);
             if self.rest.starts_with('-') && self.rest.len() > 1 && !self.rest.starts_with("-]") {
                 self.copy(1);
                 let high = self.character()?;
-                write(&mut self.out, high);
+                write_literal(&mut self.out, high);
             }
         }
         Ok(self.copy(1))
@@ -269,7 +269,7 @@ impl Reader<'_> {
 }
 
 /// Writes a literal character, escaped if necessary.
-fn write(out: &mut String, character: char) {
+fn write_literal(out: &mut String, character: char) {
     if character.is_ascii_alphanumeric() || !character.is_ascii() {
         out.push(character);
     } else {

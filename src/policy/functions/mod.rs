@@ -15,7 +15,7 @@ mod strings;
 use regorus::{Engine, Value};
 use thiserror::Error;
 
-use super::engine::problem;
+use super::engine::to_diagnostic;
 use crate::manifest::diagnostic::Problem;
 
 /// Non-deterministic functions, with their arity. The linter rejects them by name, and the engine
@@ -32,7 +32,7 @@ pub(super) const BANNED: &[(&str, u8)] = &[
 type Function = fn(&[Value]) -> Result<Value, CallError>;
 
 /// Functions that the engine lacks or implements differently, with their arity.
-const OWN: &[(&str, u8, Function)] = &[
+const OVERRIDES: &[(&str, u8, Function)] = &[
     ("count", 1, strings::size),
     ("glob.match", 3, glob::matches),
     ("glob.quote_meta", 1, glob::quote_meta),
@@ -61,7 +61,7 @@ const OWN: &[(&str, u8, Function)] = &[
 ];
 
 /// Functions that exist only in Rego v0, with their arity.
-const OLD: &[(&str, u8, Function)] = &[
+const V0_ONLY: &[(&str, u8, Function)] = &[
     ("all", 1, rego_v0::all),
     ("any", 1, rego_v0::any),
     ("re_match", 2, regex::matches),
@@ -73,7 +73,7 @@ const OLD: &[(&str, u8, Function)] = &[
 pub(super) enum CallError {
     #[error("{0} is not available: its result is not determined by the plan")]
     Banned(&'static str),
-    #[error("a range of more than {} numbers", range::MOST)]
+    #[error("a range of more than {} numbers", range::MAX_LENGTH)]
     Range,
     #[error("operands must be whole numbers, and the step greater than 0")]
     Step,
@@ -86,29 +86,29 @@ pub(super) enum CallError {
 }
 
 /// Registers all of these functions with the engine.
-pub(super) fn add(engine: &mut Engine) -> Result<(), Problem> {
+pub(super) fn register(engine: &mut Engine) -> Result<(), Problem> {
     for (name, arity) in BANNED {
         let call =
             move |_: Vec<Value>| Err(call_error(Value::from_json_str, CallError::Banned(name)));
-        engine.add_extension((*name).to_owned(), *arity, Box::new(call)).map_err(problem)?;
+        engine.add_extension((*name).to_owned(), *arity, Box::new(call)).map_err(to_diagnostic)?;
     }
-    for (name, arity, function) in OWN.iter().chain(OLD) {
+    for (name, arity, function) in OVERRIDES.iter().chain(V0_ONLY) {
         let call = |arguments: Vec<Value>| {
             function(&arguments).map_err(|error| call_error(Value::from_json_str, error))
         };
-        engine.add_extension((*name).to_owned(), *arity, Box::new(call)).map_err(problem)?;
+        engine.add_extension((*name).to_owned(), *arity, Box::new(call)).map_err(to_diagnostic)?;
     }
     Ok(())
 }
 
 /// Arity of a function that only Rego v0 has.
-pub(super) fn old_arity(name: &str) -> Option<u8> {
-    OLD.iter().find(|(known, _, _)| *known == name).map(|(_, arity, _)| *arity)
+pub(super) fn v0_arity(name: &str) -> Option<u8> {
+    V0_ONLY.iter().find(|(known, _, _)| *known == name).map(|(_, arity, _)| *arity)
 }
 
 /// Whether this module implements the function. If so, it takes no extra output argument.
-pub(super) fn is_own(name: &str) -> bool {
-    OWN.iter().chain(OLD).any(|(known, _, _)| *known == name)
+pub(super) fn is_extension(name: &str) -> bool {
+    OVERRIDES.iter().chain(V0_ONLY).any(|(known, _, _)| *known == name)
 }
 
 /// Converts to the engine's error type, which is not re-exported. `_like` is any fallible engine
@@ -117,7 +117,7 @@ fn call_error<T, E: From<CallError>>(_like: fn(&str) -> Result<T, E>, error: Cal
     E::from(error)
 }
 
-fn text(arguments: &[Value], index: usize) -> Result<&str, CallError> {
+fn string_arg(arguments: &[Value], index: usize) -> Result<&str, CallError> {
     let text = arguments.get(index).and_then(|value| value.as_string().ok());
     text.map(|text| &**text).ok_or(CallError::Operand(index + 1, "a string"))
 }

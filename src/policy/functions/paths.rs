@@ -8,9 +8,9 @@ use super::CallError;
 
 /// A tree of paths. A leaf selects the whole value.
 #[derive(Debug, Default)]
-struct Paths(BTreeMap<Value, Paths>);
+struct PathTree(BTreeMap<Value, PathTree>);
 
-impl Paths {
+impl PathTree {
     fn read(value: Option<&Value>) -> Result<Self, CallError> {
         const WANTED: &str = "a list or a set of paths: \"a/b\", or [\"a\", \"b\"]";
         let paths: Vec<&Value> = match value {
@@ -60,16 +60,16 @@ fn object(arguments: &[Value]) -> Result<&Value, CallError> {
 
 pub(super) fn remove(arguments: &[Value]) -> Result<Value, CallError> {
     let object = object(arguments)?;
-    let paths = Paths::read(arguments.get(1))?;
-    Ok(if paths.0.is_empty() { object.clone() } else { without(object, &paths) })
+    let paths = PathTree::read(arguments.get(1))?;
+    Ok(if paths.0.is_empty() { object.clone() } else { remove_paths(object, &paths) })
 }
 
 /// Returns `value` without the selected members.
-fn without(value: &Value, paths: &Paths) -> Value {
-    let left = |value: &Value, paths: Option<&Paths>| match paths {
+fn remove_paths(value: &Value, paths: &PathTree) -> Value {
+    let left = |value: &Value, paths: Option<&PathTree>| match paths {
         None => Some(value.clone()),
         Some(all) if all.0.is_empty() => None,
-        Some(some) => Some(without(value, some)),
+        Some(some) => Some(remove_paths(value, some)),
     };
     match value {
         Value::Object(members) => {
@@ -95,29 +95,30 @@ fn without(value: &Value, paths: &Paths) -> Value {
 
 pub(super) fn filter(arguments: &[Value]) -> Result<Value, CallError> {
     let object = object(arguments)?;
-    let paths = Paths::read(arguments.get(1))?;
-    Ok(if paths.0.is_empty() { Value::new_object() } else { only(object, &paths) })
+    let paths = PathTree::read(arguments.get(1))?;
+    Ok(if paths.0.is_empty() { Value::new_object() } else { keep_paths(object, &paths) })
 }
 
 /// Returns only the selected members of `value`.
-fn only(value: &Value, paths: &Paths) -> Value {
+fn keep_paths(value: &Value, paths: &PathTree) -> Value {
     if paths.0.is_empty() {
         return value.clone();
     }
     match value {
         Value::Object(members) => {
             let members = members.iter();
-            let members = members
-                .filter_map(|(name, value)| Some((name.clone(), only(value, paths.0.get(name)?))));
+            let members = members.filter_map(|(name, value)| {
+                Some((name.clone(), keep_paths(value, paths.0.get(name)?)))
+            });
             Value::from(members.collect::<BTreeMap<Value, Value>>())
         }
         Value::Array(items) => {
             let items = items.iter().enumerate();
-            let items = items.filter_map(|(index, item)| Some(only(item, paths.at(index)?)));
+            let items = items.filter_map(|(index, item)| Some(keep_paths(item, paths.at(index)?)));
             Value::from(items.collect::<Vec<Value>>())
         }
         Value::Set(items) => {
-            let items = items.iter().filter_map(|item| Some(only(item, paths.0.get(item)?)));
+            let items = items.iter().filter_map(|item| Some(keep_paths(item, paths.0.get(item)?)));
             Value::from(items.collect::<BTreeSet<Value>>())
         }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Undefined => {

@@ -5,7 +5,7 @@ use regorus::Value;
 use super::CallError;
 
 /// Maximum number of elements in a range.
-pub(super) const MOST: i64 = 1_000_000;
+pub(super) const MAX_LENGTH: i64 = 1_000_000;
 
 pub(super) fn range(arguments: &[Value]) -> Result<Value, CallError> {
     let whole = |index: usize| {
@@ -19,7 +19,7 @@ pub(super) fn range(arguments: &[Value]) -> Result<Value, CallError> {
     }
     let span = to.checked_sub(from).ok_or(CallError::Range)?;
     let last = span.checked_abs().ok_or(CallError::Range)? / step;
-    if last >= MOST {
+    if last >= MAX_LENGTH {
         return Err(CallError::Range);
     }
     let step = if span < 0 { -step } else { step };

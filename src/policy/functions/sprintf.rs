@@ -5,14 +5,14 @@ use std::str::Chars;
 
 use regorus::Value;
 
-use super::{CallError, text};
+use super::{CallError, string_arg};
 
 /// Maximum width and precision.
-const MOST: usize = 1000;
+const MAX_WIDTH: usize = 1000;
 
 /// The flags, width and precision of one `%…` directive.
 #[derive(Clone, Copy, Debug, Default)]
-struct Verb {
+struct FormatSpec {
     left: bool,
     zeros: bool,
     plus: bool,
@@ -21,7 +21,7 @@ struct Verb {
 }
 
 pub(super) fn sprintf(arguments: &[Value]) -> Result<Value, CallError> {
-    let format = text(arguments, 0)?;
+    let format = string_arg(arguments, 0)?;
     let values = arguments.get(1).and_then(|value| value.as_array().ok());
     let values: Vec<&Value> = values.ok_or(CallError::Operand(2, "a list"))?.iter().collect();
     let mut out = String::new();
@@ -32,18 +32,18 @@ pub(super) fn sprintf(arguments: &[Value]) -> Result<Value, CallError> {
             out.push(character);
             continue;
         }
-        let mut verb = Verb::default();
+        let mut verb = FormatSpec::default();
         while let Some(flag) = rest.next_if(|c| "-+0 #".contains(*c)) {
             match flag {
                 '-' => verb.left = true,
                 '+' => verb.plus = true,
                 '0' => verb.zeros = true,
-                other => return Err(unknown(&other.to_string())),
+                other => return Err(unsupported(&other.to_string())),
             }
         }
-        verb.width = size(&mut rest)?;
+        verb.width = parse_size(&mut rest)?;
         if rest.next_if_eq(&'.').is_some() {
-            verb.precision = Some(size(&mut rest)?);
+            verb.precision = Some(parse_size(&mut rest)?);
         }
         let Some(name) = rest.next() else {
             out.push_str("%!(NOVERB)");
@@ -61,27 +61,29 @@ pub(super) fn sprintf(arguments: &[Value]) -> Result<Value, CallError> {
         verb.write(name, value, &mut out)?;
     }
     if let Some(more) = values.get(next..).filter(|more| !more.is_empty()) {
-        let more: Vec<String> =
-            more.iter().map(|value| format!("{}={}", kind(value), plain(value))).collect();
+        let more: Vec<String> = more
+            .iter()
+            .map(|value| format!("{}={}", go_type(value), format_default(value)))
+            .collect();
         out.push_str(&format!("%!(EXTRA {})", more.join(", ")));
     }
     Ok(Value::from(out))
 }
 
 /// Parses a width or precision; 0 if there are no digits.
-fn size(rest: &mut Peekable<Chars<'_>>) -> Result<usize, CallError> {
+fn parse_size(rest: &mut Peekable<Chars<'_>>) -> Result<usize, CallError> {
     let mut digits = String::from("0");
     while let Some(digit) = rest.next_if(char::is_ascii_digit) {
         digits.push(digit);
     }
-    digits.parse().ok().filter(|size| *size <= MOST).ok_or_else(|| unknown(&digits))
+    digits.parse().ok().filter(|size| *size <= MAX_WIDTH).ok_or_else(|| unsupported(&digits))
 }
 
-fn unknown(what: &str) -> CallError {
+fn unsupported(what: &str) -> CallError {
     CallError::Format(what.to_owned())
 }
 
-impl Verb {
+impl FormatSpec {
     fn write(self, name: char, value: &Value, out: &mut String) -> Result<(), CallError> {
         let whole = value.as_number().ok().and_then(|number| number.as_i64());
         let fraction = match (whole, value.as_number()) {
@@ -104,14 +106,14 @@ impl Verb {
             self.number(sign, &text)
         };
         let field = match name {
-            'v' | 's' if texts => self.pad(&cut(plain(value))),
-            'q' if texts && self.precision.is_none() => self.pad(&quoted(&plain(value))),
+            'v' | 's' if texts => self.pad(&cut(format_default(value))),
+            'q' if texts && self.precision.is_none() => self.pad(&quoted(&format_default(value))),
             'v' | 'd' if self.precision.is_none() && whole.is_some() => {
                 let whole = whole.unwrap_or_default();
                 digits(whole.unsigned_abs().to_string(), whole < 0)
             }
             'v' if self.precision.is_none() => {
-                let text = plain(value);
+                let text = format_default(value);
                 digits(text.trim_start_matches('-').to_owned(), text.starts_with('-'))
             }
             'x' | 'X' | 'o' | 'b' if self.precision.is_none() && whole.is_some() => {
@@ -126,7 +128,7 @@ impl Verb {
                 digits(text, whole < 0)
             }
             'x' | 'X' if texts && self.precision.is_none() => {
-                let bytes = plain(value).into_bytes();
+                let bytes = format_default(value).into_bytes();
                 let hex = |byte: &u8| match name {
                     'x' => format!("{byte:02x}"),
                     _ => format!("{byte:02X}"),
@@ -150,9 +152,9 @@ impl Verb {
             's' | 'd' | 't' | 'f' | 'F' | 'g' | 'q' | 'c'
                 if self.is_plain() && (texts || name != 'q') =>
             {
-                format!("%!{name}({}={})", kind(value), plain(value))
+                format!("%!{name}({}={})", go_type(value), format_default(value))
             }
-            other => return Err(unknown(&format!("%{other} of {}", kind(value)))),
+            other => return Err(unsupported(&format!("%{other} of {}", go_type(value)))),
         };
         out.push_str(&field);
         Ok(())
@@ -178,7 +180,7 @@ impl Verb {
 }
 
 /// The type that OPA hands to Go.
-fn kind(value: &Value) -> &'static str {
+fn go_type(value: &Value) -> &'static str {
     match value.as_number() {
         Ok(number) if number.as_i64().is_some() => "int64",
         Ok(_) => "float64",
@@ -187,11 +189,11 @@ fn kind(value: &Value) -> &'static str {
 }
 
 /// Formats like `%v`: strings unquoted, everything else as Rego.
-fn plain(value: &Value) -> String {
-    value.as_string().map_or_else(|_| shown(value), |text| text.to_string())
+fn format_default(value: &Value) -> String {
+    value.as_string().map_or_else(|_| format_rego(value), |text| text.to_string())
 }
 
-fn shown(value: &Value) -> String {
+fn format_rego(value: &Value) -> String {
     let list = |items: Vec<String>| items.join(", ");
     match value {
         Value::Null => "null".to_owned(),
@@ -202,12 +204,13 @@ fn shown(value: &Value) -> String {
             (None, Some(number)) => float(number),
             (None, None) => value.to_string(),
         },
-        Value::Array(items) => format!("[{}]", list(items.iter().map(shown).collect())),
+        Value::Array(items) => format!("[{}]", list(items.iter().map(format_rego).collect())),
         Value::Set(items) if items.is_empty() => "set()".to_owned(),
-        Value::Set(items) => format!("{{{}}}", list(items.iter().map(shown).collect())),
+        Value::Set(items) => format!("{{{}}}", list(items.iter().map(format_rego).collect())),
         Value::Object(members) => {
             let members = members.iter();
-            let members = members.map(|(name, value)| format!("{}: {}", shown(name), shown(value)));
+            let members = members
+                .map(|(name, value)| format!("{}: {}", format_rego(name), format_rego(value)));
             format!("{{{}}}", list(members.collect()))
         }
         Value::Undefined => String::new(),

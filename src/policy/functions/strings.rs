@@ -2,7 +2,7 @@
 
 use regorus::Value;
 
-use super::{CallError, text};
+use super::{CallError, string_arg};
 
 /// Maps one character at a time, like Go: `ß` stays `ß`, and a final sigma is not special.
 pub(super) fn upper(arguments: &[Value]) -> Result<Value, CallError> {
@@ -18,12 +18,12 @@ pub(super) fn upper(arguments: &[Value]) -> Result<Value, CallError> {
             other => other,
         })
     };
-    Ok(Value::from(text(arguments, 0)?.chars().map(upper).collect::<String>()))
+    Ok(Value::from(string_arg(arguments, 0)?.chars().map(upper).collect::<String>()))
 }
 
 pub(super) fn lower(arguments: &[Value]) -> Result<Value, CallError> {
     let lower = |letter: char| letter.to_lowercase().next().unwrap_or(letter);
-    Ok(Value::from(text(arguments, 0)?.chars().map(lower).collect::<String>()))
+    Ok(Value::from(string_arg(arguments, 0)?.chars().map(lower).collect::<String>()))
 }
 
 /// The number of characters, elements or members.
@@ -33,14 +33,16 @@ pub(super) fn size(arguments: &[Value]) -> Result<Value, CallError> {
         Some(Value::Array(list)) => list.len(),
         Some(Value::Set(set)) => set.len(),
         Some(Value::Object(members)) => members.len(),
-        Some(_) | None => return Err(CallError::Operand(1, "a string, a list, a set or an object")),
+        Some(_) | None => {
+            return Err(CallError::Operand(1, "a string, a list, a set or an object"));
+        }
     };
     Ok(Value::from(size))
 }
 
 /// Counts occurrences of a substring. An empty one matches at every character boundary.
 pub(super) fn count(arguments: &[Value]) -> Result<Value, CallError> {
-    let (whole, part) = (text(arguments, 0)?, text(arguments, 1)?);
+    let (whole, part) = (string_arg(arguments, 0)?, string_arg(arguments, 1)?);
     Ok(Value::from(whole.matches(part).count()))
 }
 
@@ -55,7 +57,7 @@ pub(super) fn replace_n(arguments: &[Value]) -> Result<Value, CallError> {
         .map(|(old, new)| Some((text_of(old).filter(|old| !old.is_empty())?, text_of(new)?)))
         .collect();
     let pairs = pairs.ok_or_else(wrong)?;
-    let mut rest = text(arguments, 1)?;
+    let mut rest = string_arg(arguments, 1)?;
     let mut out = String::new();
     while let Some(first) = rest.chars().next() {
         let found = pairs.iter().find_map(|(old, new)| Some((new, rest.strip_prefix(&**old)?)));

@@ -7,9 +7,9 @@ pub(super) enum Builtin {
     /// It takes this many arguments.
     Arity(usize),
     /// It takes any number of arguments.
-    Any,
+    Variadic,
     /// It takes this many arguments, and exists only in Rego v0.
-    Old(usize),
+    V0Only(usize),
     /// It exists in Rego and is refused here.
     Banned,
     /// No such function.
@@ -24,12 +24,12 @@ pub(super) fn builtin(name: &str) -> Builtin {
     if name.starts_with("__") {
         return Builtin::Unknown;
     }
-    if let Some(arity) = functions::old_arity(name) {
-        return Builtin::Old(usize::from(arity));
+    if let Some(arity) = functions::v0_arity(name) {
+        return Builtin::V0Only(usize::from(arity));
     }
     match regorus::unstable::BUILTINS.get(name) {
         Some((_, arity)) => Builtin::Arity(usize::from(*arity)),
-        None if name == "print" => Builtin::Any,
+        None if name == "print" => Builtin::Variadic,
         None => Builtin::Unknown,
     }
 }

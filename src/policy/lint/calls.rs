@@ -3,68 +3,69 @@
 
 use regorus::unstable::{Expr, Span, WithModifier};
 
-use super::super::data::nearest;
+use super::super::data::closest_name;
 use super::super::functions;
 use super::builtins::{self, Builtin, builtin};
-use super::resolve::Walk;
-use super::symbols::Named;
+use super::resolve::RuleVisitor;
+use super::symbols::RuleSymbol;
 use super::syntax::chain;
 
-impl Walk<'_, '_> {
-    pub(super) fn call(&mut self, span: &Span, function: &Expr, given: usize) {
+impl RuleVisitor<'_, '_> {
+    pub(super) fn check_call(&mut self, span: &Span, function: &Expr, given: usize) {
         let chain = chain(function);
         let (Some(name), true) = (chain.variable(), chain.is_static()) else {
-            self.wrong(span, "a call of something that is not a function".to_owned(), "");
+            self.report(span, "a call of something that is not a function".to_owned(), "");
             return;
         };
-        let dotted = [vec![name.to_owned()], chain.known()].concat().join(".");
+        let dotted = [vec![name.to_owned()], chain.static_prefix()].concat().join(".");
         let path = self.full_path(name, &chain);
         let path = path.as_ref().and_then(|path| path.split_first());
         if let Some((root, path)) = path {
             let found = self.index.rules.get_key_value(path);
             match found {
-                Some((path, Named { arities, .. })) if root == "data" && !arities.is_empty() => {
+                Some((path, RuleSymbol { arities, .. }))
+                    if root == "data" && !arities.is_empty() =>
+                {
                     let wanted: Vec<String> = arities.iter().map(usize::to_string).collect();
                     if !arities.contains(&given) {
                         let message = format!(
                             "{dotted} takes {} arguments, {given} are given",
                             wanted.join(" or ")
                         );
-                        self.wrong(span, message, "");
+                        self.report(span, message, "");
                     }
                     let path = path.clone();
-                    self.need_rule(&path, false);
+                    self.require_rule(&path, false);
                     self.reads.insert(path);
                 }
-                _ => self.wrong(span, format!("{dotted} is not a function"), ""),
+                _ => self.report(span, format!("{dotted} is not a function"), ""),
             }
             return;
         }
-        self.builtin(span, &dotted, Some(given));
+        self.check_builtin(span, &dotted, Some(given));
     }
 
-    fn builtin(&mut self, span: &Span, name: &str, given: Option<usize>) {
+    fn check_builtin(&mut self, span: &Span, name: &str, given: Option<usize>) {
         match builtin(name) {
-            Builtin::Any => {}
-            Builtin::Old(_) if self.module.module.rego_v1 => {
-                self.wrong(span, format!("Rego v1 has no function {name}"), "");
+            Builtin::Variadic => {}
+            Builtin::V0Only(_) if self.module.module.rego_v1 => {
+                self.report(span, format!("Rego v1 has no function {name}"), "");
             }
-            Builtin::Arity(arity) | Builtin::Old(arity) => {
+            Builtin::Arity(arity) | Builtin::V0Only(arity) => {
                 // The engine's own functions accept an extra output argument.
-                let more = usize::from(!functions::is_own(name));
+                let more = usize::from(!functions::is_extension(name));
                 if let Some(given) = given
                     && given != arity
                     && given != arity + more
                 {
                     let message = format!("{name} takes {arity} arguments, {given} are given");
-                    self.wrong(span, message, "");
+                    self.report(span, message, "");
                 }
             }
             Builtin::Banned => {
                 let message = format!("{name} is not available");
-                let hint =
-                    "its result is not determined by the plan; put the values you need in a data file";
-                self.wrong(span, message, hint);
+                let hint = "its result is not determined by the plan; put the values you need in a data file";
+                self.report(span, message, hint);
             }
             Builtin::Unknown => {
                 let functions =
@@ -74,31 +75,31 @@ impl Walk<'_, '_> {
                     let (last, package) = path.split_last()?;
                     (package == self.module.package).then_some(last.as_str())
                 }));
-                let near = nearest(name, known.into_iter());
+                let near = closest_name(name, known.into_iter());
                 let hint = near.map_or(String::new(), |near| format!("did you mean {near}?"));
-                self.wrong(span, format!("there is no function {name}"), &hint);
+                self.report(span, format!("there is no function {name}"), &hint);
             }
         }
     }
 
-    pub(super) fn with(&mut self, with: &WithModifier) {
+    pub(super) fn check_with(&mut self, with: &WithModifier) {
         let target = chain(&with.refr);
         if let Some(name) = target.variable() {
             if self.is_global(name) {
                 // `with input.x` and `with data.x` have no effect unless the path exists.
-                self.reference(with.refr.span(), name, &target);
+                self.check_reference(with.refr.span(), name, &target);
             } else {
-                let dotted = [vec![name.to_owned()], target.known()].concat().join(".");
-                self.builtin(with.refr.span(), &dotted, None);
+                let dotted = [vec![name.to_owned()], target.static_prefix()].concat().join(".");
+                self.check_builtin(with.refr.span(), &dotted, None);
             }
         }
         let value = chain(&with.r#as);
         match value.variable() {
             Some(name) if !self.is_global(name) && !self.is_declared(name) => {
-                let dotted = [vec![name.to_owned()], value.known()].concat().join(".");
-                self.builtin(with.r#as.span(), &dotted, None);
+                let dotted = [vec![name.to_owned()], value.static_prefix()].concat().join(".");
+                self.check_builtin(with.r#as.span(), &dotted, None);
             }
-            Some(_) | None => self.expr(&with.r#as),
+            Some(_) | None => self.visit_expr(&with.r#as),
         }
     }
 }

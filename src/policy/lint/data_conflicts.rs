@@ -2,11 +2,11 @@
 
 use serde_json::Value;
 
-use super::symbols::Index;
+use super::symbols::SymbolTable;
 use crate::manifest::diagnostic::Problem;
 
 /// Reports every rule whose path is at, below or above a data value.
-pub(super) fn overlaps(index: &Index<'_>, data: &Value, problems: &mut Vec<Problem>) {
+pub(super) fn check(index: &SymbolTable<'_>, data: &Value, problems: &mut Vec<Problem>) {
     for (path, named) in &index.rules {
         let mut at = data;
         let mut clash = None;
@@ -30,7 +30,7 @@ pub(super) fn overlaps(index: &Index<'_>, data: &Value, problems: &mut Vec<Probl
                 clash.join(".")
             );
             let hint = "rename the data or the package";
-            problems.push(Problem::of_line(&named.file, named.line, message).hint(hint));
+            problems.push(Problem::in_file(&named.file, named.line, message).hint(hint));
         }
     }
 }

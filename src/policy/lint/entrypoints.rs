@@ -6,15 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use regorus::unstable::{Expr, Rule, RuleHead};
 
-use super::recursion::Uses;
-use super::symbols::{Index, Parsed, Path};
+use super::recursion::RuleDependencies;
+use super::symbols::{ParsedModule, Path, SymbolTable};
 use super::syntax::{arity, chain, head};
 use crate::config::PolicyInput;
 use crate::manifest::diagnostic::Problem;
 
 /// The effect of an entry point's results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in super::super) enum Kind {
+pub(in super::super) enum EntrypointKind {
     /// Refuses the plan.
     Deny,
     /// Warns the reviewer.
@@ -25,7 +25,7 @@ pub(in super::super) enum Kind {
     Exception,
 }
 
-impl Kind {
+impl EntrypointKind {
     const ALL: [Self; 3] = [Self::Deny, Self::Warn, Self::RequireApproval];
 
     /// Its name in a package.
@@ -39,7 +39,7 @@ impl Kind {
     }
 
     /// Classifies a rule by name; `None` if it is not an entry point.
-    pub(super) fn of(name: &str, input: PolicyInput) -> Option<Self> {
+    pub(super) fn from_name(name: &str, input: PolicyInput) -> Option<Self> {
         let exact = Self::ALL.into_iter().find(|kind| kind.name() == name);
         if exact.is_some() || input == PolicyInput::Plan {
             return exact;
@@ -70,13 +70,13 @@ pub(in super::super) struct Definition {
 
 /// A rule to evaluate, with all its definitions in one package.
 #[derive(Debug)]
-pub(in super::super) struct Entry {
+pub(in super::super) struct Entrypoint {
     /// The package, without `data.`.
     pub(in super::super) package: String,
     /// Its name in the package.
     pub(in super::super) name: String,
     /// The effect of its results.
-    pub(in super::super) kind: Kind,
+    pub(in super::super) kind: EntrypointKind,
     /// In the order of files and lines; never empty.
     pub(in super::super) definitions: Vec<Definition>,
 }
@@ -91,19 +91,19 @@ pub(in super::super) struct TestCase {
     /// Line of its head.
     pub(in super::super) line: u32,
     /// Why it cannot be run; empty if it can.
-    pub(in super::super) unfit: &'static str,
+    pub(in super::super) invalid_reason: &'static str,
     /// Whether it is a `todo_test_`, which is skipped.
     pub(in super::super) todo: bool,
 }
 
 /// Collects entry points and tests. `uses` identifies helper rules that other rules read.
-pub(super) fn catalogue(
-    index: &Index<'_>,
-    uses: &Uses,
+pub(super) fn collect(
+    index: &SymbolTable<'_>,
+    uses: &RuleDependencies,
     problems: &mut Vec<Problem>,
 ) -> super::Catalogue {
     let input = index.input;
-    let mut entries: BTreeMap<(Path, Kind, String), Vec<Definition>> = BTreeMap::new();
+    let mut entries: BTreeMap<(Path, EntrypointKind, String), Vec<Definition>> = BTreeMap::new();
     let mut tests: Vec<TestCase> = Vec::new();
     let mut seen: BTreeSet<String> = BTreeSet::new();
     for module in &index.modules {
@@ -125,12 +125,11 @@ pub(super) fn catalogue(
                 continue;
             }
             if is_test {
-                let message =
-                    format!("{name} would never run: it is not in a test file");
+                let message = format!("{name} would never run: it is not in a test file");
                 let hint = "move it to a file that ends in _test.rego";
-                problems.push(at(module, rule, message).hint(hint));
+                problems.push(problem_at(module, rule, message).hint(hint));
             }
-            let asked = Kind::of(name, input).filter(|_| is_asked(module));
+            let asked = EntrypointKind::from_name(name, input).filter(|_| is_selected(module));
             match asked {
                 Some(_) if input != PolicyInput::Plan && arity(rule).is_some() => {}
                 Some(kind) if is_set(rule) || (input != PolicyInput::Plan && is_list(rule)) => {
@@ -145,20 +144,20 @@ pub(super) fn catalogue(
                 Some(_) => {
                     let message = format!("`{name}` must be a set");
                     let hint = format!("write `{name} contains finding if {{ … }}`");
-                    problems.push(at(module, rule, message).hint(hint));
+                    problems.push(problem_at(module, rule, message).hint(hint));
                 }
                 None if input != PolicyInput::Plan => {
                     let path = [module.package.clone(), vec![name.to_owned()]].concat();
                     let is_part = || uses.values().any(|read| read.contains(&path));
-                    if is_asked(module) && gathers(rule) && !is_part() {
-                        near_object_rule(module, rule, name, problems);
+                    if is_selected(module) && is_partial_rule(rule) && !is_part() {
+                        check_object_rule_name(module, rule, name, problems);
                     }
                 }
-                None => near_miss(module, rule, name, problems),
+                None => check_plan_rule_name(module, rule, name, problems),
             }
         }
     }
-    let entries = entries.into_iter().map(|((package, kind, name), definitions)| Entry {
+    let entries = entries.into_iter().map(|((package, kind, name), definitions)| Entrypoint {
         package: package.join("."),
         name,
         kind,
@@ -167,8 +166,8 @@ pub(super) fn catalogue(
     super::Catalogue { entries: entries.collect(), tests }
 }
 
-fn at(module: &Parsed<'_>, rule: &Rule, message: String) -> Problem {
-    Problem::of_line(&module.file.file, head(rule).span.line, message)
+fn problem_at(module: &ParsedModule<'_>, rule: &Rule, message: String) -> Problem {
+    Problem::in_file(&module.file.file, head(rule).span.line, message)
 }
 
 /// Whether the rule has the form `name contains x`.
@@ -205,40 +204,48 @@ fn is_list(rule: &Rule) -> bool {
 }
 
 /// Whether the module's package is selected for evaluation.
-pub(super) fn is_asked(module: &Parsed<'_>) -> bool {
+pub(super) fn is_selected(module: &ParsedModule<'_>) -> bool {
     let package = module.package.join(".");
     let patterns = &module.file.namespaces;
-    patterns.is_empty() || patterns.iter().any(|pattern| stands_for(pattern, &package))
+    patterns.is_empty() || patterns.iter().any(|pattern| matches_wildcard(pattern, &package))
 }
 
 /// Whether `text` matches a pattern with `*` wildcards.
-fn stands_for(pattern: &str, text: &str) -> bool {
+fn matches_wildcard(pattern: &str, text: &str) -> bool {
     match pattern.split_once('*') {
         None => pattern == text,
         Some((start, rest)) => text.strip_prefix(start).is_some_and(|text| {
             let ends = text.char_indices().map(|(at, _)| at).chain([text.len()]);
-            ends.into_iter().any(|at| text.get(at..).is_some_and(|text| stands_for(rest, text)))
+            ends.into_iter()
+                .any(|at| text.get(at..).is_some_and(|text| matches_wildcard(rest, text)))
         }),
     }
 }
 
 /// Reports an unused set named almost like an entry point, which conftest would silently skip.
-fn near_object_rule(module: &Parsed<'_>, rule: &Rule, name: &str, problems: &mut Vec<Problem>) {
+fn check_object_rule_name(
+    module: &ParsedModule<'_>,
+    rule: &Rule,
+    name: &str,
+    problems: &mut Vec<Problem>,
+) {
     let folded = name.to_lowercase();
     let known = ["deny", "warn", "violation", "exception"];
     let near = |known: &&str| strsim::damerau_levenshtein(&folded, known) <= 1;
     let meant = known.into_iter().find(near).or_else(|| {
-        Kind::of(&folded, PolicyInput::Object).filter(|_| folded != name).map(Kind::name)
+        EntrypointKind::from_name(&folded, PolicyInput::Object)
+            .filter(|_| folded != name)
+            .map(EntrypointKind::name)
     });
     if let Some(meant) = meant {
         let message = format!("nothing evaluates `{name}`; it looks like `{meant}`");
         let hint = "the names are `deny`, `violation` and `warn`, alone or with `_` and a name";
-        problems.push(at(module, rule, message).hint(hint));
+        problems.push(problem_at(module, rule, message).hint(hint));
     }
 }
 
 /// Whether the rule defines a partial set or object, as an intended entry point would.
-pub(super) fn gathers(rule: &Rule) -> bool {
+pub(super) fn is_partial_rule(rule: &Rule) -> bool {
     match rule {
         Rule::Spec { head, .. } => match head {
             RuleHead::Set { .. } => true,
@@ -251,7 +258,12 @@ pub(super) fn gathers(rule: &Rule) -> bool {
     }
 }
 
-fn near_miss(module: &Parsed<'_>, rule: &Rule, name: &str, problems: &mut Vec<Problem>) {
+fn check_plan_rule_name(
+    module: &ParsedModule<'_>,
+    rule: &Rule,
+    name: &str,
+    problems: &mut Vec<Problem>,
+) {
     if arity(rule).is_some() {
         return;
     }
@@ -260,52 +272,52 @@ fn near_miss(module: &Parsed<'_>, rule: &Rule, name: &str, problems: &mut Vec<Pr
     let prefixed = ["deny_", "warn_", "require_approval_", "violation_"]
         .iter()
         .any(|prefix| folded.starts_with(prefix));
-    let foreign = folded == "violation" || folded == "violations" || (prefixed && gathers(rule));
-    let near = Kind::ALL.into_iter().find(|kind| {
-        let most = if *kind == Kind::RequireApproval { 3 } else { 1 };
+    let foreign =
+        folded == "violation" || folded == "violations" || (prefixed && is_partial_rule(rule));
+    let near = EntrypointKind::ALL.into_iter().find(|kind| {
+        let most = if *kind == EntrypointKind::RequireApproval { 3 } else { 1 };
         strsim::damerau_levenshtein(&folded, kind.name()) <= most
     });
     let near = near.or(match folded.as_str() {
-        "denied" | "denies" | "denial" | "denials" | "denying" => Some(Kind::Deny),
-        "warned" | "warning" | "warnings" => Some(Kind::Warn),
-        "approval_required" | "needs_approval" => Some(Kind::RequireApproval),
+        "denied" | "denies" | "denial" | "denials" | "denying" => Some(EntrypointKind::Deny),
+        "warned" | "warning" | "warnings" => Some(EntrypointKind::Warn),
+        "approval_required" | "needs_approval" => Some(EntrypointKind::RequireApproval),
         _ => None,
     });
     let meant = match near {
         Some(kind) => kind.name(),
-        None if foreign && folded.starts_with("warn") => Kind::Warn.name(),
-        None if foreign && folded.starts_with("require") => Kind::RequireApproval.name(),
-        None if foreign => Kind::Deny.name(),
+        None if foreign && folded.starts_with("warn") => EntrypointKind::Warn.name(),
+        None if foreign && folded.starts_with("require") => EntrypointKind::RequireApproval.name(),
+        None if foreign => EntrypointKind::Deny.name(),
         None => return,
     };
     let message = format!("nothing evaluates `{name}`; it looks like `{meant}`");
     let hint = if foreign {
-        format!("name it `{meant}`, or {FOR_OBJECTS}")
+        format!("name it `{meant}`, or {CONFTEST_HINT}")
     } else {
         format!("name it `{meant}`, or choose a less similar name if it is a helper rule")
     };
-    problems.push(at(module, rule, message).hint(hint));
+    problems.push(problem_at(module, rule, message).hint(hint));
 }
 
 /// Hint for configuring a conftest bundle.
-pub(super) const FOR_OBJECTS: &str =
+pub(super) const CONFTEST_HINT: &str =
     "declare it as a conftest bundle: {path = \"…\", input = \"object\"} in countersign.toml";
 
 fn refuse_entry_in_tests(
-    module: &Parsed<'_>,
+    module: &ParsedModule<'_>,
     rule: &Rule,
     name: &str,
     problems: &mut Vec<Problem>,
 ) {
-    if Kind::ALL.iter().any(|kind| kind.name() == name) {
-        let message =
-            format!("`{name}` is in a test file, which is not loaded with a plan");
-        problems.push(at(module, rule, message).hint("move it to a file of rules"));
+    if EntrypointKind::ALL.iter().any(|kind| kind.name() == name) {
+        let message = format!("`{name}` is in a test file, which is not loaded with a plan");
+        problems.push(problem_at(module, rule, message).hint("move it to a file of rules"));
     }
 }
 
 fn add_test(
-    module: &Parsed<'_>,
+    module: &ParsedModule<'_>,
     rule: &Rule,
     tests: &mut Vec<TestCase>,
     seen: &mut BTreeSet<String>,
@@ -328,6 +340,6 @@ fn add_test(
         name: full,
         file: module.file.file.clone(),
         line: head(rule).span.line,
-        unfit,
+        invalid_reason: unfit,
     });
 }

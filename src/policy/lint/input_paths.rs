@@ -8,33 +8,36 @@ use serde_json::Value;
 use crate::document::plan::PlanDocument;
 
 /// The schema of `input`.
-pub(super) struct Shape(Value);
+pub(super) struct InputSchema(Value);
 
-impl Shape {
-    pub(super) fn of_plan() -> Self {
+impl InputSchema {
+    pub(super) fn for_plan() -> Self {
         Self(schemars::schema_for!(PlanDocument).to_value())
     }
 
     /// Returns the first unknown member in a path, and the valid names at that position.
-    pub(super) fn missing(&self, steps: &[Option<String>]) -> Option<(String, Vec<String>)> {
-        self.step(&self.0, steps)
+    pub(super) fn unknown_member(&self, steps: &[Option<String>]) -> Option<(String, Vec<String>)> {
+        self.unknown_member_at(&self.0, steps)
     }
 
     /// The strings allowed at a path; `None` if unrestricted.
-    pub(super) fn texts(&self, steps: &[Option<String>]) -> Option<BTreeSet<String>> {
-        self.texts_at(&self.0, steps)
+    pub(super) fn allowed_strings(&self, steps: &[Option<String>]) -> Option<BTreeSet<String>> {
+        self.allowed_strings_at(&self.0, steps)
     }
 
-    fn texts_at(&self, at: &Value, steps: &[Option<String>]) -> Option<BTreeSet<String>> {
+    fn allowed_strings_at(&self, at: &Value, steps: &[Option<String>]) -> Option<BTreeSet<String>> {
         if let Some(reference) = at.get("$ref").and_then(Value::as_str) {
             let place = reference.strip_prefix('#').and_then(|pointer| self.0.pointer(pointer))?;
-            return self.texts_at(place, steps);
+            return self.allowed_strings_at(place, steps);
         }
         for choice in ["oneOf", "anyOf"] {
             if let Some(branches) = at.get(choice).and_then(Value::as_array) {
                 // Skip branches without the member. One unrestricted branch allows any string.
-                let with = branches.iter().filter(|branch| self.step(branch, steps).is_none());
-                let all: Option<Vec<_>> = with.map(|branch| self.texts_at(branch, steps)).collect();
+                let with = branches
+                    .iter()
+                    .filter(|branch| self.unknown_member_at(branch, steps).is_none());
+                let all: Option<Vec<_>> =
+                    with.map(|branch| self.allowed_strings_at(branch, steps)).collect();
                 return Some(all?.into_iter().flatten().collect());
             }
         }
@@ -51,22 +54,27 @@ impl Shape {
         match first {
             Some(name) => {
                 let inner = at.get("properties").and_then(|members| members.get(name));
-                self.texts_at(inner.or_else(|| at.get("additionalProperties"))?, rest)
+                self.allowed_strings_at(inner.or_else(|| at.get("additionalProperties"))?, rest)
             }
-            None => self.texts_at(at.get("items")?, rest),
+            None => self.allowed_strings_at(at.get("items")?, rest),
         }
     }
 
-    fn step(&self, at: &Value, steps: &[Option<String>]) -> Option<(String, Vec<String>)> {
+    fn unknown_member_at(
+        &self,
+        at: &Value,
+        steps: &[Option<String>],
+    ) -> Option<(String, Vec<String>)> {
         let (first, rest) = steps.split_first()?;
         if let Some(reference) = at.get("$ref").and_then(Value::as_str) {
             let place = reference.strip_prefix('#').and_then(|pointer| self.0.pointer(pointer));
-            return place.and_then(|place| self.step(place, steps));
+            return place.and_then(|place| self.unknown_member_at(place, steps));
         }
         for choice in ["oneOf", "anyOf"] {
             if let Some(branches) = at.get(choice).and_then(Value::as_array) {
                 // One matching branch is enough: which one applies depends on the plan.
-                let all: Vec<_> = branches.iter().map(|branch| self.step(branch, steps)).collect();
+                let all: Vec<_> =
+                    branches.iter().map(|branch| self.unknown_member_at(branch, steps)).collect();
                 return all.into_iter().collect::<Option<Vec<_>>>()?.into_iter().next();
             }
         }
@@ -78,7 +86,7 @@ impl Shape {
         };
         if is("array") {
             return match first {
-                None => at.get("items").and_then(|items| self.step(items, rest)),
+                None => at.get("items").and_then(|items| self.unknown_member_at(items, rest)),
                 Some(name) => Some((name.clone(), Vec::new())),
             };
         }
@@ -86,14 +94,14 @@ impl Shape {
             let Some(name) = first else { return None };
             let members = at.get("properties").and_then(Value::as_object);
             if let Some(inner) = members.and_then(|members| members.get(name)) {
-                return self.step(inner, rest);
+                return self.unknown_member_at(inner, rest);
             }
             return match at.get("additionalProperties") {
                 Some(Value::Bool(false)) => {
                     let known = members.into_iter().flat_map(|members| members.keys().cloned());
                     Some((name.clone(), known.collect()))
                 }
-                Some(inner) => self.step(inner, rest),
+                Some(inner) => self.unknown_member_at(inner, rest),
                 None => None,
             };
         }
@@ -110,11 +118,11 @@ mod tests {
 
     #[test]
     fn a_misspelt_member_is_found_and_a_real_one_is_not() {
-        let shape = Shape::of_plan();
+        let shape = InputSchema::for_plan();
         let missing = |path: &str| {
             let step = |name: &str| (name != "*").then(|| name.to_owned());
             let steps: Vec<Option<String>> = path.split('.').map(step).collect();
-            shape.missing(&steps).map(|(name, _)| name)
+            shape.unknown_member(&steps).map(|(name, _)| name)
         };
         for good in [
             "effect.changes.*.class",

@@ -22,10 +22,10 @@ use super::engine;
 use super::protocol::RuleSet;
 use crate::manifest::diagnostic::Problem;
 
-pub(super) use entrypoints::{Entry, Kind, TestCase};
+pub(super) use entrypoints::{Entrypoint, EntrypointKind, TestCase};
 
 /// Root package of the built-in bundle.
-pub(super) const OWN: &str = "countersign";
+pub(super) const BUILTIN_PACKAGE: &str = "countersign";
 /// Package of the generated module, which no bundle may define.
 pub(super) const AGGREGATOR: &str = "__countersign";
 
@@ -33,15 +33,15 @@ pub(super) const AGGREGATOR: &str = "__countersign";
 #[derive(Debug, Default)]
 pub(super) struct Catalogue {
     /// One per package and kind, sorted.
-    pub(super) entries: Vec<Entry>,
+    pub(super) entries: Vec<Entrypoint>,
     /// Every test, by file and line.
     pub(super) tests: Vec<TestCase>,
 }
 
 impl Catalogue {
     /// The number of rule definitions to evaluate.
-    pub(super) fn rules(&self) -> u32 {
-        let asked = self.entries.iter().filter(|entry| entry.kind != Kind::Exception);
+    pub(super) fn rule_count(&self) -> u32 {
+        let asked = self.entries.iter().filter(|entry| entry.kind != EntrypointKind::Exception);
         let rules: usize = asked.map(|entry| entry.definitions.len()).sum();
         u32::try_from(rules).unwrap_or(u32::MAX)
     }
@@ -64,11 +64,11 @@ pub(super) fn check(
         return Err(problems);
     }
     let parsed = engine.get_modules().clone();
-    let index = symbols::Index::build(set, &parsed, data, &mut problems);
-    let uses = resolve::walk(&index, &mut problems);
-    let catalogue = entrypoints::catalogue(&index, &uses, &mut problems);
-    data_conflicts::overlaps(&index, data, &mut problems);
-    recursion::recursion(&index, &uses, &mut problems);
+    let index = symbols::SymbolTable::build(set, &parsed, data, &mut problems);
+    let uses = resolve::check_rules(&index, &mut problems);
+    let catalogue = entrypoints::collect(&index, &uses, &mut problems);
+    data_conflicts::check(&index, data, &mut problems);
+    recursion::check(&index, &uses, &mut problems);
     if catalogue.entries.is_empty() && problems.is_empty() {
         let message =
             "no package defines `deny`, `warn` or `require_approval`: nothing would be evaluated";

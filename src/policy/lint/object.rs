@@ -1,10 +1,10 @@
 //! Recognizes paths that no Kubernetes object or stack resource has: members of other conftest
 //! inputs, and unknown metadata fields.
 
-use super::super::data::nearest;
+use super::super::data::closest_name;
 
 /// Members that no Kubernetes kind has, and the type of document each belongs to.
-const OTHERS: &[(&str, &str)] = &[
+const FOREIGN_MEMBERS: &[(&str, &str)] = &[
     ("AWSTemplateFormatVersion", TEMPLATE),
     ("Outputs", TEMPLATE),
     ("Parameters", TEMPLATE),
@@ -27,7 +27,7 @@ const OTHERS: &[(&str, &str)] = &[
 const TEMPLATE: &str = "a whole template; a resource has `Type` and `Properties`";
 const TERRAFORM: &str = "Terraform";
 /// Item members of the inputs that conftest passes as a list.
-const OF_ITEMS: &[&str] = &["Cmd", "contents", "path"];
+const LIST_ITEM_MEMBERS: &[&str] = &["Cmd", "contents", "path"];
 /// Fields of `ObjectMeta` in any version.
 const METADATA: &[&str] = &[
     "annotations",
@@ -50,15 +50,15 @@ const METADATA: &[&str] = &[
 ];
 
 /// Returns a message and a hint if no object can have this path.
-pub(super) fn missing(place: &[Option<String>]) -> Option<(String, String)> {
+pub(super) fn diagnose_path(place: &[Option<String>]) -> Option<(String, String)> {
     let mut steps = place.iter().map(Option::as_deref);
     let advice = "remove the rule, or name the packages for objects in `namespaces`";
     match (steps.next()?, steps.next()) {
-        (None, Some(Some(name))) if OF_ITEMS.contains(&name) => {
+        (None, Some(Some(name))) if LIST_ITEM_MEMBERS.contains(&name) => {
             Some(("`input` is one object, not a list".to_owned(), advice.to_owned()))
         }
         (Some("metadata"), Some(Some(name))) if !METADATA.contains(&name) => {
-            let near = nearest(name, METADATA.iter().copied());
+            let near = closest_name(name, METADATA.iter().copied());
             let hint = near.map_or(String::new(), |near| format!("did you mean `{near}`?"));
             Some((format!("no object has `{name}` in its metadata"), hint))
         }
@@ -66,7 +66,7 @@ pub(super) fn missing(place: &[Option<String>]) -> Option<(String, String)> {
             Some((format!("`{name}` is a string"), String::new()))
         }
         (Some(name), _) => {
-            let (_, other) = OTHERS.iter().find(|(other, _)| *other == name)?;
+            let (_, other) = FOREIGN_MEMBERS.iter().find(|(other, _)| *other == name)?;
             Some((format!("no object has `{name}`: it belongs to {other}"), advice.to_owned()))
         }
         (None, _) => None,

@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::symbols::{Index, Path};
+use super::symbols::{Path, SymbolTable};
 use crate::manifest::diagnostic::Problem;
 
 /// What each rule reads.
-pub(super) type Uses = BTreeMap<Path, BTreeSet<Path>>;
+pub(super) type RuleDependencies = BTreeMap<Path, BTreeSet<Path>>;
 
 /// Reports recursive rules. Iterative, so a long chain of rules cannot overflow the stack.
-pub(super) fn recursion(index: &Index<'_>, uses: &Uses, problems: &mut Vec<Problem>) {
+pub(super) fn check(index: &SymbolTable<'_>, uses: &RuleDependencies, problems: &mut Vec<Problem>) {
     let mut readers: BTreeMap<&Path, Vec<&Path>> = BTreeMap::new();
     let mut open: BTreeMap<&Path, usize> = BTreeMap::new();
     for (reader, read) in uses {
@@ -33,19 +33,23 @@ pub(super) fn recursion(index: &Index<'_>, uses: &Uses, problems: &mut Vec<Probl
     }
     // Every remaining rule is in a cycle or depends on one.
     while let Some(start) = open.keys().next().copied() {
-        let circle = circle(start, uses, &open);
+        let circle = find_cycle(start, uses, &open);
         if let Some(named) = circle.first().and_then(|first| index.rules.get(*first)) {
             let names: Vec<String> =
                 circle.iter().chain(circle.first()).map(|rule| rule.join(".")).collect();
             let message = format!("recursion: {}", names.join(" needs "));
-            problems.push(Problem::of_line(&named.file, named.line, message));
+            problems.push(Problem::in_file(&named.file, named.line, message));
         }
         // Report one cycle per run.
         open.clear();
     }
 }
 
-fn circle<'a>(start: &'a Path, uses: &'a Uses, open: &BTreeMap<&Path, usize>) -> Vec<&'a Path> {
+fn find_cycle<'a>(
+    start: &'a Path,
+    uses: &'a RuleDependencies,
+    open: &BTreeMap<&Path, usize>,
+) -> Vec<&'a Path> {
     let mut way: Vec<&Path> = Vec::new();
     let mut at = start;
     loop {

@@ -5,33 +5,36 @@ use std::collections::BTreeSet;
 
 use regorus::unstable::{AssignOp, Expr, Literal, Query, Ref, Rule, RuleBody, RuleHead, Span};
 
-use super::super::data::nearest;
-use super::entrypoints::{gathers, is_asked};
-use super::input_paths::Shape;
-use super::unsatisfiable::{self, Definition, Need};
+use super::super::data::closest_name;
+use super::entrypoints::{is_partial_rule, is_selected};
+use super::input_paths::InputSchema;
 use super::object;
-use super::recursion::Uses;
+use super::recursion::RuleDependencies;
 use super::scope::{self, Scope};
-use super::symbols::{Index, Parsed, Path};
-use super::syntax::{Chain, Place, chain, head, parts};
+use super::symbols::{ParsedModule, Path, SymbolTable};
+use super::syntax::{Chain, InputPath, chain, head, subexpressions};
+use super::unsatisfiable::{self, Precondition, RuleConditions};
 use crate::config::PolicyInput;
 use crate::manifest::diagnostic::Problem;
 
 /// Checks every rule and returns the dependency graph.
-pub(super) fn walk(index: &Index<'_>, problems: &mut Vec<Problem>) -> Uses {
-    let mut uses = Uses::new();
+pub(super) fn check_rules(
+    index: &SymbolTable<'_>,
+    problems: &mut Vec<Problem>,
+) -> RuleDependencies {
+    let mut uses = RuleDependencies::new();
     let mut definitions = Vec::new();
-    let shape = Shape::of_plan();
+    let shape = InputSchema::for_plan();
     for module in &index.modules {
-        imports(index, module, problems);
+        check_imports(index, module, problems);
         for rule in &module.module.policy {
             let name = chain(head(rule).name);
             let mut path = module.package.clone();
             path.extend(name.variable().map(str::to_owned));
-            path.extend(name.known());
+            path.extend(name.static_prefix());
             let reads = uses.entry(path.clone()).or_default();
             let (scopes, bodies) = (Vec::new(), Vec::new());
-            let mut walk = Walk {
+            let mut walk = RuleVisitor {
                 index,
                 module,
                 shape: &shape,
@@ -40,69 +43,69 @@ pub(super) fn walk(index: &Index<'_>, problems: &mut Vec<Problem>) -> Uses {
                 scopes,
                 bodies,
                 needed: false,
-                plain: false,
+                allow_constant: false,
             };
-            walk.rule(rule);
-            definitions.push(Definition {
+            walk.visit_rule(rule);
+            definitions.push(RuleConditions {
                 path,
-                gathers: gathers(rule),
+                is_partial: is_partial_rule(rule),
                 default: matches!(rule.as_ref(), Rule::Default { .. }),
-                asked: is_asked(module) && !module.file.tests,
+                is_evaluated: is_selected(module) && !module.file.tests,
                 bodies: walk.bodies,
             });
         }
     }
     if index.input != PolicyInput::Plan {
-        unsatisfiable::look(index, &definitions, problems);
+        unsatisfiable::check(index, &definitions, problems);
     }
     uses
 }
 
-fn imports(index: &Index<'_>, module: &Parsed<'_>, problems: &mut Vec<Problem>) {
+fn check_imports(index: &SymbolTable<'_>, module: &ParsedModule<'_>, problems: &mut Vec<Problem>) {
     for import in &module.module.imports {
         let chain = chain(&import.refr);
         let needed = index.input == PolicyInput::Plan;
-        if needed && chain.variable() == Some("data") && !index.exists(&chain.known()) {
+        if needed && chain.variable() == Some("data") && !index.exists(&chain.static_prefix()) {
             let message = format!("nothing is defined at {}", import.refr.span().text());
-            problems.push(Problem::of_line(&module.file.file, import.span.line, message));
+            problems.push(Problem::in_file(&module.file.file, import.span.line, message));
         }
     }
 }
 
 /// Members of `show -json` that vary between runs, and so are left out of plans.
-const ABSENT: [&str; 3] = ["relevant_attributes", "resource_drift", "timestamp"];
+const VOLATILE_MEMBERS: [&str; 3] = ["relevant_attributes", "resource_drift", "timestamp"];
 
 /// The state for checking one rule.
-pub(super) struct Walk<'a, 'p> {
-    pub(super) index: &'a Index<'a>,
-    pub(super) module: &'a Parsed<'a>,
-    pub(super) shape: &'a Shape,
+pub(super) struct RuleVisitor<'a, 'p> {
+    pub(super) index: &'a SymbolTable<'a>,
+    pub(super) module: &'a ParsedModule<'a>,
+    pub(super) shape: &'a InputSchema,
     pub(super) problems: &'p mut Vec<Problem>,
     pub(super) reads: &'p mut BTreeSet<Path>,
     pub(super) scopes: Vec<Scope>,
     /// What each body of the rule needs.
-    bodies: Vec<Vec<Need>>,
+    bodies: Vec<Vec<Precondition>>,
     /// Whether the body can only be true if the current expression is defined.
     needed: bool,
     /// Whether the next expression may be a member that is the same in every plan.
-    pub(super) plain: bool,
+    pub(super) allow_constant: bool,
 }
 
-impl Walk<'_, '_> {
-    pub(super) fn wrong(&mut self, span: &Span, message: String, hint: &str) {
-        let problem = Problem::of_line(&self.module.file.file, span.line, message);
+impl RuleVisitor<'_, '_> {
+    pub(super) fn report(&mut self, span: &Span, message: String, hint: &str) {
+        let problem = Problem::in_file(&self.module.file.file, span.line, message);
         self.problems.push(problem.hint(hint));
     }
 
     /// Whether `name` refers to a rule in the package, an import or a root document.
     pub(super) fn is_global(&self, name: &str) -> bool {
-        self.own(name).is_some()
+        self.resolve_in_package(name).is_some()
             || matches!(name, "input" | "data")
             || self.module.aliases.contains_key(name)
     }
 
     /// Resolves `name` to a rule, or a prefix of one, in this module's package.
-    fn own(&self, name: &str) -> Option<Path> {
+    fn resolve_in_package(&self, name: &str) -> Option<Path> {
         let mut path = self.module.package.clone();
         path.push(name.to_owned());
         let mut beneath = self.index.rules.range(path.clone()..);
@@ -119,102 +122,103 @@ impl Walk<'_, '_> {
         self.scopes.iter().any(|scope| scope.bound.contains(name) || scope.declared.contains(name))
     }
 
-    fn enter(&mut self, query: &Query) {
-        let scope = scope::of_query(query, &|name| self.is_global(name) && !self.is_declared(name));
+    fn enter_scope(&mut self, query: &Query) {
+        let scope =
+            scope::from_query(query, &|name| self.is_global(name) && !self.is_declared(name));
         self.scopes.push(scope);
         for stmt in &query.stmts {
             let (name, place) = if let Literal::SomeIn { value, collection, .. } = &stmt.literal {
-                let item = |place: Place| [place, vec![None]].concat();
-                (value, self.place(collection).map(item))
+                let item = |place: InputPath| [place, vec![None]].concat();
+                (value, self.resolve_input_path(collection).map(item))
             } else if let Literal::Expr { expr, .. } = &stmt.literal
                 && let Expr::AssignExpr { op: AssignOp::ColEq, lhs, rhs, .. } = expr.as_ref()
             {
-                (lhs, self.place(rhs))
+                (lhs, self.resolve_input_path(rhs))
             } else {
                 continue;
             };
             if let (Expr::Var { span, .. }, Some(place)) = (name.as_ref(), place)
                 && let Some(scope) = self.scopes.last_mut()
             {
-                scope.places.insert(span.text().to_owned(), place);
+                scope.input_paths.insert(span.text().to_owned(), place);
             }
         }
     }
 
     /// The path into `input` that an expression refers to, if known.
-    pub(super) fn place(&self, expr: &Expr) -> Option<Place> {
+    pub(super) fn resolve_input_path(&self, expr: &Expr) -> Option<InputPath> {
         let chain = chain(expr);
         let name = chain.variable()?;
         let local = |scope: &&Scope| scope.bound.contains(name) || scope.declared.contains(name);
         let mut place = match self.scopes.iter().rev().find(local) {
-            Some(scope) => scope.places.get(name)?.clone(),
+            Some(scope) => scope.input_paths.get(name)?.clone(),
             None => {
                 let path = self.root(name)?;
                 let (root, path) = path.split_first()?;
                 (root == "input").then(|| path.iter().cloned().map(Some).collect())?
             }
         };
-        place.extend(chain.place());
+        place.extend(chain.to_path());
         Some(place)
     }
 
-    fn need(&mut self, need: Need) {
+    fn require(&mut self, need: Precondition) {
         if let (true, Some(needs)) = (self.needed, self.bodies.last_mut()) {
             needs.push(need);
         }
     }
 
     /// Visits expressions that may be undefined without making the body false.
-    fn aside(&mut self, look: impl FnOnce(&mut Self)) {
+    fn visit_optional(&mut self, look: impl FnOnce(&mut Self)) {
         let needed = std::mem::replace(&mut self.needed, false);
         look(self);
         self.needed = needed;
     }
 
-    fn leave(&mut self) {
+    fn leave_scope(&mut self) {
         self.scopes.pop();
     }
 
-    fn rule(&mut self, rule: &Rule) {
+    fn visit_rule(&mut self, rule: &Rule) {
         match rule {
             Rule::Default { args, value, .. } => {
-                self.arguments(args);
+                self.bind_arguments(args);
                 self.bodies.push(Vec::new());
-                self.expr(value);
-                self.leave();
+                self.visit_expr(value);
+                self.leave_scope();
             }
             Rule::Spec { head, bodies, .. } => {
                 match head {
-                    RuleHead::Func { args, .. } => self.arguments(args),
-                    RuleHead::Compr { .. } | RuleHead::Set { .. } => self.arguments(&[]),
+                    RuleHead::Func { args, .. } => self.bind_arguments(args),
+                    RuleHead::Compr { .. } | RuleHead::Set { .. } => self.bind_arguments(&[]),
                 }
                 let mut bodies = bodies.iter();
                 let first = bodies.next();
                 self.bodies.push(Vec::new());
                 self.needed = true;
                 if let Some(RuleBody { query, .. }) = first {
-                    self.enter(query);
-                    self.head(head);
-                    self.lines(query);
-                    self.leave();
+                    self.enter_scope(query);
+                    self.visit_head(head);
+                    self.visit_statements(query);
+                    self.leave_scope();
                 } else {
-                    self.head(head);
+                    self.visit_head(head);
                 }
                 for RuleBody { assign, query, .. } in bodies {
                     self.bodies.push(Vec::new());
-                    self.enter(query);
+                    self.enter_scope(query);
                     if let Some(assign) = assign {
-                        self.expr(&assign.value);
+                        self.visit_expr(&assign.value);
                     }
-                    self.lines(query);
-                    self.leave();
+                    self.visit_statements(query);
+                    self.leave_scope();
                 }
-                self.leave();
+                self.leave_scope();
             }
         }
     }
 
-    fn arguments(&mut self, args: &[Ref<Expr>]) {
+    fn bind_arguments(&mut self, args: &[Ref<Expr>]) {
         let mut scope = Scope::default();
         for argument in args {
             scope::pattern_names(argument, &mut |name| {
@@ -224,7 +228,7 @@ impl Walk<'_, '_> {
         self.scopes.push(scope);
     }
 
-    fn head(&mut self, head: &RuleHead) {
+    fn visit_head(&mut self, head: &RuleHead) {
         let (name, value) = match head {
             RuleHead::Compr { refr, assign, .. } | RuleHead::Func { refr, assign, .. } => {
                 (refr, assign.as_ref().map(|assign| &assign.value))
@@ -232,14 +236,14 @@ impl Walk<'_, '_> {
             RuleHead::Set { refr, key, .. } => (refr, key.as_ref()),
         };
         for index in chain(name).indices() {
-            self.expr(index);
+            self.visit_expr(index);
         }
         if let Some(value) = value {
-            self.expr(value);
+            self.visit_expr(value);
         }
     }
 
-    fn lines(&mut self, query: &Query) {
+    fn visit_statements(&mut self, query: &Query) {
         let needed = self.needed;
         for stmt in &query.stmts {
             // `with` may substitute an input that has the path.
@@ -248,67 +252,67 @@ impl Walk<'_, '_> {
                 Literal::SomeVars { .. } => {}
                 Literal::SomeIn { key, value, collection, .. } => {
                     for expr in key.iter().chain([value, collection]) {
-                        self.expr(expr);
+                        self.visit_expr(expr);
                     }
                 }
-                Literal::Expr { expr, .. } => self.expr(expr),
-                Literal::NotExpr { expr, .. } => self.aside(|walk| walk.expr(expr)),
+                Literal::Expr { expr, .. } => self.visit_expr(expr),
+                Literal::NotExpr { expr, .. } => self.visit_optional(|walk| walk.visit_expr(expr)),
                 Literal::Every { key, value, domain, query, .. } => {
-                    self.expr(domain);
+                    self.visit_expr(domain);
                     self.needed = false;
                     let mut scope = Scope::default();
                     let names = key.iter().chain([value]);
                     scope.bound.extend(names.map(|name| name.text().to_owned()));
                     self.scopes.push(scope);
-                    self.query(query, &[]);
-                    self.leave();
+                    self.visit_query(query, &[]);
+                    self.leave_scope();
                 }
             }
             for with in &stmt.with_mods {
-                self.with(with);
+                self.check_with(with);
             }
         }
         self.needed = needed;
     }
 
-    fn query(&mut self, query: &Query, terms: &[&Ref<Expr>]) {
-        self.aside(|walk| {
-            walk.enter(query);
+    fn visit_query(&mut self, query: &Query, terms: &[&Ref<Expr>]) {
+        self.visit_optional(|walk| {
+            walk.enter_scope(query);
             for term in terms {
-                walk.expr(term);
+                walk.visit_expr(term);
             }
-            walk.lines(query);
-            walk.leave();
+            walk.visit_statements(query);
+            walk.leave_scope();
         });
     }
 
-    pub(super) fn expr(&mut self, expr: &Expr) {
-        let plain = std::mem::take(&mut self.plain);
-        let compared = self.comparison(expr);
+    pub(super) fn visit_expr(&mut self, expr: &Expr) {
+        let plain = std::mem::take(&mut self.allow_constant);
+        let compared = self.check_comparison(expr);
         match expr {
             Expr::ArrayCompr { term, query, .. } | Expr::SetCompr { term, query, .. } => {
-                self.query(query, &[term]);
+                self.visit_query(query, &[term]);
             }
-            Expr::ObjectCompr { key, value, query, .. } => self.query(query, &[key, value]),
+            Expr::ObjectCompr { key, value, query, .. } => self.visit_query(query, &[key, value]),
             Expr::Call { span, fcn, params, .. } => {
-                self.call(span, fcn, params.len());
+                self.check_call(span, fcn, params.len());
                 for parameter in params {
-                    self.expr(parameter);
+                    self.visit_expr(parameter);
                 }
             }
             Expr::Var { .. } | Expr::RefDot { .. } | Expr::RefBrack { .. } => {
                 let chain = chain(expr);
                 for index in chain.indices() {
-                    self.expr(index);
+                    self.visit_expr(index);
                 }
                 match chain.variable() {
                     Some(name) => {
-                        self.reference(expr.span(), name, &chain);
+                        self.check_reference(expr.span(), name, &chain);
                         if !plain {
-                            self.constant(expr);
+                            self.check_constant(expr);
                         }
                     }
-                    None => self.expr(chain.root),
+                    None => self.visit_expr(chain.root),
                 }
             }
             Expr::Array { .. }
@@ -320,11 +324,11 @@ impl Walk<'_, '_> {
             | Expr::ArithExpr { .. }
             | Expr::AssignExpr { .. }
             | Expr::Membership { .. } => {
-                for part in parts(expr) {
-                    self.plain = compared;
-                    self.expr(part);
+                for part in subexpressions(expr) {
+                    self.allow_constant = compared;
+                    self.visit_expr(part);
                 }
-                self.plain = false;
+                self.allow_constant = false;
             }
             Expr::String { .. }
             | Expr::RawString { .. }
@@ -334,15 +338,15 @@ impl Walk<'_, '_> {
         }
     }
 
-    pub(super) fn reference(&mut self, span: &Span, name: &str, chain: &Chain<'_>) {
+    pub(super) fn check_reference(&mut self, span: &Span, name: &str, chain: &Chain<'_>) {
         if name == "_" {
             return;
         }
         if self.is_bound(name) {
             let local = |scope: &&Scope| scope.bound.contains(name);
             let scope = self.scopes.iter().rev().find(local);
-            if let Some(place) = scope.and_then(|scope| scope.places.get(name)) {
-                self.input_path(span, &[place.clone(), chain.place()].concat());
+            if let Some(place) = scope.and_then(|scope| scope.input_paths.get(name)) {
+                self.check_input_path(span, &[place.clone(), chain.to_path()].concat());
             }
             return;
         }
@@ -355,96 +359,96 @@ impl Walk<'_, '_> {
                 "no rule, import or variable of this body has that name; an expression under `not` \
                  binds nothing"
             };
-            self.wrong(span, message, hint);
+            self.report(span, message, hint);
             return;
         }
         let Some(path) = self.full_path(name, chain) else { return };
         match path.split_first() {
             Some((root, path)) if root == "data" => {
-                self.read(span, path);
-                self.need_rule(path, !chain.is_static());
+                self.check_data_path(span, path);
+                self.require_rule(path, !chain.is_static());
             }
             Some((_input, path)) => {
-                let alias = path.len().saturating_sub(chain.known().len());
-                let alias: Place = path.iter().take(alias).cloned().map(Some).collect();
-                self.input_path(span, &[alias, chain.place()].concat());
+                let alias = path.len().saturating_sub(chain.static_prefix().len());
+                let alias: InputPath = path.iter().take(alias).cloned().map(Some).collect();
+                self.check_input_path(span, &[alias, chain.to_path()].concat());
             }
             None => {}
         }
     }
 
     /// Records that the body needs the value of the rule at `path` or at a prefix of it.
-    pub(super) fn need_rule(&mut self, path: &[String], dynamic: bool) {
+    pub(super) fn require_rule(&mut self, path: &[String], dynamic: bool) {
         let lengths = (1..=path.len()).rev();
         let rule = lengths.filter_map(|length| path.get(..length));
         let rule = rule.into_iter().find(|path| self.index.rules.contains_key(*path));
         if let Some(rule) = rule.map(<[String]>::to_vec) {
             let member = dynamic || rule.len() < path.len();
-            self.need(Need::Rule { path: rule, member });
+            self.require(Precondition::Rule { path: rule, member });
         }
     }
 
-    fn input_path(&mut self, span: &Span, steps: &[Option<String>]) {
+    fn check_input_path(&mut self, span: &Span, steps: &[Option<String>]) {
         if self.index.input == PolicyInput::TerraformPlan {
             if let Some(Some(name)) = steps.first()
-                && ABSENT.contains(&name.as_str())
+                && VOLATILE_MEMBERS.contains(&name.as_str())
             {
                 let message = format!("no plan has `{name}`, which differs from run to run");
-                self.wrong(span, message, "leave this rule out");
+                self.report(span, message, "leave this rule out");
             }
             return;
         }
         if self.index.input != PolicyInput::Plan {
-            if let Some((message, hint)) = object::missing(steps) {
-                self.never(span, &message, hint);
+            if let Some((message, hint)) = object::diagnose_path(steps) {
+                self.mark_unsatisfiable(span, &message, hint);
             }
             return;
         }
-        if let Some((name, known)) = self.shape.missing(steps) {
-            let near = nearest(&name, known.iter().map(String::as_str));
+        if let Some((name, known)) = self.shape.unknown_member(steps) {
+            let near = closest_name(&name, known.iter().map(String::as_str));
             let hint = match near {
                 Some(near) => format!("did you mean `{near}`?"),
                 None => "`countersign schema plan` shows what a plan has".to_owned(),
             };
             let message = format!("no plan has `{name}` at {}", span.text());
-            self.wrong(span, message, &hint);
+            self.report(span, message, &hint);
         }
     }
 
     /// Records that the body can never be true.
-    pub(super) fn never(&mut self, span: &Span, message: &str, hint: String) {
+    pub(super) fn mark_unsatisfiable(&mut self, span: &Span, message: &str, hint: String) {
         let message = format!("this rule can never be true: {message} ({})", span.text());
-        let problem = Problem::of_line(&self.module.file.file, span.line, message).hint(hint);
-        self.need(Need::Never(problem));
+        let problem = Problem::in_file(&self.module.file.file, span.line, message).hint(hint);
+        self.require(Precondition::Never(problem));
     }
 
     /// Resolves a reference that starts at a global name to a path from `data` or `input`.
     pub(super) fn full_path(&self, name: &str, chain: &Chain<'_>) -> Option<Path> {
         let mut path = self.root(name)?;
-        path.extend(chain.known());
+        path.extend(chain.static_prefix());
         Some(path)
     }
 
     fn root(&self, name: &str) -> Option<Path> {
         if let Some(alias) = self.module.aliases.get(name) {
             Some(alias.clone())
-        } else if let Some(own) = self.own(name) {
+        } else if let Some(own) = self.resolve_in_package(name) {
             Some([vec!["data".to_owned()], own].concat())
         } else {
             matches!(name, "input" | "data").then(|| vec![name.to_owned()])
         }
     }
 
-    fn read(&mut self, span: &Span, path: &[String]) {
+    fn check_data_path(&mut self, span: &Span, path: &[String]) {
         if path.is_empty() {
             let message = "a reference to all of `data`".to_owned();
-            self.wrong(span, message, "name the package or the data that is meant");
+            self.report(span, message, "name the package or the data that is meant");
             return;
         }
         if !self.index.exists(path) {
             let message = format!("nothing is defined at data.{}", path.join("."));
             if self.index.input != PolicyInput::Plan {
-                self.never(
+                self.mark_unsatisfiable(
                     span,
                     &message,
                     "give its folder the same `input = \"object\"`".to_owned(),
@@ -452,7 +456,7 @@ impl Walk<'_, '_> {
                 return;
             }
             let hint = "a rule that reads it would never be true";
-            self.wrong(span, message, hint);
+            self.report(span, message, hint);
         }
         let read: Vec<Path> = self.index.rules_at(path).cloned().collect();
         self.reads.extend(read);

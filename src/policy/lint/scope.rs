@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use regorus::unstable::{AssignOp, Expr, Literal, Query};
 
 use super::builtins::{Builtin, builtin};
-use super::syntax::{Place, chain, parts};
+use super::syntax::{InputPath, chain, subexpressions};
 
 /// The bound and the declared variables of a body.
 #[derive(Default)]
@@ -15,11 +15,11 @@ pub(super) struct Scope {
     /// Declared by `some` or `:=`; these shadow global names.
     pub(super) declared: BTreeSet<String>,
     /// The path into `input` that each variable refers to, if known.
-    pub(super) places: BTreeMap<String, Place>,
+    pub(super) input_paths: BTreeMap<String, InputPath>,
 }
 
 /// Builds the scope of a body. `global` tests whether an undeclared name is a rule or an import.
-pub(super) fn of_query(query: &Query, global: &dyn Fn(&str) -> bool) -> Scope {
+pub(super) fn from_query(query: &Query, global: &dyn Fn(&str) -> bool) -> Scope {
     let mut scope = Scope::default();
     // Declarations apply to the whole body, so collect them first.
     for stmt in &query.stmts {
@@ -57,10 +57,10 @@ pub(super) fn of_query(query: &Query, global: &dyn Fn(&str) -> bool) -> Scope {
                 for pattern in key.iter().chain([value]) {
                     pattern_names(pattern, &mut bind);
                 }
-                binds(collection, &mut bind);
+                visit_bindings(collection, &mut bind);
             }
-            Literal::Expr { expr, .. } => binds(expr, &mut bind),
-            Literal::Every { domain, .. } => binds(domain, &mut bind),
+            Literal::Expr { expr, .. } => visit_bindings(expr, &mut bind),
+            Literal::Every { domain, .. } => visit_bindings(domain, &mut bind),
         }
     }
     scope
@@ -78,7 +78,7 @@ pub(super) fn pattern_names(pattern: &Expr, name: &mut dyn FnMut(&str)) {
 }
 
 /// Calls `bind` for each variable that an expression outside `not` binds.
-fn binds(expr: &Expr, bind: &mut dyn FnMut(&str)) {
+fn visit_bindings(expr: &Expr, bind: &mut dyn FnMut(&str)) {
     if let Expr::AssignExpr { op, lhs, rhs, .. } = expr {
         pattern_names(lhs, bind);
         if matches!(op, AssignOp::Eq) {
@@ -90,7 +90,7 @@ fn binds(expr: &Expr, bind: &mut dyn FnMut(&str)) {
         // `walk(x, [path, value])`: the extra argument receives the result.
         let chain = chain(fcn);
         let mut name: Vec<String> = chain.variable().map(str::to_owned).into_iter().collect();
-        name.extend(chain.known());
+        name.extend(chain.static_prefix());
         if let Builtin::Arity(arity) = builtin(&name.join("."))
             && params.len() == arity + 1
             && let Some(out) = params.last()
@@ -98,7 +98,7 @@ fn binds(expr: &Expr, bind: &mut dyn FnMut(&str)) {
             pattern_names(out, bind);
         }
     }
-    for part in parts(expr) {
-        binds(part, bind);
+    for part in subexpressions(expr) {
+        visit_bindings(part, bind);
     }
 }

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::super::protocol::{ModuleFile, RuleSet};
 use super::syntax::{arity, chain, head};
-use super::{AGGREGATOR, OWN};
+use super::{AGGREGATOR, BUILTIN_PACKAGE};
 use crate::config::PolicyInput;
 use crate::manifest::diagnostic::Problem;
 
@@ -15,7 +15,7 @@ use crate::manifest::diagnostic::Problem;
 pub(super) type Path = Vec<String>;
 
 /// A parsed module with its package and imports.
-pub(super) struct Parsed<'a> {
+pub(super) struct ParsedModule<'a> {
     /// Its source file.
     pub(super) file: &'a ModuleFile,
     /// Its syntax tree.
@@ -28,7 +28,7 @@ pub(super) struct Parsed<'a> {
 
 /// A rule or function, across all its definitions.
 #[derive(Default)]
-pub(super) struct Named {
+pub(super) struct RuleSymbol {
     /// File of the first definition.
     pub(super) file: String,
     /// Line of the first definition.
@@ -40,18 +40,18 @@ pub(super) struct Named {
 }
 
 /// Every name that a bundle defines.
-pub(super) struct Index<'a> {
+pub(super) struct SymbolTable<'a> {
     /// What the rules receive as `input`.
     pub(super) input: PolicyInput,
     /// In the order of the files.
-    pub(super) modules: Vec<Parsed<'a>>,
+    pub(super) modules: Vec<ParsedModule<'a>>,
     /// Rules and functions by path.
-    pub(super) rules: BTreeMap<Path, Named>,
+    pub(super) rules: BTreeMap<Path, RuleSymbol>,
     /// The data document.
     pub(super) data: &'a Value,
 }
 
-impl<'a> Index<'a> {
+impl<'a> SymbolTable<'a> {
     /// Collects the names, and reports invalid packages and imports.
     pub(super) fn build(
         set: &'a RuleSet,
@@ -67,12 +67,12 @@ impl<'a> Index<'a> {
             for rule in &module.policy {
                 index.add(file, &package, rule);
             }
-            index.modules.push(Parsed { file, module, package, aliases });
+            index.modules.push(ParsedModule { file, module, package, aliases });
         }
         for (path, named) in &index.rules {
             if named.value && !named.arities.is_empty() {
                 let message = format!("data.{} is a function and a rule", path.join("."));
-                problems.push(Problem::of_line(&named.file, named.line, message));
+                problems.push(Problem::in_file(&named.file, named.line, message));
             }
         }
         index
@@ -83,11 +83,11 @@ impl<'a> Index<'a> {
         let chain = chain(head.name);
         let mut path = package.clone();
         path.extend(chain.variable().map(str::to_owned));
-        path.extend(chain.known());
-        let named = self.rules.entry(path).or_insert_with(|| Named {
+        path.extend(chain.static_prefix());
+        let named = self.rules.entry(path).or_insert_with(|| RuleSymbol {
             file: file.file.clone(),
             line: head.span.line,
-            ..Named::default()
+            ..RuleSymbol::default()
         });
         match arity(rule) {
             Some(arity) => {
@@ -116,9 +116,9 @@ impl<'a> Index<'a> {
 fn package(file: &ModuleFile, module: &Module, problems: &mut Vec<Problem>) -> Path {
     let chain = chain(&module.package.refr);
     let mut path: Path = chain.variable().map(str::to_owned).into_iter().collect();
-    path.extend(chain.known());
+    path.extend(chain.static_prefix());
     let mut wrong = |message: String, hint: &str| {
-        problems.push(Problem::of_line(&file.file, module.package.span.line, message).hint(hint));
+        problems.push(Problem::in_file(&file.file, module.package.span.line, message).hint(hint));
     };
     let plain = |part: &String| {
         part.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
@@ -131,9 +131,9 @@ fn package(file: &ModuleFile, module: &Module, problems: &mut Vec<Problem>) -> P
     if first == AGGREGATOR {
         wrong(format!("package {AGGREGATOR} is reserved"), "choose another name");
     }
-    if first == OWN && !file.builtin {
+    if first == BUILTIN_PACKAGE && !file.builtin {
         let hint = "choose another name; its rules can be read as data.countersign";
-        wrong(format!("packages beneath {OWN} belong to the built-in bundle"), hint);
+        wrong(format!("packages beneath {BUILTIN_PACKAGE} belong to the built-in bundle"), hint);
     }
     if module.target.is_some() {
         wrong("`__target__` is not a part of Rego".to_owned(), "remove it");
@@ -150,7 +150,7 @@ fn aliases(
     for import in &module.imports {
         let chain = chain(&import.refr);
         let mut path: Path = chain.variable().map(str::to_owned).into_iter().collect();
-        path.extend(chain.known());
+        path.extend(chain.static_prefix());
         if !matches!(path.first().map(String::as_str), Some("data" | "input")) {
             continue;
         }
@@ -158,7 +158,7 @@ fn aliases(
         let Some(name) = name.or_else(|| path.last().cloned()) else { continue };
         if path.len() < 2 && name == "data" {
             let message = "`import data` takes in everything; name a package";
-            problems.push(Problem::of_line(&file.file, import.span.line, message));
+            problems.push(Problem::in_file(&file.file, import.span.line, message));
         }
         found.insert(name, path);
     }

@@ -11,7 +11,7 @@ pub(super) struct Chain<'a> {
 }
 
 /// The steps from `input` to a member; `None` for any item or member.
-pub(super) type Place = Vec<Option<String>>;
+pub(super) type InputPath = Vec<Option<String>>;
 
 /// One step of a [`Chain`].
 pub(super) enum Step<'a> {
@@ -28,7 +28,7 @@ impl Chain<'_> {
     }
 
     /// The steps before the first dynamic one.
-    pub(super) fn known(&self) -> Vec<String> {
+    pub(super) fn static_prefix(&self) -> Vec<String> {
         self.steps
             .iter()
             .map_while(|step| match step {
@@ -39,7 +39,7 @@ impl Chain<'_> {
     }
 
     /// All steps, with `None` for dynamic ones.
-    pub(super) fn place(&self) -> Place {
+    pub(super) fn to_path(&self) -> InputPath {
         let known = |step: &Step<'_>| match step {
             Step::Static(name) => Some(name.clone()),
             Step::Dynamic(_) => None,
@@ -70,7 +70,7 @@ pub(super) fn chain(expr: &Expr) -> Chain<'_> {
             steps.push(Step::Static(field.0.text().to_owned()));
             root = refr;
         } else if let Expr::RefBrack { refr, index, .. } = root {
-            steps.push(match text(index) {
+            steps.push(match string_literal(index) {
                 Some(name) => Step::Static(name),
                 None => Step::Dynamic(index),
             });
@@ -84,7 +84,7 @@ pub(super) fn chain(expr: &Expr) -> Chain<'_> {
 }
 
 /// The value of a string literal.
-pub(super) fn text(expr: &Expr) -> Option<String> {
+pub(super) fn string_literal(expr: &Expr) -> Option<String> {
     if let Expr::String { value, .. } | Expr::RawString { value, .. } = expr {
         value.as_string().ok().map(|text| text.to_string())
     } else {
@@ -93,7 +93,7 @@ pub(super) fn text(expr: &Expr) -> Option<String> {
 }
 
 /// The direct children of `expr`, except comprehension bodies, which have their own scope.
-pub(super) fn parts(expr: &Expr) -> Vec<&Ref<Expr>> {
+pub(super) fn subexpressions(expr: &Expr) -> Vec<&Ref<Expr>> {
     match expr {
         Expr::Array { items, .. } | Expr::Set { items, .. } => items.iter().collect(),
         Expr::Object { fields, .. } => {

@@ -6,13 +6,13 @@
 
 use std::collections::BTreeMap;
 
-use super::entrypoints::Kind;
-use super::symbols::{Index, Path};
+use super::entrypoints::EntrypointKind;
+use super::symbols::{Path, SymbolTable};
 use crate::manifest::diagnostic::Problem;
 
 /// What a statement needs in order to be true.
 #[derive(Clone, Debug)]
-pub(super) enum Need {
+pub(super) enum Precondition {
     /// Something that never exists.
     Never(Problem),
     /// The value of a rule or function, or one of its elements if `member`.
@@ -21,22 +21,26 @@ pub(super) enum Need {
 
 /// One definition of a rule, with what each of its bodies needs.
 #[derive(Debug)]
-pub(super) struct Definition {
+pub(super) struct RuleConditions {
     /// The rule.
     pub(super) path: Path,
     /// Whether it is a partial rule, which is empty rather than undefined if nothing matches.
-    pub(super) gathers: bool,
+    pub(super) is_partial: bool,
     /// Whether it is a default.
     pub(super) default: bool,
     /// Whether it is in a selected package and outside test files.
-    pub(super) asked: bool,
+    pub(super) is_evaluated: bool,
     /// The preconditions of each body; there is at least one body.
-    pub(super) bodies: Vec<Vec<Need>>,
+    pub(super) bodies: Vec<Vec<Precondition>>,
 }
 
 /// Reports every entry point that can never produce a result.
-pub(super) fn look(index: &Index<'_>, definitions: &[Definition], problems: &mut Vec<Problem>) {
-    let mut rules: BTreeMap<&Path, Vec<&Definition>> = BTreeMap::new();
+pub(super) fn check(
+    index: &SymbolTable<'_>,
+    definitions: &[RuleConditions],
+    problems: &mut Vec<Problem>,
+) {
+    let mut rules: BTreeMap<&Path, Vec<&RuleConditions>> = BTreeMap::new();
     for definition in definitions {
         rules.entry(&definition.path).or_default().push(definition);
     }
@@ -58,9 +62,9 @@ pub(super) fn look(index: &Index<'_>, definitions: &[Definition], problems: &mut
             break;
         }
     }
-    for definition in definitions.iter().filter(|one| one.asked && !one.default) {
+    for definition in definitions.iter().filter(|one| one.is_evaluated && !one.default) {
         let name = definition.path.last().map_or("", String::as_str);
-        if Kind::of(name, index.input).is_none() {
+        if EntrypointKind::from_name(name, index.input).is_none() {
             continue;
         }
         if let Some(problem) = reason(definition, &rules, &dead) {
@@ -71,15 +75,15 @@ pub(super) fn look(index: &Index<'_>, definitions: &[Definition], problems: &mut
 
 /// Why a definition can never be true; `None` if it can.
 fn reason(
-    definition: &Definition,
-    rules: &BTreeMap<&Path, Vec<&Definition>>,
+    definition: &RuleConditions,
+    rules: &BTreeMap<&Path, Vec<&RuleConditions>>,
     dead: &BTreeMap<&Path, Problem>,
 ) -> Option<Problem> {
-    let never = |need: &Need| match need {
-        Need::Never(problem) => Some(problem.clone()),
-        Need::Rule { path, member } => {
+    let never = |need: &Precondition| match need {
+        Precondition::Never(problem) => Some(problem.clone()),
+        Precondition::Rule { path, member } => {
             let problem = dead.get(path)?;
-            let gathers = rules.get(path)?.iter().any(|one| one.gathers);
+            let gathers = rules.get(path)?.iter().any(|one| one.is_partial);
             (*member || !gathers).then(|| problem.clone())
         }
     };

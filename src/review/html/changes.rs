@@ -5,60 +5,60 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use askama::Template;
 
-use super::super::change::Item;
+use super::super::change::ChangeItem;
 use super::super::excerpt::Excerpt;
-use super::super::field_change::Field;
+use super::super::field_change::FieldView;
 use super::super::text_diff;
 use super::super::untrusted::Untrusted;
-use super::super::view_model::{Quote, Said};
+use super::super::view_model::{FindingView, Quote};
 use super::super::{Detail, fold, labels};
 use super::text::{Html, line, lines};
-use super::{Extras, diff};
+use super::{HtmlOptions, diff};
 use crate::document::effect::{Class, Effect, FileChange};
 use crate::document::ids::ResourceId;
 use crate::document::operation::ResourceRef;
 use crate::manifest::{Limits, parallel, read};
 
 /// Budget for change details on a folded page.
-const DETAILS: usize = 600_000;
+const MAX_DETAIL_BYTES: usize = 600_000;
 /// Beyond this many rows, groups are fetched on demand: browsers take seconds to lay out tens of
 /// thousands of rows.
-const ROWS: usize = 400;
+const MAX_ROWS: usize = 400;
 /// The row limit for changes that lose data, cause an outage or block the apply.
-const GRAVE: usize = 2_000;
+const MAX_CRITICAL_ROWS: usize = 2_000;
 /// Rows returned by one on-demand request.
-const PART: usize = 200;
+const ROWS_PER_FETCH: usize = 200;
 /// A class with at most this many changes is not grouped.
-const FEW: usize = 12;
+const MAX_UNGROUPED: usize = 12;
 /// Minimum number of similar changes that form a group.
-const ALIKE: usize = 4;
+const MIN_GROUP_SIZE: usize = 4;
 /// Fields shown in a collapsed row.
-const ON_LINE: usize = 2;
+const MAX_INLINE_FIELDS: usize = 2;
 /// Length of a value in a collapsed row.
-const SHORT: usize = 32;
+const MAX_INLINE_CHARS: usize = 32;
 /// Fields in the table of a change.
-const FIELDS: usize = 40;
+const MAX_FIELDS: usize = 40;
 /// With more files than this, objects are not matched to their files.
-const FILES: usize = 500;
+const MAX_FILES: usize = 500;
 
 /// The changes of one class.
-struct OfClass<'i> {
+struct ClassSection<'i> {
     class: Class,
     count: usize,
-    groups: Vec<Group<'i>>,
+    groups: Vec<RowGroup<'i>>,
 }
 
 /// Consecutive rows, under a heading if they are similar or folded.
-struct Group<'i> {
+struct RowGroup<'i> {
     /// Its index among all groups.
     number: usize,
-    heading: Option<Heading>,
+    heading: Option<GroupHeading>,
     /// Empty if the changes are fetched on demand or only named.
-    rows: Vec<Row<'i>>,
+    rows: Vec<ChangeRow<'i>>,
     names: String,
 }
 
-struct Heading {
+struct GroupHeading {
     action: &'static str,
     count: usize,
     kind: String,
@@ -77,8 +77,8 @@ struct ShortField {
 }
 
 /// A change in one line.
-struct Row<'i> {
-    item: &'i Item,
+struct ChangeRow<'i> {
+    item: &'i ChangeItem,
     kind: String,
     name: String,
     clause: Html,
@@ -90,10 +90,10 @@ struct Row<'i> {
 
 #[derive(Template)]
 #[template(path = "changes.html")]
-struct Changes<'c> {
+struct ChangesTemplate<'c> {
     id: &'c str,
     more: Option<&'c str>,
-    classes: Vec<OfClass<'c>>,
+    classes: Vec<ClassSection<'c>>,
     /// Whether some changes have no row.
     folds: bool,
 }
@@ -101,18 +101,18 @@ struct Changes<'c> {
 /// The details of one change.
 #[derive(Template)]
 #[template(path = "change.html")]
-struct Change<'c> {
-    item: &'c Item,
+struct ChangeTemplate<'c> {
+    item: &'c ChangeItem,
     notes: Vec<Html>,
     flags: Vec<&'static str>,
     reasons: Vec<Html>,
-    fields: Vec<WholeField>,
+    fields: Vec<FieldRow>,
     more: usize,
     detail: Detail,
     text: Option<(String, Html)>,
 }
 
-struct WholeField {
+struct FieldRow {
     label: String,
     path: String,
     values: [Excerpt; 2],
@@ -120,27 +120,27 @@ struct WholeField {
 
 /// Renders the list, and returns whether it includes the details of every change. Files shown with
 /// a change are added to `placed`.
-pub(super) fn write<'e>(
+pub(super) fn render<'e>(
     effect: &'e Effect,
-    items: &[Item],
-    extras: &Extras<'_>,
+    items: &[ChangeItem],
+    extras: &HtmlOptions<'_>,
     detail: Detail,
     placed: &mut BTreeSet<&'e str>,
 ) -> (Html, bool) {
-    let files = files(effect);
+    let files = files_by_object(effect);
     let groups = groups(items);
-    let listed = listed(&groups, detail);
-    let mut ranked: Vec<&Item> =
+    let listed = select_rows(&groups, detail);
+    let mut ranked: Vec<&ChangeItem> =
         items.iter().filter(|item| listed.contains(&item.number)).collect();
     ranked.sort_by_key(|item| item.rank());
-    let mut left = if detail == Detail::Full { usize::MAX } else { DETAILS };
+    let mut left = if detail == Detail::Full { usize::MAX } else { MAX_DETAIL_BYTES };
     let mut bodies: BTreeMap<usize, Html> = BTreeMap::new();
     // Render in parallel batches until the budget is used up.
     for some in ranked.chunks(64) {
         if left == 0 {
             break;
         }
-        let written = parallel::each(some, |item| body(effect, item, &files, detail));
+        let written = parallel::map(some, |item| body(effect, item, &files, detail));
         for (item, body) in some.iter().zip(written) {
             left = left.saturating_sub(body.len());
             if left == 0 {
@@ -154,10 +154,10 @@ pub(super) fn write<'e>(
     }
     let whole = bodies.len() == items.len();
     let few = items.len() <= 5;
-    let mut classes: Vec<OfClass<'_>> = Vec::new();
+    let mut classes: Vec<ClassSection<'_>> = Vec::new();
     for (number, (class, is_alike, of)) in groups.into_iter().enumerate() {
         let is_listed = of.iter().all(|item| listed.contains(&item.number));
-        let group = Group {
+        let group = RowGroup {
             number,
             heading: (is_alike || !is_listed).then(|| heading(&of, is_alike)),
             names: if is_listed || extras.more.is_some() { String::new() } else { names(&of) },
@@ -171,21 +171,27 @@ pub(super) fn write<'e>(
                 last.count += of.len();
                 last.groups.push(group);
             }
-            Some(_) | None => classes.push(OfClass { class, count: of.len(), groups: vec![group] }),
+            Some(_) | None => {
+                classes.push(ClassSection { class, count: of.len(), groups: vec![group] })
+            }
         }
     }
-    let page =
-        Changes { id: extras.id, more: extras.more, classes, folds: listed.len() < items.len() };
-    (Html::of(&page), whole)
+    let page = ChangesTemplate {
+        id: extras.id,
+        more: extras.more,
+        classes,
+        folds: listed.len() < items.len(),
+    };
+    (Html::from_template(&page), whole)
 }
 
 /// The numbers of the changes that get a row: whole groups, worst first, as long as they fit.
 /// Critical groups have a higher limit.
-fn listed(groups: &[(Class, bool, Vec<&Item>)], detail: Detail) -> BTreeSet<usize> {
+fn select_rows(groups: &[(Class, bool, Vec<&ChangeItem>)], detail: Detail) -> BTreeSet<usize> {
     let mut listed = BTreeSet::new();
     for (class, _, of) in groups {
-        let is_grave = *class >= Class::Outage || of.iter().any(|item| item.is_open());
-        let most = if is_grave { GRAVE } else { ROWS };
+        let is_grave = *class >= Class::Outage || of.iter().any(|item| item.blocks_apply());
+        let most = if is_grave { MAX_CRITICAL_ROWS } else { MAX_ROWS };
         if detail == Detail::Full || listed.len() + of.len() <= most {
             listed.extend(of.iter().map(|item| item.number));
         }
@@ -194,13 +200,13 @@ fn listed(groups: &[(Class, bool, Vec<&Item>)], detail: Detail) -> BTreeSet<usiz
 }
 
 /// Renders one change in full.
-pub(super) fn alone(effect: &Effect, item: &Item) -> Html {
+pub(super) fn render_single(effect: &Effect, item: &ChangeItem) -> Html {
     body(effect, item, &BTreeMap::new(), Detail::Full)
 }
 
 /// Selects changes to fetch.
 #[derive(Clone, Copy, Debug)]
-pub enum Wanted<'w> {
+pub enum ChangeFilter<'w> {
     /// The group with this index.
     Group(usize),
     /// Changes that contain all of these words.
@@ -209,9 +215,9 @@ pub enum Wanted<'w> {
 
 #[derive(Template)]
 #[template(path = "some.html")]
-struct Part<'s> {
+struct RowsTemplate<'s> {
     more: &'s str,
-    rows: Vec<Row<'s>>,
+    rows: Vec<ChangeRow<'s>>,
     count: usize,
     /// The offset of the next batch, and the number of rows left.
     next: Option<(usize, usize)>,
@@ -219,30 +225,39 @@ struct Part<'s> {
 }
 
 /// Renders a batch of matching rows, starting at `from`. `more` is the URL of the list.
-pub(super) fn some(items: &[Item], wanted: Wanted<'_>, from: usize, more: &str) -> Html {
-    let (all, query): (Vec<&Item>, String) = match wanted {
-        Wanted::Group(number) => {
+pub(super) fn render_rows(
+    items: &[ChangeItem],
+    wanted: ChangeFilter<'_>,
+    from: usize,
+    more: &str,
+) -> Html {
+    let (all, query): (Vec<&ChangeItem>, String) = match wanted {
+        ChangeFilter::Group(number) => {
             let group = groups(items).into_iter().nth(number);
             (group.map(|(_, _, of)| of).unwrap_or_default(), format!("group={number}"))
         }
-        Wanted::Text(text) => {
+        ChangeFilter::Text(text) => {
             let words: Vec<String> =
                 text.to_lowercase().split_whitespace().map(str::to_owned).collect();
-            let fits = |item: &&Item| {
-                let text = searched(item);
+            let fits = |item: &&ChangeItem| {
+                let text = search_text(item);
                 words.iter().all(|word| text.contains(word))
             };
             (items.iter().filter(fits).collect(), String::new())
         }
     };
-    let rows = all.iter().skip(from).take(PART).map(|item| row(item, &mut BTreeMap::new(), false));
-    let left = all.len().saturating_sub(from + PART);
-    let next = (left > 0 && !query.is_empty()).then_some((from + PART, left));
-    Html::of(&Part { more, rows: rows.collect(), count: all.len(), next, query })
+    let rows = all
+        .iter()
+        .skip(from)
+        .take(ROWS_PER_FETCH)
+        .map(|item| row(item, &mut BTreeMap::new(), false));
+    let left = all.len().saturating_sub(from + ROWS_PER_FETCH);
+    let next = (left > 0 && !query.is_empty()).then_some((from + ROWS_PER_FETCH, left));
+    Html::from_template(&RowsTemplate { more, rows: rows.collect(), count: all.len(), next, query })
 }
 
 /// The text that searches are matched against.
-fn searched(item: &Item) -> String {
+fn search_text(item: &ChangeItem) -> String {
     let flags = item.flags.iter().map(|flag| labels::flag_name(*flag));
     let fields = item.fields.iter().map(|field| field.label.as_str());
     let more = flags.chain(fields).collect::<Vec<_>>().join(" ");
@@ -252,24 +267,25 @@ fn searched(item: &Item) -> String {
 }
 
 /// Groups the changes, worst class first. The flag says whether a group's changes are similar.
-fn groups(items: &[Item]) -> Vec<(Class, bool, Vec<&Item>)> {
+fn groups(items: &[ChangeItem]) -> Vec<(Class, bool, Vec<&ChangeItem>)> {
     let mut groups = Vec::new();
     for class in Class::ALL.into_iter().rev() {
-        let of: Vec<&Item> = items.iter().filter(|item| item.class == class).collect();
-        if of.len() <= FEW {
+        let of: Vec<&ChangeItem> = items.iter().filter(|item| item.class == class).collect();
+        if of.len() <= MAX_UNGROUPED {
             if !of.is_empty() {
                 groups.push((class, false, of));
             }
             continue;
         }
-        let mut alike: BTreeMap<(&str, Option<&str>, &str, &str), Vec<&Item>> = BTreeMap::new();
+        let mut alike: BTreeMap<(&str, Option<&str>, &str, &str), Vec<&ChangeItem>> =
+            BTreeMap::new();
         for item in of {
             let key = (item.action, item.state, item.id.kind.as_str(), item.id.namespace.as_str());
             alike.entry(key).or_default().push(item);
         }
         let (several, single): (Vec<_>, Vec<_>) =
-            alike.into_values().partition(|items| items.len() >= ALIKE);
-        let mut single: Vec<&Item> = single.into_iter().flatten().collect();
+            alike.into_values().partition(|items| items.len() >= MIN_GROUP_SIZE);
+        let mut single: Vec<&ChangeItem> = single.into_iter().flatten().collect();
         single.sort_by_key(|item| item.number);
         if !single.is_empty() {
             groups.push((class, false, single));
@@ -279,14 +295,14 @@ fn groups(items: &[Item]) -> Vec<(Class, bool, Vec<&Item>)> {
     groups
 }
 
-fn heading(items: &[&Item], is_alike: bool) -> Heading {
+fn heading(items: &[&ChangeItem], is_alike: bool) -> GroupHeading {
     let first = items.first();
     let named = |text: &str| Untrusted::name(text).to_string();
     // Critical groups start expanded.
-    let worst = items.iter().any(|item| item.class >= Class::Outage || item.is_open());
+    let worst = items.iter().any(|item| item.class >= Class::Outage || item.blocks_apply());
     let flags = first.map(|item| item.flags.as_slice()).unwrap_or_default();
     let flags = flags.iter().filter(|flag| items.iter().all(|item| item.flags.contains(flag)));
-    Heading {
+    GroupHeading {
         action: first.filter(|_| is_alike).map_or("", |item| item.action),
         count: items.len(),
         kind: match first {
@@ -304,33 +320,33 @@ fn heading(items: &[&Item], is_alike: bool) -> Heading {
 }
 
 /// Names of changes that have no row.
-fn names(items: &[&Item]) -> String {
+fn names(items: &[&ChangeItem]) -> String {
     let ids: Vec<&ResourceId> = items.iter().map(|item| &item.id).collect();
-    fold::listing(&ids, usize::MAX)
+    fold::list_objects(&ids, usize::MAX)
 }
 
-fn row<'i>(item: &'i Item, bodies: &mut BTreeMap<usize, Html>, few: bool) -> Row<'i> {
+fn row<'i>(item: &'i ChangeItem, bodies: &mut BTreeMap<usize, Html>, few: bool) -> ChangeRow<'i> {
     let text = super::object_text(&item.id);
     let (kind, name) = text.split_once(' ').unwrap_or((&text, ""));
-    Row {
+    ChangeRow {
         item,
         kind: kind.to_owned(),
         name: name.to_owned(),
         clause: line(&item.clause, Detail::Folded),
-        fields: item.fields.iter().take(ON_LINE).map(short_field).collect(),
+        fields: item.fields.iter().take(MAX_INLINE_FIELDS).map(short_field).collect(),
         body: bodies.remove(&item.number),
-        open: few || item.class >= Class::Outage && item.number <= FEW,
+        open: few || item.class >= Class::Outage && item.number <= MAX_UNGROUPED,
     }
 }
 
-fn short_field(field: &Field) -> ShortField {
+fn short_field(field: &FieldView) -> ShortField {
     let value = |text: &str| Untrusted::value(clip(text)).to_string();
     let label = Untrusted::name(&field.label).to_string();
     ShortField { label, before: value(&field.before), after: value(&field.after) }
 }
 
 fn clip(text: &str) -> String {
-    match text.char_indices().nth(SHORT) {
+    match text.char_indices().nth(MAX_INLINE_CHARS) {
         Some((at, _)) => format!("{}…", text.get(..at).unwrap_or_default()),
         None => text.to_owned(),
     }
@@ -338,27 +354,27 @@ fn clip(text: &str) -> String {
 
 fn body(
     effect: &Effect,
-    item: &Item,
+    item: &ChangeItem,
     files: &BTreeMap<ResourceId, &FileChange>,
     detail: Detail,
 ) -> Html {
     let change = effect.changes.get(item.index);
     let text = match (files.get(&item.id), change) {
         (Some(file), _) => {
-            Some((Untrusted::name(&file.path).to_string(), text_diff::of_file(file, detail)))
+            Some((Untrusted::name(&file.path).to_string(), text_diff::diff_file(file, detail)))
         }
         (None, Some(change)) if change.before != change.after => {
-            Some(("The object as YAML".to_owned(), text_diff::of_change(change, detail)))
+            Some(("The object as YAML".to_owned(), text_diff::diff_change(change, detail)))
         }
         (None, _) => None,
     };
-    let most = if detail == Detail::Full { usize::MAX } else { FIELDS };
-    let fields = item.fields.iter().take(most).map(|field| WholeField {
+    let most = if detail == Detail::Full { usize::MAX } else { MAX_FIELDS };
+    let fields = item.fields.iter().take(most).map(|field| FieldRow {
         label: field.show_label(),
         path: Untrusted::name(field.path.to_string()).to_string(),
         values: field.show_values(detail),
     });
-    Html::of(&Change {
+    Html::from_template(&ChangeTemplate {
         item,
         notes: lines(&item.notes, detail),
         flags: item.flags.iter().map(|flag| labels::flag(*flag)).collect(),
@@ -367,25 +383,25 @@ fn body(
         more: item.fields.len().saturating_sub(most),
         detail,
         text: text.map(|(name, text)| {
-            let html = diff::write(&text, &name);
+            let html = diff::render(&text, &name);
             (name, html)
         }),
     })
 }
 
 /// Maps each object to its file, if it is the only changed object in that file.
-fn files(effect: &Effect) -> BTreeMap<ResourceId, &FileChange> {
-    if effect.target.folder().is_none() || effect.files.len() > FILES {
+fn files_by_object(effect: &Effect) -> BTreeMap<ResourceId, &FileChange> {
+    if effect.target.folder().is_none() || effect.files.len() > MAX_FILES {
         return BTreeMap::new();
     }
     let changed: BTreeSet<&ResourceId> = effect.changes.iter().map(|change| &change.id).collect();
-    let ids = parallel::each(&effect.files, |file| {
+    let ids = parallel::map(&effect.files, |file| {
         let texts = [file.before.as_deref(), file.after.as_deref()];
         let mut ids = BTreeSet::new();
         for text in texts.into_iter().flatten() {
             // Skip files that do not parse: they could contain any object.
             for document in read::documents(text, &Limits::default()).ok()? {
-                ids.extend(ResourceRef::of(&document.value).map(|object| object.id()));
+                ids.extend(ResourceRef::from_object(&document.value).map(|object| object.id()));
             }
         }
         Some(ids)
@@ -406,7 +422,7 @@ fn files(effect: &Effect) -> BTreeMap<ResourceId, &FileChange> {
     found
 }
 
-impl OfClass<'_> {
+impl ClassSection<'_> {
     /// What the class means.
     fn meaning(&self) -> &'static str {
         match self.class {
@@ -424,7 +440,7 @@ impl OfClass<'_> {
     }
 }
 
-impl Row<'_> {
+impl ChangeRow<'_> {
     fn flags(&self) -> Vec<&'static str> {
         self.item.flags.iter().map(|flag| labels::flag_name(*flag)).collect()
     }
@@ -434,8 +450,8 @@ impl Row<'_> {
     }
 }
 
-impl Change<'_> {
-    fn said(&self, said: &Said) -> [Html; 2] {
+impl ChangeTemplate<'_> {
+    fn said(&self, said: &FindingView) -> [Html; 2] {
         [line(&said.rule, self.detail), line(&said.message, self.detail)]
     }
 

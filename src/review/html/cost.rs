@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 
 use askama::Template;
 
-use super::super::change::Item;
-use super::super::cost::amount;
+use super::super::change::ChangeItem;
+use super::super::cost::format_money;
 use super::super::untrusted::Untrusted;
 use super::text::Html;
 use crate::policy::cost::{Cost, CostLine};
 
 /// Maximum number of changes to list.
-const MOST: usize = 20;
+const MAX_ROWS: usize = 20;
 
 /// A change whose cost is known.
-struct Row<'i> {
-    item: &'i Item,
+struct CostRow<'i> {
+    item: &'i ChangeItem,
     object: String,
     before: String,
     after: String,
@@ -24,16 +24,16 @@ struct Row<'i> {
 
 #[derive(Template)]
 #[template(path = "cost.html")]
-struct Costs<'c> {
+struct CostTemplate<'c> {
     id: &'c str,
     currency: String,
-    rows: Vec<Row<'c>>,
+    rows: Vec<CostRow<'c>>,
     more: usize,
 }
 
 /// Renders the table; `None` if no cost changes.
-pub(super) fn write(cost: &Cost, items: &[Item], id: &str) -> Option<Html> {
-    let known: BTreeMap<String, &Item> =
+pub(super) fn render(cost: &Cost, items: &[ChangeItem], id: &str) -> Option<Html> {
+    let known: BTreeMap<String, &ChangeItem> =
         items.iter().map(|item| (item.id.to_string(), item)).collect();
     // Compare the maximum cost of autoscaled workloads.
     let difference = |line: &CostLine| {
@@ -47,22 +47,22 @@ pub(super) fn write(cost: &Cost, items: &[Item], id: &str) -> Option<Html> {
         let item = known.get(&line.change)?;
         let by = difference(line);
         let range = |[least, most]: [i64; 2]| match least == most {
-            true => amount(least),
-            false => format!("{} to {}", amount(least), amount(most)),
+            true => format_money(least),
+            false => format!("{} to {}", format_money(least), format_money(most)),
         };
-        Some(Row {
+        Some(CostRow {
             item,
             object: super::object_text(&item.id),
             before: range(line.before),
             after: range(line.after),
-            difference: format!("{}{}", if by > 0 { "+" } else { "-" }, amount(by.abs())),
+            difference: format!("{}{}", if by > 0 { "+" } else { "-" }, format_money(by.abs())),
         })
     };
-    let rows: Vec<Row<'_>> = lines.iter().take(MOST).filter_map(row).collect();
+    let rows: Vec<CostRow<'_>> = lines.iter().take(MAX_ROWS).filter_map(row).collect();
     let currency = match cost.currency.as_str() {
         "" => String::new(),
         name => format!(" in {}", Untrusted::name(name)),
     };
-    let more = lines.len().saturating_sub(MOST);
-    (!rows.is_empty()).then(|| Html::of(&Costs { id, currency, rows, more }))
+    let more = lines.len().saturating_sub(MAX_ROWS);
+    (!rows.is_empty()).then(|| Html::from_template(&CostTemplate { id, currency, rows, more }))
 }

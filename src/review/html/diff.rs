@@ -10,7 +10,7 @@ use super::text::Html;
 use crate::plan::diff::Side;
 
 /// Longer runs of changed lines get no word-level highlighting.
-const COMPARED: usize = 400;
+const MAX_WORD_DIFF_LINES: usize = 400;
 
 /// Lines that belong together.
 enum Part {
@@ -19,11 +19,11 @@ enum Part {
     /// Unchanged lines.
     Same(String),
     /// Removed and added lines.
-    Changed { gone: Vec<Marked>, new: Vec<Marked> },
+    Changed { gone: Vec<HighlightedLine>, new: Vec<HighlightedLine> },
 }
 
 /// A line split into changed and unchanged pieces.
-struct Marked {
+struct HighlightedLine {
     pieces: Vec<(bool, String)>,
     /// Annotations on the line.
     notes: Vec<String>,
@@ -31,14 +31,14 @@ struct Marked {
 
 #[derive(Template)]
 #[template(path = "diff.html")]
-struct Diff<'d> {
+struct DiffTemplate<'d> {
     label: &'d str,
     parts: Vec<Part>,
 }
 
 /// Renders a diff. `label` names it for screen readers.
-pub(super) fn write(diff: &FileDiff, label: &str) -> Html {
-    Html::of(&Diff { label, parts: parts(&diff.lines) })
+pub(super) fn render(diff: &FileDiff, label: &str) -> Html {
+    Html::from_template(&DiffTemplate { label, parts: parts(&diff.lines) })
 }
 
 fn parts(lines: &[DiffLine]) -> Vec<Part> {
@@ -96,14 +96,14 @@ fn changed(run: &[DiffLine]) -> Part {
         }
     }
     let [gone, new] = sides;
-    let twins = match gone.len() + new.len() <= COMPARED {
-        true => twins(&gone, &new),
+    let twins = match gone.len() + new.len() <= MAX_WORD_DIFF_LINES {
+        true => pair_lines(&gone, &new),
         false => BTreeMap::new(),
     };
     let mut marks: [BTreeMap<usize, Vec<(bool, String)>>; 2] = Default::default();
     for (old, at) in twins {
         if let (Some((before, _)), Some((after, _))) = (gone.get(old), new.get(at))
-            && let Some([before, after]) = words(before, after)
+            && let Some([before, after]) = diff_words(before, after)
         {
             let [of_gone, of_new] = &mut marks;
             of_gone.insert(old, before);
@@ -115,7 +115,7 @@ fn changed(run: &[DiffLine]) -> Part {
                   lines: Vec<(&str, Vec<String>)>| {
         let line = |(at, (text, notes)): (usize, (&str, Vec<String>))| {
             let whole = || vec![(false, text.to_owned())];
-            Marked { pieces: marks.remove(&at).unwrap_or_else(whole), notes }
+            HighlightedLine { pieces: marks.remove(&at).unwrap_or_else(whole), notes }
         };
         lines.into_iter().enumerate().map(line).collect()
     };
@@ -123,7 +123,7 @@ fn changed(run: &[DiffLine]) -> Part {
 }
 
 /// Pairs removed and added lines by field name, or else by position.
-fn twins(gone: &[(&str, Vec<String>)], new: &[(&str, Vec<String>)]) -> BTreeMap<usize, usize> {
+fn pair_lines(gone: &[(&str, Vec<String>)], new: &[(&str, Vec<String>)]) -> BTreeMap<usize, usize> {
     let key = |text: &str| {
         let end = text.find([':', '=']).unwrap_or(text.len());
         text.get(..end).unwrap_or(text).trim().to_owned()
@@ -145,8 +145,8 @@ fn twins(gone: &[(&str, Vec<String>)], new: &[(&str, Vec<String>)]) -> BTreeMap<
 }
 
 /// Splits both lines into changed and unchanged pieces; `None` if they have little in common.
-fn words(before: &str, after: &str) -> Option<[Vec<(bool, String)>; 2]> {
-    let (old, new) = (pieces(before), pieces(after));
+fn diff_words(before: &str, after: &str) -> Option<[Vec<(bool, String)>; 2]> {
+    let (old, new) = (tokenize(before), tokenize(after));
     let operations = capture_diff_slices(Algorithm::Myers, &old, &new);
     let mut sides: [Vec<(bool, String)>; 2] = Default::default();
     let mut same = 0;
@@ -174,7 +174,7 @@ fn words(before: &str, after: &str) -> Option<[Vec<(bool, String)>; 2]> {
 }
 
 /// Splits text into words and single non-word characters.
-fn pieces(text: &str) -> Vec<&str> {
+fn tokenize(text: &str) -> Vec<&str> {
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
     let mut found = Vec::new();
     let mut rest = text;
@@ -190,12 +190,12 @@ fn pieces(text: &str) -> Vec<&str> {
     found
 }
 
-impl Marked {
+impl HighlightedLine {
     /// Renders the line, which is already sanitized.
     fn html(&self) -> Html {
         Html::join(self.pieces.iter().map(|(differs, text)| match differs {
-            true => Html::of(&Mark { text }),
-            false => Html::escaped(text),
+            true => Html::from_template(&Mark { text }),
+            false => Html::from_sanitized(text),
         }))
     }
 }
@@ -213,7 +213,7 @@ mod tests {
     #[test]
     fn words_that_differ_are_marked_and_lines_that_share_nothing_are_not() {
         let marked = |before: &str, after: &str| {
-            words(before, after).map(|sides| {
+            diff_words(before, after).map(|sides| {
                 sides.map(|side| {
                     let piece = |(differs, text): (bool, String)| match differs {
                         true => format!("[{text}]"),
@@ -231,7 +231,7 @@ mod tests {
     #[test]
     fn a_line_is_compared_with_the_one_of_the_same_field() {
         let lines = |texts: [&'static str; 2]| texts.map(|text| (text, Vec::new()));
-        let found = twins(&lines(["a: 1", "b: 1"]), &lines(["b: 2", "c: 2"]));
+        let found = pair_lines(&lines(["a: 1", "b: 1"]), &lines(["b: 2", "c: 2"]));
         assert_eq!(found, [(1, 0)].into());
     }
 }

@@ -14,7 +14,7 @@ pub const SCRIPT: &str = include_str!("../../../templates/page.js");
 
 #[derive(Template)]
 #[template(path = "document.html")]
-struct Document<'d> {
+struct DocumentTemplate<'d> {
     title: &'d str,
     style: Html,
     script: Html,
@@ -26,12 +26,12 @@ struct Document<'d> {
 /// The whole document.
 pub fn document(title: &str, articles: &[Html]) -> String {
     let digest = |text: &str| STANDARD.encode(Sha256::digest(text));
-    let document = Document {
+    let document = DocumentTemplate {
         title,
-        style: Html::own(STYLE),
-        script: Html::own(SCRIPT),
+        style: Html::from_static(STYLE),
+        script: Html::from_static(SCRIPT),
         digests: [digest(STYLE), digest(SCRIPT)],
         articles,
     };
-    Html::of(&document).into_string()
+    Html::from_template(&document).into_string()
 }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use askama::Template;
 
-use super::super::change::Item;
+use super::super::change::ChangeItem;
 use super::super::dependency_paths;
 use super::super::labels;
 use super::super::untrusted::Untrusted;
@@ -16,31 +16,31 @@ use crate::document::effect::{Class, Effect};
 use crate::document::ids::ResourceId;
 
 /// How many nodes can still be read at a glance.
-const BOXES: usize = 26;
+const MAX_NODES: usize = 26;
 /// Maximum number of nodes per column.
-const TALL: usize = 9;
+const MAX_COLUMN_NODES: usize = 9;
 /// If there are at most this many critical changes, each keeps its own node.
-const GRAVE: usize = 6;
+const MAX_CRITICAL_NODES: usize = 6;
 /// Maximum number of objects listed for a node.
-const NAMED: usize = 200;
+const MAX_LISTED_MEMBERS: usize = 200;
 /// Deeper dependents share the last column.
-const STEPS: usize = 4;
+const MAX_DEPTH: usize = 4;
 
 /// One object in the graph.
 #[derive(Clone, Copy)]
-struct Object<'i> {
+struct GraphObject<'i> {
     /// `None`: it does not change.
-    change: Option<&'i Item>,
+    change: Option<&'i ChangeItem>,
     /// Whether it holds or mounts data.
     stateful: bool,
     /// Its distance from an object with no dependencies in the graph.
-    step: usize,
+    depth: usize,
 }
 
 /// Objects with the same key share a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Key {
-    step: usize,
+struct NodeKey {
+    depth: usize,
     class: std::cmp::Reverse<Option<Class>>,
     action: &'static str,
     kind: String,
@@ -50,7 +50,7 @@ struct Key {
 
 /// A box that represents one object or several similar ones.
 pub(super) struct Node {
-    step: usize,
+    depth: usize,
     /// `None` if its objects do not change.
     class: Option<Class>,
     action: &'static str,
@@ -66,7 +66,7 @@ pub(super) struct Node {
 }
 
 /// A dependency between two node indices.
-struct Use {
+struct GraphEdge {
     from: usize,
     to: usize,
     path: String,
@@ -74,39 +74,43 @@ struct Use {
 
 #[derive(Template)]
 #[template(path = "graph.html")]
-struct Graph<'g> {
+struct GraphTemplate<'g> {
     id: &'g str,
     nodes: Vec<Node>,
-    uses: Vec<Use>,
+    uses: Vec<GraphEdge>,
     width: usize,
     height: usize,
     truncated: bool,
 }
 
 /// Draws the graph; `None` if it would have fewer than two objects. `id` prefixes the anchors.
-pub(super) fn draw(effect: &Effect, items: &[Item], id: &str) -> Option<Html> {
+pub(super) fn draw(effect: &Effect, items: &[ChangeItem], id: &str) -> Option<Html> {
     let mut objects = objects(effect, items);
     if objects.len() < 2 {
         return None;
     }
-    let needs = needs(effect, &objects);
-    steps(&mut objects, &needs);
-    let (mut nodes, places) = boxes(&objects);
+    let needs = dependencies(effect, &objects);
+    assign_depths(&mut objects, &needs);
+    let (mut nodes, places) = group_into_nodes(&objects);
     let uses: BTreeSet<(usize, usize)> = needs
         .iter()
         .filter_map(|(from, to)| Some((*places.get(from)?, *places.get(to)?)))
         .filter(|(from, to)| from != to)
         .collect();
-    let (width, height, paths) = layout::place(&mut nodes, &uses);
-    let uses = uses.iter().zip(paths).map(|((from, to), path)| Use { from: *from, to: *to, path });
+    let (width, height, paths) = layout::arrange(&mut nodes, &uses);
+    let uses =
+        uses.iter().zip(paths).map(|((from, to), path)| GraphEdge { from: *from, to: *to, path });
     let uses = uses.collect();
     let truncated = effect.impact.truncated;
-    Some(Html::of(&Graph { id, nodes, uses, width, height, truncated }))
+    Some(Html::from_template(&GraphTemplate { id, nodes, uses, width, height, truncated }))
 }
 
-fn objects<'i>(effect: &'i Effect, items: &'i [Item]) -> BTreeMap<&'i ResourceId, Object<'i>> {
+fn objects<'i>(
+    effect: &'i Effect,
+    items: &'i [ChangeItem],
+) -> BTreeMap<&'i ResourceId, GraphObject<'i>> {
     let stateful: BTreeSet<&ResourceId> = effect.impact.stateful.iter().collect();
-    let object = |id, change| Object { change, stateful: stateful.contains(id), step: 0 };
+    let object = |id, change| GraphObject { change, stateful: stateful.contains(id), depth: 0 };
     let changes = items.iter().filter(|item| item.action != "keep");
     let changes = changes.map(|item| (&item.id, object(&item.id, Some(item))));
     let reached = effect.impact.dependents.iter().map(|id| (id, object(id, None)));
@@ -115,9 +119,9 @@ fn objects<'i>(effect: &'i Effect, items: &'i [Item]) -> BTreeMap<&'i ResourceId
 
 /// The dependencies among `objects`. Edges from a change to an unchanged object are omitted,
 /// because a change does not affect what it depends on.
-fn needs<'e>(
+fn dependencies<'e>(
     effect: &'e Effect,
-    objects: &BTreeMap<&ResourceId, Object<'_>>,
+    objects: &BTreeMap<&ResourceId, GraphObject<'_>>,
 ) -> BTreeSet<(&'e ResourceId, &'e ResourceId)> {
     let edges = effect.facts.edges.iter().map(|edge| (&edge.from, &edge.to));
     let changes = |id: &ResourceId| objects.get(id).map(|object| object.change.is_some());
@@ -126,12 +130,12 @@ fn needs<'e>(
             && matches!((changes(from), changes(to)), (Some(false), Some(_)) | (_, Some(true)))
             && changes(from).is_some()
     };
-    edges.chain(dependency_paths::selecting(effect)).filter(reached).collect()
+    edges.chain(dependency_paths::service_edges(effect)).filter(reached).collect()
 }
 
 /// Places each object after its dependencies. Cycles are broken at the worst change.
-fn steps<'i>(
-    objects: &mut BTreeMap<&'i ResourceId, Object<'i>>,
+fn assign_depths<'i>(
+    objects: &mut BTreeMap<&'i ResourceId, GraphObject<'i>>,
     needs: &BTreeSet<(&'i ResourceId, &'i ResourceId)>,
 ) {
     let mut users: BTreeMap<&ResourceId, Vec<&ResourceId>> = BTreeMap::new();
@@ -152,7 +156,7 @@ fn steps<'i>(
         if open.remove(id).is_none() {
             continue;
         }
-        let after = objects.get(id).map_or(0, |object| object.step + 1).min(STEPS);
+        let after = objects.get(id).map_or(0, |object| object.depth + 1).min(MAX_DEPTH);
         for user in users.get(id).into_iter().flatten() {
             let Some(left) = open.get_mut(user) else { continue };
             *left = left.saturating_sub(1);
@@ -160,25 +164,25 @@ fn steps<'i>(
                 ready.push(user);
             }
             if let Some(object) = objects.get_mut(user) {
-                object.step = object.step.max(after);
+                object.depth = object.depth.max(after);
             }
         }
     }
 }
 
 /// Groups objects until the graph is readable. Returns the nodes and each object's node index.
-fn boxes<'i>(
-    objects: &BTreeMap<&'i ResourceId, Object<'i>>,
+fn group_into_nodes<'i>(
+    objects: &BTreeMap<&'i ResourceId, GraphObject<'i>>,
 ) -> (Vec<Node>, BTreeMap<&'i ResourceId, usize>) {
     let is_grave =
-        |object: &Object<'_>| object.change.is_some_and(|item| item.class >= Class::Outage);
-    let named = objects.values().filter(|object| is_grave(object)).count() <= GRAVE;
-    let key = |id: &ResourceId, object: &Object<'_>, level: usize| {
+        |object: &GraphObject<'_>| object.change.is_some_and(|item| item.class >= Class::Outage);
+    let named = objects.values().filter(|object| is_grave(object)).count() <= MAX_CRITICAL_NODES;
+    let key = |id: &ResourceId, object: &GraphObject<'_>, level: usize| {
         let level = if named && is_grave(object) { 0 } else { level };
         let text =
             |most: usize, text: &str| if level <= most { text.to_owned() } else { String::new() };
-        Key {
-            step: object.step,
+        NodeKey {
+            depth: object.depth,
             class: std::cmp::Reverse(object.change.map(|item| item.class)),
             action: object.change.filter(|_| level <= 1).map_or("", |item| item.action),
             kind: text(2, &id.kind),
@@ -186,15 +190,17 @@ fn boxes<'i>(
             name: text(0, &id.name),
         }
     };
-    let mut groups: BTreeMap<Key, Vec<(&ResourceId, &Object<'_>)>> = BTreeMap::new();
+    let mut groups: BTreeMap<NodeKey, Vec<(&ResourceId, &GraphObject<'_>)>> = BTreeMap::new();
     for level in 0..=3 {
         groups.clear();
         for (id, object) in objects {
             groups.entry(key(id, object, level)).or_default().push((id, object));
         }
         let mut tall: BTreeMap<usize, usize> = BTreeMap::new();
-        groups.keys().for_each(|key| *tall.entry(key.step).or_default() += 1);
-        if groups.len() <= BOXES && (tall.len() == 1 || tall.values().all(|count| *count <= TALL)) {
+        groups.keys().for_each(|key| *tall.entry(key.depth).or_default() += 1);
+        if groups.len() <= MAX_NODES
+            && (tall.len() == 1 || tall.values().all(|count| *count <= MAX_COLUMN_NODES))
+        {
             break;
         }
     }
@@ -207,7 +213,7 @@ fn boxes<'i>(
     (nodes, places)
 }
 
-fn node(key: &Key, members: &[(&ResourceId, &Object<'_>)]) -> Node {
+fn node(key: &NodeKey, members: &[(&ResourceId, &GraphObject<'_>)]) -> Node {
     let named = |text: &str| Untrusted::name(text).to_string();
     let place = |id: &ResourceId| match (id.namespace.as_str(), id.name.as_str()) {
         (_, "*") => "all of them".to_owned(),
@@ -232,7 +238,7 @@ fn node(key: &Key, members: &[(&ResourceId, &Object<'_>)]) -> Node {
         }
     };
     Node {
-        step: key.step,
+        depth: key.depth,
         class: key.class.0,
         action: key.action,
         stateful: members.iter().any(|(_, object)| object.stateful),
@@ -269,15 +275,15 @@ impl Node {
 
     /// The members to list with the graph. Changes also appear in the change list.
     fn listed(&self) -> &[String] {
-        self.members.get(..NAMED.min(self.members.len())).unwrap_or_default()
+        self.members.get(..MAX_LISTED_MEMBERS.min(self.members.len())).unwrap_or_default()
     }
 
     fn short_kind(&self) -> String {
-        short(&self.kind, 24)
+        elide_middle(&self.kind, 24)
     }
 
     fn short_name(&self) -> String {
-        short(&self.name, 26)
+        elide_middle(&self.name, 26)
     }
 
     /// The whole text of the box.
@@ -287,7 +293,7 @@ impl Node {
     }
 }
 
-impl Graph<'_> {
+impl GraphTemplate<'_> {
     /// The dependents of a node.
     fn users(&self, at: &usize) -> Vec<String> {
         let users = self.uses.iter().filter(|one| one.to == *at);
@@ -297,7 +303,7 @@ impl Graph<'_> {
 }
 
 /// Replaces the middle of a long name with an ellipsis.
-fn short(text: &str, most: usize) -> String {
+fn elide_middle(text: &str, most: usize) -> String {
     let count = text.chars().count();
     if count <= most {
         return text.to_owned();

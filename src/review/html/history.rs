@@ -4,7 +4,7 @@ use askama::Template;
 
 use super::super::approvals;
 use super::super::labels;
-use super::super::log::{Entry, Link};
+use super::super::log::{ChainLink, Entry};
 use super::super::untrusted::Untrusted;
 use super::super::{Detail, span::Span};
 use super::text::{self, Html};
@@ -13,7 +13,7 @@ use crate::manifest::object;
 
 #[derive(Template)]
 #[template(path = "receipt.html")]
-struct Receipt<'r> {
+struct ReceiptTemplate<'r> {
     entry: &'r Entry<'r>,
     name: String,
     tone: &'static str,
@@ -37,16 +37,16 @@ pub fn receipt(entry: &Entry<'_>, plan: Option<&str>) -> Html {
     let word = labels::outcome(receipt.outcome);
     let (outcome, rest) = word.split_once(", ").unwrap_or((word, ""));
     let item = |ReceiptItem { item, fate, because, .. }: &ReceiptItem| {
-        let name = Untrusted::value(object::item_words(item)).to_string();
-        (labels::fate(*fate), name, Html::text(because))
+        let name = Untrusted::value(object::display_item(item)).to_string();
+        (labels::item_outcome(*fate), name, Html::text(because))
     };
     let output = |(name, value): (&String, &String)| {
-        let line = [Span::name(name), Span::words(" = "), Span::prose(value)];
+        let line = [Span::name(name), Span::text(" = "), Span::prose(value)];
         text::line(&line, Detail::Folded)
     };
     let is_written =
         |item: &&ReceiptItem| matches!(item.fate, Fate::Written | Fate::AlreadyWritten);
-    Html::of(&Receipt {
+    Html::from_template(&ReceiptTemplate {
         entry,
         name: if entry.name.is_empty() {
             String::new()
@@ -68,14 +68,14 @@ pub fn receipt(entry: &Entry<'_>, plan: Option<&str>) -> Html {
         reasons: entry
             .reasons
             .iter()
-            .map(|reason| text::line(&approvals::reason(reason), Detail::Folded))
+            .map(|reason| text::line(&approvals::reason_line(reason), Detail::Folded))
             .collect(),
         why: Html::text(&receipt.reason),
         items: receipt.items.iter().map(item).collect(),
         outputs: receipt.outputs.iter().map(output).collect(),
         broken: match &entry.link {
-            Link::Broken(why) => Some(Html::text(why)),
-            Link::First | Link::Follows => None,
+            ChainLink::Broken(why) => Some(Html::text(why)),
+            ChainLink::First | ChainLink::Follows => None,
         },
         plan,
     })

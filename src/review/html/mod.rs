@@ -15,36 +15,36 @@ use std::collections::{BTreeMap, BTreeSet};
 use askama::Template;
 
 use super::Detail;
-use super::change::Item;
+use super::change::ChangeItem;
 use super::labels;
 use super::span::Span;
 use super::status::State;
 use super::text_diff;
 use super::untrusted::Untrusted;
-use super::view_model::{Page, Quote, Shown};
+use super::view_model::{Page, PageContent, Quote};
 use crate::document::effect::{Class, Effect};
 use crate::document::ids::ResourceId;
 
-pub use changes::Wanted;
+pub use changes::ChangeFilter;
 pub use document::{SCRIPT, STYLE, document};
 pub use history::receipt;
-pub use policies::RuleTexts;
+pub use policies::PolicySources;
 pub use text::Html;
 
 /// Plans with at most this many changes have no lists shortened.
-const FEW: usize = 300;
+const MAX_UNFOLDED_CHANGES: usize = 300;
 /// Budget for file diffs on a folded page.
-const TEXTS: usize = 400_000;
+const MAX_DIFF_BYTES: usize = 400_000;
 /// Maximum number of file diffs on a folded page.
-const FILES: usize = 100;
+const MAX_FILES: usize = 100;
 
 /// HTML-specific inputs for rendering a [`Page`].
 #[derive(Clone, Copy, Debug)]
-pub struct Extras<'e> {
+pub struct HtmlOptions<'e> {
     /// Prefix for anchors, because one document may hold several plans.
     pub id: &'e str,
     /// The policies, to show the rule of a finding.
-    pub rules: &'e RuleTexts,
+    pub rules: &'e PolicySources,
     /// Buttons for acting on the plan.
     pub actions: &'e Html,
     /// The URL for fetching omitted changes; `None` if there is no server.
@@ -52,22 +52,22 @@ pub struct Extras<'e> {
 }
 
 /// The number of changes in a class.
-struct Count {
+struct ClassCount {
     class: Class,
     count: usize,
 }
 
 /// A file diff shown separately from the changes.
-struct File {
+struct FileSection {
     name: String,
     text: Html,
 }
 
 #[derive(Template)]
 #[template(path = "plan.html")]
-struct Plan<'p> {
+struct PlanTemplate<'p> {
     id: &'p str,
-    shown: &'p Shown,
+    shown: &'p PageContent,
     tone: &'static str,
     /// Whether a policy denies the plan; if so, that is shown first.
     denied: bool,
@@ -75,13 +75,13 @@ struct Plan<'p> {
     next: Option<Html>,
     actions: &'p Html,
     digest: [String; 2],
-    counts: Vec<Count>,
+    counts: Vec<ClassCount>,
     overview: Vec<Html>,
     graph: Option<Html>,
     policies: Option<Html>,
     cost: Option<Html>,
     changes: Html,
-    files: Vec<File>,
+    files: Vec<FileSection>,
     /// The number of omitted file diffs.
     more: usize,
     remarks: Vec<Html>,
@@ -93,85 +93,89 @@ struct Plan<'p> {
 }
 
 /// Renders a plan as one HTML element.
-pub fn article(page: &Page<'_>, detail: Detail, extras: &Extras<'_>) -> Html {
+pub fn article(page: &Page<'_>, detail: Detail, extras: &HtmlOptions<'_>) -> Html {
     let effect = &page.plan.effect;
-    let lists = if effect.changes.len() <= FEW { Detail::Full } else { detail };
-    let shown = page.shown(lists);
+    let lists = if effect.changes.len() <= MAX_UNFOLDED_CHANGES { Detail::Full } else { detail };
+    let shown = page.content(lists);
     let lines = |all| text::lines(all, detail);
     let mut placed = BTreeSet::new();
-    let (changes, whole) = changes::write(effect, &shown.changes, extras, detail, &mut placed);
+    let (changes, whole) = changes::render(effect, &shown.changes, extras, detail, &mut placed);
     let (files, more) = files(effect, &placed, detail);
     let digest = shown.brief.digest.to_string();
     let (start, rest) = digest.split_at_checked(8).unwrap_or((&digest, ""));
     let mut counts: BTreeMap<Class, usize> = BTreeMap::new();
     shown.changes.iter().for_each(|item| *counts.entry(item.class).or_default() += 1);
-    Html::of(&Plan {
+    Html::from_template(&PlanTemplate {
         id: extras.id,
         tone: tone(shown.brief.states.first().copied()),
         denied: shown.brief.states.contains(&State::Denied),
-        standing: lines(&shown.brief.standing),
+        standing: lines(&shown.brief.status_lines),
         next: shown.brief.next.as_ref().map(|next| text::line(next, detail)),
         actions: extras.actions,
         digest: [start.to_owned(), rest.to_owned()],
-        counts: counts.into_iter().rev().map(|(class, count)| Count { class, count }).collect(),
+        counts: counts
+            .into_iter()
+            .rev()
+            .map(|(class, count)| ClassCount { class, count })
+            .collect(),
         overview: lines(&shown.overview),
         graph: graph::draw(effect, &shown.changes, extras.id),
         policies: page
             .verdict
-            .map(|verdict| policies::write(verdict, &shown.changes, extras.rules, extras.id)),
+            .map(|verdict| policies::render(verdict, &shown.changes, extras.rules, extras.id)),
         cost: page
             .verdict
             .and_then(|verdict| verdict.cost.as_ref())
-            .and_then(|cost| cost::write(cost, &shown.changes, extras.id)),
+            .and_then(|cost| cost::render(cost, &shown.changes, extras.id)),
         changes,
         files,
         more,
         remarks: lines(&shown.remarks),
         quotes: shown.quotes.iter().map(quote).collect(),
-        asked: text::line(&shown.asked, detail),
-        beside: lines(&shown.brief.beside),
+        asked: text::line(&shown.attribution, detail),
+        beside: lines(&shown.brief.extra_lines),
         whole: whole && more == 0,
-        place: page.place.unwrap_or("PLAN"),
+        place: page.folder.unwrap_or("PLAN"),
         shown: &shown,
     })
 }
 
 /// The changes of a plan, for rendering on demand.
 #[derive(Clone, Debug)]
-pub struct Listed(Vec<Item>);
+pub struct ChangeList(Vec<ChangeItem>);
 
-impl Listed {
+impl ChangeList {
     /// Collects the changes of `page`.
-    pub fn of(page: &Page<'_>) -> Self {
+    pub fn new(page: &Page<'_>) -> Self {
         Self(page.changes(Detail::Full).0)
     }
 
     /// Renders the details of one change; `None` if there is no such number.
     pub fn change(&self, effect: &Effect, number: usize) -> Option<Html> {
         let item = self.0.iter().find(|item| item.number == number)?;
-        Some(changes::alone(effect, item))
+        Some(changes::render_single(effect, item))
     }
 
     /// Renders a batch of matching rows, starting at `from`. `more` is the URL of the list.
-    pub fn some(&self, wanted: Wanted<'_>, from: usize, more: &str) -> Html {
-        changes::some(&self.0, wanted, from, more)
+    pub fn render_rows(&self, wanted: ChangeFilter<'_>, from: usize, more: &str) -> Html {
+        changes::render_rows(&self.0, wanted, from, more)
     }
 }
 
 /// Renders the file diffs not shown with a change, and returns how many were omitted.
-fn files(effect: &Effect, placed: &BTreeSet<&str>, detail: Detail) -> (Vec<File>, usize) {
+fn files(effect: &Effect, placed: &BTreeSet<&str>, detail: Detail) -> (Vec<FileSection>, usize) {
     let rest = effect.files.iter().filter(|file| !placed.contains(file.path.as_str()));
     let rest: Vec<_> = rest.collect();
-    let mut left = if detail == Detail::Full { usize::MAX } else { TEXTS };
+    let mut left = if detail == Detail::Full { usize::MAX } else { MAX_DIFF_BYTES };
     let mut files = Vec::new();
-    for file in rest.iter().take(if detail == Detail::Full { usize::MAX } else { FILES }) {
+    for file in rest.iter().take(if detail == Detail::Full { usize::MAX } else { MAX_FILES }) {
         let name = Untrusted::name(&file.path).to_string();
-        let text = diff::write(&text_diff::of_file(file, detail), &name);
+        let text = diff::render(&text_diff::diff_file(file, detail), &name);
         left = left.saturating_sub(text.len());
         if left == 0 {
             break;
         }
-        files.push(File { name, text });
+        files.push(FileSection { name, text });
     }
     let more = rest.len() - files.len();
     (files, more)
@@ -189,12 +193,12 @@ fn tone(state: Option<State>) -> &'static str {
 
 /// The sanitized display name of an object.
 fn object_text(id: &ResourceId) -> String {
-    Span::Object(id.clone()).show(Detail::Folded).text
+    Span::Object(id.clone()).sanitized(Detail::Folded).text
 }
 
 #[derive(Template)]
 #[template(path = "quote.html")]
-struct Quoted<'q> {
+struct QuoteTemplate<'q> {
     quote: &'q Quote,
     /// The objects that it applies to, if many share it.
     of: Vec<String>,
@@ -202,16 +206,16 @@ struct Quoted<'q> {
 
 /// Renders untrusted text, set apart so that it cannot be mistaken for Countersign's own.
 fn quote(quote: &Quote) -> Html {
-    Html::of(&Quoted { quote, of: quote.of.iter().map(object_text).collect() })
+    Html::from_template(&QuoteTemplate { quote, of: quote.of.iter().map(object_text).collect() })
 }
 
-impl Plan<'_> {
+impl PlanTemplate<'_> {
     fn state(&self, state: &State) -> &'static str {
         tone(Some(*state))
     }
 }
 
-impl Count {
+impl ClassCount {
     fn word(&self) -> &'static str {
         labels::class(self.class)
     }

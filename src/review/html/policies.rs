@@ -4,22 +4,22 @@ use std::collections::BTreeMap;
 
 use askama::Template;
 
-use super::super::change::Item;
-use super::super::sanitize::{Kind, sanitize};
+use super::super::change::ChangeItem;
+use super::super::sanitize::{TextKind, sanitize};
 use super::super::untrusted::Untrusted;
 use super::text::Html;
 use crate::policy::verdict::{Finding, Verdict};
 
 /// Source lines shown per rule.
-const LINES: usize = 40;
+const MAX_SOURCE_LINES: usize = 40;
 /// Messages shown per rule.
-const MESSAGES: usize = 100;
+const MAX_MESSAGES: usize = 100;
 
 /// The source of each policy file, keyed by `bundle/path`.
-pub type RuleTexts = BTreeMap<String, String>;
+pub type PolicySources = BTreeMap<String, String>;
 
 /// The findings of one rule.
-struct Rule {
+struct RuleSection {
     /// `DENY`, `NEEDS` or `WARN`.
     word: &'static str,
     tone: &'static str,
@@ -27,13 +27,13 @@ struct Rule {
     place: String,
     /// The approvers that it requires.
     role: String,
-    messages: Vec<Message>,
+    messages: Vec<RuleMessage>,
     more: usize,
     source: Vec<SourceLine>,
 }
 
 /// A rule's message about one change or the whole plan.
-struct Message {
+struct RuleMessage {
     text: Html,
     /// The change, by its number and its object.
     about: Option<(usize, Html)>,
@@ -48,17 +48,22 @@ struct SourceLine {
 
 #[derive(Template)]
 #[template(path = "policies.html")]
-struct Policies<'p> {
+struct PoliciesTemplate<'p> {
     id: &'p str,
-    rules: Vec<Rule>,
+    rules: Vec<RuleSection>,
     asked: u32,
 }
 
 /// Renders the findings grouped by rule, denials first.
-pub(super) fn write(verdict: &Verdict, items: &[Item], texts: &RuleTexts, id: &str) -> Html {
-    let objects: BTreeMap<String, &Item> =
+pub(super) fn render(
+    verdict: &Verdict,
+    items: &[ChangeItem],
+    texts: &PolicySources,
+    id: &str,
+) -> Html {
+    let objects: BTreeMap<String, &ChangeItem> =
         items.iter().map(|item| (item.id.to_string(), item)).collect();
-    let mut rules: Vec<Rule> = Vec::new();
+    let mut rules: Vec<RuleSection> = Vec::new();
     let mut add = |word, tone, role: String, finding: &Finding| {
         let Finding { rule, message, change, file, line } = finding;
         let (name, place) = (Untrusted::name(rule).to_string(), Untrusted::name(file).to_string());
@@ -69,24 +74,25 @@ pub(super) fn write(verdict: &Verdict, items: &[Item], texts: &RuleTexts, id: &s
         let at = known.unwrap_or_else(|| {
             let (messages, more) = (Vec::new(), 0);
             let source = source(texts.get(file).map(String::as_str).unwrap_or_default(), *line);
-            rules.push(Rule { word, tone, name, place, role, messages, more, source });
+            rules.push(RuleSection { word, tone, name, place, role, messages, more, source });
             rules.len() - 1
         });
         let Some(rule) = rules.get_mut(at) else { return };
-        if rule.messages.len() >= MESSAGES {
+        if rule.messages.len() >= MAX_MESSAGES {
             rule.more += 1;
             return;
         }
         let about = objects.get(change.as_str());
-        let object = |item: &&Item| (item.number, Html::escaped(&super::object_text(&item.id)));
-        rule.messages.push(Message { text: Html::text(message), about: about.map(object) });
+        let object =
+            |item: &&ChangeItem| (item.number, Html::from_sanitized(&super::object_text(&item.id)));
+        rule.messages.push(RuleMessage { text: Html::text(message), about: about.map(object) });
     };
     verdict.deny.iter().for_each(|finding| add("DENY", "deny", String::new(), finding));
     for raise in &verdict.require_approval {
         add("NEEDS", "needs", format!("{} {}", raise.count, raise.role), &raise.finding);
     }
     verdict.warn.iter().for_each(|finding| add("WARN", "warn", String::new(), finding));
-    Html::of(&Policies { id, rules, asked: verdict.rules })
+    Html::from_template(&PoliciesTemplate { id, rules, asked: verdict.rules })
 }
 
 /// The rule that begins at this line, with the comments above it.
@@ -108,11 +114,12 @@ fn source(text: &str, line: u32) -> Vec<SourceLine> {
         below += 1;
     }
     let first = at - above;
-    let shown = lines.iter().enumerate().skip(first).take((above + 1 + below).min(LINES));
+    let shown =
+        lines.iter().enumerate().skip(first).take((above + 1 + below).min(MAX_SOURCE_LINES));
     let mut shown: Vec<SourceLine> = shown
         .map(|(index, text)| SourceLine {
             number: index + 1,
-            text: sanitize(text, Kind::Source, usize::MAX).text.replace("\\t", "    "),
+            text: sanitize(text, TextKind::Source, usize::MAX).text.replace("\\t", "    "),
             named: index == at,
         })
         .collect();

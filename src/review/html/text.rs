@@ -7,8 +7,8 @@ use askama::Template;
 use askama::filters::HtmlSafe;
 
 use super::super::Detail;
-use super::super::escape::markup;
-use super::super::sanitize::terminal;
+use super::super::escape::escape_html;
+use super::super::sanitize::sanitize_prose;
 use super::super::span::Span;
 
 /// An HTML fragment, produced by a template or this module, that needs no further escaping.
@@ -17,7 +17,7 @@ pub struct Html(String);
 
 impl Html {
     /// Renders a template. Writing to a string cannot fail.
-    pub fn of(template: &impl Template) -> Self {
+    pub fn from_template(template: &impl Template) -> Self {
         Self(template.render().unwrap_or_default())
     }
 
@@ -27,18 +27,18 @@ impl Html {
     }
 
     /// Wraps built-in content, such as the style sheet, without escaping it.
-    pub(super) fn own(text: &'static str) -> Self {
+    pub(super) fn from_static(text: &'static str) -> Self {
         Self(text.to_owned())
     }
 
     /// Sanitizes and escapes untrusted text.
     pub fn text(text: &str) -> Self {
-        Self(markup(&terminal(text)))
+        Self(escape_html(&sanitize_prose(text)))
     }
 
     /// Escapes text that is already sanitized.
-    pub(super) fn escaped(text: &str) -> Self {
-        Self(markup(text))
+    pub(super) fn from_sanitized(text: &str) -> Self {
+        Self(escape_html(text))
     }
 
     /// Returns the markup.
@@ -69,13 +69,13 @@ impl HtmlSafe for Html {}
 pub(super) fn line(line: &[Span], detail: Detail) -> Html {
     let mut out = String::new();
     for span in line {
-        let text = markup(&span.show(detail).text);
+        let text = escape_html(&span.sanitized(detail).text);
         // Writing to a text cannot fail.
         let _ = match span {
-            Span::Words(_) => write!(out, "{text}"),
+            Span::Text(_) => write!(out, "{text}"),
             Span::Command(_) => write!(out, "<code>{text}</code>"),
-            Span::Other(_) if span.is_prose() => write!(out, "<q><bdi>{text}</bdi></q>"),
-            Span::Object(_) | Span::Other(_) => write!(out, "<bdi>{text}</bdi>"),
+            Span::Untrusted(_) if span.is_prose() => write!(out, "<q><bdi>{text}</bdi></q>"),
+            Span::Object(_) | Span::Untrusted(_) => write!(out, "<bdi>{text}</bdi>"),
         };
     }
     Html(out)

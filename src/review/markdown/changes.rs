@@ -1,33 +1,37 @@
 //! Lists changes in Markdown: in full while they fit, then by name.
 
-use super::super::change::Item;
+use super::super::change::ChangeItem;
 use super::super::escape::code_span;
 use super::super::excerpt::Excerpt;
-use super::super::field_change::Field;
-use super::super::fold::{self, Alike, listing};
-use super::super::span::{NAMES, Span};
+use super::super::field_change::FieldView;
+use super::super::fold::{self, ChangeGroupKey, list_objects};
+use super::super::span::{MAX_NAMES, Span};
 use super::super::{Detail, labels};
-use super::{Document, quote, tell};
+use super::{MarkdownWriter, format_finding, quote};
 
 /// Fields shown per change in a folded document.
-const FIELDS: usize = 12;
+const MAX_FIELDS: usize = 12;
 /// Limits on names per group, tried in order until the list fits.
-const NAMED: [usize; 6] = [usize::MAX, 300, 100, 30, NAMES, 0];
+const NAME_LIMITS: [usize; 6] = [usize::MAX, 300, 100, 30, MAX_NAMES, 0];
 
 /// The list, and how many of the changes are only named.
-pub(super) fn list(of: &Document, items: &[Item], room: usize) -> (Document, usize) {
-    let chosen = fold::changes(items, room, |item| whole(of, item).text.len());
-    let mut part = of.another();
-    for item in &chosen.whole {
-        part.text.push_str(&whole(of, item).text);
+pub(super) fn list(
+    of: &MarkdownWriter,
+    items: &[ChangeItem],
+    room: usize,
+) -> (MarkdownWriter, usize) {
+    let chosen = fold::changes(items, room, |item| render_change(of, item).text.len());
+    let mut part = of.new_section();
+    for item in &chosen.expanded {
+        part.text.push_str(&render_change(of, item).text);
     }
-    let named = chosen.alike.iter().map(|(_, items)| items.len()).sum();
+    let named = chosen.grouped.iter().map(|(_, items)| items.len()).sum();
     let left = room.saturating_sub(part.text.len());
-    let mut names = of.another();
-    for most in NAMED {
-        names = of.another();
-        for (kind, items) in &chosen.alike {
-            names.line(&alike(*kind, items, most));
+    let mut names = of.new_section();
+    for most in NAME_LIMITS {
+        names = of.new_section();
+        for (kind, items) in &chosen.grouped {
+            names.line(&render_group(*kind, items, most));
             for changed in fold::common_fields(items) {
                 names.line(&format!("  - {}", field(of, changed)));
             }
@@ -40,21 +44,21 @@ pub(super) fn list(of: &Document, items: &[Item], room: usize) -> (Document, usi
     (part, named)
 }
 
-fn alike(kind: Alike<'_>, items: &[&Item], most: usize) -> String {
-    let Alike { class, certainty, action, state, flags } = kind;
+fn render_group(kind: ChangeGroupKey<'_>, items: &[&ChangeItem], most: usize) -> String {
+    let ChangeGroupKey { class, certainty, action, state, flags } = kind;
     let mut about: Vec<&str> = state.into_iter().chain(labels::certainty(certainty)).collect();
     about.extend(flags.iter().map(|flag| labels::flag_name(*flag)));
     let about = if about.is_empty() { String::new() } else { format!(" ({})", about.join(", ")) };
     let ids: Vec<_> = items.iter().map(|item| &item.id).collect();
     let names = match most {
         0 => labels::count(ids.len() as u64, "object"),
-        most => format!("{}: {}", ids.len(), code_span(&listing(&ids, most))),
+        most => format!("{}: {}", ids.len(), code_span(&list_objects(&ids, most))),
     };
     format!("- **{}** {action} {names}{about}", labels::class(class))
 }
 
-fn whole(of: &Document, item: &Item) -> Document {
-    let mut part = of.another();
+fn render_change(of: &MarkdownWriter, item: &ChangeItem) -> MarkdownWriter {
+    let mut part = of.new_section();
     let object = of.span(&[Span::Object(item.id.clone())]);
     let class = labels::class(item.class);
     let mut line = format!("- [{}] **{class}** {} {object}", item.number, item.action);
@@ -71,9 +75,9 @@ fn whole(of: &Document, item: &Item) -> Document {
         part.line(&format!("  - {}", of.span(line)));
     }
     for said in &item.said {
-        part.line(&format!("  - {}", tell(of, said)));
+        part.line(&format!("  - {}", format_finding(of, said)));
     }
-    let most = if of.detail == Detail::Full { usize::MAX } else { FIELDS };
+    let most = if of.detail == Detail::Full { usize::MAX } else { MAX_FIELDS };
     for field in item.fields.iter().take(most) {
         part.line(&format!("  - {}", self::field(of, field)));
     }
@@ -86,7 +90,7 @@ fn whole(of: &Document, item: &Item) -> Document {
     part
 }
 
-fn field(of: &Document, field: &Field) -> String {
+fn field(of: &MarkdownWriter, field: &FieldView) -> String {
     let values = field.show_values(of.detail).map(|Excerpt { text, whole }| {
         let whole = whole.map(|whole| format!(" ({whole})")).unwrap_or_default();
         format!("{}{whole}", code_span(&text))

@@ -1,26 +1,26 @@
 //! Renders the diffs that fit as fenced blocks in a collapsible section.
 
 use super::super::escape::longest_run;
-use super::super::text_diff::{DiffLine, Texts};
+use super::super::text_diff::{DiffLine, DiffSet};
 use super::super::{fold, labels};
-use super::Document;
+use super::MarkdownWriter;
 use crate::plan::diff::Side;
 
 /// A diff that would be cut to less than this is only counted.
-const LEAST: usize = 600;
+const MIN_DIFF_BYTES: usize = 600;
 /// Allowance for the fences around a diff.
-const FRAME: usize = 40;
+const FENCE_BYTES: usize = 40;
 
 /// Renders the blocks, and returns how many diffs were shortened or omitted.
-pub(super) fn blocks(of: &Document, texts: &Texts, room: usize) -> (Document, usize) {
-    let mut part = of.another();
-    let Texts { files, more } = texts;
+pub(super) fn blocks(of: &MarkdownWriter, texts: &DiffSet, room: usize) -> (MarkdownWriter, usize) {
+    let mut part = of.new_section();
+    let DiffSet { files, more } = texts;
     if files.is_empty() {
         return (part, 0);
     }
     let sizes: Vec<usize> =
-        files.iter().map(|file| file.lines.iter().map(size).sum::<usize>() + FRAME).collect();
-    let shares = fold::share(&sizes, room.saturating_sub(4 * FRAME), LEAST);
+        files.iter().map(|file| file.lines.iter().map(size).sum::<usize>() + FENCE_BYTES).collect();
+    let shares = fold::allocate(&sizes, room.saturating_sub(4 * FENCE_BYTES), MIN_DIFF_BYTES);
     let left = more + files.len() - shares.len();
     part.line(&format!("<details><summary>{}</summary>", heading(texts)));
     part.line("");
@@ -29,9 +29,9 @@ pub(super) fn blocks(of: &Document, texts: &Texts, room: usize) -> (Document, us
         let mut lines = file.lines.clone();
         if share < size_of {
             folded += 1;
-            lines = fold::diff(&lines, share.saturating_sub(FRAME), size);
+            lines = fold::diff(&lines, share.saturating_sub(FENCE_BYTES), size);
         }
-        let mut body = of.another();
+        let mut body = of.new_section();
         for line in &lines {
             match line {
                 DiffLine::Meta(text) => body.line(text),
@@ -56,8 +56,8 @@ pub(super) fn blocks(of: &Document, texts: &Texts, room: usize) -> (Document, us
     (part, folded)
 }
 
-fn heading(texts: &Texts) -> String {
-    let Texts { files, more } = texts;
+fn heading(texts: &DiffSet) -> String {
+    let DiffSet { files, more } = texts;
     let count = labels::count((files.len() + more) as u64, "diff");
     if *more > 0 {
         return count;

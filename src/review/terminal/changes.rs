@@ -2,19 +2,19 @@
 
 use unicode_width::UnicodeWidthStr as _;
 
-use super::super::change::Item;
-use super::super::field_change::Field;
-use super::super::fold::{self, Alike, listing};
+use super::super::change::ChangeItem;
+use super::super::field_change::FieldView;
+use super::super::fold::{self, ChangeGroupKey, list_objects};
 use super::super::labels;
-use super::super::span::{NAMES, Span};
-use super::super::wrap::{Sheet, Tone, clipped};
+use super::super::span::{MAX_NAMES, Span};
+use super::super::wrap::{TerminalWriter, Tone, clipped};
 use super::super::{Detail, excerpt::Excerpt};
-use super::{class_tone, quote, tell};
+use super::{class_tone, quote, write_finding};
 
 /// Fields shown per change on a folded page.
-const FIELDS: usize = 12;
+const MAX_FIELDS: usize = 12;
 /// Limits on names per group, tried in order until the list fits.
-const NAMED: [usize; 5] = [usize::MAX, 100, 30, NAMES, 0];
+const NAME_LIMITS: [usize; 5] = [usize::MAX, 100, 30, MAX_NAMES, 0];
 
 /// The column layout of a heading.
 #[derive(Clone, Copy)]
@@ -33,27 +33,31 @@ impl Columns {
 }
 
 /// Renders the changes within `room` rows, and returns how many are only named.
-pub(super) fn write(sheet: &Sheet, items: &[Item], room: usize) -> (Sheet, usize) {
+pub(super) fn write(
+    sheet: &TerminalWriter,
+    items: &[ChangeItem],
+    room: usize,
+) -> (TerminalWriter, usize) {
     let digits = items.len().to_string().len();
     let chosen = fold::changes(items, room, |item| {
-        let mut one = sheet.another();
-        whole(&mut one, item, Columns { digits, clause: 0 });
+        let mut one = sheet.new_section();
+        write_change(&mut one, item, Columns { digits, clause: 0 });
         one.rows()
     });
-    let widths = chosen.whole.iter().map(|item| left(sheet, item, digits).width());
+    let widths = chosen.expanded.iter().map(|item| heading_prefix(sheet, item, digits).width());
     let columns = Columns { digits, clause: widths.filter(|w| *w <= 54).max().unwrap_or(0) + 2 };
-    let mut part = sheet.another();
-    for item in &chosen.whole {
-        whole(&mut part, item, columns);
+    let mut part = sheet.new_section();
+    for item in &chosen.expanded {
+        write_change(&mut part, item, columns);
     }
-    let named = chosen.alike.iter().map(|(_, items)| items.len()).sum();
+    let named = chosen.grouped.iter().map(|(_, items)| items.len()).sum();
     if named > 0 {
-        part.gap();
+        part.blank_line();
         let left = room.saturating_sub(part.rows());
-        let named = NAMED.iter().map(|most| {
-            let mut names = sheet.another();
-            for (kind, items) in &chosen.alike {
-                alike(&mut names, *kind, items, columns, *most);
+        let named = NAME_LIMITS.iter().map(|most| {
+            let mut names = sheet.new_section();
+            for (kind, items) in &chosen.grouped {
+                write_group(&mut names, *kind, items, columns, *most);
             }
             names
         });
@@ -65,42 +69,48 @@ pub(super) fn write(sheet: &Sheet, items: &[Item], room: usize) -> (Sheet, usize
                 break;
             }
         }
-        last.iter().for_each(|names| part.add(names));
+        last.iter().for_each(|names| part.append(names));
     }
     (part, named)
 }
 
 /// Writes the heading of each item. `of` is the total number of changes.
-pub(super) fn headings(sheet: &mut Sheet, items: &[&Item], of: usize) {
+pub(super) fn headings(sheet: &mut TerminalWriter, items: &[&ChangeItem], of: usize) {
     let digits = of.to_string().len();
     for item in items {
-        let clause = left(sheet, item, digits).width() + 2;
+        let clause = heading_prefix(sheet, item, digits).width() + 2;
         heading(sheet, item, Columns { digits, clause });
     }
 }
 
 /// Formats a change as one line, truncated to fit. `of` is the total number of changes.
-pub(super) fn one_line(sheet: &Sheet, item: &Item, of: usize) -> String {
+pub(super) fn one_line(sheet: &TerminalWriter, item: &ChangeItem, of: usize) -> String {
     let flags = item.flags.iter().map(|flag| labels::flag_name(*flag));
     let about: Vec<&str> = item.state.into_iter().chain(flags).collect();
-    let left = left(sheet, item, of.to_string().len());
+    let left = heading_prefix(sheet, item, of.to_string().len());
     let line = clipped(&format!("{left}  {}", about.join(", ")), sheet.width());
     let class = labels::class(item.class);
     line.replacen(class, &sheet.paint(class_tone(item.class), class), 1)
 }
 
-fn whole(sheet: &mut Sheet, item: &Item, columns: Columns) {
+fn write_change(sheet: &mut TerminalWriter, item: &ChangeItem, columns: Columns) {
     heading(sheet, item, columns);
     details(sheet, item, columns.indent());
 }
 
 /// Writes a group of similar changes by name. Critical groups ignore the limit `most`.
-fn alike(sheet: &mut Sheet, kind: Alike<'_>, items: &[&Item], columns: Columns, most: usize) {
+fn write_group(
+    sheet: &mut TerminalWriter,
+    kind: ChangeGroupKey<'_>,
+    items: &[&ChangeItem],
+    columns: Columns,
+    most: usize,
+) {
     if let [one] = items {
         return heading(sheet, one, Columns { clause: 0, ..columns });
     }
-    let most = if kind.is_grave() { usize::MAX } else { most };
-    let Alike { class, certainty, action, state, flags } = kind;
+    let most = if kind.is_critical() { usize::MAX } else { most };
+    let ChangeGroupKey { class, certainty, action, state, flags } = kind;
     let mut about: Vec<&str> = state.into_iter().chain(labels::certainty(certainty)).collect();
     about.extend(flags.iter().map(|flag| labels::flag_name(*flag)));
     let word = labels::class(class);
@@ -113,22 +123,22 @@ fn alike(sheet: &mut Sheet, kind: Alike<'_>, items: &[&Item], columns: Columns, 
     }
     if most > 0 {
         let ids: Vec<_> = items.iter().map(|item| &item.id).collect();
-        sheet.hanging(indent + 2, Tone::Plain, "", &listing(&ids, most), 2);
+        sheet.hanging(indent + 2, Tone::Plain, "", &list_objects(&ids, most), 2);
     }
     for changed in fold::common_fields(items) {
         field(sheet, indent + 2, changed);
     }
 }
 
-fn left(sheet: &Sheet, item: &Item, digits: usize) -> String {
+fn heading_prefix(sheet: &TerminalWriter, item: &ChangeItem, digits: usize) -> String {
     let number = format!("[{}]", item.number);
     let class = labels::class(item.class);
     let object = sheet.plain(&[Span::Object(item.id.clone())]);
     format!("{number:<0$} {class:<11} {1:<8} {object}", digits + 2, item.action)
 }
 
-fn heading(sheet: &mut Sheet, item: &Item, columns: Columns) {
-    let left = left(sheet, item, columns.digits);
+fn heading(sheet: &mut TerminalWriter, item: &ChangeItem, columns: Columns) {
+    let left = heading_prefix(sheet, item, columns.digits);
     let indent = columns.indent();
     let clause = sheet.plain(&item.clause);
     let state = item.state.unwrap_or_default();
@@ -146,19 +156,19 @@ fn heading(sheet: &mut Sheet, item: &Item, columns: Columns) {
     } else {
         let mut line = line.replacen(class, &painted, 1);
         if let (Some(gap), false) = (gap, state.is_empty()) {
-            line.push_str(&format!("{:gap$}{1}", "", sheet.paint(Tone::Grave, state)));
+            line.push_str(&format!("{:gap$}{1}", "", sheet.paint(Tone::Critical, state)));
         }
         sheet.line(&line);
     }
     if gap.is_none() && !state.is_empty() {
-        sheet.text(indent, Tone::Grave, state, "");
+        sheet.text(indent, Tone::Critical, state, "");
     }
     if !beside && !clause.is_empty() {
         sheet.hanging(indent, Tone::Plain, "", &clause, 2);
     }
 }
 
-fn details(sheet: &mut Sheet, item: &Item, indent: usize) {
+fn details(sheet: &mut TerminalWriter, item: &ChangeItem, indent: usize) {
     if !item.flags.is_empty() {
         let flags: Vec<&str> = item.flags.iter().map(|flag| labels::flag_name(*flag)).collect();
         let word = if flags.len() == 1 { "Flag" } else { "Flags" };
@@ -171,9 +181,9 @@ fn details(sheet: &mut Sheet, item: &Item, indent: usize) {
         sheet.hanging(indent, Tone::Faint, "Why: ", &sheet.plain(line), 2);
     }
     for said in &item.said {
-        tell(sheet, indent, said);
+        write_finding(sheet, indent, said);
     }
-    let most = if sheet.detail() == Detail::Full { usize::MAX } else { FIELDS };
+    let most = if sheet.detail() == Detail::Full { usize::MAX } else { MAX_FIELDS };
     for changed in item.fields.iter().take(most) {
         field(sheet, indent, changed);
     }
@@ -186,7 +196,7 @@ fn details(sheet: &mut Sheet, item: &Item, indent: usize) {
     }
 }
 
-fn field(sheet: &mut Sheet, indent: usize, field: &Field) {
+fn field(sheet: &mut TerminalWriter, indent: usize, field: &FieldView) {
     let label = field.show_label();
     let [before, after] = field.show_values(sheet.detail());
     let line = format!("{label}  {} -> {}", before.text, after.text);
@@ -199,7 +209,7 @@ fn field(sheet: &mut Sheet, indent: usize, field: &Field) {
     {
         sheet.diff(indent + 2, tone, sign, &format!(" {text}"));
         if let Some(whole) = whole {
-            sheet.marked(indent + 2, Tone::Faint, "\\ ", "\\ ", &whole);
+            sheet.prefixed(indent + 2, Tone::Faint, "\\ ", "\\ ", &whole);
         }
     }
 }

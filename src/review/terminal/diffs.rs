@@ -4,21 +4,21 @@ use unicode_width::UnicodeWidthStr as _;
 
 use super::super::fold;
 use super::super::labels;
-use super::super::text_diff::{DiffLine, Texts};
-use super::super::wrap::{Sheet, Tone};
+use super::super::text_diff::{DiffLine, DiffSet};
+use super::super::wrap::{TerminalWriter, Tone};
 use crate::plan::diff::Side;
 
 /// A diff that would be cut to less than this is only counted.
-const LEAST: usize = 24;
+const MIN_DIFF_ROWS: usize = 24;
 
 /// The diffs, and the terminal rows that each needs.
-pub(super) struct Rows<'t> {
-    texts: &'t Texts,
+pub(super) struct DiffLayout<'t> {
+    texts: &'t DiffSet,
     sizes: Vec<usize>,
 }
 
-impl<'t> Rows<'t> {
-    pub(super) fn of(sheet: &Sheet, texts: &'t Texts) -> Self {
+impl<'t> DiffLayout<'t> {
+    pub(super) fn new(sheet: &TerminalWriter, texts: &'t DiffSet) -> Self {
         let size = |lines: &[DiffLine]| lines.iter().map(|line| rows(sheet, line)).sum::<usize>();
         Self { texts, sizes: texts.files.iter().map(|file| size(&file.lines) + 1).collect() }
     }
@@ -29,13 +29,13 @@ impl<'t> Rows<'t> {
     }
 
     /// Renders the diffs within `room` rows, and returns how many were shortened or omitted.
-    pub(super) fn write(self, sheet: &Sheet, room: usize) -> (Sheet, usize) {
+    pub(super) fn write(self, sheet: &TerminalWriter, room: usize) -> (TerminalWriter, usize) {
         let Self { texts, sizes } = self;
-        let shares = fold::share(&sizes, room, LEAST);
-        let mut part = sheet.another();
+        let shares = fold::allocate(&sizes, room, MIN_DIFF_ROWS);
+        let mut part = sheet.new_section();
         let mut folded = texts.more + texts.files.len().saturating_sub(shares.len());
         for ((file, size), share) in texts.files.iter().zip(&sizes).zip(&shares) {
-            part.gap();
+            part.blank_line();
             if share < size {
                 folded += 1;
                 for line in
@@ -48,24 +48,24 @@ impl<'t> Rows<'t> {
             }
         }
         if let more @ 1.. = texts.more + texts.files.len().saturating_sub(shares.len()) {
-            part.gap();
+            part.blank_line();
             part.line(&format!("and {}", labels::count(more as u64, "more diff")));
         }
         (part, folded)
     }
 }
 
-fn rows(sheet: &Sheet, line: &DiffLine) -> usize {
+fn rows(sheet: &TerminalWriter, line: &DiffLine) -> usize {
     let (DiffLine::Meta(text) | DiffLine::Text(_, text)) = line;
     text.width().div_ceil(sheet.width().saturating_sub(4).max(1)).max(1)
 }
 
-fn write(sheet: &mut Sheet, line: &DiffLine) {
+fn write(sheet: &mut TerminalWriter, line: &DiffLine) {
     match line {
         // An annotation on the previous line.
         DiffLine::Meta(text) if text.starts_with('\\') => {
             let text = text.trim_start_matches(['\\', ' ']);
-            sheet.marked(2, Tone::Faint, "\\ ", "\\ ", text);
+            sheet.prefixed(2, Tone::Faint, "\\ ", "\\ ", text);
         }
         DiffLine::Meta(text) => {
             let mut rest = text.chars();

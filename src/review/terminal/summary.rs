@@ -1,57 +1,58 @@
 //! The first screen: overview, worst changes, verdict, required approvers and next step.
 
-use super::super::change::Item;
-use super::super::view_model::Shown;
-use super::super::wrap::{Sheet, Tone};
-use super::{SCREEN, changes, title};
+use super::super::change::ChangeItem;
+use super::super::view_model::PageContent;
+use super::super::wrap::{TerminalWriter, Tone};
+use super::{SCREEN_ROWS, changes, title};
 
 /// Space for the verdict, the approvals and the next step.
-const STANDING: usize = 9;
+const MAX_STATUS_ROWS: usize = 9;
 
 /// How many changes are listed even if none is critical.
-const FEW: usize = 4;
+const MIN_LISTED_CHANGES: usize = 4;
 
 /// Renders the summary. `objects` adds the worst changes, for when the full list is off screen.
-pub(super) fn write(sheet: &Sheet, shown: &Shown, objects: bool) -> Sheet {
-    let mut top = sheet.another();
+pub(super) fn write(sheet: &TerminalWriter, shown: &PageContent, objects: bool) -> TerminalWriter {
+    let mut top = sheet.new_section();
     title(&mut top, &shown.brief);
     for line in &shown.overview {
-        let mut one = sheet.another();
+        let mut one = sheet.new_section();
         one.sentence(0, line, 2);
         one.clip(2);
-        top.add(&one);
+        top.append(&one);
     }
-    let mut end = sheet.another();
-    for line in &shown.brief.standing {
-        let mut one = sheet.another();
+    let mut end = sheet.new_section();
+    for line in &shown.brief.status_lines {
+        let mut one = sheet.new_section();
         one.sentence(0, line, 2);
         one.clip(2);
-        end.add(&one);
+        end.append(&one);
     }
-    end.clip(STANDING - 2);
+    end.clip(MAX_STATUS_ROWS - 2);
     if let Some(next) = &shown.brief.next {
-        let mut one = sheet.another();
+        let mut one = sheet.new_section();
         one.hanging(0, Tone::Plain, "Next: ", &sheet.plain(next), 2);
         one.clip(2);
-        end.add(&one);
+        end.append(&one);
     }
     if objects {
-        let room = SCREEN.saturating_sub(top.rows() + end.rows() + 2);
-        top.gap();
-        top.add(&worst(sheet, &shown.changes, room));
-        top.gap();
+        let room = SCREEN_ROWS.saturating_sub(top.rows() + end.rows() + 2);
+        top.blank_line();
+        top.append(&worst_changes(sheet, &shown.changes, room));
+        top.blank_line();
     }
-    top.add(&end);
+    top.append(&end);
     top
 }
 
 /// One line for each critical change that fits, or for the worst few if none is critical.
-fn worst(sheet: &Sheet, items: &[Item], room: usize) -> Sheet {
-    let mut ranked: Vec<&Item> = items.iter().collect();
+fn worst_changes(sheet: &TerminalWriter, items: &[ChangeItem], room: usize) -> TerminalWriter {
+    let mut ranked: Vec<&ChangeItem> = items.iter().collect();
     ranked.sort_by_key(|item| item.rank());
-    let room = room.min(ranked.iter().filter(|item| item.is_grave()).count().max(FEW) + 1);
+    let room = room
+        .min(ranked.iter().filter(|item| item.is_critical()).count().max(MIN_LISTED_CHANGES) + 1);
     let count = if ranked.len() > room { room.saturating_sub(1) } else { ranked.len() };
-    let mut part = sheet.another();
+    let mut part = sheet.new_section();
     for item in ranked.iter().take(count) {
         part.line(&changes::one_line(sheet, item, items.len()));
     }

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 /// What a resource type stores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Holds {
+pub(crate) enum StoredContent {
     /// Data that is deleted with the resource.
     Data,
     /// Nothing.
@@ -44,39 +44,39 @@ static TABLES: LazyLock<Option<Tables>> =
     LazyLock::new(|| serde_json::from_str(include_str!("resource_types.json")).ok());
 
 /// Looks up what a type stores.
-pub(crate) fn holds(kind: &str) -> Holds {
+pub(crate) fn stored_content(kind: &str) -> StoredContent {
     let known = kind.split_once('_').and_then(|(provider, name)| {
         let provider = TABLES.as_ref()?.providers.get(provider)?;
-        let data = provider.data.contains(name).then_some(Holds::Data);
-        data.or_else(|| provider.none.contains(name).then_some(Holds::Nothing))
+        let data = provider.data.contains(name).then_some(StoredContent::Data);
+        data.or_else(|| provider.none.contains(name).then_some(StoredContent::Nothing))
     });
-    known.unwrap_or(Holds::Unknown)
+    known.unwrap_or(StoredContent::Unknown)
 }
 
 /// Whether a type is known to store data.
 pub(crate) fn is_stateful(kind: &str) -> bool {
-    holds(kind) == Holds::Data
+    stored_content(kind) == StoredContent::Data
 }
 
 /// Explains why deleting this resource may not lose its data; `None` if no setting indicates that.
-pub(crate) fn kept(object: &Value) -> Option<&'static str> {
+pub(crate) fn retention_reason(object: &Value) -> Option<&'static str> {
     let tables = TABLES.as_ref()?;
     let off = |at: &str| object.pointer(at) == Some(&Value::Bool(false));
     tables.kept.iter().find(|(at, _)| off(at)).map(|(_, says)| says.as_str())
 }
 
 /// Whether an attribute protects its resource when enabled.
-pub(crate) fn protects(name: &str) -> bool {
+pub(crate) fn is_protection(name: &str) -> bool {
     TABLES.as_ref().is_some_and(|tables| tables.protections.contains(name))
 }
 
 /// Whether an attribute permits data loss when enabled.
-pub(crate) fn gives_up(name: &str) -> bool {
+pub(crate) fn allows_data_loss(name: &str) -> bool {
     TABLES.as_ref().is_some_and(|tables| tables.kept.contains_key(&format!("/{name}")))
 }
 
 /// Whether changing this attribute temporarily stops the resource.
-pub(crate) fn restarts(kind: &str, name: &str) -> bool {
+pub(crate) fn causes_restart(kind: &str, name: &str) -> bool {
     let names = TABLES.as_ref().and_then(|tables| tables.restarts.get(kind));
     names.is_some_and(|names| names.contains(name))
 }
@@ -87,7 +87,7 @@ pub(crate) fn may_restart(kind: &str) -> bool {
 }
 
 /// Whether this attribute occurs only in types that store data.
-pub(crate) fn tells(name: &str) -> bool {
+pub(crate) fn indicates_data(name: &str) -> bool {
     TABLES.as_ref().is_some_and(|tables| tables.holds.contains(name))
 }
 
@@ -104,8 +104,8 @@ mod tests {
             assert!(provider._source.starts_with("https://") && provider._source.contains("{}"));
             assert!(provider.data.is_disjoint(&provider.none), "{name}");
         }
-        assert_eq!(holds("aws_db_instance"), Holds::Data);
-        assert_eq!(holds("null_resource"), Holds::Nothing);
-        assert_eq!(holds("shelf_file"), Holds::Unknown);
+        assert_eq!(stored_content("aws_db_instance"), StoredContent::Data);
+        assert_eq!(stored_content("null_resource"), StoredContent::Nothing);
+        assert_eq!(stored_content("shelf_file"), StoredContent::Unknown);
     }
 }

@@ -11,17 +11,17 @@ use crate::document::ids::Label;
 use crate::document::statement::ApprovalId;
 
 use super::super::principal::{APPLIER, APPROVER, PLANNER};
-use super::raw::{Written, WrittenDemand, WrittenEntry, WrittenPrincipal};
-use super::{Demand, Fingerprint, Nature, PublicKey, RootError, TrustRoot, rules};
+use super::raw::{RawPrincipal, RawQuorumEntry, RawRoleRequirement, RawRoot};
+use super::{Fingerprint, PrincipalKind, PublicKey, RoleRequirement, RootError, TrustRoot, rules};
 
 /// Validity of an initial root, in seconds: 365 days.
-const FIRST_YEAR: i64 = 365 * 24 * 60 * 60;
+const INITIAL_VALIDITY_SECONDS: i64 = 365 * 24 * 60 * 60;
 /// `approvalMaxHours` of an initial root.
-const FIRST_HOURS: u32 = 24;
+const INITIAL_APPROVAL_HOURS: u32 = 24;
 
 /// The inputs from `init`: one person and the two machine keys they own.
 #[derive(Clone, Debug)]
-pub struct Initial<'a> {
+pub struct InitialRoot<'a> {
     /// Name of the person.
     pub person: &'a Label,
     /// Key of the person.
@@ -38,11 +38,11 @@ pub struct Initial<'a> {
 
 /// A new principal, or a new key and roles for an existing one.
 #[derive(Clone, Debug)]
-pub struct Addition {
+pub struct NewPrincipal {
     /// Its name.
     pub id: Label,
     /// Person or machine.
-    pub nature: Nature,
+    pub kind: PrincipalKind,
     /// A key it does not have yet.
     pub key: PublicKey,
     /// Roles to add to its existing ones.
@@ -77,39 +77,41 @@ impl TrustRoot {
     ///
     /// # Errors
     /// [`RootError`], for instance if no environment is given, or two keys are the same.
-    pub fn initial(initial: &Initial<'_>) -> Result<Self, RootError> {
-        let Initial { person, person_key, planner_key, applier_key, environments, now } = initial;
-        let mut written = Written::new(1, now.plus_seconds(FIRST_YEAR), FIRST_HOURS);
+    pub fn initial(initial: &InitialRoot<'_>) -> Result<Self, RootError> {
+        let InitialRoot { person, person_key, planner_key, applier_key, environments, now } =
+            initial;
+        let mut written =
+            RawRoot::new(1, now.plus_seconds(INITIAL_VALIDITY_SECONDS), INITIAL_APPROVAL_HOURS);
         let principal = |id: Label, key: &PublicKey, owner: String, role| {
             let (machine, keys) = (!owner.is_empty(), vec![key.to_openssh()]);
-            Ok(WrittenPrincipal { id, keys, machine, owner, roles: vec![known(role)?] })
+            Ok(RawPrincipal { id, keys, machine, owner, roles: vec![builtin_label(role)?] })
         };
         written.principals = vec![
             principal((*person).clone(), person_key, String::new(), APPROVER)?,
-            principal(known(PLANNER)?, planner_key, person.to_string(), PLANNER)?,
-            principal(known(APPLIER)?, applier_key, person.to_string(), APPLIER)?,
+            principal(builtin_label(PLANNER)?, planner_key, person.to_string(), PLANNER)?,
+            principal(builtin_label(APPLIER)?, applier_key, person.to_string(), APPLIER)?,
         ];
         for environment in *environments {
-            written.quorum.push(WrittenEntry {
+            written.quorum.push(RawQuorumEntry {
                 class: Class::None,
                 environment: environment.clone(),
                 requester_may_approve: true,
-                require: vec![WrittenDemand { count: 1, role: known(APPROVER)? }],
+                require: vec![RawRoleRequirement { count: 1, role: builtin_label(APPROVER)? }],
             });
         }
-        rules::load(written)
+        rules::validate(written)
     }
 
     /// Adds a principal, or adds a key and roles to an existing one.
     ///
     /// # Errors
     /// [`RootError`], for instance if an existing principal's kind or owner would change.
-    pub fn with(&self, addition: &Addition) -> Result<Self, RootError> {
-        let Addition { id, nature, key, roles } = addition;
-        let mut written = self.next();
+    pub fn with_principal(&self, addition: &NewPrincipal) -> Result<Self, RootError> {
+        let NewPrincipal { id, kind: nature, key, roles } = addition;
+        let mut written = self.next_version();
         let old = written.principals.iter_mut().find(|principal| principal.id == *id);
-        if self.principal(id).is_some_and(|principal| principal.nature() != nature) {
-            return Err(RootError::NatureChanges(id.clone()));
+        if self.principal(id).is_some_and(|principal| principal.kind() != nature) {
+            return Err(RootError::KindChanges(id.clone()));
         }
         match old {
             Some(principal) => {
@@ -118,28 +120,28 @@ impl TrustRoot {
             }
             None => {
                 let (machine, owner) = match nature {
-                    Nature::Person => (false, String::new()),
-                    Nature::Machine { owner } => (true, owner.to_string()),
+                    PrincipalKind::Person => (false, String::new()),
+                    PrincipalKind::Machine { owner } => (true, owner.to_string()),
                 };
                 let (id, keys) = (id.clone(), vec![key.to_openssh()]);
                 let roles = roles.clone();
-                written.principals.push(WrittenPrincipal { id, keys, machine, owner, roles });
+                written.principals.push(RawPrincipal { id, keys, machine, owner, roles });
             }
         }
-        rules::load(written)
+        rules::validate(written)
     }
 
     /// Removes a principal.
     ///
     /// # Errors
     /// [`RootError`], for instance if a quorum could no longer be met, or it owns a machine.
-    pub fn without(&self, id: &Label) -> Result<Self, RootError> {
+    pub fn without_principal(&self, id: &Label) -> Result<Self, RootError> {
         if self.principal(id).is_none() {
             return Err(RootError::PrincipalUnknown(id.clone()));
         }
-        let mut written = self.next();
+        let mut written = self.next_version();
         written.principals.retain(|principal| principal.id != *id);
-        rules::load(written)
+        rules::validate(written)
     }
 
     /// Sets an environment's quorum for this class and above, replacing any entry for that class.
@@ -150,20 +152,22 @@ impl TrustRoot {
         &self,
         environment: &Label,
         class: Class,
-        require: &[Demand],
+        require: &[RoleRequirement],
         requester_may_approve: bool,
     ) -> Result<Self, RootError> {
-        let mut written = self.next();
+        let mut written = self.next_version();
         written.quorum.retain(|entry| entry.environment != *environment || entry.class != class);
-        let demand =
-            |demand: &Demand| WrittenDemand { count: demand.count, role: demand.role.clone() };
-        written.quorum.push(WrittenEntry {
+        let demand = |demand: &RoleRequirement| RawRoleRequirement {
+            count: demand.count,
+            role: demand.role.clone(),
+        };
+        written.quorum.push(RawQuorumEntry {
             class,
             environment: environment.clone(),
             requester_may_approve,
             require: require.iter().map(demand).collect(),
         });
-        rules::load(written)
+        rules::validate(written)
     }
 
     /// Sets the expiry time and, with `hours`, the maximum validity of approvals.
@@ -171,10 +175,10 @@ impl TrustRoot {
     /// # Errors
     /// [`RootError`] for 0 hours.
     pub fn renewed(&self, at: Instant, hours: Option<u32>) -> Result<Self, RootError> {
-        let mut written = self.next();
+        let mut written = self.next_version();
         written.expires_at = at;
         written.limits.approval_max_hours = hours.unwrap_or(self.approval_max_hours);
-        rules::load(written)
+        rules::validate(written)
     }
 
     /// Revokes an approval or a key. A revoked key stays with its principal, so that refusals can
@@ -183,7 +187,7 @@ impl TrustRoot {
     /// # Errors
     /// [`RootError`], for instance if a quorum could no longer be met without the key.
     pub fn revoke(&self, revocation: &Revocation) -> Result<Self, RootError> {
-        let mut written = self.next();
+        let mut written = self.next_version();
         match revocation {
             Revocation::Approval(id) if self.is_revoked_approval(id) => {
                 return Err(RootError::RevokedAlready(id.to_string()));
@@ -199,7 +203,7 @@ impl TrustRoot {
                 written.revoked.keys.push(key.clone());
             }
         }
-        rules::load(written)
+        rules::validate(written)
     }
 
     /// Raises the version above all `earlier` roots if one of them has different content and an
@@ -216,12 +220,12 @@ impl TrustRoot {
         if !earlier.iter().any(|other| other.version >= self.version && differs(other)) {
             return Ok(self.clone());
         }
-        let written = Written { version: newest.saturating_add(1), ..rules::write(self) };
-        rules::load(written)
+        let written = RawRoot { version: newest.saturating_add(1), ..rules::to_raw(self) };
+        rules::validate(written)
     }
 
-    fn next(&self) -> Written {
-        let mut written = rules::write(self);
+    fn next_version(&self) -> RawRoot {
+        let mut written = rules::to_raw(self);
         // Validation rejects a version above the maximum.
         written.version = written.version.saturating_add(1);
         written
@@ -229,7 +233,7 @@ impl TrustRoot {
 }
 
 /// Parses a built-in role or name as a label.
-fn known(text: &'static str) -> Result<Label, RootError> {
+fn builtin_label(text: &'static str) -> Result<Label, RootError> {
     text.parse().map_err(|_| RootError::Document {
         member: "role",
         found: text.to_owned(),

@@ -150,7 +150,9 @@ pub enum RootError {
         role: Label,
     },
     /// Fewer people have the role than are asked for.
-    #[error("the quorum of {environment} asks for {wanted} of role {role}; only {found} can approve")]
+    #[error(
+        "the quorum of {environment} asks for {wanted} of role {role}; only {found} can approve"
+    )]
     TooFewOfRole {
         /// The environment.
         environment: Label,
@@ -211,8 +213,10 @@ pub enum RootError {
     #[error("there is no principal {0} in trust.json")]
     PrincipalUnknown(Label),
     /// An edit would change a principal's kind or owner.
-    #[error("{0} already exists, and cannot change between person and machine or get another owner")]
-    NatureChanges(Label),
+    #[error(
+        "{0} already exists, and cannot change between person and machine or get another owner"
+    )]
+    KindChanges(Label),
     /// It is revoked already.
     #[error("{0} is revoked already")]
     RevokedAlready(String),

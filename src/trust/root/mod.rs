@@ -21,10 +21,10 @@ use crate::document::statement::ApprovalId;
 
 use super::fingerprint::Fingerprint;
 use super::key::PublicKey;
-use super::principal::{Nature, Principal};
-use super::quorum::Demand;
+use super::principal::{Principal, PrincipalKind};
+use super::quorum::RoleRequirement;
 
-pub use edit::{Addition, Initial, Revocation, RevocationError};
+pub use edit::{InitialRoot, NewPrincipal, Revocation, RevocationError};
 pub use error::RootError;
 
 /// Maximum size of trust.json: 4 MiB.
@@ -32,7 +32,7 @@ pub const MAX_BYTES: usize = 4 << 20;
 
 /// One entry of the quorum.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Entry {
+struct QuorumEntry {
     require: BTreeMap<Label, u32>,
     requester_may_approve: bool,
 }
@@ -43,7 +43,7 @@ pub struct Requirement {
     /// The lowest class that the matching entry covers.
     pub from_class: Class,
     /// The number of approvers per role, sorted by role.
-    pub demands: Vec<Demand>,
+    pub demands: Vec<RoleRequirement>,
     /// Whether the requester and the owner of the planner count.
     pub requester_may_approve: bool,
 }
@@ -54,7 +54,7 @@ pub struct TrustRoot {
     version: u64,
     expires_at: Instant,
     principals: BTreeMap<Label, Principal>,
-    quorum: BTreeMap<Label, BTreeMap<Class, Entry>>,
+    quorum: BTreeMap<Label, BTreeMap<Class, QuorumEntry>>,
     approval_max_hours: u32,
     revoked_approvals: BTreeSet<ApprovalId>,
     revoked_keys: BTreeSet<Fingerprint>,
@@ -73,10 +73,10 @@ impl TrustRoot {
         }
         let text = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
         let value = canonical::parse_strict(text).map_err(RootError::Read)?;
-        let root = rules::load(raw::read(value.clone())?)?;
+        let root = rules::validate(raw::read(value.clone())?)?;
         // Round-trip to catch lenient parsing: a list in place of an object, or a duplicate entry.
         let written = canonical::parse_strict(&root.bytes).map_err(RootError::Read)?;
-        if in_any_order(value) == in_any_order(written) { Ok(root) } else { Err(RootError::Shape) }
+        if sort_arrays(value) == sort_arrays(written) { Ok(root) } else { Err(RootError::Shape) }
     }
 
     /// The normalized bytes of trust.json.
@@ -180,16 +180,16 @@ impl TrustRoot {
             demands: entry
                 .require
                 .iter()
-                .map(|(role, count)| Demand { role: role.clone(), count: *count })
+                .map(|(role, count)| RoleRequirement { role: role.clone(), count: *count })
                 .collect(),
             requester_may_approve: entry.requester_may_approve,
         })
     }
 
     /// People, not machines, who have `role` and a key that is not revoked; sorted.
-    pub fn people_of_role(&self, role: &Label) -> impl Iterator<Item = &Principal> {
+    pub fn people_with_role(&self, role: &Label) -> impl Iterator<Item = &Principal> {
         self.principals.values().filter(move |principal| {
-            principal.nature == Nature::Person
+            principal.kind == PrincipalKind::Person
                 && principal.has_role(role)
                 && principal.keys.iter().any(|key| !self.is_revoked_key(key))
         })
@@ -197,15 +197,15 @@ impl TrustRoot {
 }
 
 /// Recursively sorts all arrays.
-fn in_any_order(value: Value) -> Value {
+fn sort_arrays(value: Value) -> Value {
     match value {
         Value::Array(items) => {
-            let mut items: Vec<Value> = items.into_iter().map(in_any_order).collect();
+            let mut items: Vec<Value> = items.into_iter().map(sort_arrays).collect();
             items.sort_by_cached_key(Value::to_string);
             Value::Array(items)
         }
         Value::Object(members) => {
-            members.into_iter().map(|(name, value)| (name, in_any_order(value))).collect()
+            members.into_iter().map(|(name, value)| (name, sort_arrays(value))).collect()
         }
         plain @ (Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_)) => plain,
     }

@@ -17,26 +17,26 @@ const KIND: &str = "TrustRoot";
 /// The whole file. Fields are in alphabetical order, as they are written.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(super) struct Written {
+pub(super) struct RawRoot {
     pub(super) api_version: String,
     pub(super) expires_at: Instant,
     pub(super) kind: String,
-    pub(super) limits: Limits,
-    pub(super) principals: Vec<WrittenPrincipal>,
-    pub(super) quorum: Vec<WrittenEntry>,
-    pub(super) revoked: Revoked,
+    pub(super) limits: RawLimits,
+    pub(super) principals: Vec<RawPrincipal>,
+    pub(super) quorum: Vec<RawQuorumEntry>,
+    pub(super) revoked: RawRevocations,
     pub(super) version: u64,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(super) struct Limits {
+pub(super) struct RawLimits {
     pub(super) approval_max_hours: u32,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(super) struct WrittenPrincipal {
+pub(super) struct RawPrincipal {
     pub(super) id: Label,
     pub(super) keys: Vec<String>,
     pub(super) machine: bool,
@@ -47,38 +47,38 @@ pub(super) struct WrittenPrincipal {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(super) struct WrittenEntry {
+pub(super) struct RawQuorumEntry {
     pub(super) class: Class,
     pub(super) environment: Label,
     pub(super) requester_may_approve: bool,
-    pub(super) require: Vec<WrittenDemand>,
+    pub(super) require: Vec<RawRoleRequirement>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(super) struct WrittenDemand {
+pub(super) struct RawRoleRequirement {
     pub(super) count: u32,
     pub(super) role: Label,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(super) struct Revoked {
+pub(super) struct RawRevocations {
     pub(super) approvals: Vec<ApprovalId>,
     pub(super) keys: Vec<Fingerprint>,
 }
 
-impl Written {
+impl RawRoot {
     /// An empty trust root document.
     pub(super) fn new(version: u64, expires_at: Instant, approval_max_hours: u32) -> Self {
         Self {
             api_version: API_VERSION.to_owned(),
             expires_at,
             kind: KIND.to_owned(),
-            limits: Limits { approval_max_hours },
+            limits: RawLimits { approval_max_hours },
             principals: Vec::new(),
             quorum: Vec::new(),
-            revoked: Revoked { approvals: Vec::new(), keys: Vec::new() },
+            revoked: RawRevocations { approvals: Vec::new(), keys: Vec::new() },
             version,
         }
     }
@@ -95,7 +95,7 @@ impl Written {
 }
 
 /// Deserializes the document without validating its rules.
-pub(super) fn read(value: Value) -> Result<Written, RootError> {
+pub(super) fn read(value: Value) -> Result<RawRoot, RootError> {
     // Check these first, for a clear error on a different kind of document.
     for (member, wanted) in [("apiVersion", API_VERSION), ("kind", KIND)] {
         let found = value.get(member).and_then(Value::as_str).unwrap_or_default();

@@ -6,21 +6,23 @@ use crate::document::canonical::MAX_INTEGER;
 use crate::document::effect::Class;
 use crate::document::ids::Label;
 
-use super::super::matching::Places;
+use super::super::matching::RoleMatching;
 use super::super::principal::is_machine_role;
-use super::raw::{Limits, Revoked, Written, WrittenDemand, WrittenEntry, WrittenPrincipal};
-use super::{Entry, Nature, Principal, PublicKey, RootError, TrustRoot};
+use super::raw::{
+    RawLimits, RawPrincipal, RawQuorumEntry, RawRevocations, RawRoleRequirement, RawRoot,
+};
+use super::{Principal, PrincipalKind, PublicKey, QuorumEntry, RootError, TrustRoot};
 
 /// Checks every rule and computes the normalized bytes.
-pub(super) fn load(written: Written) -> Result<TrustRoot, RootError> {
-    let Written {
+pub(super) fn validate(written: RawRoot) -> Result<TrustRoot, RootError> {
+    let RawRoot {
         api_version: _,
         kind: _,
         expires_at,
-        limits: Limits { approval_max_hours },
+        limits: RawLimits { approval_max_hours },
         principals,
         quorum,
-        revoked: Revoked { approvals, keys },
+        revoked: RawRevocations { approvals, keys },
         version,
     } = written;
     if version == 0 || version > MAX_INTEGER {
@@ -40,15 +42,15 @@ pub(super) fn load(written: Written) -> Result<TrustRoot, RootError> {
         bytes: Vec::new(),
     };
     for (environment, entries) in &root.quorum {
-        covers_and_rises(environment, entries)?;
-        can_be_filled(&root, environment, entries)?;
+        check_complete_and_monotonic(environment, entries)?;
+        check_satisfiable(&root, environment, entries)?;
     }
-    root.bytes = write(&root).to_bytes()?;
+    root.bytes = to_raw(&root).to_bytes()?;
     Ok(root)
 }
 
 /// Converts a root back to its raw form, with everything sorted.
-pub(super) fn write(root: &TrustRoot) -> Written {
+pub(super) fn to_raw(root: &TrustRoot) -> RawRoot {
     let TrustRoot {
         version,
         expires_at,
@@ -59,12 +61,12 @@ pub(super) fn write(root: &TrustRoot) -> Written {
         revoked_keys,
         bytes: _,
     } = root;
-    let mut written = Written::new(*version, *expires_at, *approval_max_hours);
-    written.principals = principals.values().map(write_principal).collect();
+    let mut written = RawRoot::new(*version, *expires_at, *approval_max_hours);
+    written.principals = principals.values().map(principal_to_raw).collect();
     written.quorum = quorum
         .iter()
         .flat_map(|(environment, entries)| {
-            entries.iter().map(|(class, entry)| write_entry(environment, *class, entry))
+            entries.iter().map(|(class, entry)| entry_to_raw(environment, *class, entry))
         })
         .collect();
     written.revoked.approvals = revoked_approvals.iter().cloned().collect();
@@ -72,28 +74,22 @@ pub(super) fn write(root: &TrustRoot) -> Written {
     written
 }
 
-fn write_principal(principal: &Principal) -> WrittenPrincipal {
-    let Principal { id, nature, keys, roles } = principal;
+fn principal_to_raw(principal: &Principal) -> RawPrincipal {
+    let Principal { id, kind: nature, keys, roles } = principal;
     let (machine, owner) = match nature {
-        Nature::Person => (false, String::new()),
-        Nature::Machine { owner } => (true, owner.to_string()),
+        PrincipalKind::Person => (false, String::new()),
+        PrincipalKind::Machine { owner } => (true, owner.to_string()),
     };
     let mut keys: Vec<_> = keys.iter().map(PublicKey::to_openssh).collect();
     keys.sort();
-    WrittenPrincipal {
-        id: id.clone(),
-        keys,
-        machine,
-        owner,
-        roles: roles.iter().cloned().collect(),
-    }
+    RawPrincipal { id: id.clone(), keys, machine, owner, roles: roles.iter().cloned().collect() }
 }
 
-fn write_entry(environment: &Label, class: Class, entry: &Entry) -> WrittenEntry {
-    let Entry { require, requester_may_approve } = entry;
+fn entry_to_raw(environment: &Label, class: Class, entry: &QuorumEntry) -> RawQuorumEntry {
+    let QuorumEntry { require, requester_may_approve } = entry;
     let demand =
-        |(role, count): (&Label, &u32)| WrittenDemand { count: *count, role: role.clone() };
-    WrittenEntry {
+        |(role, count): (&Label, &u32)| RawRoleRequirement { count: *count, role: role.clone() };
+    RawQuorumEntry {
         class,
         environment: environment.clone(),
         requester_may_approve: *requester_may_approve,
@@ -101,9 +97,7 @@ fn write_entry(environment: &Label, class: Class, entry: &Entry) -> WrittenEntry
     }
 }
 
-fn read_principals(
-    written: Vec<WrittenPrincipal>,
-) -> Result<BTreeMap<Label, Principal>, RootError> {
+fn read_principals(written: Vec<RawPrincipal>) -> Result<BTreeMap<Label, Principal>, RootError> {
     let mut principals = BTreeMap::new();
     let mut holders: BTreeMap<PublicKey, Label> = BTreeMap::new();
     for principal in written {
@@ -114,7 +108,7 @@ fn read_principals(
         principals.insert(principal.id.clone(), principal);
     }
     for principal in principals.values() {
-        let Nature::Machine { owner } = &principal.nature else { continue };
+        let PrincipalKind::Machine { owner } = &principal.kind else { continue };
         let (machine, owner) = (principal.id.clone(), owner.clone());
         match principals.get(&owner).map(Principal::is_machine) {
             Some(false) => {}
@@ -126,21 +120,22 @@ fn read_principals(
 }
 
 fn read_principal(
-    written: WrittenPrincipal,
+    written: RawPrincipal,
     holders: &mut BTreeMap<PublicKey, Label>,
 ) -> Result<Principal, RootError> {
-    let WrittenPrincipal { id, keys, machine, owner, roles } = written;
+    let RawPrincipal { id, keys, machine, owner, roles } = written;
     let nature = match (machine, owner.is_empty()) {
-        (false, true) => Nature::Person,
+        (false, true) => PrincipalKind::Person,
         (false, false) => return Err(RootError::PersonOwned(id)),
         (true, true) => return Err(RootError::NoOwner(id)),
         (true, false) => match owner.parse() {
-            Ok(owner) => Nature::Machine { owner },
+            Ok(owner) => PrincipalKind::Machine { owner },
             Err(_) => return Err(RootError::NoOwner(id)),
         },
     };
     let roles: BTreeSet<Label> = roles.into_iter().collect();
-    if let (Nature::Person, Some(role)) = (&nature, roles.iter().find(|role| is_machine_role(role)))
+    if let (PrincipalKind::Person, Some(role)) =
+        (&nature, roles.iter().find(|role| is_machine_role(role)))
     {
         return Err(RootError::MachineRole { principal: id, role: role.clone() });
     }
@@ -159,17 +154,17 @@ fn read_principal(
     if enrolled.is_empty() {
         return Err(RootError::NoKey(id));
     }
-    Ok(Principal { id, nature, keys: enrolled, roles })
+    Ok(Principal { id, kind: nature, keys: enrolled, roles })
 }
 
 fn read_quorum(
-    written: Vec<WrittenEntry>,
-) -> Result<BTreeMap<Label, BTreeMap<Class, Entry>>, RootError> {
-    let mut quorum: BTreeMap<Label, BTreeMap<Class, Entry>> = BTreeMap::new();
-    for WrittenEntry { class, environment, requester_may_approve, require } in written {
+    written: Vec<RawQuorumEntry>,
+) -> Result<BTreeMap<Label, BTreeMap<Class, QuorumEntry>>, RootError> {
+    let mut quorum: BTreeMap<Label, BTreeMap<Class, QuorumEntry>> = BTreeMap::new();
+    for RawQuorumEntry { class, environment, requester_may_approve, require } in written {
         let require = read_demands(&environment, class, require)?;
         let entries = quorum.entry(environment.clone()).or_default();
-        if entries.insert(class, Entry { require, requester_may_approve }).is_some() {
+        if entries.insert(class, QuorumEntry { require, requester_may_approve }).is_some() {
             return Err(RootError::EntryTwice { environment, class });
         }
     }
@@ -179,11 +174,11 @@ fn read_quorum(
 fn read_demands(
     environment: &Label,
     class: Class,
-    written: Vec<WrittenDemand>,
+    written: Vec<RawRoleRequirement>,
 ) -> Result<BTreeMap<Label, u32>, RootError> {
     let environment = || environment.clone();
     let mut require = BTreeMap::new();
-    for WrittenDemand { count, role } in written {
+    for RawRoleRequirement { count, role } in written {
         if is_machine_role(&role) {
             return Err(RootError::RoleNotRequirable { environment: environment(), role });
         }
@@ -202,9 +197,9 @@ fn read_demands(
 
 /// Checks that every class is covered and that a higher class never requires less. If no role's
 /// count decreases, neither does the total.
-fn covers_and_rises(
+fn check_complete_and_monotonic(
     environment: &Label,
-    entries: &BTreeMap<Class, Entry>,
+    entries: &BTreeMap<Class, QuorumEntry>,
 ) -> Result<(), RootError> {
     let environment = || environment.clone();
     match entries.keys().next() {
@@ -236,29 +231,30 @@ fn covers_and_rises(
 }
 
 /// Checks that there are enough people for each role, and for all roles of an entry at once.
-fn can_be_filled(
+fn check_satisfiable(
     root: &TrustRoot,
     environment: &Label,
-    entries: &BTreeMap<Class, Entry>,
+    entries: &BTreeMap<Class, QuorumEntry>,
 ) -> Result<(), RootError> {
     for (class, entry) in entries {
         for (role, wanted) in &entry.require {
-            let found = root.people_of_role(role).count();
+            let found = root.people_with_role(role).count();
             if u32::try_from(found).unwrap_or(u32::MAX) < *wanted {
                 let (environment, role) = (environment.clone(), role.clone());
                 return Err(RootError::TooFewOfRole { environment, role, wanted: *wanted, found });
             }
         }
-        let mut places = Places::new(entry.require.iter().map(|(role, count)| (role, *count)));
+        let mut places =
+            RoleMatching::new(entry.require.iter().map(|(role, count)| (role, *count)));
         let people: BTreeMap<_, _> = entry
             .require
             .keys()
-            .flat_map(|role| root.people_of_role(role))
+            .flat_map(|role| root.people_with_role(role))
             .map(|person| (person.id(), person))
             .collect();
         let mut found = 0;
         for person in people.values() {
-            found += u64::from(places.seat(person.id(), person.roles()));
+            found += u64::from(places.assign(person.id(), person.roles()));
         }
         let wanted = entry.require.values().map(|count| u64::from(*count)).sum();
         if found < wanted {

@@ -1,7 +1,7 @@
 //! Resolves the remote, branch and base commit for `apply --commit`.
 
 use super::ApplyRequest;
-use crate::apply::commit::{Asked, Base, CommitError};
+use crate::apply::commit::{CommitBase, CommitError, CommitOptions};
 use crate::config::{self, DirectoryTarget, GitLedger, Target};
 use crate::document::exit_code::Code;
 use crate::gate::Trusted;
@@ -14,7 +14,7 @@ use crate::workflow::ledger::selection::LedgerSelection;
 use crate::workflow::plan_folder::PlanFolder;
 
 /// The commit settings from the command line and the configuration.
-pub(crate) struct Wish<'t> {
+pub(crate) struct CommitSettings<'t> {
     remote: Remote,
     branch: Option<RefName>,
     target: &'t DirectoryTarget,
@@ -22,15 +22,15 @@ pub(crate) struct Wish<'t> {
 }
 
 /// Validates `--commit` and `--branch`. Returns `None` without `--commit`.
-pub(crate) fn wish<'t>(
+pub(crate) fn commit_settings<'t>(
     args: &ApplyRequest,
     whose: &LedgerSelection,
     trusted: &'t Trusted,
-) -> Result<Option<Wish<'t>>, WorkflowError> {
+) -> Result<Option<CommitSettings<'t>>, WorkflowError> {
     if !args.commit {
         return Ok(None);
     }
-    let usage = |error: &GitError| WorkflowError::of(Code::Usage, error);
+    let usage = |error: &GitError| WorkflowError::from_error(Code::Usage, error);
     let target = whose.env.as_ref().zip(whose.target.as_ref());
     let ledger = target.map(|(env, target)| trusted.config.ledger_of(env, target));
     let Some(config::Ledger::Git(ledger)) = ledger else {
@@ -49,22 +49,22 @@ pub(crate) fn wish<'t>(
     })?;
     let branch = args.branch.as_deref().map(RefName::branch).transpose();
     let branch = branch.map_err(|error| usage(&error))?;
-    Ok(Some(Wish { remote, branch, target, ledger }))
+    Ok(Some(CommitSettings { remote, branch, target, ledger }))
 }
 
 /// Finds the parent of the new commit.
-pub(crate) fn base(
-    wish: Option<&Wish<'_>>,
+pub(crate) fn find_base(
+    wish: Option<&CommitSettings<'_>>,
     plan: &Plan,
     resume: bool,
     (trusted, folder): (&Trusted, &PlanFolder),
     session: &mut Session<'_>,
-) -> Result<Option<Base>, WorkflowError> {
+) -> Result<Option<CommitBase>, WorkflowError> {
     let Some(wish) = wish else { return Ok(None) };
     session.progress("comparing the target with what is committed");
     let project = session.project()?;
-    let surroundings = open::repository(wish.ledger, session)?.surroundings().clone();
-    let asked = Asked {
+    let surroundings = open::repository(wish.ledger, session)?.environment().clone();
+    let asked = CommitOptions {
         project: &project,
         plan: folder.folder.path(),
         remote: &wish.remote,
@@ -72,8 +72,9 @@ pub(crate) fn base(
         target: wish.target,
         limits: &trusted.config.limits,
         resume,
-        surroundings: &surroundings,
+        git_environment: &surroundings,
     };
-    let fault = |error: CommitError| WorkflowError::of(error.code(), &error).hint(error.hint());
-    Base::find(plan, &asked).map(Some).map_err(fault)
+    let fault =
+        |error: CommitError| WorkflowError::from_error(error.code(), &error).hint(error.hint());
+    CommitBase::find(plan, &asked).map(Some).map_err(fault)
 }

@@ -6,19 +6,19 @@ pub(crate) mod process;
 
 use std::path::{Path, PathBuf};
 
-use self::recovery::concluded;
-use super::connect::{self, Purpose};
+use self::recovery::recover_finished_apply;
+use super::connect::{self, ConnectOptions};
 use super::ledger::selection::LedgerSelection;
 use super::plan_folder::{self, PlanFolder};
 use super::{Session, WorkflowError, keys};
-use crate::apply::{self as writer, Applied, ApplyError, GivingUp, World};
+use crate::apply::{self as writer, AbandonRequest, ApplyContext, ApplyError, ApplyResult};
 use crate::document::exit_code::Code;
 use crate::document::ids::Digest;
 use crate::error_chain;
 use crate::files::{self, Mode};
-use crate::gate::{self, Live};
+use crate::gate::{self, AuthorizeInputs};
 use crate::ledger::LedgerError;
-use crate::review::typed;
+use crate::review::shell_quote;
 use crate::trust::sign::Sign as _;
 
 /// The options of an apply.
@@ -66,7 +66,7 @@ pub struct AppliedPlan {
     /// The plan's folder, sanitized for the terminal.
     pub place: String,
     /// What was done.
-    pub applied: Applied,
+    pub applied: ApplyResult,
     /// The copy of the receipt beside the plan; `None` if only the ledger has it.
     pub file: Option<String>,
 }
@@ -79,27 +79,27 @@ pub fn apply(args: &ApplyRequest, session: &mut Session<'_>) -> Result<AppliedPl
     let mut trusted = session.trusted(true)?;
     match args.exposed_keys {
         ExposedKeys::Count => {}
-        ExposedKeys::Refuse => trusted.exposed = keys::exposed(&trusted, session),
+        ExposedKeys::Refuse => trusted.exposed = keys::find_exposed(&trusted, session),
     }
     let project = session.project()?;
     let mut folder = plan_folder::open(&args.plan, trusted.config.limits.max_plan_bytes, session)?;
     let digest = Digest::of(&folder.bytes);
     if let Some(wanted) = args.digest.filter(|wanted| *wanted != digest) {
-        let message = format!("{} is not the requested plan", folder.shown);
+        let message = format!("{} is not the requested plan", folder.display_path);
         return Err(WorkflowError::new(Code::PlanIntegrity, message)
             .because(format!("its digest is {digest}, not {wanted}"))
             .hint("review the current plan and pass its digest"));
     }
-    let whose = LedgerSelection::of_plan(&folder.bytes);
-    let wish = crate::workflow::apply::git_commit::wish(args, &whose, &trusted)?;
+    let whose = LedgerSelection::for_plan(&folder.bytes);
+    let wish = crate::workflow::apply::git_commit::commit_settings(args, &whose, &trusted)?;
     let ledger = whose.open(&trusted, session)?;
-    let applier = keys::applier(args.key.as_deref(), &trusted, session)?;
-    session.catch_signals().map_err(|error| WorkflowError::of(Code::Error, &error))?;
+    let applier = keys::load_applier(args.key.as_deref(), &trusted, session)?;
+    session.catch_signals().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
     let interrupted = std::sync::Arc::clone(&session.interrupted);
     let interrupted = move || interrupted.load(std::sync::atomic::Ordering::SeqCst);
     let clock = std::sync::Arc::clone(&session.clock);
-    let progress = session.teller();
-    let world = |target| World {
+    let progress = session.progress_callback();
+    let world = |target| ApplyContext {
         ledger: &ledger,
         target,
         signer: &applier.signer,
@@ -110,19 +110,24 @@ pub fn apply(args: &ApplyRequest, session: &mut Session<'_>) -> Result<AppliedPl
     };
     if args.resume || args.abandon {
         let earlier = (&trusted, &*ledger, &applier);
-        if let Some(applied) =
-            crate::workflow::apply::concluded(args, (&folder, digest), earlier, session)?
-        {
-            return Ok(finish(args, folder, digest, applied, session));
+        if let Some(applied) = crate::workflow::apply::recover_finished_apply(
+            args,
+            (&folder, digest),
+            earlier,
+            session,
+        )? {
+            return Ok(save_receipt(args, folder, digest, applied, session));
         }
     }
     if let (true, Some(reason)) = (args.abandon, &args.reason) {
         let plan = folder.plan()?;
         let document = plan.document();
-        let purpose = Purpose { planned: Some(&document.effect.target), ..Purpose::default() };
-        let target = connect::target(&document.proposal, purpose, (&project, &trusted), session)?;
-        session.spend();
-        let giving_up = GivingUp {
+        let purpose =
+            ConnectOptions { planned: Some(&document.effect.target), ..ConnectOptions::default() };
+        let target =
+            connect::open_target(&document.proposal, purpose, (&project, &trusted), session)?;
+        session.mark_apply_started();
+        let giving_up = AbandonRequest {
             applier: applier.principal.clone(),
             host: &session.host.clone(),
             process: std::process::id(),
@@ -132,23 +137,23 @@ pub fn apply(args: &ApplyRequest, session: &mut Session<'_>) -> Result<AppliedPl
             reason,
         };
         let applied = writer::abandon(&plan, giving_up, world(&*target))
-            .map_err(|error| apply_fault(&error, &folder.shown))?;
-        return Ok(finish(args, folder, digest, applied, session));
+            .map_err(|error| apply_error(&error, &folder.display_path))?;
+        return Ok(save_receipt(args, folder, digest, applied, session));
     }
-    let papers = folder.papers(&args.approvals, session)?;
-    let shown = folder.shown.clone();
-    let refused = |refused| WorkflowError::refused(&refused, &shown);
+    let papers = folder.attestations(&args.approvals, session)?;
+    let shown = folder.display_path.clone();
+    let refused = |refused| WorkflowError::from_refusals(&refused, &shown);
     let examined = folder
-        .examined(&papers, &trusted, Some(&ledger), session)
-        .map_err(|refusal| WorkflowError::refused(&refusal.into(), &shown))?;
+        .check_offline(&papers, &trusted, Some(&ledger), session)
+        .map_err(|refusal| WorkflowError::from_refusals(&refusal.into(), &shown))?;
     // Free the bytes: they can be large, and the verified plan has its own copy.
     folder.bytes = Vec::new();
-    let cleared = examined.clear().map_err(refused)?;
+    let cleared = examined.into_cleared().map_err(refused)?;
     if session.is_interrupted() {
         return Err(WorkflowError::new(Code::Error, "interrupted"));
     }
     let of = (&trusted, &folder);
-    let base = crate::workflow::apply::git_commit::base(
+    let base = crate::workflow::apply::git_commit::find_base(
         wish.as_ref(),
         cleared.plan(),
         args.resume,
@@ -156,15 +161,18 @@ pub fn apply(args: &ApplyRequest, session: &mut Session<'_>) -> Result<AppliedPl
         session,
     )?;
     let document = cleared.plan().document();
-    let purpose =
-        Purpose { planned: Some(&document.effect.target), executes: true, ..Purpose::default() };
-    let target = connect::target(&document.proposal, purpose, (&project, &trusted), session)?;
+    let purpose = ConnectOptions {
+        planned: Some(&document.effect.target),
+        executes: true,
+        ..ConnectOptions::default()
+    };
+    let target = connect::open_target(&document.proposal, purpose, (&project, &trusted), session)?;
     session.progress("locking the target, and observing it again");
     let host = session.host.clone();
-    session.spend();
+    session.mark_apply_started();
     let authorized = gate::authorize(
         cleared,
-        Live {
+        AuthorizeInputs {
             trusted: &trusted,
             ledger: &ledger,
             target: &*target,
@@ -174,18 +182,20 @@ pub fn apply(args: &ApplyRequest, session: &mut Session<'_>) -> Result<AppliedPl
             clock: &*clock,
             ids: (&keys::random_id()?, &keys::random_id()?),
             resume: args.resume,
-            branch: base.as_ref().map(writer::commit::Base::branch),
+            branch: base.as_ref().map(writer::commit::CommitBase::branch),
         },
     )
-    .map_err(|refusal| begun(args, WorkflowError::refused(&refusal.into(), &shown)))?;
+    .map_err(|refusal| {
+        with_resume_hint(args, WorkflowError::from_refusals(&refusal.into(), &shown))
+    })?;
     session.progress("writing");
-    let world = World { commit: base.as_ref(), ..world(&*target) };
-    let applied = writer::apply(authorized, world).map_err(|error| apply_fault(&error, &shown))?;
-    Ok(finish(args, folder, digest, applied, session))
+    let world = ApplyContext { commit: base.as_ref(), ..world(&*target) };
+    let applied = writer::apply(authorized, world).map_err(|error| apply_error(&error, &shown))?;
+    Ok(save_receipt(args, folder, digest, applied, session))
 }
 
 /// Adds a reminder to repeat `--commit` when resuming, because the flag is not recorded.
-fn begun(args: &ApplyRequest, fault: WorkflowError) -> WorkflowError {
+fn with_resume_hint(args: &ApplyRequest, fault: WorkflowError) -> WorkflowError {
     match args.commit && fault.code() == Code::LockHeld {
         true => fault
             .hint("resume it with `--commit` as well, or nothing will be committed to the branch"),
@@ -193,27 +203,27 @@ fn begun(args: &ApplyRequest, fault: WorkflowError) -> WorkflowError {
     }
 }
 
-fn apply_fault(error: &ApplyError, plan: &str) -> WorkflowError {
+fn apply_error(error: &ApplyError, plan: &str) -> WorkflowError {
     if let ApplyError::Ledger(inner) = error
         && matches!(**inner, LedgerError::NothingBegun(_))
     {
         // There is no receipt yet, so the ledger's error is enough.
-        return WorkflowError::of(error.code(), &**inner).hint(inner.hint());
+        return WorkflowError::from_error(error.code(), &**inner).hint(inner.hint());
     }
-    WorkflowError::of(error.code(), error).hint(error.hint().replace("{plan}", plan))
+    WorkflowError::from_error(error.code(), error).hint(error.hint().replace("{plan}", plan))
 }
 
 /// Copies the receipt to the plan's folder and to `--receipt`. A failed copy is only a warning,
 /// because the ledger has the receipt.
-fn finish(
+fn save_receipt(
     args: &ApplyRequest,
     folder: PlanFolder,
     plan: Digest,
-    applied: Applied,
+    applied: ApplyResult,
     session: &mut Session<'_>,
 ) -> AppliedPlan {
     let named = writer::receipt_name(&applied.receipt);
-    let file = match folder.add("receipts", &named, &applied.envelope) {
+    let file = match folder.add_file("receipts", &named, &applied.envelope) {
         Ok(path) => Some(path),
         Err(fault) => {
             session.note(&format!(
@@ -223,11 +233,11 @@ fn finish(
             None
         }
     };
-    let done = AppliedPlan { plan, place: folder.shown, applied, file };
+    let done = AppliedPlan { plan, place: folder.display_path, applied, file };
     if let Some(path) = &args.receipt {
         let path = session.path(path);
-        if let Err(why) = copy(&path, &done.applied.envelope) {
-            let (path, shown) = (path.display().to_string(), done.receipt_place());
+        if let Err(why) = copy_receipt(&path, &done.applied.envelope) {
+            let (path, shown) = (path.display().to_string(), done.receipt_location());
             let line = format!("warning: {path} is not written ({why}); the receipt is {shown}");
             session.warn(&line);
         }
@@ -237,17 +247,17 @@ fn finish(
 
 impl AppliedPlan {
     /// The location of the receipt, for display.
-    pub fn receipt_place(&self) -> String {
-        self.file.as_deref().map_or_else(|| "the ledger".to_owned(), typed)
+    pub fn receipt_location(&self) -> String {
+        self.file.as_deref().map_or_else(|| "the ledger".to_owned(), shell_quote)
     }
 }
 
 /// Writes a copy of the receipt to `path`.
-fn copy(path: &Path, envelope: &[u8]) -> Result<(), String> {
+fn copy_receipt(path: &Path, envelope: &[u8]) -> Result<(), String> {
     let (Some(parent), Some(name)) = (path.parent(), path.file_name().and_then(|n| n.to_str()))
     else {
         return Err("it is not the name of a file".to_owned());
     };
     let written = files::open_folder(parent).and_then(|f| f.replace(name, envelope, Mode::Open));
-    written.map_err(|error| error_chain::line(&error))
+    written.map_err(|error| error_chain::to_line(&error))
 }

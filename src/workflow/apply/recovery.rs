@@ -2,7 +2,7 @@
 //! The attempt is closed from that receipt and reported as usual.
 
 use super::ApplyRequest;
-use crate::apply::{self, Applied};
+use crate::apply::{self, ApplyResult};
 use crate::document::exit_code::Code;
 use crate::document::ids::Digest;
 use crate::document::statement::Outcome;
@@ -12,19 +12,19 @@ use crate::workflow::Session;
 use crate::workflow::WorkflowError;
 use crate::workflow::keys;
 use crate::workflow::keys::Machine;
-use crate::workflow::ledger::ledger_fault;
+use crate::workflow::ledger::ledger_error;
 use crate::workflow::plan_folder::PlanFolder;
-use crate::workflow::receipts::believed;
+use crate::workflow::receipts::verify_receipt;
 
 /// Returns the result of an earlier apply if it already did what `--resume` or `--abandon` asks
 /// for, and `None` otherwise.
-pub(crate) fn concluded(
+pub(crate) fn recover_finished_apply(
     args: &ApplyRequest,
     (folder, plan): (&PlanFolder, Digest),
     (trusted, ledger, applier): (&Trusted, &Ledger, &Machine),
     session: &mut Session<'_>,
-) -> Result<Option<Applied>, WorkflowError> {
-    let rounds = ledger.rounds(plan).map_err(|error| ledger_fault(&error))?;
+) -> Result<Option<ApplyResult>, WorkflowError> {
+    let rounds = ledger.attempts(plan).map_err(|error| ledger_error(&error))?;
     if !rounds.last().is_some_and(|round| round.state.is_open()) {
         return Ok(None);
     }
@@ -36,8 +36,8 @@ pub(crate) fn concluded(
         since: session.now(),
     };
     let found = ledger.conclude(&gate::target_key(&document), plan, keys::random_id()?, holder);
-    let Some(found) = found.map_err(|error| ledger_fault(&error))? else { return Ok(None) };
-    let receipt = believed(&found.envelope, plan, &trusted.root).map_err(|because| {
+    let Some(found) = found.map_err(|error| ledger_error(&error))? else { return Ok(None) };
+    let receipt = verify_receipt(&found.envelope, plan, &trusted.root).map_err(|because| {
         WorkflowError::new(
             Code::LedgerUnusable,
             "an apply of this plan has a receipt that cannot be verified",
@@ -50,5 +50,5 @@ pub(crate) fn concluded(
         Outcome::Abandoned => args.abandon,
         Outcome::FailedClean | Outcome::Partial | Outcome::Indeterminate => false,
     };
-    Ok(told.then(|| apply::recorded(&document, receipt, found.envelope)))
+    Ok(told.then(|| apply::result_from_receipt(&document, receipt, found.envelope)))
 }

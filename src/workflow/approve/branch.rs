@@ -1,9 +1,9 @@
 //! `approve` without a plan: reviews and signs all plans on the branch that await this person.
 
 use super::{
-    ApproveRequest, PlanUnderReview, approval, confirm, desk, refuse_what_no_approval_mends,
+    ApproveRequest, PlanUnderReview, build_approval, confirm, ensure_approvable, load_for_review,
 };
-use super::{Signed, sign, stale, would_count};
+use super::{SignedDecision, drift_error, ensure_approval_counts, sign};
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -19,29 +19,29 @@ use crate::workflow::WorkflowError;
 use crate::workflow::checkout;
 use crate::workflow::keys;
 use crate::workflow::receipts::was_applied;
-use crate::workflow::status::every_plan;
+use crate::workflow::status::list_plans;
 
 /// The timeout for each Git command.
-const PATIENCE: Duration = Duration::from_secs(60);
+const GIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A plan in the batch, with its unsigned approval.
-struct Waiting<'t> {
+struct PendingApproval<'t> {
     desk: PlanUnderReview<'t>,
     approval: Approval,
 }
 
 /// Signs all pending plans. Returns the folders to push and the new signatures.
-pub(crate) fn run(
+pub(crate) fn approve_pending(
     args: &ApproveRequest,
     trusted: &Trusted,
     session: &mut Session<'_>,
-) -> Result<(Vec<PathBuf>, Vec<Signed>), WorkflowError> {
+) -> Result<(Vec<PathBuf>, Vec<SignedDecision>), WorkflowError> {
     let (mut waiting, mut folders, mut signed) = (Vec::new(), Vec::new(), Vec::new());
     let mut person = None;
-    let tree = checkout::open(PATIENCE, session).ok();
+    let tree = checkout::open(GIT_TIMEOUT, session).ok();
     let merged = tree.and_then(|tree| merged_plans(&tree).ok()).unwrap_or_default();
-    for typed in every_plan(session)? {
-        let shown = review::typed(&typed.display().to_string());
+    for typed in list_plans(session)? {
+        let shown = review::shell_quote(&typed.display().to_string());
         let plan = files::open_folder(&session.path(&typed));
         if plan.and_then(|plan| was_applied(&plan)).unwrap_or_default() {
             continue;
@@ -56,7 +56,7 @@ pub(crate) fn run(
             continue;
         }
         // A broken plan must not prevent signing the others.
-        let desk = match desk(&typed, trusted, session) {
+        let desk = match load_for_review(&typed, trusted, session) {
             Ok(desk) if desk.begun => continue,
             Ok(desk) => desk,
             Err(fault) => {
@@ -64,16 +64,16 @@ pub(crate) fn run(
                 continue;
             }
         };
-        let against = refuse_what_no_approval_mends(&desk).err().or_else(|| stale(&desk, session));
+        let against = ensure_approvable(&desk).err().or_else(|| drift_error(&desk, session));
         if let Some(fault) = against {
             session.warn(&format!("{shown} is left out: {}", fault.message()));
             continue;
         }
         let signer = match person.take() {
             Some(signer) => signer,
-            None => keys::person(args.key.as_deref(), args.prepare, trusted, session)?,
+            None => keys::load_person(args.key.as_deref(), args.prepare, trusted, session)?,
         };
-        let standing = desk.examined.standing();
+        let standing = desk.examined.quorum();
         let has_signed = standing.is_some_and(|standing| {
             standing.counted.iter().any(|counted| counted.principal == signer.principal)
         });
@@ -81,9 +81,9 @@ pub(crate) fn run(
             folders.push(path);
         }
         if !has_signed {
-            let approval = approval(args, &desk, &signer, session)?;
-            match would_count(&desk, &approval) {
-                Ok(()) => waiting.push(Waiting { desk, approval }),
+            let approval = build_approval(args, &desk, &signer, session)?;
+            match ensure_approval_counts(&desk, &approval) {
+                Ok(()) => waiting.push(PendingApproval { desk, approval }),
                 Err(fault) => session.note(&format!("{shown} is left out: {}", fault.message())),
             }
         }
@@ -94,22 +94,23 @@ pub(crate) fn run(
         return Ok((folders, signed));
     }
     let (Some(person), false) = (person, waiting.is_empty()) else {
-        return Err(WorkflowError::new(Code::Error, "no plan here is waiting for your approval").hint(
-            "run `countersign status` to list plans, or `countersign plan` to plan your edits",
-        ));
+        return Err(WorkflowError::new(Code::Error, "no plan here is waiting for your approval")
+            .hint(
+                "run `countersign status` to list plans, or `countersign plan` to plan your edits",
+            ));
     };
     for one in &waiting {
-        confirm::show(&one.desk, &person, session);
+        confirm::show_plan(&one.desk, &person, session);
     }
     for one in &waiting {
-        confirm::losses(args, &one.desk, session)?;
+        confirm::confirm_data_loss(args, &one.desk, session)?;
     }
     match waiting.as_slice() {
-        [only] => confirm::digest(args, &only.desk, session)?,
-        several => confirm::count(args, several.len(), session)?,
+        [only] => confirm::confirm_digest(args, &only.desk, session)?,
+        several => confirm::confirm_plan_count(args, several.len(), session)?,
     }
-    for Waiting { desk, approval } in waiting {
-        let path = session.path(Path::new(&desk.folder.typed));
+    for PendingApproval { desk, approval } in waiting {
+        let path = session.path(Path::new(&desk.folder.raw_path));
         signed.push(sign(&desk, &person, approval, (args.prepare, args.push), session)?);
         folders.push(path);
     }

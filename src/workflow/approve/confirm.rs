@@ -9,7 +9,7 @@ use crate::plan::Plan;
 use crate::workflow::Session;
 use crate::workflow::WorkflowError;
 use crate::workflow::keys::Person;
-use crate::workflow::view::shown;
+use crate::workflow::view::with_page;
 
 /// A confirmation prompt.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,12 +24,12 @@ pub(crate) struct Question {
 
 /// The prompts for signing a single plan, in order.
 pub(crate) fn questions(plan: &Plan) -> Vec<Question> {
-    let mut all = about_losses(plan);
-    all.push(about_digest(plan));
+    let mut all = data_loss_questions(plan);
+    all.push(digest_question(plan));
     all
 }
 
-fn about_losses(plan: &Plan) -> Vec<Question> {
+fn data_loss_questions(plan: &Plan) -> Vec<Question> {
     let flag = "--digest and --acknowledge data-loss";
     let changes = &plan.document().effect.changes;
     let lost: Vec<_> = changes.iter().filter(|change| change.class == Class::DataLoss).collect();
@@ -45,7 +45,7 @@ fn about_losses(plan: &Plan) -> Vec<Question> {
     lost.iter().map(of_name).collect()
 }
 
-fn about_digest(plan: &Plan) -> Question {
+fn digest_question(plan: &Plan) -> Question {
     let text = "Type the first 8 digits of the plan's digest to sign:".to_owned();
     let answer = plan.digest().to_string().chars().take(8).collect();
     Question { text, answer, flag: "--digest HEX" }
@@ -53,14 +53,14 @@ fn about_digest(plan: &Plan) -> Question {
 
 fn ask(question: &Question, session: &mut Session<'_>) -> Result<(), WorkflowError> {
     let answer = session.ask(&question.text, question.flag)?;
-    same(&answer, &question.answer)
+    check_answer(&answer, &question.answer)
 }
 
 /// Shows the plan, and says what a signature covers.
-pub(super) fn show(desk: &PlanUnderReview<'_>, person: &Person, session: &mut Session<'_>) {
-    let place = desk.folder.shown.as_str();
-    signing(person, session);
-    let whole = shown(&desk.examined, Some(place), |page| session.review(page));
+pub(super) fn show_plan(desk: &PlanUnderReview<'_>, person: &Person, session: &mut Session<'_>) {
+    let place = desk.folder.display_path.as_str();
+    show_signing_key(person, session);
+    let whole = with_page(&desk.examined, Some(place), |page| session.review(page));
     let count = desk.examined.plan().document().effect.changes.len();
     let changes = match count {
         0 => "the texts of its files".to_owned(),
@@ -77,7 +77,7 @@ pub(super) fn show(desk: &PlanUnderReview<'_>, person: &Person, session: &mut Se
 }
 
 /// Shows the signing key, which may have been selected automatically.
-pub(super) fn signing(person: &Person, session: &mut Session<'_>) {
+pub(super) fn show_signing_key(person: &Person, session: &mut Session<'_>) {
     let Person { principal, fingerprint, place, signer: _ } = person;
     session.note(&format!("Signing as {principal} with key {fingerprint} ({place})."));
     // Root on a remote machine can make a forwarded agent sign anything, and also controls what
@@ -91,7 +91,7 @@ pub(super) fn signing(person: &Person, session: &mut Session<'_>) {
 }
 
 /// Asks for the names of objects that lose data, or checks `--digest` and `--acknowledge`.
-pub(crate) fn losses(
+pub(crate) fn confirm_data_loss(
     args: &ApproveRequest,
     desk: &PlanUnderReview<'_>,
     session: &mut Session<'_>,
@@ -123,11 +123,11 @@ pub(crate) fn losses(
         }
         return Ok(());
     }
-    about_losses(plan).iter().try_for_each(|question| ask(question, session))
+    data_loss_questions(plan).iter().try_for_each(|question| ask(question, session))
 }
 
 /// Asks for the digest of the one plan that is signed.
-pub(crate) fn digest(
+pub(crate) fn confirm_digest(
     args: &ApproveRequest,
     desk: &PlanUnderReview<'_>,
     session: &mut Session<'_>,
@@ -135,11 +135,11 @@ pub(crate) fn digest(
     if !args.digest.is_empty() {
         return Ok(());
     }
-    ask(&about_digest(desk.examined.plan()), session)
+    ask(&digest_question(desk.examined.plan()), session)
 }
 
 /// Asks for the number of plans that are signed at once.
-pub(crate) fn count(
+pub(crate) fn confirm_plan_count(
     args: &ApproveRequest,
     plans: usize,
     session: &mut Session<'_>,
@@ -149,10 +149,10 @@ pub(crate) fn count(
     }
     let question = format!("{plans} plans are shown above. Type that number to sign all of them:");
     let answer = session.ask(&question, "--digest HEX,HEX")?;
-    same(&answer, &plans.to_string())
+    check_answer(&answer, &plans.to_string())
 }
 
-fn same(answer: &str, wanted: &str) -> Result<(), WorkflowError> {
+fn check_answer(answer: &str, wanted: &str) -> Result<(), WorkflowError> {
     if answer == wanted {
         return Ok(());
     }

@@ -8,14 +8,14 @@ use crate::request::{Destination, publish};
 use crate::workflow::Session;
 use crate::workflow::WorkflowError;
 use crate::workflow::checkout;
-use crate::workflow::checkout::fault;
+use crate::workflow::checkout::request_error;
 
 /// The timeout for each Git command.
-const PATIENCE: Duration = Duration::from_secs(120);
+const GIT_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The branch that the signatures were pushed to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Pushed {
+pub struct PushedBranch {
     /// Its name.
     pub branch: String,
     /// The abbreviated commit id; `None` if the branch already had the signatures.
@@ -28,7 +28,7 @@ pub(crate) fn push(
     verb: &str,
     folders: &[PathBuf],
     session: &mut Session<'_>,
-) -> Result<Pushed, WorkflowError> {
+) -> Result<PushedBranch, WorkflowError> {
     session.progress("pushing the signatures");
     let kept = |fault: WorkflowError| {
         fault.because("the signatures were saved next to their plans, but not pushed")
@@ -44,18 +44,19 @@ pub(crate) fn push(
             "only plans in the project's folder `plans` are pushed",
         ))
     })?;
-    let tree = checkout::open(PATIENCE, session).map_err(kept)?;
-    let to = Destination::of_checkout(&tree).map_err(|error| kept(fault(&error)))?;
+    let tree = checkout::open(GIT_TIMEOUT, session).map_err(kept)?;
+    let to = Destination::from_checkout(&tree).map_err(|error| kept(request_error(&error)))?;
     let message = format!("{verb} {}", names.join(", "));
-    let published = publish(&tree, &names, &to, &message).map_err(|error| kept(fault(&error)))?;
+    let published =
+        publish(&tree, &names, &to, &message).map_err(|error| kept(request_error(&error)))?;
     let commit = published.map(|published| published.commit.chars().take(12).collect());
-    Ok(Pushed { branch: to.branch.short().to_owned(), commit })
+    Ok(PushedBranch { branch: to.branch.short().to_owned(), commit })
 }
 
 /// The branch that signatures would be pushed to; `None` outside a checkout with a remote.
-pub(crate) fn branch_of_signatures(session: &mut Session<'_>) -> Option<String> {
+pub(crate) fn signature_branch(session: &mut Session<'_>) -> Option<String> {
     let tree = checkout::open(Duration::from_secs(10), session).ok()?;
-    let to = Destination::of_checkout(&tree).ok()?;
+    let to = Destination::from_checkout(&tree).ok()?;
     // Without such a remote there is nothing to push to.
     tree.repository().address(&to.remote).ok()?;
     Some(to.branch.short().to_owned())

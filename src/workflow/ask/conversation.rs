@@ -1,7 +1,7 @@
 //! The messages sent to a model: system prompt, evidence and corrections.
 
 use crate::custody::masked::Masked;
-use crate::evidence::{Evidence, tokens};
+use crate::evidence::{Evidence, estimate_tokens};
 use crate::model::{Message, Role};
 
 /// The start of every system prompt.
@@ -48,9 +48,9 @@ operations:
 "#;
 
 /// Builds the system prompt.
-pub(super) fn system(plans: bool) -> Masked {
+pub(super) fn system_prompt(plans: bool) -> Masked {
     let rest = if plans { PROPOSE } else { EXPLAIN };
-    Masked::joined([&Masked::words(RULES), &Masked::words(rest)])
+    Masked::concat([&Masked::from_static(RULES), &Masked::from_static(rest)])
 }
 
 /// The message history of one question.
@@ -60,9 +60,9 @@ pub(super) struct Conversation {
 
 impl Conversation {
     /// Starts a conversation. The evidence already contains the question.
-    pub(super) fn begin(evidence: &Evidence, plans: bool) -> Self {
+    pub(super) fn new(evidence: &Evidence, plans: bool) -> Self {
         let task = if plans { "\n\nPropose the change." } else { "\n\nAnswer the question." };
-        let content = Masked::joined([evidence.text(), &Masked::words(task)]);
+        let content = Masked::concat([evidence.text(), &Masked::from_static(task)]);
         Self { messages: vec![Message { role: Role::User, content }] }
     }
 
@@ -77,23 +77,24 @@ impl Conversation {
 
     /// An upper bound on the tokens in all messages.
     pub(super) fn tokens(&self) -> usize {
-        self.messages.iter().map(|message| tokens(message.content.as_str())).sum()
+        self.messages.iter().map(|message| estimate_tokens(message.content.as_str())).sum()
     }
 
     /// Appends the model's answer and the evidence it asked for.
-    pub(super) fn more(&mut self, answer: Masked, evidence: &Evidence) {
-        let before = Masked::words("This is what you asked for.\n\n");
-        self.say(answer, Masked::joined([&before, evidence.text()]));
+    pub(super) fn add_evidence(&mut self, answer: Masked, evidence: &Evidence) {
+        let before = Masked::from_static("This is what you asked for.\n\n");
+        self.push_turn(answer, Masked::concat([&before, evidence.text()]));
     }
 
     /// Appends the model's answer and the problems to fix.
-    pub(super) fn correct(&mut self, answer: Masked, problems: &Masked) {
-        let before = Masked::words("The proposal cannot be planned:\n\n");
-        let after = Masked::words("\nAnswer with one fenced Proposal in which this is mended.");
-        self.say(answer, Masked::joined([&before, problems, &after]));
+    pub(super) fn request_correction(&mut self, answer: Masked, problems: &Masked) {
+        let before = Masked::from_static("The proposal cannot be planned:\n\n");
+        let after =
+            Masked::from_static("\nAnswer with one fenced Proposal in which this is mended.");
+        self.push_turn(answer, Masked::concat([&before, problems, &after]));
     }
 
-    fn say(&mut self, answer: Masked, content: Masked) {
+    fn push_turn(&mut self, answer: Masked, content: Masked) {
         self.messages.push(Message { role: Role::Assistant, content: answer });
         self.messages.push(Message { role: Role::User, content });
     }
@@ -106,7 +107,7 @@ mod tests {
     use crate::intake::{self, Defaults, Source};
 
     #[test]
-    fn the_proposal_that_a_model_is_shown_is_one() {
+    fn example_proposal_in_the_prompt_is_valid() {
         let label = |text: &str| text.parse::<Label>().unwrap();
         let defaults = Defaults {
             project: label("shop"),
@@ -114,10 +115,10 @@ mod tests {
             name: None,
             environment: Some(label("prod")),
             target: Some(label("main")),
-            only: None,
+            only_target: None,
             requested_by: None,
             stack: None,
-            places: false,
+            has_default_namespace: false,
             wait: None,
             namespace: None,
             not_secret: Default::default(),
@@ -125,6 +126,6 @@ mod tests {
         let source = Source { name: "prompt".to_owned(), bytes: PROPOSE.as_bytes().to_vec() };
         let read = intake::read(&[source], &defaults, &Default::default()).unwrap();
         assert_eq!(read.proposal.operations.len(), 3);
-        assert!(intake::wanted(RULES).is_some());
+        assert!(intake::requested_evidence_ids(RULES).is_some());
     }
 }

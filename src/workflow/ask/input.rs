@@ -3,28 +3,28 @@
 use std::io::{Cursor, Read};
 
 use crate::review::Page;
-use crate::workflow::{Event, Teller, User, WorkflowError};
+use crate::workflow::{Event, ProgressCallback, User, WorkflowError};
 
 /// Replaces a user's input with fixed text and delegates everything else.
-pub(super) struct Giving<'u> {
+pub(super) struct UserWithInput<'u> {
     input: Cursor<Vec<u8>>,
     user: &'u mut dyn User,
 }
 
-impl<'u> Giving<'u> {
+impl<'u> UserWithInput<'u> {
     /// Wraps `user` so that its input is `text`.
     pub(super) fn new(text: &str, user: &'u mut dyn User) -> Self {
         Self { input: Cursor::new(text.as_bytes().to_vec()), user }
     }
 }
 
-impl User for Giving<'_> {
-    fn hear(&mut self, event: Event<'_>) {
-        self.user.hear(event);
+impl User for UserWithInput<'_> {
+    fn on_event(&mut self, event: Event<'_>) {
+        self.user.on_event(event);
     }
 
-    fn answers(&self) -> bool {
-        self.user.answers()
+    fn can_prompt(&self) -> bool {
+        self.user.can_prompt()
     }
 
     fn ask(&mut self, question: &str, flag: &str) -> Result<String, WorkflowError> {
@@ -39,7 +39,7 @@ impl User for Giving<'_> {
         &mut self.input
     }
 
-    fn teller(&self) -> Teller {
-        self.user.teller()
+    fn progress_callback(&self) -> ProgressCallback {
+        self.user.progress_callback()
     }
 }

@@ -2,26 +2,26 @@
 
 use std::sync::Arc;
 
-use super::open::{Found, Purpose};
+use super::open::{OpenMode, OpenStoreResult};
 use crate::config::KubernetesLedger;
-use crate::ledger::kubernetes::{Location, Namespace};
+use crate::ledger::kubernetes::{Location, NamespaceStore};
 use crate::ledger::store::Store;
-use crate::targets::kubernetes::client::Access;
+use crate::targets::kubernetes::client::ClusterConfig;
 use crate::workflow::{Session, WorkflowError, connect, keys};
 
 pub(super) fn namespace(
     ledger: &KubernetesLedger,
-    purpose: Purpose,
+    purpose: OpenMode,
     session: &mut Session<'_>,
-) -> Result<Found, WorkflowError> {
+) -> Result<OpenStoreResult, WorkflowError> {
     session.progress("asking the cluster for the ledger");
-    let store = match Namespace::open(&location(ledger, session)) {
+    let store = match NamespaceStore::open(&location(ledger, session)) {
         Ok(store) => store,
         Err(error) => return Ok(Err(error)),
     };
     let proof = match purpose {
-        Purpose::Use { .. } => None,
-        Purpose::Make => match store.make(keys::random_bits()?) {
+        OpenMode::Existing { .. } => None,
+        OpenMode::Create => match store.prepare(keys::random_bits()?) {
             Ok(proof) => Some(proof.to_string()),
             Err(error) => return Ok(Err(error)),
         },
@@ -31,7 +31,8 @@ pub(super) fn namespace(
 
 fn location(ledger: &KubernetesLedger, session: &mut Session<'_>) -> Location {
     let KubernetesLedger { context, cluster, ca, namespace, .. } = ledger;
-    let access = Access { patience: ledger.timeout(), ..connect::access(context, session) };
+    let access =
+        ClusterConfig { timeout: ledger.timeout(), ..connect::cluster_access(context, session) };
     let (cluster, ca, namespace) = (cluster.clone(), ca.clone(), namespace.clone());
     Location { access, cluster, ca, namespace, lease: ledger.lease() }
 }

@@ -10,6 +10,6 @@ pub(crate) mod selection;
 use super::WorkflowError;
 use crate::ledger::LedgerError;
 
-pub(crate) fn ledger_fault(error: &LedgerError) -> WorkflowError {
-    WorkflowError::of(error.code(), error).hint(error.hint())
+pub(crate) fn ledger_error(error: &LedgerError) -> WorkflowError {
+    WorkflowError::from_error(error.code(), error).hint(error.hint())
 }

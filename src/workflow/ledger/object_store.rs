@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use super::open::{Found, Purpose};
+use super::open::{OpenMode, OpenStoreResult};
 use crate::config::ObjectStoreLedger;
-use crate::ledger::object_store::{Bucket, Objects};
+use crate::ledger::object_store::{Bucket, BucketStore};
 use crate::ledger::store::Store;
 use crate::workflow::{Session, WorkflowError, keys};
 
 pub(super) fn bucket(
     ledger: &ObjectStoreLedger,
-    purpose: Purpose,
+    purpose: OpenMode,
     session: &mut Session<'_>,
-) -> Result<Found, WorkflowError> {
+) -> Result<OpenStoreResult, WorkflowError> {
     let ObjectStoreLedger { url, region, endpoint, profile, .. } = ledger;
     let bucket = Bucket {
         url: url.clone(),
@@ -20,7 +20,7 @@ pub(super) fn bucket(
         endpoint: endpoint.clone(),
         profile: profile.clone(),
         lease: ledger.lease(),
-        patience: ledger.timeout(),
+        timeout: ledger.timeout(),
     };
     session.progress("asking the store for the ledger");
     let environment = &session.environment;
@@ -28,13 +28,13 @@ pub(super) fn bucket(
         let found = environment.iter().find(|(known, _)| known == name);
         found.and_then(|(_, value)| value.clone().into_string().ok())
     };
-    let store = match Objects::open(&bucket, &variable) {
+    let store = match BucketStore::open(&bucket, &variable) {
         Ok(store) => store,
         Err(error) => return Ok(Err(error)),
     };
     let proof = match purpose {
-        Purpose::Use { .. } => None,
-        Purpose::Make => match store.prove(keys::random_bits()?) {
+        OpenMode::Existing { .. } => None,
+        OpenMode::Create => match store.self_test(keys::random_bits()?) {
             Ok(proof) => Some(proof.to_string()),
             Err(error) => return Ok(Err(error)),
         },

@@ -11,34 +11,34 @@ use super::kubernetes::namespace;
 #[cfg(feature = "ledger-object-store")]
 use super::object_store::bucket;
 use crate::config::{self, Config, GitLedger, LocalLedger};
-use crate::custody::state_dir::State;
+use crate::custody::state_dir::StateDir;
 use crate::document::exit_code::Code;
 use crate::document::ids::Label;
 use crate::error_chain;
-use crate::git::{Person, Repository, Surroundings};
-use crate::ledger::git::{Git, GitPlace};
-use crate::ledger::local::Local;
+use crate::git::{CommitAuthor, GitEnvironment, Repository};
+use crate::ledger::git::{GitLocation, GitStore};
+use crate::ledger::local::LocalStore;
 use crate::ledger::store::{Store, StoreError};
-use crate::ledger::{Home, LedgerError, Memory};
+use crate::ledger::{LedgerBackend, LedgerError, RollbackGuard};
 use crate::workflow::WorkflowError;
 use crate::workflow::external_access;
-use crate::workflow::{Session, state_fault};
+use crate::workflow::{Session, state_error};
 
 /// Whether to open an existing ledger or create one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub(crate) enum OpenMode {
     /// Open an existing ledger.
-    Use {
+    Existing {
         /// Whether the target is a local folder, so that its journal can be local too.
         files: bool,
     },
     /// Create a new ledger.
-    Make,
+    Create,
 }
 
 /// An open backend, with the result of its self-test for display.
-pub(crate) struct Opened {
-    pub(crate) home: Home,
+pub(crate) struct OpenBackend {
+    pub(crate) backend: LedgerBackend,
     pub(crate) proof: Option<String>,
 }
 
@@ -49,15 +49,15 @@ pub(crate) struct Opened {
 pub(crate) fn open(
     config: &Config,
     ledger: &config::Ledger,
-    purpose: Purpose,
+    purpose: OpenMode,
     session: &mut Session<'_>,
-) -> Result<Result<Opened, LedgerError>, WorkflowError> {
+) -> Result<Result<OpenBackend, LedgerError>, WorkflowError> {
     if !matches!(ledger, config::Ledger::Local(_)) {
-        external_access::confirmed(config, session)?;
+        external_access::ensure_confirmed(config, session)?;
     }
     let opened = match ledger {
-        config::Ledger::Local(local) => return folder(config, local, purpose, session),
-        config::Ledger::Git(git) => branch(git, purpose, session)?,
+        config::Ledger::Local(local) => return open_local(config, local, purpose, session),
+        config::Ledger::Git(git) => open_git(git, purpose, session)?,
         config::Ledger::ObjectStore(store) => bucket(store, purpose, session)?,
         config::Ledger::Kubernetes(cluster) => namespace(cluster, purpose, session)?,
     };
@@ -65,57 +65,63 @@ pub(crate) fn open(
         Ok(opened) => opened,
         Err(StoreError::Missing(place)) => {
             // A ledger that this machine has seen before was removed, which is a different error.
-            let seen = memory(&place, session)?;
+            let seen = open_rollback_guard(&place, session)?;
             let seen = seen.and_then(|seen| seen.check_missing().map(|()| seen));
             return Ok(Err(seen.err().unwrap_or(LedgerError::Missing(place))));
         }
-        Err(error) => return Ok(Err(LedgerError::store(error, ""))),
+        Err(error) => return Ok(Err(LedgerError::from_store(error, ""))),
     };
-    let memory = match memory(&store.place(), session)? {
+    let memory = match open_rollback_guard(&store.location(), session)? {
         Ok(memory) => memory,
         Err(error) => return Ok(Err(error)),
     };
     let interrupted = Arc::clone(&session.interrupted);
     let interrupted = Arc::new(move || interrupted.load(Ordering::SeqCst));
-    let home =
-        Home::shared(store).remembered(memory).interruptible(interrupted).telling(session.teller());
+    let home = LedgerBackend::shared(store)
+        .with_rollback_guard(memory)
+        .interruptible(interrupted)
+        .with_wait_callback(session.progress_callback());
     let home = match purpose {
-        Purpose::Use { files: true } => home.with_journals(journals(&config.name, session)?),
-        Purpose::Use { files: false } | Purpose::Make => home,
+        OpenMode::Existing { files: true } => {
+            home.with_journals(open_journals(&config.name, session)?)
+        }
+        OpenMode::Existing { files: false } | OpenMode::Create => home,
     };
-    Ok(Ok(Opened { home, proof }))
+    Ok(Ok(OpenBackend { backend: home, proof }))
 }
 
-fn folder(
+fn open_local(
     config: &Config,
     ledger: &LocalLedger,
-    purpose: Purpose,
+    purpose: OpenMode,
     session: &Session<'_>,
-) -> Result<Result<Opened, LedgerError>, WorkflowError> {
+) -> Result<Result<OpenBackend, LedgerError>, WorkflowError> {
     let default = ledger.path.is_none();
-    let path = path(config, ledger, session)?;
+    let path = local_path(config, ledger, session)?;
     let place = path.display().to_string();
     let store = match purpose {
-        Purpose::Make => {
+        OpenMode::Create => {
             if default {
-                let made = made(session)?.ledger_made(&config.ledger_name());
-                made.map_err(|error| state_fault(Code::LedgerUnusable, &error))?;
+                let made =
+                    ensure_state_folder(session)?.ensure_ledger_folder(&config.ledger_name());
+                made.map_err(|error| state_error(Code::LedgerUnusable, &error))?;
             }
-            Local::create(&path)
+            LocalStore::create(&path)
         }
-        Purpose::Use { .. } => {
+        OpenMode::Existing { .. } => {
             if default {
                 session.state_checked(Code::LedgerUnusable)?;
             }
-            Local::open(&path)
+            LocalStore::open(&path)
         }
     };
-    let opened = store.map(|store| Opened { home: Home::local(store), proof: None });
-    Ok(opened.map_err(|error| LedgerError::store(error, &place)))
+    let opened =
+        store.map(|store| OpenBackend { backend: LedgerBackend::local(store), proof: None });
+    Ok(opened.map_err(|error| LedgerError::from_store(error, &place)))
 }
 
 /// The path of a local ledger.
-pub(crate) fn path(
+pub(crate) fn local_path(
     config: &Config,
     ledger: &LocalLedger,
     session: &Session<'_>,
@@ -126,18 +132,18 @@ pub(crate) fn path(
     }
 }
 
-pub(super) type Found = Result<(Arc<dyn Store>, Option<String>), StoreError>;
+pub(super) type OpenStoreResult = Result<(Arc<dyn Store>, Option<String>), StoreError>;
 
-fn branch(
+fn open_git(
     ledger: &GitLedger,
-    purpose: Purpose,
+    purpose: OpenMode,
     session: &mut Session<'_>,
-) -> Result<Found, WorkflowError> {
+) -> Result<OpenStoreResult, WorkflowError> {
     let repository = repository(ledger, session)?;
-    let place = GitPlace {
+    let place = GitLocation {
         remote: ledger.remote.clone(),
         branch: ledger.branch.clone(),
-        author: Person {
+        author: CommitAuthor {
             name: "countersign".to_owned(),
             address: format!("countersign@{}", session.host),
         },
@@ -145,8 +151,8 @@ fn branch(
     };
     session.progress("asking the remote for the ledger");
     let store = match purpose {
-        Purpose::Make => Git::create(&repository, place),
-        Purpose::Use { .. } => Git::open(&repository, place),
+        OpenMode::Create => GitStore::create(&repository, place),
+        OpenMode::Existing { .. } => GitStore::open(&repository, place),
     };
     Ok(store.map(|store| (Arc::new(store) as Arc<dyn Store>, None)))
 }
@@ -163,20 +169,20 @@ pub(crate) fn repository(
         Ok(folder) => folder,
         Err(_) => session.trusted_folder(false)?,
     };
-    Repository::open(&folder, git_surroundings(ledger.timeout(), session)).map_err(|error| {
-        WorkflowError::of(Code::LedgerUnusable, &error)
+    Repository::open(&folder, git_environment(ledger.timeout(), session)).map_err(|error| {
+        WorkflowError::from_error(Code::LedgerUnusable, &error)
             .hint("a ledger of kind `git` needs the project in a clone, and the program git")
     })
 }
 
 /// How git is run for this session.
-pub(crate) fn git_surroundings(patience: Duration, session: &mut Session<'_>) -> Surroundings {
+pub(crate) fn git_environment(patience: Duration, session: &mut Session<'_>) -> GitEnvironment {
     let world = session;
     let interrupted = Arc::clone(&world.interrupted);
-    Surroundings {
+    GitEnvironment {
         program: "git".into(),
         environment: world.environment.clone(),
-        patience,
+        timeout: patience,
         interrupted: Arc::new(move || interrupted.load(Ordering::SeqCst)),
         clock: Arc::clone(&world.clock),
     }
@@ -185,67 +191,68 @@ pub(crate) fn git_surroundings(patience: Duration, session: &mut Session<'_>) ->
 #[cfg(not(feature = "ledger-object-store"))]
 fn bucket(
     _: &config::ObjectStoreLedger,
-    _: Purpose,
+    _: OpenMode,
     _: &mut Session<'_>,
-) -> Result<Found, WorkflowError> {
-    Err(WorkflowError::left_out("ledger-object-store"))
+) -> Result<OpenStoreResult, WorkflowError> {
+    Err(WorkflowError::missing_feature("ledger-object-store"))
 }
 
 #[cfg(not(feature = "ledger-kubernetes"))]
 fn namespace(
     _: &config::KubernetesLedger,
-    _: Purpose,
+    _: OpenMode,
     _: &mut Session<'_>,
-) -> Result<Found, WorkflowError> {
-    Err(WorkflowError::left_out("ledger-kubernetes"))
+) -> Result<OpenStoreResult, WorkflowError> {
+    Err(WorkflowError::missing_feature("ledger-kubernetes"))
 }
 
 /// Opens the rollback guard of the configured ledger, even if the ledger no longer exists.
-pub(crate) fn memory_of(
+pub(crate) fn rollback_guard_for(
     config: &Config,
     ledger: &config::Ledger,
     session: &mut Session<'_>,
-) -> Result<Result<Memory, LedgerError>, WorkflowError> {
+) -> Result<Result<RollbackGuard, LedgerError>, WorkflowError> {
     let store = match ledger {
         config::Ledger::Local(local) => {
-            let place = path(config, local, session)?.display().to_string();
-            return memory(&place, session);
+            let place = local_path(config, local, session)?.display().to_string();
+            return open_rollback_guard(&place, session);
         }
-        config::Ledger::Git(git) => branch(git, Purpose::Make, session)?,
+        config::Ledger::Git(git) => open_git(git, OpenMode::Create, session)?,
         config::Ledger::ObjectStore(store) => {
-            bucket(store, Purpose::Use { files: false }, session)?
+            bucket(store, OpenMode::Existing { files: false }, session)?
         }
         // Its cluster may be gone.
         config::Ledger::Kubernetes(cluster) => {
-            return memory(&cluster.place(), session);
+            return open_rollback_guard(&cluster.location(), session);
         }
     };
     match store {
-        Ok((store, _)) => memory(&store.place(), session),
-        Err(error) => Ok(Err(LedgerError::store(error, ""))),
+        Ok((store, _)) => open_rollback_guard(&store.location(), session),
+        Err(error) => Ok(Err(LedgerError::from_store(error, ""))),
     }
 }
 
 /// Opens this machine's record of what it has seen of a shared ledger.
-fn memory(
+fn open_rollback_guard(
     place: &str,
     session: &Session<'_>,
-) -> Result<Result<Memory, LedgerError>, WorkflowError> {
-    let folder = made(session)?.folder().private_folder_made("seen");
-    let folder = folder.map_err(|error| WorkflowError::of(Code::LedgerUnusable, &error))?;
-    Ok(Memory::open(folder, place))
+) -> Result<Result<RollbackGuard, LedgerError>, WorkflowError> {
+    let folder = ensure_state_folder(session)?.folder().ensure_private_folder("seen");
+    let folder = folder.map_err(|error| WorkflowError::from_error(Code::LedgerUnusable, &error))?;
+    Ok(RollbackGuard::open(folder, place))
 }
 
 /// Opens the local store for the journals of directory targets.
-fn journals(project: &Label, session: &Session<'_>) -> Result<Local, WorkflowError> {
-    let folder = made(session)?.folder().private_folder_made("journals");
-    let folder = folder.map_err(|error| WorkflowError::of(Code::LedgerUnusable, &error))?;
-    Local::create(&folder.path().join(project.as_str())).map_err(|error| {
+fn open_journals(project: &Label, session: &Session<'_>) -> Result<LocalStore, WorkflowError> {
+    let folder = ensure_state_folder(session)?.folder().ensure_private_folder("journals");
+    let folder = folder.map_err(|error| WorkflowError::from_error(Code::LedgerUnusable, &error))?;
+    LocalStore::create(&folder.path().join(project.as_str())).map_err(|error| {
         WorkflowError::new(Code::LedgerUnusable, "the journal of an apply cannot be kept")
-            .because(error_chain::line(&error))
+            .because(error_chain::to_line(&error))
     })
 }
 
-fn made(session: &Session<'_>) -> Result<State, WorkflowError> {
-    State::made(&session.state()?).map_err(|error| state_fault(Code::LedgerUnusable, &error))
+fn ensure_state_folder(session: &Session<'_>) -> Result<StateDir, WorkflowError> {
+    StateDir::open_or_create(&session.state()?)
+        .map_err(|error| state_error(Code::LedgerUnusable, &error))
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use clap::Args;
 
-use super::open::{self, Purpose};
+use super::open::{self, OpenMode};
 use crate::config::{self, Config, Target};
 use crate::document::exit_code::Code;
 use crate::document::ids::Label;
@@ -40,7 +40,7 @@ pub(crate) struct LedgerSelection {
 
 impl LedgerSelection {
     /// Selects the ledger of the plan's target, or the project's if the plan is unreadable.
-    pub(crate) fn of_plan(plan: &[u8]) -> Self {
+    pub(crate) fn for_plan(plan: &[u8]) -> Self {
         let place = || {
             let PlanHeader { proposal } = serde_json::from_slice(plan).ok()?;
             Some((proposal.environment, proposal.target))
@@ -53,8 +53,8 @@ impl LedgerSelection {
     ///
     /// # Errors
     /// A name that the configuration does not have.
-    pub(crate) fn known(self, config: &Config) -> Result<Self, WorkflowError> {
-        let unknown = |error| WorkflowError::of(Code::Error, &error);
+    pub(crate) fn resolve(self, config: &Config) -> Result<Self, WorkflowError> {
+        let unknown = |error| WorkflowError::from_error(Code::Error, &error);
         let env = match (&self.env, &self.target) {
             (None, Some(target)) => Some(config.only_environment().ok_or_else(|| {
                 WorkflowError::new(Code::Error, format!("target {target} needs an environment"))
@@ -93,7 +93,8 @@ impl LedgerSelection {
         trusted: &Trusted,
         session: &mut Session<'_>,
     ) -> Result<Arc<Ledger>, WorkflowError> {
-        self.opened(trusted, session)?.map_err(|error| self.fault(&error, &trusted.config))
+        self.open_cached(trusted, session)?
+            .map_err(|error| self.error_with_hints(&error, &trusted.config))
     }
 
     /// Opens the ledger. Returns `None` if its settings are not confirmed, or if it is local and
@@ -101,43 +102,45 @@ impl LedgerSelection {
     ///
     /// # Errors
     /// Any other [`LedgerError`], with its code.
-    pub(crate) fn open_if_there(
+    pub(crate) fn open_if_available(
         &self,
         trusted: &Trusted,
         session: &mut Session<'_>,
     ) -> Result<Option<Arc<Ledger>>, WorkflowError> {
         if !self.is_local(&trusted.config) {
-            let told = session.known(|known| known.outward.is_some());
-            if let Err(fault) = external_access::confirmed(&trusted.config, session) {
+            let told = session.with_cache(|known| known.external_access.is_some());
+            if let Err(fault) = external_access::ensure_confirmed(&trusted.config, session) {
                 if !told {
-                    session.warn(&fault.lines(None));
+                    session.warn(&fault.render(None));
                 }
                 return Ok(None);
             }
         }
-        match self.opened(trusted, session)? {
+        match self.open_cached(trusted, session)? {
             Ok(ledger) => Ok(Some(ledger)),
             Err(LedgerError::Missing(_)) if self.is_local(&trusted.config) => Ok(None),
-            Err(error) => Err(self.fault(&error, &trusted.config)),
+            Err(error) => Err(self.error_with_hints(&error, &trusted.config)),
         }
     }
 
-    fn opened(
+    fn open_cached(
         &self,
         trusted: &Trusted,
         session: &mut Session<'_>,
     ) -> Result<Result<Arc<Ledger>, LedgerError>, WorkflowError> {
         let config = &trusted.config;
         let target = self.env.clone().zip(self.target.clone());
-        session.aims_at(target.map(|(environment, target)| TargetKey { environment, target }));
+        session.set_current_target(
+            target.map(|(environment, target)| TargetKey { environment, target }),
+        );
         let configured = self.configured(config);
-        let files = self.is_of_files(config);
-        if let Some(ledger) = session.ledger(configured, files) {
+        let files = self.is_directory_target(config);
+        if let Some(ledger) = session.cached_ledger(configured, files) {
             return Ok(Ok(ledger));
         }
-        let opened = open::open(config, configured, Purpose::Use { files }, session)?;
-        let ledger = opened.and_then(|opened| Ledger::open(opened.home, &config.name));
-        Ok(ledger.map(|ledger| session.keep_ledger(configured.clone(), files, ledger)))
+        let opened = open::open(config, configured, OpenMode::Existing { files }, session)?;
+        let ledger = opened.and_then(|opened| Ledger::open(opened.backend, &config.name));
+        Ok(ledger.map(|ledger| session.cache_ledger(configured.clone(), files, ledger)))
     }
 
     fn is_local(&self, config: &Config) -> bool {
@@ -150,14 +153,14 @@ impl LedgerSelection {
     }
 
     /// Whether the selected target is a local folder.
-    fn is_of_files(&self, config: &Config) -> bool {
+    fn is_directory_target(&self, config: &Config) -> bool {
         let target = self.env.as_ref().zip(self.target.as_ref());
         let target = target.and_then(|(env, target)| config.target(env, target).ok());
         target.and_then(Target::as_directory).is_some()
     }
 
-    fn fault(&self, error: &LedgerError, config: &Config) -> WorkflowError {
-        let fault = WorkflowError::of(error.code(), error);
+    fn error_with_hints(&self, error: &LedgerError, config: &Config) -> WorkflowError {
+        let fault = WorkflowError::from_error(error.code(), error);
         if !matches!(error, LedgerError::Missing(_)) {
             return fault.hint(error.hint());
         }

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use crate::document::ids::Digest;
 use crate::document::statement::{ApprovalId, Decision};
 use crate::files::{self, Folder};
-use crate::gate::approval::signed;
+use crate::gate::approval::read_for_audit;
 use crate::gate::{Attestations, Trusted};
-use crate::review::approvals::Reason;
+use crate::review::approvals::DecisionReason;
 use crate::workflow::Session;
 
 /// The reasons from the signed decisions in the project's plan folders.
@@ -17,8 +17,8 @@ pub(super) struct Reasons {
     /// The names of plans that have a decision.
     names: BTreeMap<Digest, String>,
     /// Signers choose their own ids, so two people may have used the same one.
-    approvals: BTreeMap<(Digest, ApprovalId), Vec<Reason>>,
-    rejections: BTreeMap<Digest, Vec<Reason>>,
+    approvals: BTreeMap<(Digest, ApprovalId), Vec<DecisionReason>>,
+    rejections: BTreeMap<Digest, Vec<DecisionReason>>,
 }
 
 impl Reasons {
@@ -39,11 +39,14 @@ impl Reasons {
 
     fn add(&mut self, name: &str, plan: &Folder, trusted: &Trusted) {
         for paper in Attestations::read(plan).unwrap_or_default().approvals {
-            let Ok(statement) = signed(&paper, &trusted.root) else { continue };
+            let Ok(statement) = read_for_audit(&paper, &trusted.root) else { continue };
             self.names.insert(statement.plan, name.to_owned());
             let said = statement.predicate;
-            let reason =
-                Reason { principal: said.principal, decision: said.decision, reason: said.reason };
+            let reason = DecisionReason {
+                principal: said.principal,
+                decision: said.decision,
+                reason: said.reason,
+            };
             match said.decision {
                 Decision::Approve => {
                     let of = (statement.plan, said.approval_id);
@@ -60,13 +63,13 @@ impl Reasons {
     }
 
     /// Why these approvals were given, as far as that is known.
-    pub(super) fn of_approvals(&self, plan: Digest, ids: &[ApprovalId]) -> Vec<Reason> {
+    pub(super) fn for_approvals(&self, plan: Digest, ids: &[ApprovalId]) -> Vec<DecisionReason> {
         let given = ids.iter().filter_map(|id| self.approvals.get(&(plan, id.clone())));
         given.flatten().cloned().collect()
     }
 
     /// Why people rejected a plan.
-    pub(super) fn of_rejections(&self, plan: &Digest) -> Vec<Reason> {
+    pub(super) fn for_rejections(&self, plan: &Digest) -> Vec<DecisionReason> {
         self.rejections.get(plan).cloned().unwrap_or_default()
     }
 }

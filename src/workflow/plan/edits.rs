@@ -1,12 +1,12 @@
 //! `plan` without `-f`: the edits of the work tree are the proposal, one plan for each target.
 
 use crate::workflow::connect;
-use crate::workflow::connect::Purpose;
+use crate::workflow::connect::ConnectOptions;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::{PlanRequest, Planning, existing, kustomize, observe_fault, observed};
+use super::{PlanRequest, PlanningContext, existing, kustomize, observe_and_plan, observe_error};
 use crate::config::{Config, Target, TargetPath};
 use crate::document::effect::FileChange;
 use crate::document::exit_code::Code;
@@ -16,19 +16,20 @@ use crate::files;
 use crate::git::ObjectId;
 use crate::plan::{self, Plan, PlanError};
 use crate::request::{
-    Edits as Found, Names, TargetEdits, WorkTree, object_proposal, proposal, taken_names,
+    Edits as RequestEdits, ProposalMetadata, TargetEdits, WorkTree, edit_proposal, object_proposal,
+    taken_names,
 };
 use crate::workflow::Session;
 use crate::workflow::WorkflowError;
 use crate::workflow::checkout;
-use crate::workflow::checkout::fault;
-use crate::workflow::rendered::{self, Change};
+use crate::workflow::checkout::request_error;
+use crate::workflow::rendered::{self, SourceChange};
 
 /// How long git may take to find what was edited.
-const PATIENCE: Duration = Duration::from_secs(60);
+const GIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The edits in the work tree, with the information needed to name their plans.
-pub(crate) struct Edits {
+pub(crate) struct EditsToPlan {
     pub(crate) targets: Vec<TargetEdits>,
     /// Edited files that manifests are built from.
     pub(crate) sources: Vec<FileChange>,
@@ -43,20 +44,20 @@ pub(crate) struct Edits {
 /// Finds the edits in the work tree, limited to the files in `args` if there are any.
 pub(crate) fn find(
     args: &PlanRequest,
-    of: &Planning<'_>,
+    of: &PlanningContext<'_>,
     session: &mut Session<'_>,
-) -> Result<Edits, WorkflowError> {
+) -> Result<EditsToPlan, WorkflowError> {
     session.progress("comparing the files with what is committed");
-    let tree = checkout::open(PATIENCE, session)?;
-    let base = tree.base(args.base.as_deref()).map_err(|error| fault(&error))?;
-    let wanted = |environment: &Label, target: &Label| is_wanted(args, environment, target);
+    let tree = checkout::open(GIT_TIMEOUT, session)?;
+    let base = tree.base(args.base.as_deref()).map_err(|error| request_error(&error))?;
+    let wanted = |environment: &Label, target: &Label| is_selected(args, environment, target);
     let config = &of.trusted.config;
-    let found = tree.edits(&base, config, &wanted).map_err(|error| fault(&error))?;
-    let Found { mut targets, mut strays } = found;
+    let found = tree.edits(&base, config, &wanted).map_err(|error| request_error(&error))?;
+    let RequestEdits { mut targets, mut strays } = found;
     if !args.file.is_empty() {
         let named: Vec<PathBuf> = args.file.iter().map(|typed| session.path(typed)).collect();
         for edits in &mut targets {
-            let Some(folder) = folder_of(config, edits) else { continue };
+            let Some(folder) = target_folder(config, edits) else { continue };
             let root = of.project.join(folder.as_str());
             let is_named =
                 |path: &str| named.iter().any(|named| root.join(path).starts_with(named));
@@ -64,25 +65,32 @@ pub(crate) fn find(
         }
         targets.retain(|edits| !edits.files.is_empty());
     }
-    let sources = built(args, &tree, &base, of, (&mut targets, &mut strays), session)?;
-    let branch = tree.branch().map_err(|error| fault(&error))?;
-    let taken = taken_names(&tree, args.base.as_deref()).map_err(|error| fault(&error))?;
-    Ok(Edits { targets, sources, strays, name: branch.as_deref().and_then(label), taken })
+    let sources =
+        add_rendered_changes(args, &tree, &base, of, (&mut targets, &mut strays), session)?;
+    let branch = tree.branch().map_err(|error| request_error(&error))?;
+    let taken = taken_names(&tree, args.base.as_deref()).map_err(|error| request_error(&error))?;
+    Ok(EditsToPlan {
+        targets,
+        sources,
+        strays,
+        name: branch.as_deref().and_then(branch_label),
+        taken,
+    })
 }
 
 /// Whether the target matches `--env` and `--target`.
-fn is_wanted(args: &PlanRequest, environment: &Label, target: &Label) -> bool {
+fn is_selected(args: &PlanRequest, environment: &Label, target: &Label) -> bool {
     args.env.as_ref().is_none_or(|wanted| wanted == environment)
         && args.target.as_ref().is_none_or(|wanted| wanted == target)
 }
 
 /// Adds changes in rendered manifests to `found` and removes their sources from `strays`. Returns
 /// the edits to those sources.
-fn built(
+fn add_rendered_changes(
     args: &PlanRequest,
     tree: &WorkTree,
     base: &ObjectId,
-    of: &Planning<'_>,
+    of: &PlanningContext<'_>,
     (found, strays): (&mut Vec<TargetEdits>, &mut Vec<String>),
     session: &mut Session<'_>,
 ) -> Result<Vec<FileChange>, WorkflowError> {
@@ -90,12 +98,13 @@ fn built(
     if rendered::targets(config).next().is_none() {
         return Ok(Vec::new());
     }
-    let change = Change::of_edits(tree, base, config, session)?;
+    let change = SourceChange::from_edits(tree, base, config, session)?;
     let mut used: Vec<String> = Vec::new();
     let named: Vec<PathBuf> = args.file.iter().map(|typed| session.path(typed)).collect();
-    for target in rendered::targets(config).filter(|one| is_wanted(args, one.environment, one.name))
+    for target in
+        rendered::targets(config).filter(|one| is_selected(args, one.environment, one.name))
     {
-        let Some(sides) = change.of(target, config, session)? else { continue };
+        let Some(sides) = change.render(target, config, session)? else { continue };
         used.extend(sides.sources().cloned());
         let sources: Vec<PathBuf> = sides.sources().map(|path| tree.top().join(path)).collect();
         strays.retain(|path| {
@@ -106,24 +115,24 @@ fn built(
         };
         let files = sides.changes()?;
         if !files.is_empty() && (named.is_empty() || named.iter().any(meets)) {
-            sides.keep(target, (tree, config), session)?;
+            sides.cache(target, (tree, config), session)?;
             let (environment, target) = (target.environment.clone(), target.name.clone());
             found.push(TargetEdits { environment, target, files });
         }
     }
-    change.texts(&used)
+    change.source_edits(&used)
 }
 
-impl Edits {
+impl EditsToPlan {
     /// Whether any rendered target changes.
-    pub(crate) fn has_built(&self, config: &Config) -> bool {
+    pub(crate) fn has_rendered_changes(&self, config: &Config) -> bool {
         let target = |one: &TargetEdits| config.target(&one.environment, &one.target).ok();
-        self.targets.iter().filter_map(target).any(|one| one.rendering().is_some())
+        self.targets.iter().filter_map(target).any(|one| one.render_settings().is_some())
     }
 
     /// Names the plans after `branch` instead of the current branch.
-    pub(crate) fn of_branch(self, branch: &str) -> Self {
-        Self { name: label(branch), ..self }
+    pub(crate) fn with_branch(self, branch: &str) -> Self {
+        Self { name: branch_label(branch), ..self }
     }
 
     /// The plan of one target's edits.
@@ -131,7 +140,7 @@ impl Edits {
         &self,
         edits: &TargetEdits,
         args: &PlanRequest,
-        of: &Planning<'_>,
+        of: &PlanningContext<'_>,
         session: &mut Session<'_>,
     ) -> Result<(Plan, Vec<String>, Digest), WorkflowError> {
         let config = &of.trusted.config;
@@ -139,9 +148,9 @@ impl Edits {
         let texts = files.iter().filter_map(|file| file.after.as_deref());
         let input = Digest::of(texts.collect::<String>().as_bytes());
         let replace = if args.allow_replace { Consent::Allowed } else { Consent::Refused };
-        let names = Names {
+        let names = ProposalMetadata {
             project: config.name.clone(),
-            name: self.name_of(edits, args, of)?,
+            name: self.plan_name(edits, args, of)?,
             environment: environment.clone(),
             target: target.clone(),
             planner: of.planner.principal.clone(),
@@ -150,19 +159,19 @@ impl Edits {
         let folder = config.target(environment, target).ok().and_then(Target::as_directory);
         let Some(folder) = folder else {
             let asked = object_proposal(names, files, &config.limits);
-            let asked = asked.map_err(|error| fault(&error))?;
-            let (plan, notes) = observed(asked, None, &of.trusted, session)?;
+            let asked = asked.map_err(|error| request_error(&error))?;
+            let (plan, notes) = observe_and_plan(asked, None, &of.trusted, session)?;
             return Ok((plan, notes, input));
         };
-        let proposal = proposal(names, files, replace)
-            .map_err(|error| WorkflowError::of(Code::Error, &error))?;
+        let proposal = edit_proposal(names, files, replace)
+            .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
         let sides = (of.project.as_path(), &of.trusted);
-        let target = connect::target(&proposal, Purpose::default(), sides, session)?;
+        let target = connect::open_target(&proposal, ConnectOptions::default(), sides, session)?;
         let observed = target.observe_edits(proposal, files.clone()).map_err(PlanError::from);
-        let plan = observed.and_then(|observed| plan::plan_of(observed, &*target));
+        let plan = observed.and_then(|observed| plan::plan_from_observed(observed, &*target));
         let plan = plan.map_err(|error| match error {
-            PlanError::Observe(error) => observe_fault(&error),
-            PlanError::Make(error) => WorkflowError::of(Code::Error, &error),
+            PlanError::Observe(error) => observe_error(&error),
+            PlanError::Make(error) => WorkflowError::from_error(Code::Error, &error),
         })?;
         let notes = match folder.render {
             None => kustomize::check(files, folder, of)?,
@@ -172,33 +181,34 @@ impl Edits {
     }
 
     /// Returns `name` or its next available numbered form; `None` if that is not a valid label.
-    fn free(
+    fn available_name(
         &self,
         name: &str,
         edits: &TargetEdits,
         args: &PlanRequest,
-        of: &Planning<'_>,
+        of: &PlanningContext<'_>,
     ) -> Result<Option<Label>, WorkflowError> {
         // A plan made with `--base` covers all edits, so earlier plans need not be kept.
         let since_commit = args.base.is_none() && args.name.is_none();
         let is_taken = |name: &Label| args.name.is_none() && self.taken.contains(name.as_str());
-        let stays =
-            |name: &Label| is_taken(name) || (since_commit && existing::stays(name, edits, of));
-        let free = super::write::unapplied(&of.root, name, stays);
+        let stays = |name: &Label| {
+            is_taken(name) || (since_commit && existing::is_still_current(name, edits, of))
+        };
+        let free = super::write::available_name(&of.root, name, stays);
         if let Some(name) = free.as_ref().filter(|_| since_commit) {
-            existing::none_goes_on(name, edits, of)?;
+            existing::ensure_no_stacked_edits(name, edits, of)?;
         }
         Ok(free)
     }
 
     /// Names a plan after the branch, plus the target if the project has several folders.
-    fn name_of(
+    fn plan_name(
         &self,
         edits: &TargetEdits,
         args: &PlanRequest,
-        of: &Planning<'_>,
+        of: &PlanningContext<'_>,
     ) -> Result<Label, WorkflowError> {
-        let folders: Vec<(&Label, &Label)> = of.trusted.config.folders().collect();
+        let folders: Vec<(&Label, &Label)> = of.trusted.config.file_backed_targets().collect();
         let TargetEdits { environment, target, .. } = edits;
         let name = args.name.as_ref().or(self.name.as_ref()).ok_or_else(|| {
             WorkflowError::new(
@@ -208,14 +218,16 @@ impl Edits {
             .hint("name the plan with --name")
         })?;
         if folders.len() < 2 || (args.name.is_some() && self.targets.len() < 2) {
-            return Ok(self.free(name.as_str(), edits, args, of)?.unwrap_or(name.clone()));
+            return Ok(self
+                .available_name(name.as_str(), edits, args, of)?
+                .unwrap_or(name.clone()));
         }
         let alike = folders.iter().filter(|(_, other)| *other == target).count();
         let whole = match alike {
             0 | 1 => format!("{name}-{target}"),
             _ => format!("{name}-{environment}-{target}"),
         };
-        self.free(&whole, edits, args, of)?.ok_or_else(|| {
+        self.available_name(&whole, edits, args, of)?.ok_or_else(|| {
             WorkflowError::new(Code::Error, format!("{whole} is too long for the name of a plan"))
                 .hint("choose a shorter one with --name")
         })
@@ -223,12 +235,12 @@ impl Edits {
 }
 
 /// The project folder of the edited target.
-pub(crate) fn folder_of<'c>(config: &'c Config, edits: &TargetEdits) -> Option<&'c TargetPath> {
+pub(crate) fn target_folder<'c>(config: &'c Config, edits: &TargetEdits) -> Option<&'c TargetPath> {
     config.target(&edits.environment, &edits.target).ok()?.folder()
 }
 
 /// Converts a branch name to a plan name: `feature/Scale_Web` becomes `feature-scale-web`.
-pub(super) fn label(branch: &str) -> Option<Label> {
+pub(super) fn branch_label(branch: &str) -> Option<Label> {
     let plain = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' };
     let text: String = branch.chars().map(plain).collect();
     let text: String = text.trim_matches('-').chars().take(50).collect();
@@ -236,7 +248,11 @@ pub(super) fn label(branch: &str) -> Option<Label> {
 }
 
 /// Whether all `-f` inputs are in the project's work tree, so they may be edited in place.
-pub(crate) fn are_files(args: &PlanRequest, of: &Planning<'_>, session: &Session<'_>) -> bool {
+pub(crate) fn inputs_are_in_work_tree(
+    args: &PlanRequest,
+    of: &PlanningContext<'_>,
+    session: &Session<'_>,
+) -> bool {
     let inside = |typed: &PathBuf| session.path(typed).starts_with(&of.project);
     args.again.is_none()
         && args.stack.is_none()
@@ -247,7 +263,7 @@ pub(crate) fn are_files(args: &PlanRequest, of: &Planning<'_>, session: &Session
 
 #[cfg(test)]
 mod tests {
-    use super::label;
+    use super::branch_label;
 
     #[test]
     fn a_branch_names_its_plan() {
@@ -257,9 +273,9 @@ mod tests {
             ("dependabot/docker/nginx-1.27", Some("dependabot-docker-nginx-1-27")),
             ("-_-", None),
         ] {
-            let found = label(branch);
+            let found = branch_label(branch);
             assert_eq!(found.as_ref().map(|label| label.as_str()), name, "{branch}");
         }
-        assert_eq!(label(&"x".repeat(80)).unwrap().as_str().len(), 50);
+        assert_eq!(branch_label(&"x".repeat(80)).unwrap().as_str().len(), 50);
     }
 }

@@ -8,8 +8,8 @@ use crate::target::ObserveError;
 use crate::workflow::WorkflowError;
 
 /// Converts a policy error, with the location and hint of each problem.
-pub(crate) fn policy_fault(error: &PolicyError) -> WorkflowError {
-    let mut fault = WorkflowError::of(Code::Error, error);
+pub(crate) fn policy_error(error: &PolicyError) -> WorkflowError {
+    let mut fault = WorkflowError::from_error(Code::Error, error);
     for (at, problem) in error.problems().iter().enumerate() {
         // The message already includes the first problem.
         if at > 0 {
@@ -21,16 +21,16 @@ pub(crate) fn policy_fault(error: &PolicyError) -> WorkflowError {
 }
 
 /// Converts an observation error. Multiple failures each become a cause and a JSON problem.
-pub(crate) fn observe_fault(error: &ObserveError) -> WorkflowError {
+pub(crate) fn observe_error(error: &ObserveError) -> WorkflowError {
     let lines = error.lines();
-    let code = match error.is_of_another_target() {
+    let code = match error.is_target_mismatch() {
         true => Code::PlanStale,
         false => error.code(),
     };
     if lines.len() < 2 {
-        return WorkflowError::of(code, error).hint(error.hint());
+        return WorkflowError::from_error(code, error).hint(error.hint());
     }
-    let fault = WorkflowError::of(code, error).hint(error.hint());
+    let fault = WorkflowError::from_error(code, error).hint(error.hint());
     lines
         .into_iter()
         .fold(fault, |fault, line| fault.because(line.clone()).problem(&json!({"message": line})))

@@ -5,18 +5,18 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::edits::folder_of;
-use super::{Planning, WorkflowError};
+use super::edits::target_folder;
+use super::{PlanningContext, WorkflowError};
 use crate::document::effect::FileChange;
 use crate::document::exit_code::Code;
 use crate::document::ids::Label;
 use crate::document::plan::PlanDocument;
 use crate::files;
-use crate::manifest::secret_files::{as_planned, most_bytes};
+use crate::manifest::secret_files::{as_planned, max_file_size};
 use crate::request::TargetEdits;
 
 /// Reads the named plan, if it exists and is readable.
-fn read(name: &str, of: &Planning<'_>) -> Option<Value> {
+fn read_plan(name: &str, of: &PlanningContext<'_>) -> Option<Value> {
     let most = u64::try_from(of.trusted.config.limits.max_plan_bytes).unwrap_or(u64::MAX);
     let folder = of.root.folder(&format!("plans/{name}")).ok()?;
     serde_json::from_slice(&folder.read("plan.json", most).ok()?).ok()
@@ -28,22 +28,22 @@ fn files_of(plan: &Value) -> Vec<FileChange> {
 }
 
 /// The file changes in the named plan.
-fn planned(name: &Label, of: &Planning<'_>) -> Vec<FileChange> {
-    read(name.as_str(), of).as_ref().map(files_of).unwrap_or_default()
+fn planned_files(name: &Label, of: &PlanningContext<'_>) -> Vec<FileChange> {
+    read_plan(name.as_str(), of).as_ref().map(files_of).unwrap_or_default()
 }
 
 /// Finds a plan with the same edits, such as one created manually. Ignores `merged` plans.
-pub(crate) fn by_another_name(
+pub(crate) fn find_with_same_edits(
     plan: &PlanDocument,
     merged: &BTreeSet<String>,
-    of: &Planning<'_>,
+    of: &PlanningContext<'_>,
 ) -> Option<String> {
     if plan.effect.files.is_empty() {
         return None;
     }
     let (environment, target) = (&plan.proposal.environment, &plan.proposal.target);
     let is_same = |name: &String| {
-        let Some(other) = read(name, of) else { return false };
+        let Some(other) = read_plan(name, of) else { return false };
         let aims = |member: &str, label: &Label| {
             other.pointer(member).and_then(Value::as_str) == Some(label.as_str())
         };
@@ -57,12 +57,12 @@ pub(crate) fn by_another_name(
 }
 
 /// Whether the named plan belongs to another target.
-pub(crate) fn is_of_another(
+pub(crate) fn is_for_other_target(
     name: &Label,
     (environment, target): (&Label, &Label),
-    of: &Planning<'_>,
+    of: &PlanningContext<'_>,
 ) -> bool {
-    let Some(plan) = read(name.as_str(), of) else { return false };
+    let Some(plan) = read_plan(name.as_str(), of) else { return false };
     let is = |member: &str, label: &Label| {
         plan.pointer(member).and_then(Value::as_str) == Some(label.as_str())
     };
@@ -70,12 +70,16 @@ pub(crate) fn is_of_another(
 }
 
 /// Whether all of the plan's edits are in the work tree and none of its files was edited again.
-pub(crate) fn stays(name: &Label, edits: &TargetEdits, of: &Planning<'_>) -> bool {
-    let planned = planned(name, of);
-    let Some(folder) = folder_of(&of.trusted.config, edits) else { return false };
+pub(crate) fn is_still_current(
+    name: &Label,
+    edits: &TargetEdits,
+    of: &PlanningContext<'_>,
+) -> bool {
+    let planned = planned_files(name, of);
+    let Some(folder) = target_folder(&of.trusted.config, edits) else { return false };
     let is_there = |file: &FileChange| {
         let path = of.project.join(folder.as_str()).join(&file.path);
-        let live = files::read_path(&path, most_bytes(file)).ok();
+        let live = files::read_path(&path, max_file_size(file)).ok();
         let live = live.as_deref().map(|live| as_planned(file, live));
         live.as_deref() == file.after.as_deref().map(str::as_bytes)
     };
@@ -85,17 +89,17 @@ pub(crate) fn stays(name: &Label, edits: &TargetEdits, of: &Planning<'_>) -> boo
 
 /// Rejects edits on top of the named plan's edits. A pull request must cover each file with a
 /// single change, from its base to its final contents.
-pub(crate) fn none_goes_on(
+pub(crate) fn ensure_no_stacked_edits(
     name: &Label,
     edits: &TargetEdits,
-    of: &Planning<'_>,
+    of: &PlanningContext<'_>,
 ) -> Result<(), WorkflowError> {
     let goes_on = |file: &FileChange| {
         let same = |edit: &&FileChange| edit.path == file.path;
         let edit = edits.files.iter().find(same);
         edit.is_some_and(|edit| edit.before == file.after && file.before != file.after)
     };
-    match planned(name, of).iter().find(|file| goes_on(file)) {
+    match planned_files(name, of).iter().find(|file| goes_on(file)) {
         None => Ok(()),
         Some(file) => Err(WorkflowError::new(
             Code::Error,

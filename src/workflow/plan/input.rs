@@ -1,6 +1,6 @@
 //! Reads the input of a plan from files, folders and standard input.
 
-use super::schema::Written;
+use super::schema::ProposalInput;
 use super::{PlanRequest, target, template};
 use crate::document::exit_code::Code;
 use crate::document::ids::{Digest, Label};
@@ -14,27 +14,27 @@ use crate::workflow::Session;
 use crate::workflow::WorkflowError;
 
 /// Reads the proposal and the input's digest. Keeps the input if later diagnostics need it.
-pub(crate) fn proposal(
+pub(crate) fn read_proposal(
     args: &PlanRequest,
     name: Option<Label>,
     planner: &Label,
     trusted: &Trusted,
     session: &mut Session<'_>,
-) -> Result<((Proposal, Digest), Option<Written>), WorkflowError> {
+) -> Result<((Proposal, Digest), Option<ProposalInput>), WorkflowError> {
     let limits = trusted.config.limits;
     let inputs: Vec<Input> = args
         .file
         .iter()
         .map(|typed| match typed.as_os_str() == "-" {
-            true => Input::Standard,
+            true => Input::Stdin,
             false => Input::Path(session.path(typed)),
         })
         .collect();
     session.progress("reading the input");
     let mut sources = match args.stack.as_ref().filter(|_| args.delete) {
-        Some(stack) => vec![template::deletion(stack)],
+        Some(stack) => vec![template::deletion_proposal(stack)],
         None => intake::gather(&inputs, session.input(), &limits)
-            .map_err(|error| gather_fault(&error))?,
+            .map_err(|error| gather_error(&error))?,
     };
     // Diagnostics should show paths as the user typed them.
     let beneath = format!("{}/", session.directory.display());
@@ -49,10 +49,10 @@ pub(crate) fn proposal(
         name,
         environment: args.env.clone(),
         target: args.target.clone(),
-        only: None,
+        only_target: None,
         requested_by: args.requested_by.clone(),
-        stack: template::as_stack(args, session)?,
-        places: trusted.config.places_objects(),
+        stack: template::stack_options(args, session)?,
+        has_default_namespace: trusted.config.has_default_namespace(),
         wait: args.wait.map(|seconds| Wait {
             ready: seconds > 0,
             timeout_seconds: if seconds > 0 { seconds } else { Wait::default().timeout_seconds },
@@ -60,23 +60,23 @@ pub(crate) fn proposal(
         namespace: args.namespace.clone(),
         not_secret: trusted.config.not_secret(),
     };
-    defaults.only = target::chosen(args, &sources, &defaults, trusted, &session.project()?);
-    let read = intake::read(&sources, &defaults, &limits).map_err(|error| input_fault(&error))?;
+    defaults.only_target = target::infer(args, &sources, &defaults, trusted, &session.project()?);
+    let read = intake::read(&sources, &defaults, &limits).map_err(|error| input_error(&error))?;
     for note in &read.notes {
         session.note(note);
     }
-    let written = Written::kept(&read.proposal, trusted, (sources, defaults));
+    let written = ProposalInput::for_directory_target(&read.proposal, trusted, (sources, defaults));
     Ok(((read.proposal, read.input_digest), written))
 }
 
-fn gather_fault(error: &GatherError) -> WorkflowError {
+fn gather_error(error: &GatherError) -> WorkflowError {
     if let GatherError::Several(errors) = error {
-        let fault = WorkflowError::of(Code::Error, error);
+        let fault = WorkflowError::from_error(Code::Error, error);
         return errors.iter().fold(fault, |fault, error| {
-            fault.because(error_chain::line(error)).hint(gather_hint(error))
+            fault.because(error_chain::to_line(error)).hint(gather_hint(error))
         });
     }
-    WorkflowError::of(Code::Error, error).hint(gather_hint(error))
+    WorkflowError::from_error(Code::Error, error).hint(gather_hint(error))
 }
 
 fn gather_hint(error: &GatherError) -> &'static str {
@@ -87,22 +87,22 @@ fn gather_hint(error: &GatherError) -> &'static str {
         GatherError::TooLarge { .. } => {
             "split it, or raise `limits.max-bytes` in countersign.toml on the trusted side"
         }
-        GatherError::Twice => "give `-f -` once",
+        GatherError::DuplicateStdin => "give `-f -` once",
         GatherError::Empty { .. } => {
             "-f names a folder of manifests, a file, or - for standard input"
         }
-        GatherError::Files(FileError::Surprise { .. }) => {
+        GatherError::Files(FileError::Unsupported { .. }) => {
             "pass regular files and folders; for a symlink, pass the path it points to"
         }
         GatherError::Files(_) => "check that it is readable and within the size limit",
-        GatherError::Standard(_) => "save the input as a file, and name that",
+        GatherError::Stdin(_) => "save the input as a file, and name that",
         GatherError::Depth { .. } => "name a folder further down",
         GatherError::Several(_) => "",
     }
 }
 
 /// Converts an intake error. Each problem becomes a cause.
-fn input_fault(error: &intake::IntakeError) -> WorkflowError {
+fn input_error(error: &intake::IntakeError) -> WorkflowError {
     let mut fault = match error.floats {
         true => WorkflowError::new(
             Code::NotApplyable,
@@ -111,7 +111,7 @@ fn input_fault(error: &intake::IntakeError) -> WorkflowError {
         false => WorkflowError::new(Code::Error, "the input cannot be used"),
     };
     for problem in &error.problems {
-        fault = fault.because(problem.with_hint()).problem(problem);
+        fault = fault.because(problem.to_string_with_hint()).problem(problem);
     }
     fault
 }

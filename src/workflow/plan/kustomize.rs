@@ -3,12 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use super::{Planning, WorkflowError};
+use super::{PlanningContext, WorkflowError};
 use crate::config::DirectoryTarget;
 use crate::document::effect::FileChange;
 use crate::document::exit_code::Code;
 use crate::files::open_folder;
-use crate::manifest::kustomization::{self, Unfitting, split};
+use crate::manifest::kustomization::{self, FileListMismatch, split};
 use crate::manifest::object;
 
 /// Returns a note for each added file that Kustomize would not build.
@@ -18,7 +18,7 @@ use crate::manifest::object;
 pub(crate) fn check(
     files: &[FileChange],
     target: &DirectoryTarget,
-    of: &Planning<'_>,
+    of: &PlanningContext<'_>,
 ) -> Result<Vec<String>, WorkflowError> {
     let paths = |is: fn(&FileChange) -> bool| -> BTreeSet<&str> {
         files.iter().filter(|file| is(file)).map(|file| file.path.as_str()).collect()
@@ -40,8 +40,8 @@ pub(crate) fn check(
         for name in object::KUSTOMIZATION_NAMES {
             let Ok(bytes) = folder.read(name, most) else { continue };
             let Ok(Some(value)) = kustomization::first_document(&bytes) else { continue };
-            let Unfitting { listed, unlisted } =
-                kustomization::unfitting(at, &value, &added, &removed);
+            let FileListMismatch { listed, unlisted } =
+                kustomization::check_file_lists(at, &value, &added, &removed);
             let shown = format!("{}/{name}", place.trim_end_matches('/'));
             let shown = shown.trim_start_matches('/');
             gone.extend(

@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{PlanRequest, Planned, Planning, existing, edits, observe_fault, observed, write};
+use super::{
+    PlanOutcome, PlanRequest, PlanningContext, edits, existing, observe_and_plan, observe_error,
+    write,
+};
 use crate::config::{Config, Target};
 use crate::document::canonical;
 use crate::document::exit_code::Code;
@@ -14,25 +17,25 @@ use crate::error_chain;
 use crate::files;
 use crate::gate::Trusted;
 use crate::plan::Plan;
-use crate::workflow::connect::{self, Purpose};
+use crate::workflow::connect::{self, ConnectOptions};
 use crate::workflow::{Session, WorkflowError, checkout};
 
 /// How long git may take to find what was edited.
-const PATIENCE: Duration = Duration::from_secs(60);
+const GIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The maximum length of a plan name, leaving space for a numeric suffix.
-const LONGEST: usize = 58;
+const MAX_NAME_LEN: usize = 58;
 
 /// An environment name, a target name and the target.
-pub(super) type Named<'c> = (&'c Label, &'c Label, &'c Target);
+pub(super) type NamedTarget<'c> = (&'c Label, &'c Label, &'c Target);
 
 /// The module targets that match `--env` and `--target`.
-pub(super) fn targets<'c>(args: &PlanRequest, config: &'c Config) -> Vec<Named<'c>> {
+pub(super) fn targets<'c>(args: &PlanRequest, config: &'c Config) -> Vec<NamedTarget<'c>> {
     let all = config.environments.iter().flat_map(|(environment, inner)| {
         inner.targets.iter().map(move |(name, target)| (environment, name, target))
     });
-    let is_wanted = |(environment, name, target): &Named<'_>| {
-        target.own_operation().is_some()
+    let is_wanted = |(environment, name, target): &NamedTarget<'_>| {
+        target.default_operation().is_some()
             && args.env.as_ref().is_none_or(|wanted| wanted == *environment)
             && args.target.as_ref().is_none_or(|wanted| wanted == *name)
     };
@@ -43,7 +46,7 @@ pub(super) fn targets<'c>(args: &PlanRequest, config: &'c Config) -> Vec<Named<'
 ///
 /// # Errors
 /// The connection cannot be set up.
-pub(crate) fn touched(
+pub(crate) fn affected_targets(
     files: &BTreeSet<String>,
     trusted: &Trusted,
     session: &mut Session<'_>,
@@ -51,11 +54,11 @@ pub(crate) fn touched(
     let project = session.project()?;
     let mut found = Vec::new();
     for named in targets(&PlanRequest::default(), &trusted.config) {
-        let proposal = bare(&trusted.config, named)?;
+        let proposal = base_proposal(&trusted.config, named)?;
         let sides = (project.as_path(), trusted);
-        let target = connect::target(&proposal, Purpose::FILES, sides, session)?;
+        let target = connect::open_target(&proposal, ConnectOptions::FILES_ONLY, sides, session)?;
         // The pull request may be what made the module unreadable.
-        if target.reads(files).unwrap_or(true) {
+        if target.uses_any_file(files).unwrap_or(true) {
             found.push(format!("{}/{}", proposal.environment, proposal.target));
         }
     }
@@ -63,14 +66,14 @@ pub(crate) fn touched(
 }
 
 /// A proposal to apply a target's own files, with placeholders for the name and planner.
-fn bare(
+fn base_proposal(
     config: &Config,
-    (environment, name, target): Named<'_>,
+    (environment, name, target): NamedTarget<'_>,
 ) -> Result<Proposal, WorkflowError> {
-    let action = target.own_operation().ok_or_else(|| {
+    let action = target.default_operation().ok_or_else(|| {
         WorkflowError::new(Code::Error, format!("target {name} takes a proposal"))
     })?;
-    let label = "module".parse().map_err(|error| WorkflowError::of(Code::Error, &error))?;
+    let label = "module".parse().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
     let operation = Operation {
         id: label,
         action,
@@ -92,30 +95,36 @@ fn bare(
     })
 }
 
-impl Planning<'_> {
+impl PlanningContext<'_> {
     /// Plans module targets. If there are several and none was selected, plans the edited ones, or
     /// all of them if nothing was edited.
-    pub(super) fn whole(
+    pub(super) fn plan_modules(
         &self,
-        targets: Vec<Named<'_>>,
-        done: &mut Planned,
+        targets: Vec<NamedTarget<'_>>,
+        done: &mut PlanOutcome,
         session: &mut Session<'_>,
     ) -> Result<(), WorkflowError> {
         let is_named = self.args.env.is_some() || self.args.target.is_some();
-        let is_choice = targets.len() > 1 || self.trusted.config.folders().next().is_some();
+        let is_choice =
+            targets.len() > 1 || self.trusted.config.file_backed_targets().next().is_some();
         let edited = match is_choice && !is_named || self.args.base.is_some() {
-            true => self.edited(session)?,
+            true => self.edited_files(session)?,
             false => None,
         };
         let mut asked = Vec::new();
         for (environment, name, target) in targets {
-            let proposal = self.proposal(environment, name, target)?;
+            let proposal = self.module_proposal(environment, name, target)?;
             let is_edited = match &edited {
                 None => true,
                 Some(files) => {
                     let sides = (self.project.as_path(), &self.trusted);
-                    let target = connect::target(&proposal, Purpose::FILES, sides, session)?;
-                    target.reads(files).map_err(|error| observe_fault(&error))?
+                    let target = connect::open_target(
+                        &proposal,
+                        ConnectOptions::FILES_ONLY,
+                        sides,
+                        session,
+                    )?;
+                    target.uses_any_file(files).map_err(|error| observe_error(&error))?
                 }
             };
             asked.push((proposal, is_edited));
@@ -127,8 +136,8 @@ impl Planning<'_> {
                 continue;
             }
             let input = canonical::to_jcs(&proposal.operations);
-            let input = input.map_err(|error| WorkflowError::of(Code::Error, &error))?;
-            let (plan, notes) = observed(proposal, None, &self.trusted, session)?;
+            let input = input.map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+            let (plan, notes) = observe_and_plan(proposal, None, &self.trusted, session)?;
             self.finish(plan, &notes, Digest::of(&input), done, session)?;
         }
         Ok(())
@@ -136,40 +145,43 @@ impl Planning<'_> {
 
     /// Builds proposals, named after `branch`, for the modules that a pull request edits. `taken`
     /// has the names of merged plans. Skips unreadable modules, such as deleted ones.
-    pub(super) fn edited_by(
+    pub(super) fn edited_module_proposals(
         &self,
         branch: &str,
         taken: &BTreeSet<String>,
         session: &mut Session<'_>,
     ) -> Result<Vec<Proposal>, WorkflowError> {
         let config = &self.trusted.config;
-        let edited = self.edited(session)?.unwrap_or_default();
+        let edited = self.edited_files(session)?.unwrap_or_default();
         let is_only = config.environments.values().map(|one| one.targets.len()).sum::<usize>() == 1;
         let mut found: Vec<Proposal> = Vec::new();
         for (environment, name, target) in targets(self.args, config) {
-            let mut proposal = self.proposal(environment, name, target)?;
+            let mut proposal = self.module_proposal(environment, name, target)?;
             let sides = (self.project.as_path(), &self.trusted);
-            let files = connect::target(&proposal, Purpose::FILES, sides, session)?;
-            match files.reads(&edited) {
+            let files =
+                connect::open_target(&proposal, ConnectOptions::FILES_ONLY, sides, session)?;
+            match files.uses_any_file(&edited) {
                 Ok(true) => {}
                 Ok(false) => continue,
                 Err(error) => {
-                    let cause = error_chain::line(&error);
+                    let cause = error_chain::to_line(&error);
                     session.note(&format!("{environment}/{name} is not planned: {cause}"));
                     continue;
                 }
             }
             let end = if is_only { String::new() } else { format!("-{environment}-{name}") };
             // Truncate the branch name, not the suffix that distinguishes its plans.
-            let branch = edits::label(branch).map(|branch| branch.to_string()).unwrap_or_default();
-            let begin: String = branch.chars().take(LONGEST.saturating_sub(end.len())).collect();
+            let branch =
+                edits::branch_label(branch).map(|branch| branch.to_string()).unwrap_or_default();
+            let begin: String =
+                branch.chars().take(MAX_NAME_LEN.saturating_sub(end.len())).collect();
             let whole = format!("{begin}{end}");
             let stays = |one: &Label| {
                 taken.contains(one.as_str())
                     || found.iter().any(|other| other.name == *one)
-                    || existing::is_of_another(one, (environment, name), self)
+                    || existing::is_for_other_target(one, (environment, name), self)
             };
-            proposal.name = write::unapplied(&self.root, whole.trim_matches('-'), stays)
+            proposal.name = write::available_name(&self.root, whole.trim_matches('-'), stays)
                 .unwrap_or(proposal.name);
             found.push(proposal);
         }
@@ -177,49 +189,59 @@ impl Planning<'_> {
     }
 
     /// Plans one module. Returns the plan, notes and input digest, or `None` if nothing changes.
-    pub(super) fn of_whole(
+    pub(super) fn plan_module(
         &self,
         proposal: Proposal,
         session: &mut Session<'_>,
     ) -> Result<Option<(Plan, Vec<String>, Digest)>, WorkflowError> {
         let input = canonical::to_jcs(&proposal.operations);
-        let input = input.map_err(|error| WorkflowError::of(Code::Error, &error))?;
-        let (plan, notes) = observed(proposal, None, &self.trusted, session)?;
+        let input = input.map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+        let (plan, notes) = observe_and_plan(proposal, None, &self.trusted, session)?;
         Ok((!plan.is_empty()).then(|| (plan, notes, Digest::of(&input))))
     }
 
     /// The edited files, relative to the repository root; `None` without a Git history.
-    fn edited(&self, session: &mut Session<'_>) -> Result<Option<BTreeSet<String>>, WorkflowError> {
+    fn edited_files(
+        &self,
+        session: &mut Session<'_>,
+    ) -> Result<Option<BTreeSet<String>>, WorkflowError> {
         if files::git_work_tree_above(&self.project).is_ok_and(|found| found.is_none()) {
             return Ok(None);
         }
-        let tree = checkout::open(PATIENCE, session)?;
-        let fault = |error| checkout::fault(&error);
+        let tree = checkout::open(GIT_TIMEOUT, session)?;
+        let fault = |error| checkout::request_error(&error);
         if tree.repository().head().map_err(|error| fault(error.into()))?.is_none() {
             return Ok(None);
         }
         let base = tree.base(self.args.base.as_deref()).map_err(fault)?;
-        let found = tree.repository().edits(&base, None).map_err(|error| fault(error.into()))?;
+        let found = tree
+            .repository()
+            .work_tree_changes(&base, None)
+            .map_err(|error| fault(error.into()))?;
         Ok(Some(found.into_iter().map(|edit| edit.path).collect()))
     }
 
-    fn proposal(
+    fn module_proposal(
         &self,
         environment: &Label,
         name: &Label,
         target: &Target,
     ) -> Result<Proposal, WorkflowError> {
         Ok(Proposal {
-            name: self.name(environment, name)?,
+            name: self.module_plan_name(environment, name)?,
             planner: self.planner.principal.clone(),
             requested_by: self.args.requested_by.clone(),
-            ..bare(&self.trusted.config, (environment, name, target))?
+            ..base_proposal(&self.trusted.config, (environment, name, target))?
         })
     }
 
     /// Returns `--name`, or else the environment's name, plus the target if it has several. The
     /// default never reuses the name of an applied plan.
-    fn name(&self, environment: &Label, target: &Label) -> Result<Label, WorkflowError> {
+    fn module_plan_name(
+        &self,
+        environment: &Label,
+        target: &Label,
+    ) -> Result<Label, WorkflowError> {
         if let Some(name) = &self.args.name {
             return Ok(name.clone());
         }
@@ -228,8 +250,8 @@ impl Planning<'_> {
             true => format!("{environment}-{target}"),
             false => environment.to_string(),
         };
-        let short = edits::label(&name).unwrap_or_else(|| environment.clone());
-        write::unapplied(&self.root, short.as_str(), |_| false).ok_or_else(|| {
+        let short = edits::branch_label(&name).unwrap_or_else(|| environment.clone());
+        write::available_name(&self.root, short.as_str(), |_| false).ok_or_else(|| {
             WorkflowError::new(Code::Error, format!("{name} is too long for the name of a plan"))
                 .hint("choose a shorter one with --name")
         })

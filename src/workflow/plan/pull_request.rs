@@ -1,17 +1,19 @@
 //! Plans a pull request, with one plan per edited target.
 
-use super::{PlanRequest, Planned, Planning, existing, edits, strays, write};
+use super::{
+    PlanOutcome, PlanRequest, PlanningContext, edits, existing, stray_files_message, write,
+};
 use crate::document::ids::{Digest, Label};
 use crate::files;
 use crate::plan::Plan;
 use crate::request::changes_nothing;
 use crate::review::Detail;
-use crate::workflow::plan_folder::file_fault;
+use crate::workflow::plan_folder::file_error;
 use crate::workflow::{Session, WorkflowError, keys};
 
 /// The options for planning a pull request.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Asked<'r> {
+pub(crate) struct PullRequestOptions<'r> {
     /// The protected branch.
     pub(crate) base: &'r str,
     /// The pull request's branch, which the plans are named after.
@@ -22,19 +24,19 @@ pub(crate) struct Asked<'r> {
 
 /// The result of planning a pull request.
 #[derive(Debug, Default)]
-pub(crate) struct Brought {
+pub(crate) struct PullRequestOutcome {
     /// Names of the plans.
     pub(crate) names: Vec<String>,
     /// The first error from planning an allowed module.
-    pub(crate) fault: Option<WorkflowError>,
+    pub(crate) error: Option<WorkflowError>,
 }
 
 /// Plans the edits of a pull request. Unchanged plans are kept, with their approvals.
-pub(crate) fn of_request(
-    asked: Asked<'_>,
+pub(crate) fn plan_pull_request(
+    asked: PullRequestOptions<'_>,
     requested_by: Option<Label>,
     session: &mut Session<'_>,
-) -> Result<Brought, WorkflowError> {
+) -> Result<PullRequestOutcome, WorkflowError> {
     let args = &PlanRequest {
         base: Some(asked.base.to_owned()),
         requested_by,
@@ -42,11 +44,11 @@ pub(crate) fn of_request(
         ..PlanRequest::default()
     };
     let (project, trusted) = (session.project()?, session.trusted(false)?);
-    let planner = keys::machine("planner", "COUNTERSIGN_PLANNER_KEY", &trusted, session)?;
-    let root = files::open_folder(&project).map_err(|error| file_fault(&error))?;
-    let planning = Planning { args, project, root, trusted, planner };
-    let found = edits::find(args, &planning, session)?.of_branch(asked.branch);
-    if let Some(strays) = strays(&found.strays) {
+    let planner = keys::load_machine("planner", "COUNTERSIGN_PLANNER_KEY", &trusted, session)?;
+    let root = files::open_folder(&project).map_err(|error| file_error(&error))?;
+    let planning = PlanningContext { args, project, root, trusted, planner };
+    let found = edits::find(args, &planning, session)?.with_branch(asked.branch);
+    if let Some(strays) = stray_files_message(&found.strays) {
         session.note(&strays);
     }
     let mut names = Vec::new();
@@ -59,24 +61,26 @@ pub(crate) fn of_request(
         if plan.is_empty() {
             continue;
         }
-        if !write::is_there(&planning.root, &plan) {
-            let other = existing::by_another_name(plan.document(), &found.taken, &planning);
+        if !write::is_on_disk(&planning.root, &plan) {
+            let other = existing::find_with_same_edits(plan.document(), &found.taken, &planning);
             let name = &plan.document().proposal.name;
             if let Some(other) = other.filter(|other| other != name.as_str()) {
                 names.push(other);
                 continue;
             }
-            planning.checked(&plan)?;
+            planning.validate_edits(&plan)?;
         }
-        names.push(planning.kept(plan, &notes, input, session)?);
+        names.push(planning.write_if_changed(plan, &notes, input, session)?);
     }
     let mut fault = None;
     if asked.may_run {
-        session.sandbox();
-        for proposal in planning.edited_by(asked.branch, &found.taken, session)? {
+        session.enable_sandbox();
+        for proposal in planning.edited_module_proposals(asked.branch, &found.taken, session)? {
             // One failure must not block the other plans.
-            let made = planning.of_whole(proposal, session).and_then(|found| match found {
-                Some((plan, notes, input)) => planning.kept(plan, &notes, input, session).map(Some),
+            let made = planning.plan_module(proposal, session).and_then(|found| match found {
+                Some((plan, notes, input)) => {
+                    planning.write_if_changed(plan, &notes, input, session).map(Some)
+                }
                 None => Ok(None),
             });
             match made {
@@ -85,12 +89,12 @@ pub(crate) fn of_request(
             }
         }
     }
-    Ok(Brought { names, fault })
+    Ok(PullRequestOutcome { names, error: fault })
 }
 
-impl Planning<'_> {
+impl PlanningContext<'_> {
     /// Writes a plan unless it is already on disk, and returns its name.
-    fn kept(
+    fn write_if_changed(
         &self,
         plan: Plan,
         notes: &[String],
@@ -98,8 +102,8 @@ impl Planning<'_> {
         session: &mut Session<'_>,
     ) -> Result<String, WorkflowError> {
         let name = plan.document().proposal.name.to_string();
-        if !write::is_there(&self.root, &plan) {
-            self.finish(plan, notes, input, &mut Planned::default(), session)?;
+        if !write::is_on_disk(&self.root, &plan) {
+            self.finish(plan, notes, input, &mut PlanOutcome::default(), session)?;
         }
         Ok(name)
     }

@@ -16,7 +16,7 @@ use crate::workflow::WorkflowError;
 use crate::workflow::plan_folder;
 
 /// The options to replan a proposal of edited files; `None` for any other proposal.
-pub(crate) fn as_edits(asked: &Proposal, args: &PlanRequest) -> Option<PlanRequest> {
+pub(crate) fn edits_request(asked: &Proposal, args: &PlanRequest) -> Option<PlanRequest> {
     let (operation, _) = asked.edit()?;
     Some(PlanRequest {
         again: None,
@@ -31,7 +31,7 @@ pub(crate) fn as_edits(asked: &Proposal, args: &PlanRequest) -> Option<PlanReque
 
 /// Reads the proposal of the plan at `typed`. The rest is ignored, so the plan does not have to
 /// pass this version's verification.
-pub(crate) fn proposal(
+pub(crate) fn read_proposal(
     typed: &Path,
     planner: &Label,
     requested_by: Option<&Label>,
@@ -40,7 +40,7 @@ pub(crate) fn proposal(
 ) -> Result<(Proposal, Digest), WorkflowError> {
     let folder = plan_folder::open(typed, most, session)?;
     let fault = |error: CanonicalError| {
-        let shown = format!("{}/plan.json has no proposal that can be read", folder.shown);
+        let shown = format!("{}/plan.json has no proposal that can be read", folder.display_path);
         WorkflowError::new(Code::Error, shown)
             .because(error.to_string())
             .hint("plan from the original input: `countersign plan -f FILE`")

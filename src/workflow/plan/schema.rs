@@ -12,14 +12,14 @@ use crate::intake::{self, Defaults, Source};
 use crate::plan::{self, Plan};
 
 /// The input that a proposal was read from.
-pub(crate) struct Written {
+pub(crate) struct ProposalInput {
     sources: Vec<Source>,
     defaults: Defaults,
 }
 
-impl Written {
+impl ProposalInput {
     /// Keeps the input for directory targets. Clusters and stacks do their own validation.
-    pub(crate) fn kept(
+    pub(crate) fn for_directory_target(
         proposal: &Proposal,
         trusted: &Trusted,
         (sources, defaults): (Vec<Source>, Defaults),
@@ -29,7 +29,7 @@ impl Written {
     }
 
     /// The edited files of a plan.
-    pub(crate) fn of_edits(plan: &Plan, trusted: &Trusted) -> Self {
+    pub(crate) fn from_edits(plan: &Plan, trusted: &Trusted) -> Self {
         let document = plan.document();
         let Proposal { project, planner, name, environment, target, .. } = &document.proposal;
         let folder = trusted.config.target(environment, target).ok().and_then(Target::folder);
@@ -44,10 +44,10 @@ impl Written {
             name: Some(name.clone()),
             environment: None,
             target: None,
-            only: Some((environment.clone(), target.clone())),
+            only_target: Some((environment.clone(), target.clone())),
             requested_by: None,
             stack: None,
-            places: true,
+            has_default_namespace: true,
             wait: None,
             namespace: None,
             not_secret: BTreeSet::new(),
@@ -59,7 +59,7 @@ impl Written {
 /// Rejects a plan whose objects do not match their schemas. Each mismatch becomes a cause.
 pub(crate) fn check(
     plan: &Plan,
-    written: Option<&Written>,
+    written: Option<&ProposalInput>,
     limits: &Limits,
 ) -> Result<(), WorkflowError> {
     let wrong = plan::schema::mismatches(plan.document());
@@ -67,10 +67,13 @@ pub(crate) fn check(
         return Ok(());
     }
     let wrong = match written {
-        Some(Written { sources, defaults }) => intake::locate(sources, defaults, limits, wrong),
+        Some(ProposalInput { sources, defaults }) => {
+            intake::locate(sources, defaults, limits, wrong)
+        }
         None => wrong.into_iter().map(|(_, problem)| problem).collect(),
     };
-    let fault =
-        WorkflowError::new(Code::Error, "the planned objects do not match their schemas");
-    Err(wrong.iter().fold(fault, |fault, one| fault.because(one.with_hint()).problem(one)))
+    let fault = WorkflowError::new(Code::Error, "the planned objects do not match their schemas");
+    Err(wrong
+        .iter()
+        .fold(fault, |fault, one| fault.because(one.to_string_with_hint()).problem(one)))
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::{PlanRequest, observe_fault};
+use super::{PlanRequest, observe_error};
 use crate::document::effect::Change;
 use crate::document::exit_code::Code;
 use crate::document::ids::Label;
@@ -14,7 +14,7 @@ use crate::document::operation::{
 use crate::document::proposal::Proposal;
 use crate::gate::Trusted;
 use crate::manifest::object;
-use crate::workflow::connect::{self, Purpose};
+use crate::workflow::connect::{self, ConnectOptions};
 use crate::workflow::{Session, WorkflowError};
 
 /// The label by which an object belongs to a set.
@@ -22,7 +22,7 @@ const LABEL: &str = "countersign/set";
 const POINTER: &str = "/metadata/labels/countersign~1set";
 
 /// Labels each object in the proposal and adds a deletion for each missing member.
-pub(super) fn completed(
+pub(super) fn label_and_prune(
     mut asked: Proposal,
     set: &Label,
     args: &PlanRequest,
@@ -39,7 +39,7 @@ pub(super) fn completed(
             return Err(WorkflowError::new(Code::Error, message)
                 .hint("plan patches and deletions without `--set`"));
         };
-        label(object, set);
+        add_set_label(object, set);
         if resource.namespace.is_empty() {
             // Only the cluster knows whether the kind is namespaced, so keep both ids.
             wanted.insert(ResourceRef { namespace: default.to_owned(), ..resource.clone() }.id());
@@ -47,10 +47,11 @@ pub(super) fn completed(
         wanted.insert(resource.id());
     }
     let project = session.project()?;
-    let target = connect::target(&asked, Purpose::default(), (&project, trusted), session)?;
+    let target =
+        connect::open_target(&asked, ConnectOptions::default(), (&project, trusted), session)?;
     session.progress("listing the current members of the set");
     let members =
-        target.members(&format!("{LABEL}={set}")).map_err(|error| observe_fault(&error))?;
+        target.members(&format!("{LABEL}={set}")).map_err(|error| observe_error(&error))?;
     if !members.unread.is_empty() {
         let kinds = members.unread.into_iter().collect::<Vec<_>>().join(", ");
         session.note(&format!("Skipped kinds that you may not list: {kinds}."));
@@ -71,7 +72,7 @@ pub(super) fn completed(
     }
     for (number, resource) in gone.into_iter().enumerate() {
         let id = format!("prune-{}", number + 1);
-        let id = id.parse().map_err(|error| WorkflowError::of(Code::Error, &error))?;
+        let id = id.parse().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
         asked.operations.push(Operation {
             id,
             action: Action::Delete(DeleteBody {
@@ -88,7 +89,7 @@ pub(super) fn completed(
     Ok(asked)
 }
 
-fn label(object: &mut Value, set: &Label) {
+fn add_set_label(object: &mut Value, set: &Label) {
     let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) else { return };
     let labels = metadata.entry("labels").or_insert_with(|| json!({}));
     if let Some(labels) = labels.as_object_mut() {
@@ -97,10 +98,11 @@ fn label(object: &mut Value, set: &Label) {
 }
 
 /// Refuses objects that belong to another set.
-pub(super) fn check(changes: &[Change], set: &Label) -> Result<(), WorkflowError> {
+pub(super) fn check_ownership(changes: &[Change], set: &Label) -> Result<(), WorkflowError> {
     let other = |change: &Change| {
         let owner = change.before.pointer(POINTER)?.as_str()?;
-        (owner != set.as_str()).then(|| format!("{} is in set {owner}", object::words(&change.id)))
+        (owner != set.as_str())
+            .then(|| format!("{} is in set {owner}", object::display_id(&change.id)))
     };
     let found: Vec<String> = changes.iter().filter_map(other).collect();
     if found.is_empty() {

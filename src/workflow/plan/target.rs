@@ -11,10 +11,10 @@ use crate::intake::{self, Defaults, Source};
 use crate::targets::directory::preview as directory;
 
 /// A target with the name of its environment.
-type Named<'t> = (&'t Label, &'t Label, &'t DirectoryTarget);
+type NamedDirectory<'t> = (&'t Label, &'t Label, &'t DirectoryTarget);
 
 /// The only target that is configured, if there is just one.
-pub(crate) fn only(trusted: &Trusted) -> Option<(Label, Label)> {
+pub(crate) fn only_target(trusted: &Trusted) -> Option<(Label, Label)> {
     let mut all = trusted.config.environments.iter().flat_map(|(environment, inner)| {
         inner.targets.keys().map(move |target| (environment.clone(), target.clone()))
     });
@@ -22,7 +22,7 @@ pub(crate) fn only(trusted: &Trusted) -> Option<(Label, Label)> {
 }
 
 /// Infers the environment and target from the configuration and the input's objects.
-pub(crate) fn chosen(
+pub(crate) fn infer(
     args: &PlanRequest,
     sources: &[Source],
     defaults: &Defaults,
@@ -39,7 +39,7 @@ pub(crate) fn chosen(
     if let [(environment, (target, _))] = all.as_slice() {
         return Some(((*environment).clone(), (*target).clone()));
     }
-    let folders: Vec<Named<'_>> = all
+    let folders: Vec<NamedDirectory<'_>> = all
         .into_iter()
         .map(|(environment, (target, kind))| Some((environment, target, kind.as_directory()?)))
         .collect::<Option<_>>()?;
@@ -47,18 +47,19 @@ pub(crate) fn chosen(
     // Any target will do for finding out which objects the input refers to.
     let only = Some(((*environment).clone(), (*target).clone()));
     let limits = trusted.config.limits;
-    let read = intake::read(sources, &Defaults { only, ..defaults.clone() }, &limits).ok()?;
+    let read =
+        intake::read(sources, &Defaults { only_target: only, ..defaults.clone() }, &limits).ok()?;
     if read.names_target {
         return None;
     }
     let objects: Vec<ResourceRef> =
         read.proposal.operations.iter().filter_map(|one| one.action.resource()).collect();
-    let holds = |(_, _, folder): &&Named<'_>| {
-        directory::holds_any(project, folder, &limits, &objects).unwrap_or_default()
+    let holds = |(_, _, folder): &&NamedDirectory<'_>| {
+        directory::contains_any(project, folder, &limits, &objects).unwrap_or_default()
     };
     let holding: Vec<_> = folders.iter().filter(holds).collect();
-    let around = |(_, _, folder): &&Named<'_>| {
-        folders.iter().all(|(_, _, other)| other.path.within(&folder.path).is_some())
+    let around = |(_, _, folder): &&NamedDirectory<'_>| {
+        folders.iter().all(|(_, _, other)| other.path.relative_to(&folder.path).is_some())
     };
     let (environment, target, _) = match holding.as_slice() {
         [one] => one,

@@ -5,48 +5,48 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::{PlanRequest, Session, WorkflowError, file_fault};
+use super::{PlanRequest, Session, WorkflowError, file_error};
 use crate::document::exit_code::Code;
-use crate::document::operation::{Consent, MEMBER};
+use crate::document::operation::{Consent, SECRET_REF_KEY};
 use crate::files;
-use crate::intake::{AsStack, Source};
+use crate::intake::{Source, StackOptions};
 
 /// The size limit for a parameters file. CloudFormation allows 200 parameters of 4 KiB each.
-const MOST_PARAMETERS: u64 = 2 << 20;
+const MAX_PARAMETERS_BYTES: u64 = 2 << 20;
 
 /// The stack options for a template input; `None` without `--stack` or with `--delete`.
-pub(crate) fn as_stack(
+pub(crate) fn stack_options(
     args: &PlanRequest,
     session: &Session<'_>,
-) -> Result<Option<AsStack>, WorkflowError> {
+) -> Result<Option<StackOptions>, WorkflowError> {
     let Some(name) = args.stack.as_ref().filter(|_| !args.delete) else { return Ok(None) };
     let parameters = match args.parameters.as_slice() {
         [] => None,
         [file] if !file.contains('=') => {
-            let bytes = files::read_path(&session.path(Path::new(file)), MOST_PARAMETERS)
-                .map_err(|error| file_fault(&error))?;
+            let bytes = files::read_path(&session.path(Path::new(file)), MAX_PARAMETERS_BYTES)
+                .map_err(|error| file_error(&error))?;
             Some(Source { name: file.clone(), bytes })
         }
         given => {
-            let given = pairs("--parameters", given)?.into_iter();
+            let given = parse_pairs("--parameters", given)?.into_iter();
             let parameters: BTreeMap<String, Value> =
-                given.map(|(name, value)| (name, parameter(value))).collect();
+                given.map(|(name, value)| (name, parse_parameter(value))).collect();
             let bytes = json!({"Parameters": parameters}).to_string().into_bytes();
             Some(Source { name: "--parameters".to_owned(), bytes })
         }
     };
     let replace = if args.allow_replace { Consent::Allowed } else { Consent::Refused };
-    Ok(Some(AsStack {
+    Ok(Some(StackOptions {
         name: name.clone(),
         parameters,
-        tags: pairs("--tags", &args.tags)?,
+        tags: parse_pairs("--tags", &args.tags)?,
         capabilities: args.capabilities.clone(),
         replace,
     }))
 }
 
 /// The proposal that deletes a stack.
-pub(crate) fn deletion(stack: &str) -> Source {
+pub(crate) fn deletion_proposal(stack: &str) -> Source {
     let proposal = json!({
         "apiVersion": "countersign/v1", "kind": "Proposal",
         "operations": [{"stack": {"name": stack, "template": null}}],
@@ -55,12 +55,12 @@ pub(crate) fn deletion(stack: &str) -> Source {
 }
 
 /// A reference to a secret is written as in a file: `{"$secret": "name"}`.
-fn parameter(text: String) -> Value {
+fn parse_parameter(text: String) -> Value {
     let value = serde_json::from_str::<Value>(&text).ok();
-    value.filter(|value| value.get(MEMBER).is_some()).unwrap_or(Value::String(text))
+    value.filter(|value| value.get(SECRET_REF_KEY).is_some()).unwrap_or(Value::String(text))
 }
 
-fn pairs(option: &str, given: &[String]) -> Result<BTreeMap<String, String>, WorkflowError> {
+fn parse_pairs(option: &str, given: &[String]) -> Result<BTreeMap<String, String>, WorkflowError> {
     let mut found = BTreeMap::new();
     for text in given {
         let wrong =

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::{Map, Value, json};
 
-use super::{Planning, observe_fault, observed, write};
+use super::{PlanningContext, observe_and_plan, observe_error, write};
 use crate::document::effect::{Change, Class, FileChange, TargetIdentity};
 use crate::document::exit_code::Code;
 use crate::document::ids::{Digest, Pointer};
@@ -14,27 +14,26 @@ use crate::files::{FileError, Mode, open_folder};
 use crate::manifest::kustomization::split;
 use crate::manifest::{object, secret_files};
 use crate::plan::{self, Plan, PlanError};
-use crate::request::{Names, operations_proposal, proposal};
-use crate::workflow::checkout::fault;
-use crate::workflow::connect::{self, Purpose};
-use crate::workflow::plan_folder::file_fault;
-use crate::workflow::status::{State, status};
+use crate::request::{ProposalMetadata, edit_proposal, operations_proposal};
+use crate::workflow::checkout::request_error;
+use crate::workflow::connect::{self, ConnectOptions};
+use crate::workflow::plan_folder::file_error;
+use crate::workflow::status::{PlanState, status};
 use crate::workflow::{Session, WorkflowError};
 
 /// Plans the reversal of the plan at `typed`. Also returns notes on what cannot be restored, and
 /// the original plan's digest.
 pub(super) fn plan(
     typed: &Path,
-    of: &Planning<'_>,
+    of: &PlanningContext<'_>,
     session: &mut Session<'_>,
 ) -> Result<(Plan, Vec<String>, Digest), WorkflowError> {
     let found = status(&[typed.to_owned()], session)?;
     let found = found.first().and_then(|one| Some((one, one.examined.as_ref()?)));
-    let applied = found.filter(|(one, _)| one.state == State::Applied);
+    let applied = found.filter(|(one, _)| one.state == PlanState::Applied);
     let Some((_, examined)) = applied else {
         let state = found.map_or("broken", |(one, _)| one.state.word());
-        let message =
-            format!("there is nothing to undo: the plan is {state}, not applied");
+        let message = format!("there is nothing to undo: the plan is {state}, not applied");
         return Err(WorkflowError::new(Code::NotApplyable, message)
             .hint("`countersign status` lists the plans that were applied"));
     };
@@ -43,51 +42,52 @@ pub(super) fn plan(
     let args = of.args;
     let name = args.name.clone().or_else(|| {
         let name: String = format!("undo-{}", document.proposal.name).chars().take(60).collect();
-        write::unapplied(&of.root, name.trim_end_matches('-'), |_| false)
+        write::available_name(&of.root, name.trim_end_matches('-'), |_| false)
     });
-    let names = Names {
+    let names = ProposalMetadata {
         name: name.unwrap_or_else(|| document.proposal.name.clone()),
         planner: of.planner.principal.clone(),
         requested_by: args.requested_by.clone(),
-        ..Names::of(&document.proposal)
+        ..ProposalMetadata::from_proposal(&document.proposal)
     };
     match &document.effect.target {
         TargetIdentity::Directory { render: None, .. } => {
-            let (plan, notes) = files(document, names, of, session)?;
+            let (plan, notes) = plan_file_restore(document, names, of, session)?;
             Ok((plan, notes, input))
         }
         TargetIdentity::Kubernetes { .. } => {
             let mut notes = Vec::new();
             let changes = &document.effect.changes;
-            let operations = changes.iter().filter_map(|one| operation(one, &mut notes)).collect();
+            let operations =
+                changes.iter().filter_map(|one| inverse_operation(one, &mut notes)).collect();
             let asked = operations_proposal(names, operations, &of.trusted.config.limits);
-            let asked = asked.map_err(|error| fault(&error))?;
-            let (plan, more) = observed(asked, None, &of.trusted, session)?;
+            let asked = asked.map_err(|error| request_error(&error))?;
+            let (plan, more) = observe_and_plan(asked, None, &of.trusted, session)?;
             notes.extend(more);
             Ok((plan, notes, input))
         }
-        TargetIdentity::Directory { render: Some(_), .. } => {
-            Err(elsewhere("revert the commit that it came with, then run `countersign plan`"))
-        }
-        TargetIdentity::Cloudformation { .. } => Err(elsewhere(
+        TargetIdentity::Directory { render: Some(_), .. } => Err(unsupported_error(
+            "revert the commit that it came with, then run `countersign plan`",
+        )),
+        TargetIdentity::Cloudformation { .. } => Err(unsupported_error(
             "plan the former template again: `countersign plan -f TEMPLATE --stack NAME`",
         )),
-        TargetIdentity::Opentofu { .. } => {
-            Err(elsewhere("revert the commit that it came with, then run `countersign plan`"))
-        }
+        TargetIdentity::Opentofu { .. } => Err(unsupported_error(
+            "revert the commit that it came with, then run `countersign plan`",
+        )),
     }
 }
 
-fn elsewhere(hint: &str) -> WorkflowError {
+fn unsupported_error(hint: &str) -> WorkflowError {
     WorkflowError::new(Code::NotApplyable, "this plan does not record the full previous state")
         .hint(hint)
 }
 
 /// Plans restoring the previous file contents. The files must be unchanged since the apply.
-fn files(
+fn plan_file_restore(
     document: &PlanDocument,
-    names: Names,
-    of: &Planning<'_>,
+    names: ProposalMetadata,
+    of: &PlanningContext<'_>,
     session: &mut Session<'_>,
 ) -> Result<(Plan, Vec<String>), WorkflowError> {
     let mut notes = Vec::new();
@@ -107,11 +107,11 @@ fn files(
         let none = WorkflowError::new(Code::NotApplyable, "nothing in this plan can be undone");
         return Err(notes.into_iter().fold(none, WorkflowError::because));
     }
-    let asked = proposal(names, &edits, Consent::Allowed)
-        .map_err(|error| WorkflowError::of(Code::Error, &error))?;
+    let asked = edit_proposal(names, &edits, Consent::Allowed)
+        .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
     let sides = (of.project.as_path(), &of.trusted);
-    let target = connect::target(&asked, Purpose::default(), sides, session)?;
-    let changed = target.unexpected_files(&edits, false).map_err(|error| observe_fault(&error))?;
+    let target = connect::open_target(&asked, ConnectOptions::default(), sides, session)?;
+    let changed = target.unexpected_files(&edits, false).map_err(|error| observe_error(&error))?;
     if !changed.is_empty() {
         let message = "files were changed again since the plan was applied";
         let fault = WorkflowError::new(Code::PlanStale, message);
@@ -122,24 +122,24 @@ fn files(
     }
     let put_back = of.args.edit.then(|| edits.clone());
     let observed = target.observe_edits(asked, edits).map_err(PlanError::from);
-    let plan = observed.and_then(|observed| plan::plan_of(observed, &*target));
+    let plan = observed.and_then(|observed| plan::plan_from_observed(observed, &*target));
     let plan = plan.map_err(|error| match error {
-        PlanError::Observe(error) => observe_fault(&error),
-        PlanError::Make(error) => WorkflowError::of(Code::Error, &error),
+        PlanError::Observe(error) => observe_error(&error),
+        PlanError::Make(error) => WorkflowError::from_error(Code::Error, &error),
     })?;
     if let (Some(edits), Some(path)) = (put_back, document.effect.target.folder()) {
-        edit(&of.project.join(path), &edits).map_err(|error| file_fault(&error))?;
+        write_edits(&of.project.join(path), &edits).map_err(|error| file_error(&error))?;
     }
     Ok((plan, notes))
 }
 
 /// Writes the edits to the work tree.
-fn edit(folder: &Path, edits: &[FileChange]) -> Result<(), FileError> {
+fn write_edits(folder: &Path, edits: &[FileChange]) -> Result<(), FileError> {
     let root = open_folder(folder)?;
     for file in edits {
         let (above, name) = split(&file.path);
         match &file.after {
-            Some(text) => root.folder_made(above)?.replace(name, text.as_bytes(), Mode::Open)?,
+            Some(text) => root.ensure_folder(above)?.replace(name, text.as_bytes(), Mode::Open)?,
             None => root.folder(above)?.remove(name)?,
         }
     }
@@ -147,7 +147,7 @@ fn edit(folder: &Path, edits: &[FileChange]) -> Result<(), FileError> {
 }
 
 /// Builds the operation that restores an object's previous state.
-fn operation(change: &Change, notes: &mut Vec<String>) -> Option<Value> {
+fn inverse_operation(change: &Change, notes: &mut Vec<String>) -> Option<Value> {
     let resource = &change.resource;
     let mut named = Map::new();
     for (member, text) in [
@@ -165,7 +165,7 @@ fn operation(change: &Change, notes: &mut Vec<String>) -> Option<Value> {
     if before.is_null() {
         return Some(json!({"delete": named}));
     }
-    let words = object::words(&change.id);
+    let words = object::display_id(&change.id);
     if change.class == Class::DataLoss {
         notes.push(format!("Not restored: the data of {words}."));
     }
@@ -174,18 +174,18 @@ fn operation(change: &Change, notes: &mut Vec<String>) -> Option<Value> {
         notes.push(format!(
             "Not restored: {words} {pointer}, as the plan does not have secret values."
         ));
-        remove(&mut old, pointer);
+        remove_field(&mut old, pointer);
     }
     if after.is_null() {
         return Some(json!({"apply": old, "replace": "allowed"}));
     }
     let mut now = after.clone();
-    change.sensitive.iter().for_each(|pointer| remove(&mut now, pointer));
+    change.sensitive.iter().for_each(|pointer| remove_field(&mut now, pointer));
     let merge = merge_patch(&now, &old)?;
     Some(json!({"patch": {"resource": named, "merge": merge}, "replace": "allowed"}))
 }
 
-fn remove(value: &mut Value, pointer: &Pointer) {
+fn remove_field(value: &mut Value, pointer: &Pointer) {
     let text = pointer.to_string();
     let Some((above, last)) = text.rsplit_once('/') else { return };
     let name = last.replace("~1", "/").replace("~0", "~");

@@ -8,26 +8,26 @@ use serde_json::Value;
 
 use crate::document::exit_code::Code;
 use crate::document::ids::{Digest, Label};
-use crate::files::line_endings::with_lf;
+use crate::files::line_endings::crlf_to_lf;
 use crate::files::{self, Folder, Mode};
 use crate::plan::Plan;
 use crate::trust::envelope;
 use crate::workflow::WorkflowError;
-use crate::workflow::plan_folder::file_fault;
+use crate::workflow::plan_folder::file_error;
 use crate::workflow::receipts::was_applied;
 
 /// Compares with the committed plan.
-pub(crate) fn locked(root: &Folder, shown: &str, plan: &Plan) -> Result<(), WorkflowError> {
+pub(crate) fn check_locked(root: &Folder, shown: &str, plan: &Plan) -> Result<(), WorkflowError> {
     let name = &plan.document().proposal.name;
     let committed =
         root.folder(&format!("plans/{name}")).and_then(|folder| folder.read("plan.json", u64::MAX));
     let committed = match committed {
-        Ok(committed) => with_lf(committed),
+        Ok(committed) => crlf_to_lf(committed),
         // An empty plan needs no committed file.
         Err(error) if error.is_absent() && plan.is_empty() => return Ok(()),
         Err(error) => {
             return Err(
-                file_fault(&error).hint("plan without --locked first, and commit the folder")
+                file_error(&error).hint("plan without --locked first, and commit the folder")
             );
         }
     };
@@ -50,9 +50,9 @@ pub(crate) fn write(
     plan: &Plan,
     envelope: &[u8],
 ) -> Result<String, WorkflowError> {
-    let fault = |error| file_fault(&error);
+    let fault = |error| file_error(&error);
     let name = &plan.document().proposal.name;
-    let folder = root.folder_made(&format!("plans/{name}")).map_err(fault)?;
+    let folder = root.ensure_folder(&format!("plans/{name}")).map_err(fault)?;
     if was_applied(&folder).map_err(fault)? {
         return Err(WorkflowError::new(
             Code::Error,
@@ -61,17 +61,17 @@ pub(crate) fn write(
         .hint("choose another name with --name; a plan that was applied stays as it is"));
     }
     // Fail before writing if the old approvals could not be removed afterwards.
-    sub(&folder, "approvals").map_err(fault)?;
-    let before = folder.read_if_there("plan.json", u64::MAX).map_err(fault)?.map(with_lf);
+    subfolder(&folder, "approvals").map_err(fault)?;
+    let before = folder.read_if_exists("plan.json", u64::MAX).map_err(fault)?.map(crlf_to_lf);
     let same = before.as_deref() == Some(plan.bytes());
     // Write plan.json last, so that existing decisions stay valid until it is replaced.
     let files = [("planner.intoto.json", envelope), ("plan.json", plan.bytes())];
     let files = if same { files.get(..1).unwrap_or_default() } else { &files };
     folder.replace_all(files, Mode::Open).map_err(fault)?;
     let now = (plan.digest(), same);
-    let dropped = remove_of_others(&folder, "approvals", now).map_err(fault)?;
+    let dropped = remove_stale_statements(&folder, "approvals", now).map_err(fault)?;
     // These receipts are from applies that changed nothing. The ledger keeps them.
-    remove_of_others(&folder, "receipts", now).map_err(fault)?;
+    remove_stale_statements(&folder, "receipts", now).map_err(fault)?;
     Ok(match (before.is_some(), same, dropped) {
         (false, ..) => format!("Wrote {shown}/plan.json and its planner's statement."),
         (true, true, _) => {
@@ -87,30 +87,30 @@ pub(crate) fn write(
 }
 
 /// Whether exactly this plan is on disk, with its planner's statement.
-pub(crate) fn is_there(root: &Folder, plan: &Plan) -> bool {
+pub(crate) fn is_on_disk(root: &Folder, plan: &Plan) -> bool {
     let folder = root.folder(&format!("plans/{}", plan.document().proposal.name));
     folder.is_ok_and(|folder| {
         let read = |name| folder.read(name, u64::MAX);
-        read("plan.json").is_ok_and(|bytes| with_lf(bytes) == plan.bytes())
+        read("plan.json").is_ok_and(|bytes| crlf_to_lf(bytes) == plan.bytes())
             && read("planner.intoto.json").is_ok()
     })
 }
 
 /// Whether the plan's folder contains an approval or rejection.
-pub(crate) fn is_decided(root: &Folder, plan: &Plan) -> bool {
+pub(crate) fn has_decisions(root: &Folder, plan: &Plan) -> bool {
     let name = &plan.document().proposal.name;
     let folder = root.folder(&format!("plans/{name}"));
-    folder.is_ok_and(|folder| holds(&folder, "approvals").unwrap_or(true))
+    folder.is_ok_and(|folder| has_entries(&folder, "approvals").unwrap_or(true))
 }
 
 /// Removes statements about other plans from the subfolder `inner` and returns their number. Files
 /// without a readable subject are removed too, unless the plan is the `same` as before.
-fn remove_of_others(
+fn remove_stale_statements(
     folder: &Folder,
     inner: &str,
     (plan, same): (Digest, bool),
 ) -> Result<usize, files::FileError> {
-    let Some(folder) = sub(folder, inner)? else { return Ok(0) };
+    let Some(folder) = subfolder(folder, inner)? else { return Ok(0) };
     let entries = folder.entries()?;
     let names: Vec<&str> =
         entries.iter().filter(|entry| !entry.folder).map(|entry| entry.name.as_str()).collect();
@@ -146,12 +146,12 @@ fn subject(folder: &Folder, name: &str) -> Option<Digest> {
 }
 
 /// Names a plan after its stack. Adds a number to avoid overwriting an approved or applied plan.
-pub(crate) fn named_after(root: &Folder, stack: &str) -> Option<Label> {
+pub(crate) fn name_for_stack(root: &Folder, stack: &str) -> Option<Label> {
     let own = stack.to_lowercase();
     let free = |name: &Label| match root.folder(&format!("plans/{name}")) {
         Ok(folder) => {
             was_applied(&folder).is_ok_and(|is| !is)
-                && holds(&folder, "approvals").is_ok_and(|is| !is)
+                && has_entries(&folder, "approvals").is_ok_and(|is| !is)
         }
         Err(_) => true,
     };
@@ -163,7 +163,7 @@ pub(crate) fn named_after(root: &Folder, stack: &str) -> Option<Label> {
 
 /// Returns `name`, with a number if a plan of that name was applied or `stays` reserves it.
 /// Returns `None` if the result is not a valid label.
-pub(crate) fn unapplied(
+pub(crate) fn available_name(
     root: &Folder,
     name: &str,
     stays: impl Fn(&Label) -> bool,
@@ -179,14 +179,14 @@ pub(crate) fn unapplied(
 }
 
 /// Whether the subfolder `inner` exists and is not empty.
-fn holds(folder: &Folder, inner: &str) -> Result<bool, files::FileError> {
-    match sub(folder, inner)? {
+fn has_entries(folder: &Folder, inner: &str) -> Result<bool, files::FileError> {
+    match subfolder(folder, inner)? {
         Some(inner) => Ok(!inner.entries()?.is_empty()),
         None => Ok(false),
     }
 }
 
-fn sub(folder: &Folder, name: &str) -> Result<Option<Folder>, files::FileError> {
+fn subfolder(folder: &Folder, name: &str) -> Result<Option<Folder>, files::FileError> {
     match folder.kind(name)? {
         Some(_) => folder.folder(name).map(Some),
         None => Ok(None),
@@ -194,7 +194,7 @@ fn sub(folder: &Folder, name: &str) -> Result<Option<Folder>, files::FileError> 
 }
 
 /// Reads the HEAD commit from the files in `.git`, if possible. Informational only.
-pub(crate) fn commit(project: &Path) -> String {
+pub(crate) fn head_commit(project: &Path) -> String {
     let read = |folder: &Path, name: &str| -> Option<String> {
         let bytes = files::read_path(&folder.join(name), 4096).ok()?;
         Some(String::from_utf8(bytes).ok()?.trim().to_owned())

@@ -179,7 +179,7 @@ fn before_the_write(does: impl Fn()) -> impl Fn() -> bool {
 }
 
 #[test]
-fn what_changes_between_the_look_and_the_write_is_refused_by_the_cluster_itself() {
+fn the_cluster_refuses_a_write_if_the_object_changed_after_preflight() {
     for meddling in table() {
         let stage = Stage::new();
         let plan = planned(&stage, &meddling);
@@ -192,7 +192,7 @@ fn what_changes_between_the_look_and_the_write_is_refused_by_the_cluster_itself(
 }
 
 #[test]
-fn what_counts_for_nothing_may_change_at_any_moment() {
+fn irrelevant_changes_never_stop_the_apply() {
     let stage = Stage::new();
     stage.ours(&stage.configmap("x", json!({"a": "1"})));
     let mut noted = stage.object("v1", "ConfigMap", "x", json!({}));
@@ -208,7 +208,7 @@ fn what_counts_for_nothing_may_change_at_any_moment() {
 }
 
 #[test]
-fn a_namespace_that_was_made_anew_is_another_one() {
+fn a_recreated_namespace_is_detected() {
     let stage = Stage::new();
     let plan = stage.plan(json!([updates(&stage)]));
     let admin = stage.cluster.admin();
@@ -270,7 +270,7 @@ fn no_more_is_taken_over_than_the_plan_says() {
 }
 
 #[test]
-fn a_quota_that_says_no_by_then_stops_the_apply() {
+fn an_exceeded_quota_stops_the_apply() {
     let stage = Stage::new();
     let plan = stage.plan(json!([updates(&stage)]));
     let admin = stage.cluster.admin();
@@ -328,7 +328,7 @@ fn rights_that_are_taken_away_on_the_way_leave_a_receipt() {
 }
 
 #[test]
-fn what_the_plan_rests_on_is_looked_at_again_before_each_wave() {
+fn related_objects_are_rechecked_before_each_wave() {
     let before = [
         (0, Outcome::FailedClean, [Fate::NotWritten, Fate::NotWritten]),
         (1, Outcome::Partial, [Fate::Written, Fate::NotWritten]),
@@ -388,5 +388,5 @@ fn a_policy_that_changes_what_is_written_is_seen_in_the_result() {
     ended.must(Outcome::Partial);
     assert_eq!(ended.fates(), [Fate::Failed]);
     assert!(ended.stop().contains("differs from the plan at /data/added"), "{}", ended.stop());
-    assert!(!ended.report.lines()[0].digest.is_empty());
+    assert!(!ended.report.receipt_items()[0].digest.is_empty());
 }

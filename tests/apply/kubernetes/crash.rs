@@ -6,20 +6,20 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use countersign::apply::Run;
+use countersign::apply::ExecuteContext;
 use countersign::config::Target;
 use countersign::custody::vault::Vault;
 use countersign::document::statement::Outcome;
 use countersign::plan::Plan;
-use countersign::targets::kubernetes::client::Access;
-use countersign::targets::kubernetes::execute::{Place, execute};
-use countersign::targets::kubernetes::preview::Reach;
+use countersign::targets::kubernetes::client::ClusterConfig;
+use countersign::targets::kubernetes::execute::{ExecutionTarget, execute};
+use countersign::targets::kubernetes::preview::ClusterConnection;
 use serde_json::{Value, json};
 
 use super::harness::{PATIENCE, Stage, config};
 use crate::support::apply::*;
 use crate::support::cluster::cluster;
-use crate::support::crash::{child, folder, so_many_side_by_side};
+use crate::support::crash::{child, folder, run_parallel_with};
 use crate::support::proxy::{Fault, Proxy, Rule, writes};
 use crate::support::tls::TlsProxy;
 
@@ -76,17 +76,17 @@ fn prepared(stage: &Stage, plan: &Plan, server: &str) {
 }
 
 #[test]
-fn an_apply_killed_at_any_request_is_gone_on_with_by_another_process() {
+fn an_apply_killed_at_any_request_is_resumed_by_another_process() {
     let cases = [Fault::StallAfter, Fault::Stall]
         .into_iter()
         .flat_map(|fault| (1..=REQUESTS).map(move |number| (fault, number)));
-    so_many_side_by_side(4, cases, |(fault, number)| {
+    run_parallel_with(4, cases, |(fault, number)| {
         let stage = Stage::new();
         let plan = twelve(&stage);
         let authority = cluster().authority();
-        let proxy = Proxy::before_tls(cluster().address(), TlsProxy::new(authority, authority));
+        let proxy = Proxy::with_tls(cluster().address(), TlsProxy::new(authority, authority));
         prepared(&stage, &plan, &format!("https://{}", proxy.address()));
-        proxy.add(Rule::each(fault).which(writes).from(number).times(1));
+        proxy.add(Rule::each(fault).filter(writes).starting_at(number).times(1));
         let mark = stage.cluster.mark();
         killed_at(child(CHILD, stage.folder.path()), &proxy, fault);
         let before = landed(&stage, mark);
@@ -117,7 +117,7 @@ fn killed_at(mut command: Command, proxy: &Proxy, fault: Fault) {
     let mut process = command.spawn().unwrap();
     let begun = Instant::now();
     loop {
-        let met = proxy.take_seen().iter().any(|seen| seen.fault == Some(fault));
+        let met = proxy.take_requests().iter().any(|seen| seen.fault == Some(fault));
         if met {
             // What was sent beside it, and what follows from its effect, is answered.
             std::thread::sleep(Duration::from_millis(300));
@@ -137,10 +137,10 @@ fn killed_at(mut command: Command, proxy: &Proxy, fault: Fault) {
 fn child_applies() {
     let folder: PathBuf = folder();
     let plan = Plan::open(std::fs::read(folder.join("plan.json")).unwrap()).unwrap();
-    let ledger = local(&folder.join("ledger"));
+    let ledger = open_local_ledger(&folder.join("ledger"));
     let lock = locked(&ledger, "main", plan.digest(), false);
-    let spent = spend(&ledger, lock, &ids(&[10]), fresh(), false).unwrap();
-    let run = Run {
+    let spent = spend(&ledger, lock, &ids(&[10]), unique_id(), false).unwrap();
+    let run = ExecuteContext {
         ledger: &ledger,
         spent: &spent,
         expires_at: "2026-03-01T10:00:00Z".parse().unwrap(),
@@ -152,19 +152,19 @@ fn child_applies() {
     let (config, reach) = reached(&folder);
     let target = config.target(&label("prod"), &label("main")).unwrap();
     let Target::Kubernetes(target) = target else { panic!("{target:?}") };
-    execute(&plan, &run, Place { target, reach: &reach, patience: PATIENCE });
+    execute(&plan, &run, ExecutionTarget { target, connection: &reach, timeouts: PATIENCE });
 }
 
-fn reached(folder: &Path) -> (countersign::config::Config, Reach) {
+fn reached(folder: &Path) -> (countersign::config::Config, ClusterConnection) {
     let facts = std::fs::read(folder.join("facts.json")).unwrap();
     let [uid, ca, namespace]: [String; 3] = serde_json::from_slice(&facts).unwrap();
     let config = config(&uid, &ca, &namespace, "");
-    let access = Access {
+    let access = ClusterConfig {
         kubeconfig: vec![folder.join("kubeconfig")],
         context: "prod".to_owned(),
-        patience: Duration::from_secs(60),
+        timeout: Duration::from_secs(60),
         proxies: Default::default(),
-        pod: None,
+        in_cluster: None,
     };
-    (config, Reach::new(access, label("main"), Vault::empty()))
+    (config, ClusterConnection::new(access, label("main"), Vault::empty()))
 }

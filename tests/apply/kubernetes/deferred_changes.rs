@@ -80,7 +80,7 @@ fn what_the_cluster_adds_to_a_deferred_object_is_in_the_receipt() {
     let plan = added.stage.plan(added.operations());
     let ended = added.stage.apply(&plan);
     ended.must(Outcome::Applied);
-    let lines = ended.report.lines();
+    let lines = ended.report.receipt_items();
     let web = lines.iter().find(|line| line.item.starts_with("apps/Deployment/")).unwrap();
     assert_eq!(web.fate, Fate::Written);
     let said = "the cluster added /spec/template/metadata/annotations, ";
@@ -88,7 +88,7 @@ fn what_the_cluster_adds_to_a_deferred_object_is_in_the_receipt() {
 }
 
 #[test]
-fn a_deferred_object_of_which_the_cluster_makes_more_than_was_approved_is_not_written() {
+fn a_deferred_object_that_exceeds_the_approved_risk_is_not_written() {
     let added = Added::new();
     added.policy(&format!("{TEMPLATE}{{spec: {TEMPLATE}.spec{{hostNetwork: true}}}}"));
     let plan = added.stage.plan(added.operations());

@@ -3,17 +3,17 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use countersign::apply::Stop;
+use countersign::apply::StopReason;
 use countersign::custody::vault::Vault;
 use countersign::document::statement::{Fate, Outcome};
-use countersign::ledger::local::Local;
-use countersign::ledger::{Home, Ledger};
+use countersign::ledger::local::LocalStore;
+use countersign::ledger::{Ledger, LedgerBackend};
 use countersign::plan::Plan;
-use countersign::targets::kubernetes::execute::{Patience, Place, given_up};
+use countersign::targets::kubernetes::execute::{ApplyTimeouts, ExecutionTarget, report_abandoned};
 use serde_json::{Value, json};
 
-use super::network::{reads, through};
 use super::harness::{Hooks, PATIENCE, Stage, applied, config};
+use super::network::{reads, through};
 use crate::support::apply::*;
 
 #[test]
@@ -42,7 +42,7 @@ fn every_verb_is_written_once_and_reads_back_as_planned() {
     assert_eq!(stage.data("listed"), json!({"a": "2"}));
     assert_eq!(stage.data("gone"), Value::Null);
     assert_eq!(ended.writes.len(), 5, "{:?}", ended.writes);
-    let without: Vec<_> = ended.report.lines();
+    let without: Vec<_> = ended.report.receipt_items();
     assert_eq!(without.iter().filter(|line| line.digest.is_empty()).count(), 1, "{without:?}");
 }
 
@@ -51,7 +51,7 @@ fn an_old_dry_run_is_repeated_before_the_write() {
     let stage = Stage::new();
     stage.ours(&stage.configmap("x", json!({"a": "1"})));
     let plan = stage.plan(json!([applied(&stage.configmap("x", json!({"a": "2"})))]));
-    let patience = Patience { previewed: Duration::ZERO, ..PATIENCE };
+    let patience = ApplyTimeouts { max_preview_age: Duration::ZERO, ..PATIENCE };
     let mark = stage.cluster.mark();
     stage.apply_with(&plan, Hooks { patience, ..Hooks::default() }).must(Outcome::Applied);
     let sent = stage.cluster.audit(stage.user.name(), mark);
@@ -100,7 +100,7 @@ fn an_interrupt_stops_before_the_next_object() {
 }
 
 #[test]
-fn whoever_gives_up_is_told_what_is_written_and_what_is_not() {
+fn abandoning_reports_which_objects_were_written() {
     let stage = Stage::new();
     for name in ["a", "b", "c"] {
         stage.ours(&stage.configmap(name, json!({"a": "1"})));
@@ -111,11 +111,11 @@ fn whoever_gives_up_is_told_what_is_written_and_what_is_not() {
     stage.theirs(&stage.configmap("c", json!({"a": "9"})));
     let mark = stage.cluster.mark();
     let reach = stage.reach(Vault::empty());
-    let place = Place { target: stage.target(), reach: &reach, patience: PATIENCE };
-    let report = given_up(&plan, place);
+    let place = ExecutionTarget { target: stage.target(), connection: &reach, timeouts: PATIENCE };
+    let report = report_abandoned(&plan, place);
     let fates: Vec<Fate> = report.items().iter().map(|item| item.fate).collect();
     assert_eq!(fates, [Fate::AlreadyWritten, Fate::NotWritten, Fate::NotWritten]);
-    assert!(report.lines()[2].because.contains("not what it was when planned"));
+    assert!(report.receipt_items()[2].because.contains("not what it was when planned"));
     assert!(report.stop().is_none(), "{report:?}");
     assert!(stage.writes(mark).is_empty());
 }
@@ -159,15 +159,17 @@ fn unseen(stage: Stage) -> Stage {
 }
 
 #[test]
-fn whoever_gives_up_without_a_look_is_not_told_that_nothing_is_written() {
+fn abandoning_without_reading_does_not_claim_nothing_was_written() {
     let stage = Stage::new();
     let plan = half_done(&stage);
     let stage = unseen(stage);
     let reach = stage.reach(Vault::empty());
-    let report =
-        given_up(&plan, Place { target: stage.target(), reach: &reach, patience: PATIENCE });
+    let report = report_abandoned(
+        &plan,
+        ExecutionTarget { target: stage.target(), connection: &reach, timeouts: PATIENCE },
+    );
     assert!(report.stop().is_some());
-    for line in report.lines() {
+    for line in report.receipt_items() {
         assert!(line.because.starts_with("not looked at: "), "{line:?}");
     }
 }
@@ -181,7 +183,7 @@ fn a_resume_that_sees_nothing_does_not_say_that_nothing_is_written() {
 }
 
 #[test]
-fn another_cluster_or_authority_than_the_pinned_one_is_written_nothing() {
+fn nothing_is_written_if_cluster_or_ca_differs_from_the_pin() {
     let stage = Stage::new();
     let plan = stage.plan(json!([applied(&stage.configmap("x", json!({"a": "2"})))]));
     for (uid, ca, says) in [
@@ -208,7 +210,7 @@ fn many_objects_are_looked_at_by_one_list() {
     let plan = stage.plan(Value::Array(
         names.iter().map(|name| applied(&stage.configmap(name, json!({"a": "2"})))).collect(),
     ));
-    proxy.take_seen();
+    proxy.take_requests();
     let ended = stage.apply(&plan);
     ended.must(Outcome::Applied);
     let reads = reads(&proxy, "/configmaps");
@@ -224,11 +226,11 @@ fn a_ledger_that_takes_no_record_permits_no_write() {
     let ledger = stage.ledger();
     let spent = stage.spent(&ledger, &plan, false);
     let other = tempfile::tempdir().unwrap();
-    let store = Home::local(Local::create(&other.path().join("ledger")).unwrap());
+    let store = LedgerBackend::local(LocalStore::create(&other.path().join("ledger")).unwrap());
     let foreign = Ledger::create(store, &label("shop"), id(2), now()).unwrap();
     let mark = stage.cluster.mark();
     let (report, _) = stage.run(&plan, (&foreign, &spent), Hooks::default(), Vault::empty());
-    assert!(matches!(report.stop(), Some(Stop::Ledger(_))), "{report:?}");
+    assert!(matches!(report.stop(), Some(StopReason::Ledger(_))), "{report:?}");
     assert_eq!(report.outcome(), Outcome::FailedClean);
     assert!(stage.writes(mark).is_empty());
 }

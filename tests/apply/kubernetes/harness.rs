@@ -4,17 +4,17 @@ use std::cell::RefCell;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use countersign::apply::{Report, Run};
+use countersign::apply::{ExecuteContext, Report};
 use countersign::clock::Instant;
 use countersign::config::{Config, KubernetesTarget, Target};
 use countersign::custody::vault::Vault;
 use countersign::document::statement::{Fate, Outcome};
 use countersign::ledger::{Ledger, Spent};
 use countersign::plan::{self, Plan};
-use countersign::targets::kubernetes::client::{Access, Cluster as Connection, Proxies};
-use countersign::targets::kubernetes::execute::{Patience, Place, execute};
+use countersign::targets::kubernetes::client::{Cluster as Connection, ClusterConfig, Proxies};
+use countersign::targets::kubernetes::execute::{ApplyTimeouts, ExecutionTarget, execute};
+use countersign::targets::kubernetes::preview::ClusterConnection;
 use countersign::targets::kubernetes::preview::ClusterTarget;
-use countersign::targets::kubernetes::preview::Reach;
 use serde_json::{Value, json};
 
 use crate::support::apply::*;
@@ -26,12 +26,12 @@ use crate::support::cluster::{Cluster, Namespace, cluster, rights};
 /// The digest of the authority of a cluster.
 pub(super) fn authority(of: &Cluster) -> String {
     let folder = tempfile::tempdir().unwrap();
-    let access = Access {
+    let access = ClusterConfig {
         kubeconfig: vec![of.administrator().kubeconfig(folder.path())],
         context: "prod".to_owned(),
-        patience: Duration::from_secs(60),
+        timeout: Duration::from_secs(60),
         proxies: Proxies::default(),
-        pod: None,
+        in_cluster: None,
     };
     let connection = Connection::connect(&access, None).unwrap();
     let asked = connection.clone();
@@ -39,12 +39,12 @@ pub(super) fn authority(of: &Cluster) -> String {
 }
 
 /// Short enough for tests.
-pub(super) const PATIENCE: Patience = Patience {
-    previewed: Duration::from_secs(60),
-    settles: Duration::from_millis(1500),
-    silence: Duration::from_secs(20),
-    shortest: Duration::from_millis(50),
-    longest: Duration::from_millis(500),
+pub(super) const PATIENCE: ApplyTimeouts = ApplyTimeouts {
+    max_preview_age: Duration::from_secs(60),
+    request_lifetime: Duration::from_millis(1500),
+    max_outage: Duration::from_secs(20),
+    min_poll_interval: Duration::from_millis(50),
+    max_poll_interval: Duration::from_millis(500),
 };
 
 /// A namespace, a target of it, and a user who applies there.
@@ -87,7 +87,7 @@ pub(super) struct Hooks<'h> {
     pub(super) interrupted: &'h dyn Fn() -> bool,
     pub(super) now: &'h dyn Fn() -> Instant,
     pub(super) recheck: &'h dyn Fn(usize) -> Result<(), String>,
-    pub(super) patience: Patience,
+    pub(super) patience: ApplyTimeouts,
     /// Whether the API server lives long enough to write down what it was asked.
     pub(super) audited: bool,
 }
@@ -114,7 +114,7 @@ impl Ended {
 
     /// Why it stopped, in one line.
     pub(super) fn stop(&self) -> String {
-        self.report.stop().map(|stop| countersign::error_chain::line(stop)).unwrap_or_default()
+        self.report.stop().map(|stop| countersign::error_chain::to_line(stop)).unwrap_or_default()
     }
 
     #[track_caller]
@@ -141,7 +141,7 @@ impl Stage {
         let namespace = cluster.namespace("apply");
         let (user, folder) = (cluster.user(), tempfile::tempdir().unwrap());
         let config = config(&cluster.uid(), ca, namespace.name(), lines);
-        drop(local_created(&folder.path().join("ledger")));
+        drop(create_local_ledger(&folder.path().join("ledger")));
         let stage = Self { cluster, namespace, user, folder, config, server: None };
         stage.granted();
         stage
@@ -150,7 +150,7 @@ impl Stage {
     /// Gives the user the rights that docs/kubernetes.md lists, and those for kinds of these tests' own.
     /// Waits until they are in force.
     pub(super) fn granted(&self) {
-        self.cluster.made(&rights::target(self.name(), self.user.name()));
+        self.cluster.apply_all(&rights::target(self.name(), self.user.name()));
         let verbs = json!(["get", "list", "create", "patch", "delete"]);
         let own = json!([
             {"apiGroups": [""], "resources": ["pods", "replicationcontrollers"], "verbs": verbs},
@@ -175,19 +175,19 @@ impl Stage {
         }
     }
 
-    pub(super) fn reach(&self, vault: Vault) -> Reach {
+    pub(super) fn reach(&self, vault: Vault) -> ClusterConnection {
         let folder = tempfile::tempdir_in(self.folder.path()).unwrap().keep();
         let server = self.server.as_deref().unwrap_or(self.cluster.server());
         let kubeconfig = self.user.kubeconfig_to(&folder, server, self.cluster.ca_pem());
         let patience = Duration::from_secs(10);
-        let access = Access {
+        let access = ClusterConfig {
             kubeconfig: vec![kubeconfig],
             context: "prod".to_owned(),
-            patience,
+            timeout: patience,
             proxies: Proxies::default(),
-            pod: None,
+            in_cluster: None,
         };
-        Reach::new(access, label("main"), vault)
+        ClusterConnection::new(access, label("main"), vault)
     }
 
     pub(super) fn plan(&self, operations: Value) -> Plan {
@@ -195,10 +195,10 @@ impl Stage {
     }
 
     pub(super) fn plan_with(&self, operations: Value, vault: Vault) -> Plan {
-        let target = ClusterTarget { target: self.target(), reach: self.reach(vault) };
+        let target = ClusterTarget { target: self.target(), connection: self.reach(vault) };
         let plan = plan::plan(proposal(operations), &target);
         let plan =
-            plan.unwrap_or_else(|error| panic!("{}", countersign::error_chain::line(&error)));
+            plan.unwrap_or_else(|error| panic!("{}", countersign::error_chain::to_line(&error)));
         let effect = &plan.document().effect;
         let stuck: Vec<_> = effect.changes.iter().map(|change| &change.preview).collect();
         assert!(effect.complete, "{stuck:?} {:?}", effect.impact);
@@ -206,7 +206,7 @@ impl Stage {
     }
 
     pub(super) fn ledger(&self) -> Ledger {
-        local(&self.folder.path().join("ledger"))
+        open_local_ledger(&self.folder.path().join("ledger"))
     }
 
     pub(super) fn spent(&self, ledger: &Ledger, plan: &Plan, resume: bool) -> Spent {
@@ -214,7 +214,7 @@ impl Stage {
         // Each plan has an approval of its own.
         let digits = plan.digest().to_string();
         let approval = u64::from_str_radix(&digits[..8], 16).unwrap();
-        spend(ledger, lock, &ids(&[approval]), fresh(), resume).unwrap()
+        spend(ledger, lock, &ids(&[approval]), unique_id(), resume).unwrap()
     }
 
     pub(super) fn apply(&self, plan: &Plan) -> Ended {
@@ -237,7 +237,7 @@ impl Stage {
         let (report, told) = self.run(plan, (&ledger, &spent), hooks, vault);
         let writes = if audited { self.writes(mark) } else { Vec::new() };
         let outcome = report.outcome();
-        let receipt = receipt(spent.lock(), spent.apply_id(), outcome, report.lines());
+        let receipt = receipt(spent.lock(), spent.apply_id(), outcome, report.receipt_items());
         ledger.finish(spent, &envelope(&receipt), None).unwrap();
         Ended { report, writes, told }
     }
@@ -254,9 +254,13 @@ impl Stage {
         let Hooks { interrupted, now, recheck, patience, audited: _ } = hooks;
         let expires_at = "2026-03-01T10:00:00Z".parse().unwrap();
         let progress = &progress;
-        let run = Run { ledger, spent, expires_at, now, interrupted, progress, recheck };
+        let run = ExecuteContext { ledger, spent, expires_at, now, interrupted, progress, recheck };
         let reach = self.reach(vault);
-        let report = execute(plan, &run, Place { target: self.target(), reach: &reach, patience });
+        let report = execute(
+            plan,
+            &run,
+            ExecutionTarget { target: self.target(), connection: &reach, timeouts: patience },
+        );
         (report, told.into_inner())
     }
 

@@ -7,13 +7,13 @@ use std::time::Duration;
 use countersign::custody::vault::Vault;
 use countersign::document::statement::{Fate, Outcome};
 use countersign::plan::Plan;
-use countersign::targets::kubernetes::execute::Patience;
+use countersign::targets::kubernetes::execute::ApplyTimeouts;
 use serde_json::{Value, json};
 
 use super::harness::{Ended, Hooks, PATIENCE, Stage, applied, authority};
 use crate::support::apply::now;
 use crate::support::cluster::{Cluster, cluster};
-use crate::support::crash::so_many_side_by_side;
+use crate::support::crash::run_parallel_with;
 use crate::support::proxy::{Fault, Proxy, Rule, writes};
 use crate::support::tls::TlsProxy;
 
@@ -24,14 +24,14 @@ fn behind() -> (Stage, Proxy) {
 /// A stage that reaches its cluster through a proxy.
 pub(super) fn through(mut stage: Stage) -> (Stage, Proxy) {
     let authority = cluster().authority();
-    let proxy = Proxy::before_tls(cluster().address(), TlsProxy::new(authority, authority));
+    let proxy = Proxy::with_tls(cluster().address(), TlsProxy::new(authority, authority));
     stage.server = Some(format!("https://{}", proxy.address()));
     (stage, proxy)
 }
 
 /// Where objects of a kind (as it stands in a path) were read since this was asked last.
 pub(super) fn reads(proxy: &Proxy, kind: &str) -> Vec<String> {
-    let seen = proxy.take_seen().into_iter();
+    let seen = proxy.take_requests().into_iter();
     let reads = seen.filter(|seen| seen.method == "GET" && seen.target.contains(kind));
     reads.map(|seen| seen.target).collect()
 }
@@ -67,7 +67,7 @@ fn an_answer_that_is_lost_is_read_back() {
         for number in 1..=3 {
             let (stage, proxy) = behind();
             let plan = three(&stage);
-            proxy.add(Rule::each(fault).which(writes).from(number).times(1));
+            proxy.add(Rule::each(fault).filter(writes).starting_at(number).times(1));
             let ended = stage.apply(&plan);
             ended.must(Outcome::Applied);
             assert_eq!(ended.fates(), [Fate::Written; 3], "{fault:?} {number}");
@@ -80,13 +80,13 @@ fn an_answer_that_is_lost_is_read_back() {
 }
 
 #[test]
-fn a_request_that_got_lost_stops_the_apply_and_is_made_by_whoever_goes_on() {
+fn a_lost_request_stops_the_apply_and_is_sent_on_resume() {
     let faults = [Fault::CutHead, Fault::CutBody, Fault::Status(503, None), Fault::Answer(500)];
     let cases = faults.into_iter().flat_map(|fault| (1..=3).map(move |number| (fault, number)));
-    so_many_side_by_side(4, cases, |(fault, number)| {
+    run_parallel_with(4, cases, |(fault, number)| {
         let (stage, proxy) = behind();
         let plan = three(&stage);
-        proxy.add(Rule::each(fault).which(writes).from(number).times(1));
+        proxy.add(Rule::each(fault).filter(writes).starting_at(number).times(1));
         let ended = stage.apply(&plan);
         let outcome = if number == 1 { Outcome::FailedClean } else { Outcome::Partial };
         assert_eq!(ended.report.outcome(), outcome, "{fault:?} {number}: {}", ended.stop());
@@ -103,20 +103,20 @@ fn a_request_that_got_lost_stops_the_apply_and_is_made_by_whoever_goes_on() {
 fn a_server_that_is_busy_is_asked_again() {
     let (stage, proxy) = behind();
     let plan = three(&stage);
-    proxy.add(Rule::each(Fault::Status(429, Some(1))).which(writes).from(2).times(1));
+    proxy.add(Rule::each(Fault::Status(429, Some(1))).filter(writes).starting_at(2).times(1));
     let ended = stage.apply(&plan);
     ended.must(Outcome::Applied);
     assert_eq!(landed(&ended), 3, "{:?}", ended.writes);
 }
 
 #[test]
-fn what_a_busy_server_turned_away_is_not_sent_once_the_approvals_have_ended() {
+fn a_throttled_write_is_not_retried_after_approvals_expire() {
     let (stage, proxy) = behind();
     let plan = three(&stage);
-    proxy.add(Rule::each(Fault::Status(429, Some(1))).which(writes).from(2).times(1));
+    proxy.add(Rule::each(Fault::Status(429, Some(1))).filter(writes).starting_at(2).times(1));
     let busy = Cell::new(false);
     let now = || {
-        busy.set(busy.get() || proxy.take_seen().iter().any(|seen| seen.fault.is_some()));
+        busy.set(busy.get() || proxy.take_requests().iter().any(|seen| seen.fault.is_some()));
         if busy.get() { "2026-03-01T10:00:00Z".parse().unwrap() } else { now() }
     };
     let ended = stage.apply_with(&plan, Hooks { now: &now, ..Hooks::default() });
@@ -128,7 +128,7 @@ fn what_a_busy_server_turned_away_is_not_sent_once_the_approvals_have_ended() {
 }
 
 #[test]
-fn what_landed_unheard_and_was_undone_at_once_is_not_taken_for_lost() {
+fn an_unacknowledged_write_that_was_reverted_is_not_treated_as_lost() {
     // Who keeps the field afterwards: this program again, or whoever undid it.
     for (undone_by, outcome, says) in [
         ("countersign", Outcome::Partial, "somebody has undone it since"),
@@ -138,12 +138,12 @@ fn what_landed_unheard_and_was_undone_at_once_is_not_taken_for_lost() {
         let plan = three(&stage);
         // The cluster tells when something was written by the second.
         std::thread::sleep(Duration::from_millis(1100));
-        proxy.add(Rule::each(Fault::CutAfter).which(writes).from(2).times(1));
+        proxy.add(Rule::each(Fault::CutAfter).filter(writes).starting_at(2).times(1));
         let written = ("PATCH", "/configmaps/b?fieldManager");
         proxy.add(Rule::each(Fault::Gate).on(("GET", "/configmaps/b")).after(written).times(1));
         let ended = std::thread::scope(|scope| {
             let applying = scope.spawn(|| stage.apply(&plan));
-            proxy.held(1);
+            proxy.wait_until_held(1);
             let before = stage.configmap("b", json!({"a": "1"}));
             stage.cluster.admin().apply_as(undone_by, &before);
             proxy.forward_held();
@@ -163,10 +163,10 @@ fn what_landed_unheard_and_was_undone_at_once_is_not_taken_for_lost() {
 fn a_server_that_is_gone_after_a_request_leaves_it_unknown() {
     let (stage, proxy) = behind();
     let plan = three(&stage);
-    proxy.add(Rule::each(Fault::CutAfter).which(writes).from(2).times(1));
+    proxy.add(Rule::each(Fault::CutAfter).filter(writes).starting_at(2).times(1));
     // From then on, nothing gets through.
     proxy.add(Rule::each(Fault::CutHead).after(("PATCH", "/configmaps/b")));
-    let patience = Patience { silence: Duration::from_secs(2), ..PATIENCE };
+    let patience = ApplyTimeouts { max_outage: Duration::from_secs(2), ..PATIENCE };
     let ended = stage.apply_with(&plan, Hooks { patience, ..Hooks::default() });
     ended.must(Outcome::Indeterminate);
     assert_eq!(ended.fates(), [Fate::Written, Fate::Failed, Fate::NotWritten]);
@@ -179,10 +179,10 @@ fn a_server_that_is_gone_after_a_request_leaves_it_unknown() {
 }
 
 #[test]
-fn a_request_that_nobody_answers_is_looked_after_and_not_sent_again() {
+fn an_unanswered_request_is_read_back_and_not_resent() {
     let (stage, proxy) = behind();
     let plan = three(&stage);
-    proxy.add(Rule::each(Fault::StallAfter).which(writes).from(2).times(1));
+    proxy.add(Rule::each(Fault::StallAfter).filter(writes).starting_at(2).times(1));
     let ended = stage.apply(&plan);
     ended.must(Outcome::Applied);
     assert_eq!(landed(&ended), 3, "{:?}", ended.writes);
@@ -196,7 +196,7 @@ fn nothing_else_begins_while_a_request_is_in_doubt() {
     let plan = stage.plan(Value::Array(
         names.iter().map(|name| applied(&stage.configmap(name, json!({"a": "1"})))).collect(),
     ));
-    proxy.add(Rule::each(Fault::CutHead).which(writes).from(5).times(1));
+    proxy.add(Rule::each(Fault::CutHead).filter(writes).starting_at(5).times(1));
     let ended = stage.apply(&plan);
     ended.must(Outcome::Partial);
     let fates = ended.fates();
@@ -211,9 +211,9 @@ fn nothing_else_begins_while_a_request_is_in_doubt() {
 }
 
 #[test]
-fn an_api_server_that_starts_anew_in_the_middle_loses_nothing() {
+fn an_api_server_restart_loses_nothing() {
     // It lasts as long as the tests do.
-    let cluster: &'static Cluster = Box::leak(Box::new(Cluster::alone()));
+    let cluster: &'static Cluster = Box::leak(Box::new(Cluster::dedicated()));
     let ca = authority(cluster);
     for moment in [1, 2, 8, 15, 30] {
         let stage = Stage::on(cluster, &ca, "");

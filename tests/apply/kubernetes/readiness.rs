@@ -268,7 +268,7 @@ fn services_claims_and_namespaces_are_ready_when_they_can_be_used() {
 }
 
 #[test]
-fn what_the_cluster_serves_and_guards_by_is_ready_when_it_says_so() {
+fn api_extensions_and_guards_are_ready_according_to_their_status() {
     let budget = |pods: u64, healthy: u64| {
         let status = json!({
             "observedGeneration": 2, "expectedPods": pods, "desiredHealthy": 2,
@@ -319,7 +319,7 @@ fn what_the_cluster_serves_and_guards_by_is_ready_when_it_says_so() {
 }
 
 #[test]
-fn any_other_kind_is_taken_by_what_kinds_say_by_convention() {
+fn other_kinds_follow_the_status_conventions() {
     let thing = |status| object("example.org/v1", "Thing", json!({}), status);
     let mut ending = thing(json!({"conditions": condition("Ready", "True", "")}));
     ending["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
@@ -351,7 +351,7 @@ fn any_other_kind_is_taken_by_what_kinds_say_by_convention() {
 }
 
 #[test]
-fn a_custom_kind_is_given_a_moment_to_say_something() {
+fn a_custom_kind_gets_a_grace_period_to_report_status() {
     let mut fresh = object("example.org/v1", "Thing", json!({}), json!({}));
     fresh.as_object_mut().unwrap().remove("status");
     let said = Is::Waiting("its controller has said nothing of it yet");

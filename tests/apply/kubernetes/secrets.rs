@@ -26,7 +26,7 @@ fn operations(stage: &Stage) -> Value {
 }
 
 fn clean(ended: &Ended) {
-    let shown = format!("{:?} {:?} {:?}", ended.report, ended.report.lines(), ended.told);
+    let shown = format!("{:?} {:?} {:?}", ended.report, ended.report.receipt_items(), ended.told);
     for canary in [OLD.to_owned(), NEW.to_owned(), STANDARD.encode(OLD), STANDARD.encode(NEW)] {
         assert!(!shown.contains(&canary), "{shown}");
     }
@@ -48,7 +48,7 @@ fn a_secret_value_gets_to_its_place_and_nowhere_else() {
         let path = format!("{}/db", stage.namespace.path("secrets"));
         assert_eq!(stage.cluster.admin().read(&path)["data"]["password"], STANDARD.encode(NEW));
         let guessed = countersign::document::ids::Digest::of(NEW.as_bytes()).to_string();
-        assert_ne!(ended.report.lines()[0].digest, guessed);
+        assert_ne!(ended.report.receipt_items()[0].digest, guessed);
     }
 }
 
@@ -59,8 +59,8 @@ fn a_value_that_changed_at_its_source_is_not_what_was_planned() {
     let plan = stage.plan_with(asked.clone(), vault(&stage, &asked, OLD));
     // Whoever resumes has no dry run of the gate behind it: it is found out right before the write.
     let patience = super::harness::PATIENCE;
-    let patience = countersign::targets::kubernetes::execute::Patience {
-        previewed: Duration::ZERO,
+    let patience = countersign::targets::kubernetes::execute::ApplyTimeouts {
+        max_preview_age: Duration::ZERO,
         ..patience
     };
     let hooks = Hooks { patience, ..Hooks::default() };

@@ -8,8 +8,8 @@ use countersign::plan::Plan;
 use countersign::targets::kubernetes::preview::ClusterTarget;
 use serde_json::{Value, json};
 
-use super::network::through;
 use super::harness::{Hooks, Stage, applied};
+use super::network::through;
 use crate::support::proxy::{Fault, Rule, writes};
 
 /// A plan with another proposal in it, as a planner could write it who passes the intake by.
@@ -65,13 +65,13 @@ fn a_plan_that_would_write_what_it_does_not_show_does_not_open() {
     for (what, bytes) in cases {
         let opened = Plan::open(bytes);
         let said =
-            opened.err().map(|error| countersign::error_chain::line(&error)).unwrap_or_default();
+            opened.err().map(|error| countersign::error_chain::to_line(&error)).unwrap_or_default();
         assert!(said.contains("omitted from plans"), "{what}: {said:?}");
     }
 }
 
 #[test]
-fn what_argo_has_taken_up_since_is_left_alone() {
+fn an_object_adopted_by_argo_after_planning_is_left_alone() {
     for resumes in [false, true] {
         let stage = Stage::new();
         stage.ours(&stage.configmap("x", json!({"a": "1"})));
@@ -150,8 +150,9 @@ fn a_role_that_was_widened_since_is_more_than_was_approved() {
     );
     let plan = stage.plan(json!([applied(&binding)]));
     let worse = || {
-        let target = ClusterTarget { target: stage.target(), reach: stage.reach(Vault::empty()) };
-        plan.worse_by_now(&target).unwrap()
+        let target =
+            ClusterTarget { target: stage.target(), connection: stage.reach(Vault::empty()) };
+        plan.risk_increase_now(&target).unwrap()
     };
     assert_eq!(worse().lines(), Vec::<String>::new());
     role("*", "*");
@@ -169,10 +170,10 @@ fn a_namespace_that_the_plan_made_is_not_exchanged_between_two_waves() {
 }
 
 #[test]
-fn nor_is_one_whose_answer_was_lost() {
+fn a_namespace_swap_is_detected_after_a_lost_create_response() {
     let (stage, space) = Stage::with_more(&["configmaps"]);
     let (stage, proxy) = through(stage);
-    proxy.add(Rule::each(Fault::CutAfter).which(writes).times(1));
+    proxy.add(Rule::each(Fault::CutAfter).filter(writes).times(1));
     exchanged(&stage, &space);
 }
 

@@ -3,8 +3,8 @@
 use countersign::document::statement::{Fate, Outcome};
 use serde_json::{Value, json};
 
-use super::network::through;
 use super::harness::Stage;
+use super::network::through;
 use crate::support::cluster::random;
 use crate::support::proxy::{Fault, Rule, writes};
 
@@ -25,7 +25,7 @@ fn what_a_manifest_drops_is_removed_from_an_object_of_kubectl() {
 }
 
 #[test]
-fn what_an_autoscaler_wrote_is_not_reset_with_what_goes() {
+fn removing_fields_does_not_reset_autoscaled_values() {
     let stage = Stage::new();
     let admin = stage.cluster.admin();
     let mut web = stage.deployment("web", 3);
@@ -184,7 +184,7 @@ fn a_default_that_appears_before_a_late_write_is_no_change_of_the_object() {
     // The server is busy until the new definition counts.
     let busy = Rule::each(Fault::Status(429, Some(3)));
     proxy.add(
-        busy.which(|request| writes(request) && request.target().contains("/boats/")).times(1),
+        busy.filter(|request| writes(request) && request.target().contains("/boats/")).times(1),
     );
     stage.apply(&plan).must(Outcome::Applied);
     let path = stage.namespace.path_of(&format!("{group}/v1"), "boats/one");

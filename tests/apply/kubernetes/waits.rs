@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use countersign::document::statement::{Fate, Outcome};
 use serde_json::{Value, json};
 
-use super::network::{reads, through};
 use super::harness::{Hooks, Stage};
+use super::network::{reads, through};
 
 #[test]
 fn a_deployment_is_waited_for_before_the_next_wave_begins() {
@@ -44,13 +44,13 @@ fn what_does_not_become_ready_is_written_all_the_same() {
     let ended = stage.apply(&plan);
     ended.must(Outcome::NotReady);
     assert_eq!(ended.fates(), [Fate::Written]);
-    let because = &ended.report.lines()[0].because;
+    let because = &ended.report.receipt_items()[0].because;
     assert!(because.contains("not ready: 0 of 1 replica is"), "{because}");
     assert!(ended.stop().contains("is not ready"), "{}", ended.stop());
     // All of it is written: there is nothing to resume, and the target is free.
     let ledger = stage.ledger();
     assert!(ledger.locks().unwrap().is_empty());
-    assert!(!ledger.rounds(plan.digest()).unwrap().last().unwrap().state.is_open());
+    assert!(!ledger.attempts(plan.digest()).unwrap().last().unwrap().state.is_open());
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn what_does_not_become_ready_keeps_later_waves_from_beginning() {
 }
 
 #[test]
-fn whoever_does_not_want_to_wait_does_not() {
+fn waiting_can_be_disabled() {
     let stage = Stage::new();
     let mut operation = stuck(&stage, 60);
     operation["wait"]["ready"] = json!(false);
@@ -98,7 +98,7 @@ fn an_interrupt_ends_the_wait_with_a_receipt() {
 }
 
 #[test]
-fn what_is_deleted_is_waited_for_to_be_gone() {
+fn a_deletion_waits_until_the_object_is_gone() {
     let stage = Stage::new();
     let mut kept = stage.configmap("kept", json!({"a": "1"}));
     kept["metadata"]["finalizers"] = json!(["example.invalid/kept"]);
@@ -132,7 +132,7 @@ fn what_is_deleted_is_waited_for_to_be_gone() {
 }
 
 #[test]
-fn an_object_that_cannot_be_changed_is_made_anew_where_that_is_allowed() {
+fn an_immutable_object_is_recreated_if_allowed() {
     let stage = Stage::new();
     let mut body = stage.deployment("web", 1);
     let old = stage.ours(&body);
@@ -150,7 +150,7 @@ fn an_object_that_cannot_be_changed_is_made_anew_where_that_is_allowed() {
 }
 
 #[test]
-fn a_replacement_that_stops_between_its_halves_says_so_and_is_gone_on_with() {
+fn a_half_finished_replacement_is_reported_and_resumed() {
     let stage = Stage::new();
     let mut body = stage.deployment("web", 1);
     body["metadata"]["finalizers"] = json!(["example.invalid/kept"]);
@@ -223,7 +223,7 @@ fn a_definition_and_an_object_of_it_come_by_one_plan() {
 }
 
 #[test]
-fn what_a_controller_adds_to_an_object_is_no_reason_not_to_go_on() {
+fn fields_added_by_a_controller_do_not_block_progress() {
     let stage = Stage::new();
     let pod = stage.object(
         "v1",
@@ -245,7 +245,7 @@ fn what_a_controller_adds_to_an_object_is_no_reason_not_to_go_on() {
 }
 
 #[test]
-fn what_was_not_begun_is_not_taken_for_written_because_it_holds_as_much() {
+fn an_unstarted_write_is_not_assumed_done_from_matching_fields() {
     let stage = Stage::new();
     let plan = stage.plan(json!([
         {"id": "first", "apply": stage.configmap("first", json!({"a": "1"}))},
@@ -288,7 +288,7 @@ fn many_objects_are_waited_for_by_one_list_at_a_time() {
         json!({"apply": body, "wait": {"ready": true, "timeoutSeconds": 6}})
     };
     let plan = stage.plan((0..40).map(waits).collect());
-    proxy.take_seen();
+    proxy.take_requests();
     stage.apply(&plan).must(Outcome::NotReady);
     let reads = reads(&proxy, "/pods");
     assert!(!reads.iter().any(|read| read.contains("/pods/")), "{reads:?}");

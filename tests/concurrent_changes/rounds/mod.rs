@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use crate::cli::kube_project::{KubeProject, PLAN, applies, proposal};
 use crate::support::cluster::Cluster;
 use crate::support::cluster::cluster;
-use crate::support::crash::so_many_side_by_side;
+use crate::support::crash::run_parallel_with;
 use crate::support::project::{Clock, CommandOutput};
 use crate::support::proxy::{Fault, Rule, writes};
 
@@ -56,7 +56,7 @@ fn five_thousand_rounds_lose_no_edit() {
 
 fn rounds(cluster: &'static Cluster, count: u64) -> Ends {
     let ends = std::sync::Mutex::new(Ends::new());
-    so_many_side_by_side(WIDTH as usize, 0..WIDTH, |at| {
+    run_parallel_with(WIDTH as usize, 0..WIDTH, |at| {
         for (code, count) in fight(cluster, count / WIDTH, at % 2 == 0) {
             *ends.lock().unwrap().entry(code).or_default() += count;
         }
@@ -71,7 +71,7 @@ fn fight(cluster: &'static Cluster, count: u64, slow: bool) -> Ends {
     project.configure("ignore = { ConfigMap = [\"/metadata/annotations/note\"] }");
     let proxy = cluster.proxy();
     if slow {
-        proxy.add(Rule::each(Fault::Hold(Duration::from_millis(200))).which(writes));
+        proxy.add(Rule::each(Fault::Hold(Duration::from_millis(200))).filter(writes));
         project.through(&proxy);
     }
     let mut chance = Chance::new();
@@ -161,7 +161,7 @@ fn gone_on_or_given_up(project: &KubeProject<'_>, goes_on: bool) {
             other => panic!("{other:?}: {}", on.err),
         }
     }
-    run(project, &[&line[..], &["--abandon", "--reason", "enough"]].concat()).must(Code::Ok);
+    run(project, &[&line[..], &["--abandon", "--reason", "enough"]].concat()).assert_code(Code::Ok);
 }
 
 fn run(project: &KubeProject<'_>, line: &[&str]) -> CommandOutput {
@@ -182,7 +182,7 @@ fn approved(project: &KubeProject<'_>, operations: &Value) -> (Code, Vec<Planned
         // An object that was to be deleted went while it was planned.
         return (Code::NotApplyable, Vec::new());
     }
-    plan.must(Code::Ok);
+    plan.assert_code(Code::Ok);
     let document = project.document();
     let digest = project.shop.digest("change");
     let all = "--acknowledge=data-loss,outage";

@@ -12,7 +12,8 @@ use std::time::{Duration, Instant};
 use countersign::config::Secret;
 use countersign::custody::masking::MaskingKey;
 use countersign::custody::vault::{
-    CommandError, MOST, Reference, SourceWorld, Vault, VaultError, references, touches_a_secret,
+    CommandError, MAX_SECRET_BYTES, Reference, SecretSourceContext, Vault, VaultError, references,
+    touches_a_secret,
 };
 use countersign::document::ids::{Label, Pointer, ResourceId};
 use countersign::document::operation::{Operation, ResourceRef};
@@ -104,10 +105,10 @@ impl Sources {
             references,
             &label("main"),
             Some(mask("p")),
-            SourceWorld {
+            SecretSourceContext {
                 environment: &self.environment,
                 folder: self.folder.path(),
-                patience: self.patience,
+                timeout: self.patience,
                 interrupted,
             },
         )
@@ -128,13 +129,13 @@ impl Sources {
 
 fn mask(plan: &str) -> (String, countersign::custody::masking::PlanMask) {
     let key = MaskingKey::parse(&"0a".repeat(32)).unwrap();
-    let mask = key.of_plan(&label("shop"), &label("prod"), &label(plan)).unwrap();
+    let mask = key.for_plan(&label("shop"), &label("prod"), &label(plan)).unwrap();
     (key.id().unwrap(), mask)
 }
 
 /// Everything that an error says of itself.
 fn said(error: &VaultError) -> String {
-    format!("{} {error:?}", error_chain::line(error))
+    format!("{} {error:?}", error_chain::to_line(error))
 }
 
 /// A vault whose only entry has the canary, for two places.
@@ -179,10 +180,14 @@ fn a_source_that_gives_nothing_is_refused_and_nothing_of_it_is_repeated() {
     let mut sources = Sources::new();
     sources.environment.push(("EMPTY".into(), "".into()));
     sources.write("empty", b"\n", 0o600);
-    sources.write("large-canary", &vec![b'x'; usize::try_from(MOST).unwrap() + 1], 0o600);
+    sources.write(
+        "large-canary",
+        &vec![b'x'; usize::try_from(MAX_SECRET_BYTES).unwrap() + 1],
+        0o600,
+    );
     std::os::unix::fs::symlink("empty", sources.folder.path().join("link-canary")).unwrap();
     let shell = |script: &str| json!({"command": ["sh", "-c", script, "canary-argument"]});
-    let large = format!("head -c {} /dev/zero", MOST + 1);
+    let large = format!("head -c {} /dev/zero", MAX_SECRET_BYTES + 1);
     for (source, expected) in [
         (json!({"env": "NOT_SET"}), "environment variable NOT_SET is not set"),
         (json!({"env": "EMPTY"}), "its environment variable is empty"),
@@ -207,7 +212,7 @@ fn a_source_that_gives_nothing_is_refused_and_nothing_of_it_is_repeated() {
         let started = Instant::now();
         let error = sources.one(source.clone()).unwrap_err();
         let said = said(&error);
-        assert!(error_chain::line(&error).contains(expected), "{source}: {said}");
+        assert!(error_chain::to_line(&error).contains(expected), "{source}: {said}");
         assert!(said.contains("secret db"), "{source}: {said}");
         assert!(!said.to_lowercase().contains("canary"), "{source}: {said}");
         assert!(started.elapsed() < Duration::from_secs(50), "{source}");
@@ -240,7 +245,7 @@ fn a_command_is_ended_with_all_that_it_started_when_somebody_asks_to_stop() {
 }
 
 #[test]
-fn a_reference_beyond_its_reach_is_refused_before_a_source_is_touched() {
+fn an_out_of_scope_reference_is_refused_before_any_source_is_read() {
     let sources = Sources::new();
     let touch = json!({"command": ["sh", "-c", "echo x >> touched; echo value"]});
     let good = "Secret/shop/db#/data/password";
@@ -352,7 +357,7 @@ fn only_a_proposal_with_a_secret_needs_the_masking_key() {
     let vault = Vault::empty();
     assert_eq!(vault.key_id(), "");
     let live = body(&json!({"data": {"a": "YQ=="}}));
-    let error = vault.masked(&shop_db(), &live, None).unwrap_err();
+    let error = vault.mask_object(&shop_db(), &live, None).unwrap_err();
     assert!(matches!(error, VaultError::NoKey { .. }) && !said(&error).contains("YQ=="));
     assert!(said(&error).contains("Secret/shop/db#/data/a"));
 }

@@ -23,7 +23,7 @@ fn check(cases: &[Case]) {
                 && problem.pointer.as_str() == *pointer
         });
         if !hit {
-            let found: Vec<_> = found.iter().map(Problem::with_hint).collect();
+            let found: Vec<_> = found.iter().map(Problem::to_string_with_hint).collect();
             missed.push(format!("{text:?} gets {found:#?}, not {message:?} {at:?} {pointer:?}"));
         }
     }
@@ -42,14 +42,9 @@ fn raw(text: &str, message: &'static str, at: (u32, u32), pointer: &'static str)
 const CONFIGMAP: &str =
     "apply: {apiVersion: v1, kind: ConfigMap, metadata: {name: a, namespace: shop}}";
 #[test]
-fn what_readers_read_differently_is_refused_in_place() {
+fn ambiguous_values_are_refused_with_their_location() {
     check(&[
-        raw(
-            "apiVersion: v1\napiVersion: v1\n",
-            "duplicate key",
-            (2, 1),
-            "/apiVersion",
-        ),
+        raw("apiVersion: v1\napiVersion: v1\n", "duplicate key", (2, 1), "/apiVersion"),
         raw("{\"kind\": 1,\n \"kind\": 1}", "duplicate key", (2, 2), "/kind"),
         raw("apiVersion: v1\nkind: !!int Pod\n", "a tag", (2, 13), "/kind"),
         raw("apiVersion: v1\ndata: {a: no}\n", "a boolean in YAML 1.1", (2, 11), "/data/a"),

@@ -4,7 +4,7 @@ use super::super::{filled, problems, proposal, take};
 use super::{check, op, raw};
 
 #[test]
-fn an_object_says_who_it_is() {
+fn an_object_needs_a_valid_identity() {
     let one = |rest: &str| format!("- apply: {{apiVersion: v1, kind: ConfigMap, {rest}}}\n");
     check(&[
         op(
@@ -157,14 +157,14 @@ fn no_secret_value_is_taken_in() {
     ] {
         let found = problems(secret(data));
         assert!(found.iter().any(|l| l.pointer.as_str() == pointer), "{data}: {found:?}");
-        assert!(found.iter().all(|l| !l.with_hint().contains("hunter2")), "{found:?}");
+        assert!(found.iter().all(|l| !l.to_string_with_hint().contains("hunter2")), "{found:?}");
     }
     assert!(take(secret("data: {p: {$secret: db-password}}"), &filled()).is_ok());
     // The reader's own problems name the place alone.
     for data in ["data: {p: 0755}", "stringData: {p: 1:30}", "data: {p: 90071992547409931}"] {
         let found = problems(secret(data));
         let value = data.trim_end_matches('}').rsplit(' ').next().unwrap();
-        assert!(found.iter().all(|l| !l.with_hint().contains(value)), "{found:?}");
+        assert!(found.iter().all(|l| !l.to_string_with_hint().contains(value)), "{found:?}");
     }
     let copy = "- apply: {apiVersion: v1, kind: Secret, metadata: {name: a, namespace: b, annotations: {kubectl.kubernetes.io/last-applied-configuration: hunter2}}}\n";
     assert!(problems(proposal(copy))[0].message.contains("holds the values of a Secret"));

@@ -1,7 +1,7 @@
 //! Invalid operations and proposals, and size limits.
 
 use countersign::config::Limits;
-use countersign::intake::{MOST_PROBLEMS, read};
+use countersign::intake::{MAX_PROBLEMS, read};
 
 use super::super::{defaults, filled, problems, proposal, source, take};
 use super::{CONFIGMAP, Case, check, op, raw};
@@ -192,7 +192,7 @@ fn a_chat_text_has_exactly_one_fenced_proposal() {
 }
 
 #[test]
-fn a_proposal_stands_alone() {
+fn a_proposal_cannot_be_mixed_with_other_input() {
     let one = proposal(&format!("- {CONFIGMAP}\n"));
     check(&[
         Case {
@@ -289,7 +289,7 @@ fn all_problems_come_at_once_and_no_more_than_a_hundred() {
     let found = problems(proposal("- apply: {}\n  reasn: x\n- delete: {kind: no}\n"));
     assert!(found.len() >= 4, "{found:#?}");
     let many: String = (0..300).map(|_| "- {}\n").collect();
-    assert_eq!(problems(proposal(&many)).len(), MOST_PROBLEMS);
+    assert_eq!(problems(proposal(&many)).len(), MAX_PROBLEMS);
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! Valid, foreign and damaged ledger branches.
 
 use countersign::git::Repository;
-use countersign::ledger::git::Git;
-use countersign::ledger::store::{Along, Change, Store as _, StoreError};
+use countersign::ledger::git::GitStore;
+use countersign::ledger::store::{BranchUpdate, Change, Store as _, StoreError};
 
 use super::*;
 
@@ -43,7 +43,7 @@ fn a_missing_branch_is_a_missing_ledger() {
 #[test]
 fn a_place_that_is_no_branch_of_a_remote_is_refused() {
     let server = Server::new();
-    let repository = server.cloned("one");
+    let repository = server.open_clone("one");
     for (remote, branch) in [
         ("origin", "-x"),
         ("origin", "a..b"),
@@ -52,8 +52,8 @@ fn a_place_that_is_no_branch_of_a_remote_is_refused() {
         ("ext::sh -c x", BRANCH),
         ("elsewhere", BRANCH),
     ] {
-        let place = GitPlace { remote: remote.to_owned(), ..at(branch) };
-        let refused = Git::open(&repository, place);
+        let place = GitLocation { remote: remote.to_owned(), ..at(branch) };
+        let refused = GitStore::open(&repository, place);
         assert!(
             matches!(refused, Err(StoreError::Unusable { .. })),
             "{remote} {branch}: {refused:?}"
@@ -64,9 +64,11 @@ fn a_place_that_is_no_branch_of_a_remote_is_refused() {
 #[test]
 fn a_branch_of_something_else_is_neither_read_nor_written() {
     let server = Server::new();
-    let repository = server.cloned("one");
+    let repository = server.open_clone("one");
     let before = server.tip("main");
-    for refused in [Git::open(&repository, at("main")), Git::create(&repository, at("main"))] {
+    for refused in
+        [GitStore::open(&repository, at("main")), GitStore::create(&repository, at("main"))]
+    {
         let error = refused.unwrap_err();
         let StoreError::Unusable { source, .. } = &error else { panic!("{error:?}") };
         assert!(source.to_string().contains("name"), "{source}");
@@ -134,9 +136,9 @@ fn a_branch_that_was_rewound_replaced_or_deleted_is_noticed() {
     let fresh = server.clone("fresh", &[]);
     let seen = opened(&fresh, &server).unwrap();
     assert_eq!(seen.position().unwrap(), newer);
-    assert!(seen.follows(&older).unwrap() && seen.follows(&newer).unwrap());
+    assert!(seen.descends_from(&older).unwrap() && seen.descends_from(&newer).unwrap());
     for earlier in [server.tip("main"), "a".repeat(40), "b".repeat(64), String::new()] {
-        assert!(!seen.follows(&earlier).unwrap(), "{earlier}");
+        assert!(!seen.descends_from(&earlier).unwrap(), "{earlier}");
     }
     let orphan = {
         let tree = git(&clone, &["rev-parse", &format!("{newer}^{{tree}}")]);
@@ -146,7 +148,7 @@ fn a_branch_that_was_rewound_replaced_or_deleted_is_noticed() {
     for to in [&older, &orphan] {
         git(&server.bare(), &["update-ref", &format!("refs/heads/{BRANCH}"), to]);
         let later = opened(&server.clone(&format!("after-{to}"), &[]), &server).unwrap();
-        assert!(!later.follows(&newer).unwrap(), "{to}");
+        assert!(!later.descends_from(&newer).unwrap(), "{to}");
         // Whoever has the snapshot sees that by itself, and a write of its does not land.
         let rewound = write(&seen, "plan/b", "2", None);
         assert!(matches!(rewound, Err(StoreError::Rewound { .. })), "{to}: {rewound:?}");
@@ -184,7 +186,7 @@ fn shallow_single_branch_and_partial_clones_have_the_whole_ledger() {
         let shallow = |clone| git(clone, &["rev-parse", "--is-shallow-repository"]);
         let before = shallow(&clone);
         let store = opened(&clone, &server).unwrap();
-        assert!(store.follows(&first).unwrap(), "{options:?}");
+        assert!(store.descends_from(&first).unwrap(), "{options:?}");
         write(&store, &format!("plan/{number}"), "{}", None).unwrap();
         store.refresh().unwrap();
         let ledger = found(&clone, &server).unwrap();
@@ -198,7 +200,7 @@ fn shallow_single_branch_and_partial_clones_have_the_whole_ledger() {
 
 #[test]
 fn a_repository_of_sha256_and_a_user_without_a_name_write_too() {
-    let server = Server::of("sha256");
+    let server = Server::with_object_format("sha256");
     let (clone, ledger) = made(&server);
     // Nobody has configured who they are, and signing would need a key.
     git(&clone, &["config", "commit.gpgsign", "true"]);
@@ -210,10 +212,10 @@ fn a_repository_of_sha256_and_a_user_without_a_name_write_too() {
 }
 
 #[test]
-fn a_branch_that_goes_along_lands_with_the_change_or_neither_does() {
+fn an_accompanying_branch_is_pushed_atomically_with_the_change() {
     let server = Server::new();
     let (clone, _) = made(&server);
-    let repository = Repository::open(&clone, server.surroundings()).unwrap();
+    let repository = Repository::open(&clone, server.git_environment()).unwrap();
     let store = store(&clone, &server);
     let main = repository.head().unwrap().unwrap();
     let commit = |text: &str| {
@@ -227,12 +229,12 @@ fn a_branch_that_goes_along_lands_with_the_change_or_neither_does() {
     };
     let along = |from: &str, to: &str| {
         let put = put("plan/a", "1", None);
-        let along = Along { branch: "main".into(), from: from.into(), to: to.into() };
-        Change { along: Some(along), ..Change::of("Apply", put) }
+        let along = BranchUpdate { branch: "main".into(), from: from.into(), to: to.into() };
+        Change { branch_update: Some(along), ..Change::single("Apply", put) }
     };
     let (one, other) = (commit("one"), commit("other"));
     let ledger = server.tip(BRANCH);
-    let refused = |store: &Git, change: &Change, words: &str| {
+    let refused = |store: &GitStore, change: &Change, words: &str| {
         match store.write(change) {
             Err(StoreError::Branch { branch, source }) => {
                 assert_eq!(branch, "main");
@@ -270,8 +272,8 @@ fn a_change_is_one_commit_and_one_push_and_a_look_is_one_fetch() {
         "for word; do case $word in rev-parse|ls-tree|cat-file|merge-base|fetch|push|remote|fast-import) echo $word >> {}; break;; esac; done\nexec git \"$@\"",
         runs.display()
     );
-    script_at(&program, &script);
-    let mut surroundings = server.surroundings();
+    write_script(&program, &script);
+    let mut surroundings = server.git_environment();
     surroundings.program = program;
     let ran = || {
         let text = std::fs::read_to_string(&runs).unwrap_or_default();
@@ -279,10 +281,10 @@ fn a_change_is_one_commit_and_one_push_and_a_look_is_one_fetch() {
         text.lines().map(str::to_owned).collect::<Vec<_>>()
     };
     let repository = Repository::open(&clone, surroundings).unwrap();
-    let store = Git::open(&repository, at(BRANCH)).unwrap();
+    let store = GitStore::open(&repository, at(BRANCH)).unwrap();
     assert_eq!(ran(), ["rev-parse", "remote", "fetch", "rev-parse", "ls-tree"]);
     let puts = vec![put("plan/a", "1", None), put("plan/b", "1", None), put("lock/a", "1", None)];
-    let several = Change { why: "Several".into(), steps: vec![puts], along: None };
+    let several = Change { message: "Several".into(), steps: vec![puts], branch_update: None };
     let versions = store.write(&several).unwrap();
     assert_eq!(ran(), ["fast-import", "push"]);
     // What was written needs no reading.

@@ -8,10 +8,10 @@ use countersign::ledger::store::{Store as _, StoreError};
 use super::*;
 
 /// A store whose git has less patience.
-fn hasty(clone: &Path, server: &Server, patience: u64) -> Git {
-    let mut surroundings = server.surroundings();
-    surroundings.patience = Duration::from_secs(patience);
-    Git::open(&Repository::open(clone, surroundings).unwrap(), at(BRANCH)).unwrap()
+fn hasty(clone: &Path, server: &Server, patience: u64) -> GitStore {
+    let mut surroundings = server.git_environment();
+    surroundings.timeout = Duration::from_secs(patience);
+    GitStore::open(&Repository::open(clone, surroundings).unwrap(), at(BRANCH)).unwrap()
 }
 
 #[test]
@@ -145,26 +145,27 @@ fn a_password_of_the_remote_is_in_no_message() {
     let clone = server.clone("one", &[]);
     git(&clone, &["remote", "set-url", "origin", "http://user:secret@127.0.0.1:9/x.git"]);
     let error = opened(&clone, &server).unwrap_err();
-    let said = format!("{} {error:?}", countersign::error_chain::line(&error));
+    let said = format!("{} {error:?}", countersign::error_chain::to_line(&error));
     assert!(said.contains("***@127.0.0.1:9") && !said.contains("secret"), "{said}");
 }
 
 #[test]
-fn what_surrounds_the_process_does_not_lead_elsewhere() {
+fn the_environment_cannot_redirect_the_ledger() {
     let server = Server::new();
     let (clone, _) = made(&server);
-    let mut surroundings = server.surroundings();
+    let mut surroundings = server.git_environment();
     for name in ["GIT_DIR", "GIT_INDEX_FILE", "GIT_WORK_TREE", "GIT_OBJECT_DIRECTORY"] {
         surroundings.environment.push((name.into(), "/nowhere".into()));
     }
     let ran = server.folder.path().join("ran");
     for hook in ["pre-push", "reference-transaction"] {
-        script_at(
+        write_script(
             &clone.join(".git/hooks").join(hook),
             &format!("touch {}\nexit 1", ran.display()),
         );
     }
-    let store = Git::open(&Repository::open(&clone, surroundings).unwrap(), at(BRANCH)).unwrap();
+    let store =
+        GitStore::open(&Repository::open(&clone, surroundings).unwrap(), at(BRANCH)).unwrap();
     write(&store, "plan/a", "1", None).unwrap();
     assert!(!ran.exists());
 }

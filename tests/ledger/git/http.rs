@@ -6,7 +6,7 @@ use countersign::git::Repository;
 use countersign::ledger::store::{Store as _, StoreError};
 
 use super::*;
-use crate::support::git_http::{GitHttp, GitRequest, Rights};
+use crate::support::git_http::{AccessRules, GitHttp, GitRequest};
 use crate::support::proxy::{Fault, Proxy, Rule};
 
 const PUSH: (&str, &str) = ("POST", "/git-receive-pack");
@@ -25,23 +25,23 @@ impl Remote {
     fn new() -> Self {
         let server = Server::new();
         let (clone, _) = made(&server);
-        let http = GitHttp::serve(server.folder.path(), Rights::login("robot", "secret"));
-        let proxy = Proxy::before(http.address());
+        let http = GitHttp::serve(server.folder.path(), AccessRules::login("robot", "secret"));
+        let proxy = Proxy::new(http.address());
         let address = format!("http://robot:secret@{}/remote.git", proxy.address());
         git(&clone, &["remote", "set-url", "origin", &address]);
         Self { server, http, proxy, clone }
     }
 
-    fn store(&self, patience: u64) -> Git {
-        let mut surroundings = self.server.surroundings();
-        surroundings.patience = Duration::from_secs(patience);
-        Git::open(&Repository::open(&self.clone, surroundings).unwrap(), at(BRANCH)).unwrap()
+    fn store(&self, patience: u64) -> GitStore {
+        let mut surroundings = self.server.git_environment();
+        surroundings.timeout = Duration::from_secs(patience);
+        GitStore::open(&Repository::open(&self.clone, surroundings).unwrap(), at(BRANCH)).unwrap()
     }
 }
 
 /// What an error says in all of its layers, which must not be the password.
 fn said(error: &StoreError) -> String {
-    let said = format!("{} {error:?}", countersign::error_chain::line(error));
+    let said = format!("{} {error:?}", countersign::error_chain::to_line(error));
     assert!(!said.contains("secret"), "{said}");
     said
 }
@@ -51,7 +51,7 @@ fn a_ledger_over_http_is_read_and_written() {
     let remote = Remote::new();
     let store = remote.store(60);
     let shown = format!("http://***@{}/remote.git", remote.proxy.address());
-    assert_eq!(store.place(), format!("branch {BRANCH} of origin ({shown})"));
+    assert_eq!(store.location(), format!("branch {BRANCH} of origin ({shown})"));
     remote.http.take_served();
     let version = write(&store, "plan/a", "1", None).unwrap();
     let served: Vec<_> = remote.http.take_served().into_iter().map(|(asked, _)| asked).collect();
@@ -61,7 +61,7 @@ fn a_ledger_over_http_is_read_and_written() {
     let mut large = vec![0; 3 << 20];
     getrandom::fill(&mut large).unwrap();
     let large = Put { name: name("plan/large"), bytes: large, expected: None };
-    store.write(&Change::of("Large", large.clone())).unwrap();
+    store.write(&Change::single("Large", large.clone())).unwrap();
     let other = opened(&remote.server.clone("other", &[]), &remote.server).unwrap();
     assert_eq!(bytes(&other, "plan/large"), Some(large.bytes));
     write(&other, "plan/a", "2", Some(&version)).unwrap();
@@ -76,10 +76,10 @@ fn an_address_is_a_remote_too_and_its_password_is_not_shown() {
     let address = format!("http://robot:secret@{}/remote.git", remote.proxy.address());
     let clone = remote.server.clone("other", &[]);
     git(&clone, &["remote", "remove", "origin"]);
-    let repository = Repository::open(&clone, remote.server.surroundings()).unwrap();
-    let store = Git::open(&repository, GitPlace { remote: address, ..at(BRANCH) }).unwrap();
+    let repository = Repository::open(&clone, remote.server.git_environment()).unwrap();
+    let store = GitStore::open(&repository, GitLocation { remote: address, ..at(BRANCH) }).unwrap();
     let shown = format!("http://***@{}/remote.git", remote.proxy.address());
-    assert_eq!(store.place(), format!("branch {BRANCH} of {shown}"));
+    assert_eq!(store.location(), format!("branch {BRANCH} of {shown}"));
     write(&store, "plan/a", "1", None).unwrap();
     remote.proxy.refuse();
     let error = store.refresh().unwrap_err();

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use countersign::document::statement::Outcome;
-use countersign::ledger::store::Along;
+use countersign::ledger::store::BranchUpdate;
 use countersign::targets::kubernetes::client as remote;
-use countersign::targets::kubernetes::client::Access;
+use countersign::targets::kubernetes::client::ClusterConfig;
 
 use super::*;
 use crate::support::cluster::client::Client;
-use crate::support::cluster::ledger::allowed;
+use crate::support::cluster::ledger::wait_for_access;
 use crate::support::cluster::random;
 
 /// A name that no namespace has.
@@ -26,20 +26,20 @@ fn a_namespace_is_proved_and_keeps_only_the_probe() {
     let ground = Ground::new();
     let mark = cluster().mark();
     let store = ground.store();
-    let proof = store.make([7; 16]).unwrap();
-    assert_eq!(proof.place, store.place());
+    let proof = store.prepare([7; 16]).unwrap();
+    assert_eq!(proof.location, store.location());
     let left = format!("ConfigMap {}/probe.{}", ground.namespace.name(), "07".repeat(16));
-    assert_eq!(proof.left, Some(left));
+    assert_eq!(proof.leftover, Some(left));
     assert!(proof.to_string().contains("it accepted only one"), "{proof}");
     for event in cluster().writes(ground.user.name(), mark) {
         assert!(["create", "update"].contains(&event.verb.as_str()), "{event:?}");
         assert_eq!(event.namespace, ground.namespace.name());
     }
-    assert_eq!(store.place(), ground.location.place());
+    assert_eq!(store.location(), ground.location.describe());
 }
 
 #[test]
-fn a_namespace_that_is_missing_is_made_by_whoever_may() {
+fn a_missing_namespace_is_created_if_permitted() {
     let folder = tempfile::tempdir().unwrap();
     let admin = cluster().administrator();
     let namespace = absent();
@@ -49,33 +49,33 @@ fn a_namespace_that_is_missing_is_made_by_whoever_may() {
     let created = Ledger::create(home(&location), &label("shop"), id(1), now());
     assert!(matches!(created, Err(LedgerError::Missing(_))), "an apply makes none: {created:?}");
     assert!(!exists(&admin.client(), &namespace));
-    Namespace::open(&location).unwrap().make([7; 16]).unwrap();
+    NamespaceStore::open(&location).unwrap().prepare([7; 16]).unwrap();
     Ledger::create(home(&location), &label("shop"), id(1), now()).unwrap();
-    Namespace::open(&location).unwrap().make([8; 16]).unwrap();
+    NamespaceStore::open(&location).unwrap().prepare([8; 16]).unwrap();
     Ledger::open(home(&location), &label("shop")).unwrap();
 }
 
 #[test]
-fn whoever_lacks_a_right_is_told_which_before_anything_is_written() {
+fn a_missing_permission_is_reported_before_any_write() {
     let folder = tempfile::tempdir().unwrap();
     let (namespace, user) = (cluster().namespace("ledger"), cluster().user());
     let location = location(user.kubeconfig(folder.path()), namespace.name());
     // Not even which cluster it is may be asked.
-    let error = Namespace::open(&location).unwrap_err();
+    let error = NamespaceStore::open(&location).unwrap_err();
     assert!(matches!(reason(&error), NamespaceError::Forbidden { .. }), "{error:?}");
     let identity = json!([{"apiGroups": [""], "resources": ["namespaces"], "verbs": ["get"]}]);
     cluster().grant(&user, Some("kube-system"), &identity);
-    allowed(&user, "/api/v1/namespaces/kube-system");
+    wait_for_access(&user, "/api/v1/namespaces/kube-system");
     let some = json!([
         {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get", "list", "create"]},
         {"apiGroups": ["coordination.k8s.io"], "resources": ["leases"],
          "verbs": ["get", "list", "update"]},
     ]);
     cluster().grant(&user, Some(namespace.name()), &some);
-    allowed(&user, &namespace.path("configmaps"));
+    wait_for_access(&user, &namespace.path("configmaps"));
     let mark = cluster().mark();
-    let error = Namespace::open(&location).unwrap().make([7; 16]).unwrap_err();
-    assert!(matches!(reason(&error), NamespaceError::Rights { .. }), "{error:?}");
+    let error = NamespaceStore::open(&location).unwrap().prepare([7; 16]).unwrap_err();
+    assert!(matches!(reason(&error), NamespaceError::MissingPermissions { .. }), "{error:?}");
     let lacks = "may not update configmaps, create leases in namespace";
     assert!(said(&error).contains(lacks), "{}", said(&error));
     assert!(cluster().writes(user.name(), mark).is_empty());
@@ -85,10 +85,10 @@ fn whoever_lacks_a_right_is_told_which_before_anything_is_written() {
         {"apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "verbs": ["*"]},
     ]);
     cluster().grant(&user, None, &everywhere);
-    allowed(&user, "/api/v1/configmaps");
+    wait_for_access(&user, "/api/v1/configmaps");
     let namespace = absent();
     let location = Location { namespace: namespace.clone(), ..location };
-    let error = Namespace::open(&location).unwrap().make([7; 16]).unwrap_err();
+    let error = NamespaceStore::open(&location).unwrap().prepare([7; 16]).unwrap_err();
     assert!(matches!(reason(&error), NamespaceError::Absent(_)), "{error:?}");
     assert!(said(&error).contains(&format!("`kubectl create namespace {namespace}`")));
     assert!(!exists(&cluster().admin(), &namespace));
@@ -99,15 +99,15 @@ fn another_cluster_or_authority_is_not_asked_for_a_ledger() {
     let ground = Ground::new();
     Ledger::create(ground.home(), &label("shop"), id(1), now()).unwrap();
     let cluster = "00000000-0000-4000-8000-000000000000".to_owned();
-    let error = Namespace::open(&Location { cluster, ..ground.location.clone() }).unwrap_err();
+    let error = NamespaceStore::open(&Location { cluster, ..ground.location.clone() }).unwrap_err();
     assert!(matches!(reason(&error), NamespaceError::Cluster { .. }), "{error:?}");
     assert!(said(&error).contains("context \"prod\" leads to cluster"), "{}", said(&error));
     let ca = format!("sha256:{}", "0".repeat(64));
-    let error = Namespace::open(&Location { ca, ..ground.location.clone() }).unwrap_err();
+    let error = NamespaceStore::open(&Location { ca, ..ground.location.clone() }).unwrap_err();
     assert!(matches!(reason(&error), NamespaceError::Connect(_)), "{error:?}");
     let mut location = ground.location.clone();
     location.access.context = "other".to_owned();
-    let error = Namespace::open(&location).unwrap_err();
+    let error = NamespaceStore::open(&location).unwrap_err();
     assert!(said(&error).contains("there are"), "{}", said(&error));
 }
 
@@ -125,7 +125,7 @@ fn a_ledger_whose_namespace_was_deleted_is_refused_by_everybody() {
     assert!(matches!(spent, Err(LedgerError::Unusable { .. })), "{spent:?}");
     let opened = Ledger::open(ground.home(), &label("shop"));
     let Err(error @ LedgerError::Unusable { .. }) = &opened else { panic!("{opened:?}") };
-    let said = error_chain::line(error);
+    let said = error_chain::to_line(error);
     assert!(said.contains("gone with it if that was deleted"), "{said}");
     let folder = tempfile::tempdir().unwrap();
     let kubeconfig = cluster().administrator().kubeconfig(folder.path());
@@ -145,7 +145,7 @@ fn a_ledger_whose_namespace_was_deleted_is_refused_by_everybody() {
 }
 
 #[test]
-fn a_rule_of_the_cluster_that_says_no_is_quoted() {
+fn an_admission_denial_is_quoted() {
     let ground = Ground::new();
     let quota = json!({
         "apiVersion": "v1", "kind": "ResourceQuota",
@@ -157,7 +157,7 @@ fn a_rule_of_the_cluster_that_says_no_is_quoted() {
     cluster().admin().wait_for(&path, "the quota counts", |quota| {
         quota["status"]["used"]["count/configmaps"] == "1"
     });
-    let error = ground.store().make([7; 16]).unwrap_err();
+    let error = ground.store().prepare([7; 16]).unwrap_err();
     assert!(matches!(reason(&error), NamespaceError::Denied { .. }), "{error:?}");
     assert!(said(&error).contains("exceeded quota: few"), "{}", said(&error));
 }
@@ -165,8 +165,10 @@ fn a_rule_of_the_cluster_that_says_no_is_quoted() {
 #[test]
 fn a_change_that_goes_with_a_branch_is_refused_before_anything_is_written() {
     let ground = Ground::new();
-    let along = Along { branch: "main".to_owned(), from: "0".repeat(40), to: "1".repeat(40) };
-    let change = Change { along: Some(along), ..Change::of("Both", put("plan/a", b"1")) };
+    let along =
+        BranchUpdate { branch: "main".to_owned(), from: "0".repeat(40), to: "1".repeat(40) };
+    let change =
+        Change { branch_update: Some(along), ..Change::single("Both", put("plan/a", b"1")) };
     match ground.store().write(&change) {
         Err(StoreError::Branch { branch, .. }) => assert_eq!(branch, "main"),
         other => panic!("{other:?}"),
@@ -187,12 +189,16 @@ fn a_right_that_is_taken_away_midway_spends_nothing() {
     let mark = cluster().mark();
     let spent = spend(&ledger, lock, &ids(&[10]), id(100), false).map(drop);
     let Err(error @ LedgerError::Unusable { .. }) = &spent else { panic!("{spent:?}") };
-    assert!(error_chain::line(error).contains("lacks a right"), "{}", error_chain::line(error));
+    assert!(
+        error_chain::to_line(error).contains("lacks a right"),
+        "{}",
+        error_chain::to_line(error)
+    );
     let done = cluster().writes(ground.user.name(), mark);
     assert!(done.iter().all(|event| event.code == 403), "{done:?}");
     grant(cluster(), ground.namespace.name(), &ground.user);
     let ledger = Ledger::open(ground.home(), &label("shop")).unwrap();
-    assert!(ledger.rounds(plan("a")).unwrap().is_empty());
+    assert!(ledger.attempts(plan("a")).unwrap().is_empty());
     let lock = locked(&ledger, "main", plan("a"), false);
     spend(&ledger, lock, &ids(&[10]), id(101), false).unwrap();
 }
@@ -235,7 +241,7 @@ fn a_policy_that_changes_records_makes_no_ledger() {
         }
     };
     assert!(matches!(refused, StoreError::Conflict(_)), "{refused:?}");
-    let proved = ground.store().make([7; 16]);
+    let proved = ground.store().prepare([7; 16]);
     assert!(matches!(proved, Err(StoreError::Unusable { .. })), "{proved:?}");
     assert!(Ledger::create(home, &label("shop"), id(1), now()).is_err());
 }
@@ -243,14 +249,14 @@ fn a_policy_that_changes_records_makes_no_ledger() {
 /// The API server ends and comes back while an apply is at work.
 #[test]
 fn an_api_server_that_is_started_again_costs_no_apply() {
-    let served = cluster::Cluster::alone();
+    let served = cluster::Cluster::dedicated();
     let folder = tempfile::tempdir().unwrap();
-    let access = Access {
+    let access = ClusterConfig {
         kubeconfig: vec![served.administrator().kubeconfig(folder.path())],
         context: "prod".to_owned(),
-        patience: Duration::from_secs(60),
+        timeout: Duration::from_secs(60),
         proxies: remote::Proxies::default(),
-        pod: None,
+        in_cluster: None,
     };
     let connection = remote::Cluster::connect(&access, None).unwrap();
     let asked = connection.clone();

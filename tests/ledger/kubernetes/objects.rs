@@ -21,7 +21,7 @@ fn a_lock_is_a_lease_that_shows_its_holder() {
     });
     let other = Ledger::open(ground.home(), &label("shop")).unwrap();
     let held =
-        other.lock(&target("main"), plan("b"), fresh(), crate::support::apply::holder(), false);
+        other.lock(&target("main"), plan("b"), unique_id(), crate::support::apply::holder(), false);
     assert!(matches!(held, Err(LedgerError::Held(_))), "{held:?}");
     ledger.release(lock).unwrap();
     let lease = cluster().admin().read(&ground.at("lock/prod/main"));
@@ -134,7 +134,7 @@ fn a_listing_of_several_pages_is_whole() {
     let home = ground.home();
     let names: Vec<_> = (0..600).map(|number| name(&format!("plan/{number:04}"))).collect();
     let puts = names.iter().map(|name| put(name.as_str(), b"{}")).collect();
-    let change = Change { why: "Many".to_owned(), steps: vec![puts], along: None };
+    let change = Change { message: "Many".to_owned(), steps: vec![puts], branch_update: None };
     assert_eq!(home.store().write(&change).unwrap().len(), names.len());
     assert_eq!(home.store().names(&name("plan")).unwrap(), names);
     let found = home.store().read(&names).unwrap();
@@ -169,12 +169,12 @@ fn a_name_that_no_object_can_have_is_refused() {
     let store = ground.store();
     let long = "a".repeat(254);
     for bad in ["plan/-a", "plan/a-", "-", long.as_str()] {
-        let error = store.write(&Change::of("Bad", put(bad, b"{}"))).unwrap_err();
-        assert!(matches!(reason(&error), NamespaceError::Unnameable(_)), "{error:?}");
+        let error = store.write(&Change::single("Bad", put(bad, b"{}"))).unwrap_err();
+        assert!(matches!(reason(&error), NamespaceError::InvalidName(_)), "{error:?}");
         assert!(store.read(&[name(bad)]).is_err(), "{bad}");
     }
-    let error = store.write(&Change::of("Bytes", put("plan/a", b"\xff"))).unwrap_err();
-    assert!(matches!(reason(&error), NamespaceError::NoText(_)), "{error:?}");
+    let error = store.write(&Change::single("Bytes", put("plan/a", b"\xff"))).unwrap_err();
+    assert!(matches!(reason(&error), NamespaceError::NotUtf8(_)), "{error:?}");
 }
 
 /// A receipt of ten thousand objects.
@@ -191,8 +191,10 @@ fn a_record_that_no_object_can_hold_is_kept_in_parts() {
         vec![put("claim/a", b"{}")],
         vec![Put { name: record.clone(), bytes: large('a'), expected: None }],
     ];
-    let versions =
-        home.store().write(&Change { why: "Large".to_owned(), steps, along: None }).unwrap();
+    let versions = home
+        .store()
+        .write(&Change { message: "Large".to_owned(), steps, branch_update: None })
+        .unwrap();
     assert_eq!(versions.len(), 2);
     let found = read(&home, &record).unwrap();
     assert!(found.bytes == large('a') && found.version == versions[1]);
@@ -213,6 +215,6 @@ fn a_record_that_no_object_can_hold_is_kept_in_parts() {
     let damaged = home.store().read(std::slice::from_ref(&record)).map(drop);
     assert!(matches!(&damaged, Err(StoreError::Damaged(at)) if *at == record), "{damaged:?}");
     let lock = Put { bytes: vec![b'a'; (128 << 10) + 1], ..put("lock/prod/main", b"") };
-    let error = home.store().write(&Change::of("Large", lock)).unwrap_err();
+    let error = home.store().write(&Change::single("Large", lock)).unwrap_err();
     assert!(matches!(reason(&error), NamespaceError::TooLarge { most: 131_072, .. }), "{error:?}");
 }

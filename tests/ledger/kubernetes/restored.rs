@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn a_ledger_that_was_restored_from_a_backup_is_refused_by_whoever_comes() {
+fn every_machine_refuses_a_ledger_restored_from_backup() {
     let ground = Ground::new();
     let ledger = Ledger::create(ground.home(), &label("shop"), id(1), now()).unwrap();
     // A backup, which leaves out what the server would not take.
@@ -22,6 +22,6 @@ fn a_ledger_that_was_restored_from_a_backup_is_refused_by_whoever_comes() {
     }
     assert_eq!(admin.post(&path, &copy).0, 201);
     let opened = Ledger::open(ground.home(), &label("shop"));
-    let error = opened.err().map(|error| error_chain::line(&error)).unwrap_or_default();
+    let error = opened.err().map(|error| error_chain::to_line(&error)).unwrap_or_default();
     assert!(error.contains("was restored from a backup"), "{error}");
 }

@@ -14,8 +14,8 @@ use object_store::{
     PutMode, PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
 };
 
-use countersign::ledger::ProofError;
-use countersign::ledger::object_store::{ObjectError, Objects};
+use countersign::ledger::SelfTestError;
+use countersign::ledger::object_store::{BucketStore, ObjectError};
 use countersign::ledger::store::{Change, Store as _, StoreError};
 
 use super::{name, objects, put, reason, said};
@@ -156,34 +156,34 @@ fn lapsed(path: &Path) -> object_store::Error {
     object_store::Error::Precondition { path: path.to_string(), source: "refused".into() }
 }
 
-fn over(store: Arc<dyn ObjectStore>) -> Objects {
+fn over(store: Arc<dyn ObjectStore>) -> BucketStore {
     let second = Duration::from_secs(1);
-    Objects::over(store, &name("shop"), "the test's store", second, second * 3).unwrap()
+    BucketStore::from_store(store, &name("shop"), "the test's store", second, second * 3).unwrap()
 }
 
 #[test]
 fn a_store_that_keeps_to_conditions_is_proved_and_left_clean() {
     let bucket = bucket();
     for store in [objects(&bucket), over(Arc::new(InMemory::new()))] {
-        let proof = store.prove([7; 16]).unwrap();
-        assert_eq!((&proof.place, &proof.left), (&store.place(), &None));
+        let proof = store.self_test([7; 16]).unwrap();
+        assert_eq!((&proof.location, &proof.leftover), (&store.location(), &None));
         assert!(proof.to_string().contains("accepted only one"), "{proof}");
         assert!(store.names(&name("probe")).unwrap().is_empty());
-        store.prove([7; 16]).unwrap();
+        store.self_test([7; 16]).unwrap();
     }
 }
 
 #[test]
 fn a_store_that_lets_two_writers_through_is_refused_by_name() {
     let table = [
-        (Laxity::Overwrites, ProofError::CreatedTwice),
-        (Laxity::UpdatesAnything, ProofError::UpdatedTwice),
-        (Laxity::LooksFirst, ProofError::CreatedTwice),
-        (Laxity::RefusesAndWrites, ProofError::OtherBytes),
-        (Laxity::RefusesAll, ProofError::Neither),
+        (Laxity::Overwrites, SelfTestError::CreatedTwice),
+        (Laxity::UpdatesAnything, SelfTestError::UpdatedTwice),
+        (Laxity::LooksFirst, SelfTestError::CreatedTwice),
+        (Laxity::RefusesAndWrites, SelfTestError::OtherBytes),
+        (Laxity::RefusesAll, SelfTestError::Neither),
     ];
     for (laxity, expected) in table {
-        let error = over(Lax::new(laxity)).prove([7; 16]).unwrap_err();
+        let error = over(Lax::new(laxity)).self_test([7; 16]).unwrap_err();
         let StoreError::Unusable { source, .. } = &error else { panic!("{laxity:?}: {error:?}") };
         assert_eq!(source.downcast_ref(), Some(&expected), "{laxity:?}");
         assert!(said(&error).contains("the test's store"), "{error}");
@@ -193,17 +193,17 @@ fn a_store_that_lets_two_writers_through_is_refused_by_name() {
 #[test]
 fn a_store_without_versions_is_refused() {
     let store = over(Lax::new(Laxity::Unversioned));
-    let error = store.prove([7; 16]).unwrap_err();
+    let error = store.self_test([7; 16]).unwrap_err();
     assert!(matches!(reason(&error), ObjectError::Unversioned(_)), "{error:?}");
-    let error = store.write(&Change::of("One", put("plan/a", b"1"))).unwrap_err();
+    let error = store.write(&Change::single("One", put("plan/a", b"1"))).unwrap_err();
     assert!(matches!(error, StoreError::Unknown { .. }), "{error:?}");
 }
 
 #[test]
-fn a_folder_is_sent_to_the_kind_that_is_meant_for_it() {
+fn a_folder_location_suggests_the_local_backend() {
     let folder = tempfile::tempdir().unwrap();
     let files = LocalFileSystem::new_with_prefix(folder.path()).unwrap();
-    let error = over(Arc::new(files)).prove([7; 16]).unwrap_err();
+    let error = over(Arc::new(files)).self_test([7; 16]).unwrap_err();
     assert!(matches!(reason(&error), ObjectError::Unconditional { .. }), "{error:?}");
     assert!(said(&error).contains("choose the ledger kind local"), "{}", said(&error));
 }
@@ -214,7 +214,7 @@ fn a_record_beyond_the_limit_is_neither_written_nor_read() {
     let inner = Arc::new(InMemory::new());
     let store = over(Arc::clone(&inner) as Arc<dyn ObjectStore>);
     let error =
-        store.write(&Change::of("Large", put("plan/a", &vec![b'a'; MOST + 1]))).unwrap_err();
+        store.write(&Change::single("Large", put("plan/a", &vec![b'a'; MOST + 1]))).unwrap_err();
     assert!(matches!(reason(&error), ObjectError::TooLarge { most: MOST, .. }), "{error:?}");
     assert_eq!(store.read(&[name("plan/a")]).unwrap(), [None]);
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
@@ -227,7 +227,7 @@ fn a_record_beyond_the_limit_is_neither_written_nor_read() {
 }
 
 #[test]
-fn whoever_waits_for_an_answer_hinders_nobody_else() {
+fn a_pending_request_does_not_block_others() {
     let lax = Lax::new(Laxity::Slow);
     let store = Arc::new(over(Arc::clone(&lax) as Arc<dyn ObjectStore>));
     let waiting = {
@@ -240,11 +240,11 @@ fn whoever_waits_for_an_answer_hinders_nobody_else() {
     let start = Instant::now();
     for number in 0..20 {
         let record = format!("plan/{number}");
-        store.write(&Change::of("One", put(&record, b"1"))).unwrap();
+        store.write(&Change::single("One", put(&record, b"1"))).unwrap();
     }
     assert!(!waiting.is_finished(), "{:?}", start.elapsed());
     let error = waiting.join().unwrap().unwrap_err();
-    assert!(matches!(reason(&error), ObjectError::Silent { .. }), "{error:?}");
+    assert!(matches!(reason(&error), ObjectError::NoResponse { .. }), "{error:?}");
 }
 
 #[test]
@@ -252,7 +252,7 @@ fn a_store_can_be_used_and_dropped_within_another_runtime() {
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     runtime.block_on(async {
         let store = over(Arc::new(InMemory::new()));
-        store.write(&Change::of("One", put("plan/a", b"1"))).unwrap();
+        store.write(&Change::single("One", put("plan/a", b"1"))).unwrap();
         assert_eq!(store.names(&name("plan")).unwrap(), [name("plan/a")]);
     });
 }

@@ -3,15 +3,15 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use countersign::ledger::object_store::{Bucket, LocationError, ObjectError, Objects};
+use countersign::ledger::object_store::{Bucket, BucketStore, LocationError, ObjectError};
 use countersign::ledger::store::{Store as _, StoreError};
-use countersign::ledger::{Home, Ledger};
+use countersign::ledger::{Ledger, LedgerBackend};
 
 use super::{name, reason, said};
 use crate::support::apply::*;
 use crate::support::crash::{child, folder};
-use crate::support::http::{Connection, answer};
-use crate::support::localstack::{at, bucket};
+use crate::support::http::{Connection, build_response};
+use crate::support::localstack::{bucket, bucket_at};
 use crate::support::tcp_server::{Listener, Port};
 
 fn located(url: &str, region: Option<&str>, endpoint: Option<&str>) -> Bucket {
@@ -21,7 +21,7 @@ fn located(url: &str, region: Option<&str>, endpoint: Option<&str>) -> Bucket {
         endpoint: endpoint.map(str::to_owned),
         profile: None,
         lease: Duration::from_secs(2),
-        patience: Duration::from_secs(3),
+        timeout: Duration::from_secs(3),
     }
 }
 
@@ -30,7 +30,7 @@ fn nothing(_: &str) -> Option<String> {
 }
 
 #[test]
-fn a_location_that_cannot_be_says_what_is_wrong_with_it() {
+fn an_invalid_location_is_explained() {
     use LocationError::{Endpoint, Folder, Part, Prefix, Region, Scheme};
     let own = Some("https://s3.example");
     let table = [
@@ -63,7 +63,7 @@ fn a_location_that_cannot_be_says_what_is_wrong_with_it() {
         ("s3://ledger/shop", Some("https://user:SENTINEL@s3.example"), Endpoint),
     ];
     for (url, endpoint, expected) in table {
-        let error = Objects::open(&located(url, None, endpoint), &nothing).unwrap_err();
+        let error = BucketStore::open(&located(url, None, endpoint), &nothing).unwrap_err();
         let ObjectError::Location(found) = reason(&error) else { panic!("{url}: {error:?}") };
         assert_eq!(*found, expected, "{url} {endpoint:?}");
         assert!(!said(&error).contains("SENTINEL"), "{}", said(&error));
@@ -75,11 +75,11 @@ fn empty() -> (Listener, Arc<Mutex<Vec<String>>>) {
     let seen = Arc::new(Mutex::new(Vec::new()));
     let kept = Arc::clone(&seen);
     let listening = Port::free().open(move |peer| {
-        let mut connection = Connection::over(&peer.stream).unwrap();
+        let mut connection = Connection::from_tcp(&peer.stream).unwrap();
         while let Ok(Some(request)) = connection.request() {
             kept.lock().unwrap().push(format!("{} {}", request.method(), request.target()));
             let body = b"<Error><Code>NoSuchKey</Code></Error>";
-            if connection.send(&answer("404 Not Found", "", body)).is_err() {
+            if connection.send(&build_response("404 Not Found", "", body)).is_err() {
                 return;
             }
         }
@@ -123,7 +123,7 @@ fn every_provider_is_asked_at_the_endpoint_of_the_configuration() {
         let (server, seen) = empty();
         let endpoint = format!("http://{}", server.address());
         let bucket = located(url, Some("us-east-1"), Some(&endpoint));
-        let store = Objects::open(&bucket, &environment).unwrap();
+        let store = BucketStore::open(&bucket, &environment).unwrap();
         let found = store.read(&[name("plan/a")]);
         assert_eq!(found.unwrap_or_else(|error| panic!("{}", said(&error))), [None], "{url}");
         assert_eq!(*seen.lock().unwrap(), [expected]);
@@ -141,7 +141,7 @@ fn credentials_that_cannot_be_used_are_named_and_not_shown() {
     for (url, variable, value) in table {
         let environment = |name: &str| (name == variable).then(|| value.to_owned());
         let bucket = located(url, Some("us-east-1"), None);
-        let error = Objects::open(&bucket, &environment).unwrap_err();
+        let error = BucketStore::open(&bucket, &environment).unwrap_err();
         let ObjectError::Location(LocationError::Credentials(named)) = reason(&error) else {
             panic!("{variable}: {error:?}")
         };
@@ -196,9 +196,9 @@ fn no_variable_of_the_process_moves_the_ledger() {
 #[ignore = "run by no_variable_of_the_process_moves_the_ledger"]
 fn child_makes_a_ledger() {
     assert!(folder().is_dir());
-    let bucket = at(&std::env::var("COUNTERSIGN_TEST_BUCKET").unwrap());
-    let store = Objects::open(&bucket, &|name: &str| std::env::var(name).ok()).unwrap();
-    Ledger::create(Home::shared(Arc::new(store)), &label("shop"), id(1), now()).unwrap();
+    let bucket = bucket_at(&std::env::var("COUNTERSIGN_TEST_BUCKET").unwrap());
+    let store = BucketStore::open(&bucket, &|name: &str| std::env::var(name).ok()).unwrap();
+    Ledger::create(LedgerBackend::shared(Arc::new(store)), &label("shop"), id(1), now()).unwrap();
 }
 
 #[test]
@@ -209,7 +209,8 @@ fn a_runner_without_credentials_is_told_so() {
     // Whoever gives out credentials to a machine, here nobody.
     let environment =
         |name: &str| (name == "IDENTITY_ENDPOINT").then(|| "http://127.0.0.1:9/token".to_owned());
-    let error = Objects::open(&bucket, &environment).unwrap().read(&[name("head")]).unwrap_err();
+    let error =
+        BucketStore::open(&bucket, &environment).unwrap().read(&[name("head")]).unwrap_err();
     assert!(matches!(&error, StoreError::Unusable { .. }), "{error:?}");
     assert!(matches!(reason(&error), ObjectError::Credentials { .. }), "{error:?}");
     assert!(said(&error).contains("no credentials") && said(&error).contains("127.0.0.1:9"));

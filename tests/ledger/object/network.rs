@@ -3,13 +3,13 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use countersign::ledger::object_store::{Bucket, ObjectError, Objects};
+use countersign::ledger::object_store::{Bucket, BucketStore, ObjectError};
 use countersign::ledger::store::{Change, Put, Store as _, StoreError, Version};
-use countersign::ledger::{Home, Ledger, LedgerError};
+use countersign::ledger::{Ledger, LedgerBackend, LedgerError};
 
 use super::{name, objects, put, reason, said};
 use crate::support::apply::*;
-use crate::support::http::{Connection, answer};
+use crate::support::http::{Connection, build_response};
 use crate::support::localstack::{address, bucket, credentials};
 use crate::support::proxy::{Fault, Proxy, Rule};
 use crate::support::tcp_server::{Listener, Port};
@@ -20,21 +20,21 @@ const PATIENCE: Duration = Duration::from_secs(3);
 fn behind() -> (Proxy, Bucket, Bucket) {
     let straight = bucket();
     let upstream: SocketAddr = address().strip_prefix("http://").unwrap().parse().unwrap();
-    let proxy = Proxy::before(upstream);
+    let proxy = Proxy::new(upstream);
     let endpoint = Some(format!("http://{}", proxy.address()));
-    let bucket = Bucket { endpoint, patience: PATIENCE, ..straight.clone() };
+    let bucket = Bucket { endpoint, timeout: PATIENCE, ..straight.clone() };
     (proxy, bucket, straight)
 }
 
 /// A server that answers every request alike.
 fn answering(status: &'static str, fields: &'static str, body: &'static str) -> (Listener, Bucket) {
-    answering_by(move |_| answer(status, fields, body.as_bytes()))
+    answering_by(move |_| build_response(status, fields, body.as_bytes()))
 }
 
 /// A server that answers by the method of a request.
 fn answering_by(answer: impl Fn(&str) -> Vec<u8> + Send + Sync + 'static) -> (Listener, Bucket) {
     let listening = Port::free().open(move |peer| {
-        let mut connection = Connection::over(&peer.stream).unwrap();
+        let mut connection = Connection::from_tcp(&peer.stream).unwrap();
         while let Ok(Some(request)) = connection.request() {
             let sent = connection.send(&answer(request.method()));
             if sent.is_err() {
@@ -48,13 +48,13 @@ fn answering_by(answer: impl Fn(&str) -> Vec<u8> + Send + Sync + 'static) -> (Li
         endpoint: Some(format!("http://{}", listening.address())),
         profile: None,
         lease: Duration::from_secs(2),
-        patience: PATIENCE,
+        timeout: PATIENCE,
     };
     (listening, bucket)
 }
 
 fn one(bytes: &[u8], expected: Option<Version>) -> Change {
-    Change::of("One", Put { expected, ..put("plan/a", bytes) })
+    Change::single("One", Put { expected, ..put("plan/a", bytes) })
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn a_write_whose_answer_was_lost_is_found_by_reading_back() {
         // Nothing was lost that another write would have to be afraid of.
         let late = store.write(&one(b"3", Some(first)));
         assert!(matches!(late, Err(StoreError::Conflict(_))), "{fault:?}: {late:?}");
-        let times = proxy.take_seen().iter().filter(|seen| seen.method == "PUT").count();
+        let times = proxy.take_requests().iter().filter(|seen| seen.method == "PUT").count();
         assert!((4..=5).contains(&times), "{fault:?}: {times}");
     }
 }
@@ -128,7 +128,9 @@ fn a_later_step_is_not_written_when_an_earlier_one_failed() {
     proxy.add(Rule::each(Fault::Answer(403)).on(("PUT", "plan/b")));
     let steps =
         vec![vec![put("plan/a", b"1")], vec![put("plan/b", b"1")], vec![put("plan/c", b"1")]];
-    let error = store.write(&Change { why: "Steps".to_owned(), steps, along: None }).unwrap_err();
+    let error = store
+        .write(&Change { message: "Steps".to_owned(), steps, branch_update: None })
+        .unwrap_err();
     assert!(matches!(error, StoreError::Unusable { .. }), "{error:?}");
     assert_eq!(objects(&straight).names(&name("plan")).unwrap(), [name("plan/a")]);
 }
@@ -143,7 +145,7 @@ fn a_server_that_is_not_there_is_unusable_and_says_where() {
         store.read(&[name("plan/a")]).unwrap_err(),
         store.names(&name("plan")).unwrap_err(),
         store.write(&one(b"1", None)).unwrap_err(),
-        store.prove([7; 16]).unwrap_err(),
+        store.self_test([7; 16]).unwrap_err(),
     ] {
         let StoreError::Unusable { place, .. } = &error else { panic!("{error:?}") };
         assert!(place.contains(&proxy.address().to_string()), "{place}");
@@ -186,7 +188,7 @@ fn what_a_server_answers_is_said_in_words() {
         let store = objects(&bucket);
         let read = store.read(&[name("plan/a")]).unwrap_err();
         let listed = store.names(&name("plan")).unwrap_err();
-        let proved = store.prove([7; 16]).unwrap_err();
+        let proved = store.self_test([7; 16]).unwrap_err();
         for error in [read, listed, proved] {
             assert!(said(&error).starts_with("the ledger at s3://ledger/shop at "), "{error}");
             assert!(means(reason(&error)), "{status}: {error:?}");
@@ -202,10 +204,10 @@ fn a_server_that_agrees_to_everything_is_no_store() {
     let error = store.read(&[name("plan/a")]).unwrap_err();
     assert!(matches!(reason(&error), ObjectError::Unversioned(_)), "{error:?}");
     let error = store.names(&name("plan")).unwrap_err();
-    assert!(matches!(reason(&error), ObjectError::Unasked { .. }), "{error:?}");
+    assert!(matches!(reason(&error), ObjectError::Client { .. }), "{error:?}");
     let error = store.write(&one(b"1", None)).unwrap_err();
     assert!(matches!(error, StoreError::Unknown { .. }), "{error:?}");
-    assert!(matches!(store.prove([7; 16]), Err(StoreError::Unusable { .. })));
+    assert!(matches!(store.self_test([7; 16]), Err(StoreError::Unusable { .. })));
 }
 
 #[test]
@@ -215,7 +217,7 @@ fn a_write_that_was_refused_did_not_happen_and_is_not_sent_again() {
         proxy.add(Rule::each(Fault::Answer(status)).on(("PUT", "")));
         let error = objects(&bucket).write(&one(b"1", None)).unwrap_err();
         assert_eq!(matches!(error, StoreError::Unusable { .. }), unusable, "{status}: {error:?}");
-        assert_eq!(proxy.take_seen().len(), 1, "{status}");
+        assert_eq!(proxy.take_requests().len(), 1, "{status}");
         assert_eq!(objects(&straight).read(&[name("plan/a")]).unwrap(), [None], "{status}");
     }
     // A server that goes on failing says so, and the record shows that it was not written.
@@ -235,8 +237,8 @@ fn a_write_that_a_gateway_gave_up_is_not_known() {
         ("500 Oh", true),
     ] {
         let (_server, bucket) = answering_by(move |method| match method {
-            "PUT" => answer(status, "", b""),
-            _ => answer("404 No", "", b"<Error><Code>NoSuchKey</Code></Error>"),
+            "PUT" => build_response(status, "", b""),
+            _ => build_response("404 No", "", b"<Error><Code>NoSuchKey</Code></Error>"),
         });
         let error = objects(&bucket).write(&one(b"1", None)).unwrap_err();
         let unusable = matches!(error, StoreError::Unusable { .. });
@@ -255,9 +257,9 @@ fn a_slow_or_stalled_server_is_given_up_in_time() {
     proxy.add(Rule::each(Fault::Stall));
     let start = Instant::now();
     let error = store.read(&[name("plan/a")]).unwrap_err();
-    assert!(matches!(reason(&error), ObjectError::Silent { .. }), "{error:?}");
+    assert!(matches!(reason(&error), ObjectError::NoResponse { .. }), "{error:?}");
     let error = store.names(&name("plan")).unwrap_err();
-    assert!(matches!(reason(&error), ObjectError::Silent { .. }), "{error:?}");
+    assert!(matches!(reason(&error), ObjectError::NoResponse { .. }), "{error:?}");
     assert!(start.elapsed() < PATIENCE * 2 + Duration::from_secs(1), "{:?}", start.elapsed());
 }
 
@@ -265,11 +267,11 @@ fn a_slow_or_stalled_server_is_given_up_in_time() {
 fn a_bucket_that_is_not_there_is_named() {
     let there = bucket();
     let bucket = Bucket { url: "s3://nowhere-to-be-found/shop".to_owned(), ..there };
-    let home = || Home::shared(std::sync::Arc::new(objects(&bucket)));
+    let home = || LedgerBackend::shared(std::sync::Arc::new(objects(&bucket)));
     let made = Ledger::create(home(), &label("shop"), id(1), now()).map(drop);
     for result in [made, Ledger::open(home(), &label("shop")).map(drop)] {
         let Err(error @ LedgerError::Unusable { .. }) = &result else { panic!("{result:?}") };
-        let text = countersign::error_chain::line(error);
+        let text = countersign::error_chain::to_line(error);
         assert!(text.contains("there is no bucket or container nowhere-to-be-found"), "{text}");
     }
 }
@@ -295,13 +297,13 @@ fn no_error_and_no_debug_text_shows_a_credential() {
         [("403 No", quoted), ("400 No", quoted), ("500 Oh", quoted), ("403 No", stranger)]
     {
         let (_server, bucket) = answering(status, "", body);
-        let store = Objects::open(&bucket, &environment).unwrap();
-        texts.push(format!("{store:?} {} {bucket:?}", store.place()));
+        let store = BucketStore::open(&bucket, &environment).unwrap();
+        texts.push(format!("{store:?} {} {bucket:?}", store.location()));
         let errors = [
             store.read(&[name("plan/a")]).unwrap_err(),
             store.names(&name("plan")).unwrap_err(),
             store.write(&one(b"1", None)).unwrap_err(),
-            store.prove([7; 16]).unwrap_err(),
+            store.self_test([7; 16]).unwrap_err(),
         ];
         for error in errors {
             texts.push(format!("{error:?} {}", said(&error)));

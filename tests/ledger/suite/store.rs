@@ -1,6 +1,6 @@
 //! The store contract that the ledger builds on.
 
-use countersign::ledger::store::{Change, Found, Name, Put, StoreError};
+use countersign::ledger::store::{Change, Name, Put, StoreError, StoredRecord};
 
 use super::{Place, name, read, write};
 
@@ -11,19 +11,19 @@ pub(crate) fn a_record_is_written_once_and_changed_only_from_what_was_read(place
     let first = write(&one, &record, b"1", None).unwrap();
     let conflict = |result| assert!(matches!(result, Err(StoreError::Conflict(_))), "{result:?}");
     conflict(write(&other, &record, b"2", None));
-    let Found { bytes, version } = read(&other, &record).unwrap();
+    let StoredRecord { bytes, version } = read(&other, &record).unwrap();
     assert_eq!((bytes.as_slice(), &version), (&b"1"[..], &first));
     let second = write(&other, &record, b"2", Some(&version)).unwrap();
     conflict(write(&one, &record, b"3", Some(&first)));
     conflict(write(&one, &name("plan/b"), b"3", Some(&first)));
-    let found = Found { bytes: b"2".to_vec(), version: second };
+    let found = StoredRecord { bytes: b"2".to_vec(), version: second };
     assert_eq!(read(&one, &record).unwrap(), found);
 }
 
 pub(crate) fn a_change_of_several_records_is_refused_at_the_first_that_differs(place: &Place) {
     let home = place.home();
     let put = |text: &str, expected| Put { name: name(text), bytes: text.into(), expected };
-    let change = |steps| Change { why: "Several".to_owned(), steps, along: None };
+    let change = |steps| Change { message: "Several".to_owned(), steps, branch_update: None };
     let taken = write(&home, &name("taken"), b"before", None).unwrap();
     let refused = change(vec![vec![put("taken", None)], vec![put("after", None)]]);
     let refused = place.home().store().write(&refused);
@@ -68,7 +68,7 @@ pub(crate) fn a_journal_has_one_writer_and_keeps_its_lines(place: &Place) {
     let mut journal = journals.start(&journal_name).unwrap();
     assert!(journals.lines(&journal_name).unwrap().is_empty());
     journal.push(b"one").unwrap();
-    journal.note(b"two").unwrap();
+    journal.push_buffered(b"two").unwrap();
     journal.push(b"").unwrap();
     let lines = place.home().journals().lines(&journal_name).unwrap();
     assert_eq!(lines, [&b"one"[..], b"two", b""]);

@@ -1,17 +1,17 @@
 //! Every backend records the highest trust root version.
 
-use countersign::ledger::{Ledger, LedgerError, Spending};
+use countersign::ledger::{Ledger, LedgerError, SpendRequest};
 
 use super::Place;
 use crate::support::apply::*;
 
 pub(crate) fn trust_never_goes_back(place: &Place) {
     let ledger = place.created();
-    assert_eq!(ledger.trust_seen().unwrap(), None);
+    assert_eq!(ledger.latest_trust().unwrap(), None);
     let (old, new) = (plan("old"), plan("new"));
     let lock = locked(&ledger, "main", plan("a"), false);
     lock.check_trust(3, old).unwrap();
-    assert_eq!(ledger.trust_seen().unwrap(), None, "a check records nothing");
+    assert_eq!(ledger.latest_trust().unwrap(), None, "a check records nothing");
     ledger.release(lock).unwrap();
     let spend = |number: u64, version, digest| {
         let name = format!("t{number}");
@@ -20,7 +20,7 @@ pub(crate) fn trust_never_goes_back(place: &Place) {
         let (approvals, apply_id) = (ids(&[number]), id(100 + number));
         let trust = (version, digest);
         let spending =
-            Spending { approvals, apply_id, resume: false, branch: None, trust, now: now() };
+            SpendRequest { approvals, apply_id, resume: false, branch: None, trust, now: now() };
         let spent = ledger.spend(lock, spending).map(drop);
         assert_eq!(checked, spent.is_ok(), "{number}");
         spent
@@ -34,9 +34,9 @@ pub(crate) fn trust_never_goes_back(place: &Place) {
         let older = spend(number, version, digest);
         let older = matches!(older, Err(LedgerError::TrustRolledBack { seen: 5, .. }));
         assert!(older, "{version}");
-        assert!(ledger.rounds(plan(&format!("t{number}"))).unwrap().is_empty());
+        assert!(ledger.attempts(plan(&format!("t{number}"))).unwrap().is_empty());
     }
-    assert_eq!(place.opened().trust_seen().unwrap(), Some((5, new)));
+    assert_eq!(place.opened().latest_trust().unwrap(), Some((5, new)));
 }
 
 /// An apply of another target goes by a newer trust root while this one holds its lock.
@@ -49,7 +49,7 @@ pub(crate) fn an_older_trust_root_is_refused_although_a_newer_one_came_after_the
         let trust = (version, plan(&format!("trust {version}")));
         ledger.spend(
             lock,
-            Spending { approvals, apply_id, resume: false, branch: None, trust, now: now() },
+            SpendRequest { approvals, apply_id, resume: false, branch: None, trust, now: now() },
         )
     };
     drop(spend(&ledger, locked(&ledger, "first", plan("a"), false), 1, 5).unwrap());
@@ -61,7 +61,7 @@ pub(crate) fn an_older_trust_root_is_refused_although_a_newer_one_came_after_the
         matches!(older, Err(LedgerError::TrustRolledBack { seen: 6, offered: 5 })),
         "{older:?}"
     );
-    assert!(place.opened().rounds(plan("b")).unwrap().is_empty());
+    assert!(place.opened().attempts(plan("b")).unwrap().is_empty());
     let lock = locked(&ledger, "main", plan("b"), false);
     drop(spend(&ledger, lock, 4, 6).unwrap());
 }

@@ -2,15 +2,15 @@
 
 use countersign::custody::vault::Vault;
 use countersign::document::effect::PreviewState;
-use countersign::targets::kubernetes::client::Access;
-use countersign::targets::kubernetes::preview::{Reach, observe};
+use countersign::targets::kubernetes::client::ClusterConfig;
+use countersign::targets::kubernetes::preview::{ClusterConnection, observe};
 use serde_json::{Value, json};
 
 use super::super::label;
 use super::{Stage, access, state, texts};
 use crate::support::cluster::client::MERGE;
 use crate::support::cluster::inputs::proposal;
-use crate::support::proxy::Seen;
+use crate::support::proxy::RecordedRequest;
 
 /// Scaling is written down as somebody's own only where somebody owned the replicas before.
 #[test]
@@ -73,9 +73,9 @@ fn a_removal_that_somebody_else_undoes_is_said_to_be_without_effect() {
 fn many_objects_of_a_kind_are_read_by_one_list_and_few_by_their_names() {
     let stage = Stage::new();
     let (proxy, folder) = (stage.cluster.proxy(), tempfile::tempdir().unwrap());
-    let kubeconfig = vec![stage.user.kubeconfig_by(folder.path(), &proxy)];
-    let access = Access { kubeconfig, ..access(&stage.user, stage.folder.path()) };
-    let reach = Reach::new(access, label("main"), Vault::empty());
+    let kubeconfig = vec![stage.user.kubeconfig_via(folder.path(), &proxy)];
+    let access = ClusterConfig { kubeconfig, ..access(&stage.user, stage.folder.path()) };
+    let reach = ClusterConnection::new(access, label("main"), Vault::empty());
     let names = ["c0", "c1", "c2", "c3", "c4"];
     for name in names {
         stage.made("countersign", &stage.configmap(name, json!({"a": "1"})));
@@ -86,10 +86,11 @@ fn many_objects_of_a_kind_are_read_by_one_list_and_few_by_their_names() {
         let change = |name| json!({"apply": stage.configmap(name, json!({"a": "2"}))});
         let operations: Vec<Value> = names.iter().copied().map(change).collect();
         let found = observe(proposal(json!(operations)), &stage.target(), &reach).unwrap();
-        let seen = proxy.take_seen();
+        let seen = proxy.take_requests();
         assert!(!seen.iter().any(|seen| seen.writes), "{seen:?}");
-        let read = |seen: &&Seen| seen.method == "GET" && seen.target.contains("/configmaps");
-        let path = |seen: &Seen| seen.target.split('?').next().unwrap().to_owned();
+        let read =
+            |seen: &&RecordedRequest| seen.method == "GET" && seen.target.contains("/configmaps");
+        let path = |seen: &RecordedRequest| seen.target.split('?').next().unwrap().to_owned();
         let mut reads: Vec<String> = seen.iter().filter(read).map(path).collect();
         reads.sort();
         assert_eq!(reads, expected);

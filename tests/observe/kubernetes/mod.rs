@@ -20,8 +20,8 @@ use countersign::custody::vault::Vault;
 use countersign::document::effect::PreviewState;
 use countersign::objects::observed::ObservedChange;
 use countersign::target::Observed;
-use countersign::targets::kubernetes::client::{Access, Cluster as Connection};
-use countersign::targets::kubernetes::preview::{ObserveError, Reach, observe};
+use countersign::targets::kubernetes::client::{Cluster as Connection, ClusterConfig};
+use countersign::targets::kubernetes::preview::{ClusterConnection, ObserveError, observe};
 use serde_json::{Value, json};
 
 use super::label;
@@ -63,13 +63,13 @@ fn authority() -> &'static str {
     })
 }
 
-fn access(user: &User, folder: &std::path::Path) -> Access {
-    Access {
+fn access(user: &User, folder: &std::path::Path) -> ClusterConfig {
+    ClusterConfig {
         kubeconfig: vec![user.kubeconfig(folder)],
         context: "prod".to_owned(),
-        patience: Duration::from_secs(60),
+        timeout: Duration::from_secs(60),
         proxies: Default::default(),
-        pod: None,
+        in_cluster: None,
     }
 }
 
@@ -86,7 +86,7 @@ struct Stage {
 impl Stage {
     fn new() -> Self {
         let stage = Self::without_rights();
-        stage.cluster.made(&rights::target(stage.name(), stage.user.name()));
+        stage.cluster.apply_all(&rights::target(stage.name(), stage.user.name()));
         let verbs = json!(["get", "create", "patch", "delete"]);
         let pods = json!([{"apiGroups": [""], "resources": ["pods"], "verbs": verbs}]);
         stage.cluster.grant(&stage.user, Some(stage.name()), &pods);
@@ -140,8 +140,8 @@ impl Stage {
         }
     }
 
-    fn reach(&self, vault: Vault) -> Reach {
-        Reach::new(access(&self.user, self.folder.path()), label("main"), vault)
+    fn reach(&self, vault: Vault) -> ClusterConnection {
+        ClusterConnection::new(access(&self.user, self.folder.path()), label("main"), vault)
     }
 
     /// What comes of operations, as a proposal has them.
@@ -167,7 +167,7 @@ impl Stage {
     /// What is wrong with one operation.
     fn refused(&self, operation: Value) -> String {
         let error = self.observe(json!([operation])).unwrap_err();
-        countersign::error_chain::line(&error)
+        countersign::error_chain::to_line(&error)
     }
 
     /// An object of this namespace, whoever makes it.

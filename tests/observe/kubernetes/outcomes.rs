@@ -10,7 +10,7 @@ use super::{Stage, state, texts, uid};
 use crate::support::cluster::random;
 
 #[test]
-fn an_object_that_is_not_there_is_created_and_nothing_is_made() {
+fn a_missing_object_is_previewed_as_a_creation_without_writing() {
     let stage = Stage::new();
     let body = stage.configmap("flags", json!({"beta": "on"}));
     let change = stage.one(json!({"apply": body}));
@@ -22,7 +22,7 @@ fn an_object_that_is_not_there_is_created_and_nothing_is_made() {
 }
 
 #[test]
-fn what_is_there_is_bound_by_its_uid_and_seen_without_the_servers_books() {
+fn an_existing_object_is_bound_by_uid_without_server_metadata() {
     let stage = Stage::new();
     let live = stage.made("countersign", &stage.configmap("flags", json!({"a": "1", "b": "2"})));
     let body = stage.configmap("flags", json!({"a": "1", "c": "3"}));
@@ -116,7 +116,7 @@ fn patches_are_previewed_with_the_version_that_was_read() {
 }
 
 #[test]
-fn what_a_part_leaves_out_and_must_not_is_refused_with_the_way_to_change_parts() {
+fn an_incomplete_apply_is_refused_with_a_hint_to_patch() {
     let stage = Stage::new();
     let whole = stage.deployment("web", json!({"replicas": 1}));
     stage.made("countersign", &whole);
@@ -159,7 +159,7 @@ fn what_is_not_there_is_neither_patched_nor_deleted() {
 }
 
 #[test]
-fn what_goes_already_is_blocked() {
+fn a_terminating_object_is_blocked() {
     let stage = Stage::new();
     let mut body = stage.configmap("old", json!({"a": "1"}));
     body["metadata"]["finalizers"] = json!(["example.invalid/hold"]);
@@ -222,7 +222,7 @@ fn an_object_of_argo_cd_or_flux_is_left_alone_unless_that_is_allowed() {
 }
 
 #[test]
-fn a_field_that_cannot_be_changed_needs_a_replacement_and_a_word_for_it() {
+fn an_immutable_field_needs_explicit_replacement() {
     let stage = Stage::new();
     let live = stage.made("countersign", &stage.deployment("web", json!({"replicas": 0})));
     let mut body = stage.deployment("web", json!({"replicas": 0}));
@@ -246,7 +246,7 @@ fn a_field_that_cannot_be_changed_needs_a_replacement_and_a_word_for_it() {
 }
 
 #[test]
-fn a_quota_says_no_in_its_own_words() {
+fn a_quota_denial_is_quoted() {
     let stage = Stage::new();
     stage.made(
         "admin",
@@ -289,7 +289,7 @@ fn what_the_api_does_not_know_is_an_error_of_the_operation() {
 }
 
 #[test]
-fn a_namespace_that_is_not_there_or_ends_takes_nothing() {
+fn a_missing_or_terminating_namespace_accepts_nothing() {
     let mut stage = Stage::new();
     stage.lines = "cluster-scoped = true".to_owned();
     let admin = stage.cluster.admin();
@@ -363,7 +363,7 @@ fn a_webhook_without_dry_runs_leaves_the_outcome_open() {
     let stage = Stage::new();
     // Version v1 takes none that cannot be previewed; an older server may have kept one.
     let name = format!("observe-{}", random());
-    stage.cluster.kept("validatingwebhookconfigurations", &json!({
+    stage.cluster.write_to_etcd("validatingwebhookconfigurations", &json!({
         "apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration",
         "metadata": {
             "name": name, "uid": format!("5f5b3b0e-0000-4000-8000-{}", &random()[..12]),

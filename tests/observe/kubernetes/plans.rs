@@ -10,7 +10,7 @@ use super::secrets::vault;
 use super::{Stage, proposal};
 
 fn planned(stage: &Stage, operations: &Value, vault: Vault) -> Plan {
-    let target = ClusterTarget { target: &stage.target(), reach: stage.reach(vault) };
+    let target = ClusterTarget { target: &stage.target(), connection: stage.reach(vault) };
     plan(proposal(operations.clone()), &target).unwrap()
 }
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 use countersign::custody::vault::Vault;
 use countersign::document::effect::PreviewState;
 use countersign::objects::observed::ObservedChange;
-use countersign::targets::kubernetes::client::{Access, Proxies};
-use countersign::targets::kubernetes::preview::{Reach, observe};
+use countersign::targets::kubernetes::client::{ClusterConfig, Proxies};
+use countersign::targets::kubernetes::preview::{ClusterConnection, observe};
 use serde_json::{Value, json};
 
 use super::super::label;
@@ -23,15 +23,15 @@ fn with(
 ) -> ObservedChange {
     let proxy = stage.cluster.proxy();
     let hold = Rule::each(Fault::Hold(Duration::from_millis(400)));
-    proxy.add(hold.which(is_dry_run).times(times));
-    let access = Access {
-        kubeconfig: vec![stage.user.kubeconfig_by(stage.folder.path(), &proxy)],
+    proxy.add(hold.filter(is_dry_run).times(times));
+    let access = ClusterConfig {
+        kubeconfig: vec![stage.user.kubeconfig_via(stage.folder.path(), &proxy)],
         context: "prod".to_owned(),
-        patience: Duration::from_secs(60),
+        timeout: Duration::from_secs(60),
         proxies: Proxies::default(),
-        pod: None,
+        in_cluster: None,
     };
-    let reach = Reach::new(access, label("main"), Vault::empty());
+    let reach = ClusterConnection::new(access, label("main"), Vault::empty());
     let target = stage.target();
     let mark = stage.cluster.mark();
     let found = std::thread::scope(|scope| {
@@ -50,7 +50,7 @@ fn with(
 /// Waits until a dry run is held; whether one is.
 fn held(proxy: &Proxy, over: impl Fn() -> bool) -> bool {
     while !over() {
-        if proxy.take_seen().iter().any(|seen| seen.fault.is_some()) {
+        if proxy.take_requests().iter().any(|seen| seen.fault.is_some()) {
             return true;
         }
         std::thread::sleep(Duration::from_millis(5));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use countersign::custody::vault::Vault;
 use countersign::objects::observed::ResourceList;
-use countersign::targets::kubernetes::preview::surroundings;
+use countersign::targets::kubernetes::preview::list_related_objects;
 use serde_json::json;
 
 use super::{Stage, planning};
@@ -46,9 +46,13 @@ fn lists_give_objects_or_say_that_they_were_refused() {
     ]
     .into();
     let mark = stage.cluster.mark();
-    let found =
-        surroundings(&wanted, &Arc::default(), &stage.target(), &stage.reach(Vault::empty()))
-            .unwrap();
+    let found = list_related_objects(
+        &wanted,
+        &Arc::default(),
+        &stage.target(),
+        &stage.reach(Vault::empty()),
+    )
+    .unwrap();
     assert!(stage.cluster.audit(stage.user.name(), mark).is_empty());
     let unresolved: Vec<_> = found.unresolved.iter().cloned().collect();
     assert_eq!(
@@ -73,9 +77,13 @@ fn a_star_stands_for_every_kind_that_a_namespace_can_hold() {
     let stage = partly();
     stage.made("other", &stage.configmap("flags", json!({"a": "1"})));
     let wanted = [list("", "*", stage.name())].into();
-    let found =
-        surroundings(&wanted, &Arc::default(), &stage.target(), &stage.reach(Vault::empty()))
-            .unwrap();
+    let found = list_related_objects(
+        &wanted,
+        &Arc::default(),
+        &stage.target(),
+        &stage.reach(Vault::empty()),
+    )
+    .unwrap();
     assert!(
         found.objects.contains_key(&format!("/ConfigMap/{}/flags", stage.name()).parse().unwrap())
     );

@@ -52,7 +52,7 @@ fn what_others_had_added_goes_with_a_replaced_object() {
 }
 
 #[test]
-fn what_the_cluster_makes_up_for_a_new_object_is_left_open() {
+fn server_generated_fields_of_a_new_object_are_left_unknown() {
     let stage = Stage::new();
     let job = |image: &str| {
         let container = json!({"name": "a", "image": image});

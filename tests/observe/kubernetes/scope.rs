@@ -22,7 +22,7 @@ fn another_cluster_than_the_pinned_one_is_named_and_nothing_else_is_asked() {
         error.to_string(),
         format!("context \"prod\" is cluster {found}, and target main is pinned to 7c1e52aa")
     );
-    assert!(error.is_of_another_target() && error.is_of_the_state());
+    assert!(error.is_target_mismatch() && error.is_state_conflict());
     assert!(stage.cluster.audit(stage.user.name(), mark).is_empty());
 }
 
@@ -34,7 +34,7 @@ fn a_copy_of_the_cluster_with_another_authority_is_refused() {
     target.ca = format!("sha256:{}", "0".repeat(64));
     let mark = stage.cluster.mark();
     let error = observe(proposal(operations), &target, &stage.reach(Vault::empty())).unwrap_err();
-    assert!(error.is_of_another_target() && error.is_of_the_state(), "{error:?}");
+    assert!(error.is_target_mismatch() && error.is_state_conflict(), "{error:?}");
     assert!(stage.cluster.audit(stage.user.name(), mark).is_empty());
 }
 
@@ -94,7 +94,7 @@ fn missing_permissions_are_named_before_the_first_dry_run() {
          patch configmaps flags in namespace {name}"
     );
     assert_eq!(said, expected);
-    assert!(!error.is_of_the_state() && !error.hint().is_empty());
+    assert!(!error.is_state_conflict() && !error.hint().is_empty());
     let sent = stage.cluster.audit(stage.user.name(), mark);
     assert!(sent.iter().all(|event| event.resource == "selfsubjectaccessreviews"), "{sent:?}");
 }
@@ -179,7 +179,7 @@ fn what_the_plan_makes_first_defers_what_needs_it() {
 }
 
 #[test]
-fn nothing_is_replaced_by_whoever_may_not_create_it() {
+fn replacement_needs_create_permission() {
     let stage = Stage::without_rights();
     let mut rules = planning();
     rules[2]["verbs"] = json!(["get", "patch", "delete"]);

@@ -122,7 +122,7 @@ fn an_object_that_needs_a_field_of_the_same_plan_is_deferred() {
         (&new, json!({"color": 1})),
     ] {
         let error = stage.observe(both(definition, spec.clone())).unwrap_err();
-        let told = countersign::error_chain::line(&error);
+        let told = countersign::error_chain::to_line(&error);
         assert!(
             told.contains("operation boat: ") && told.contains("/spec/colo")
                 || told.contains(".spec.color"),

@@ -9,11 +9,11 @@ use countersign::document::effect::{
 use countersign::document::ids::{Pointer, ResourceId};
 use countersign::document::operation::{Propagation, ResourceRef};
 use countersign::manifest::{Limits, read};
-use countersign::objects::assessment::{Assessment, Case};
-use countersign::objects::blast_radius::{Figures, figures, impact};
-use countersign::objects::class::{Difference, classify};
-use countersign::objects::facts::{Coverage, extract, surround, survey};
-use countersign::objects::observed::{ResourceList, Surroundings};
+use countersign::objects::assessment::{Assessment, ChangeView};
+use countersign::objects::blast_radius::{RadiusStats, impact, radius_stats};
+use countersign::objects::class::{ObjectDiff, classify};
+use countersign::objects::facts::{Coverage, extract, extract_all, fetch_related};
+use countersign::objects::observed::{RelatedObjects, ResourceList};
 use serde_json::{Value, json};
 
 /// One change as a target would show it.
@@ -29,8 +29,8 @@ pub(crate) struct Edit {
 }
 
 impl Edit {
-    pub(crate) fn difference(&self) -> Difference<'_> {
-        Difference::between(&self.resource, &self.before, &self.after)
+    pub(crate) fn difference(&self) -> ObjectDiff<'_> {
+        ObjectDiff::between(&self.resource, &self.before, &self.after)
     }
 }
 
@@ -48,7 +48,7 @@ pub(crate) struct Outcome {
     pub(crate) judged: BTreeMap<ResourceId, Assessment>,
     pub(crate) facts: Facts,
     pub(crate) impact: Impact,
-    pub(crate) figures: Figures,
+    pub(crate) figures: RadiusStats,
 }
 
 pub(crate) fn id(text: &str) -> ResourceId {
@@ -121,7 +121,7 @@ impl Trial {
 
     /// One more live object.
     pub(crate) fn with(mut self, object: Value) -> Self {
-        self.live.insert(ResourceRef::of(&object).unwrap().id(), object);
+        self.live.insert(ResourceRef::from_object(&object).unwrap().id(), object);
         self
     }
 
@@ -172,7 +172,8 @@ impl Trial {
     }
 
     fn push(mut self, actions: Vec<Step>, before: Value, after: Value) -> Self {
-        let resource = ResourceRef::of(if after.is_null() { &before } else { &after }).unwrap();
+        let resource =
+            ResourceRef::from_object(if after.is_null() { &before } else { &after }).unwrap();
         let preview = Preview { state: self.state, because: Because::Evaluated, by: String::new() };
         let propagation = after.is_null().then_some(Propagation::Background);
         let unknown = Vec::new();
@@ -180,10 +181,10 @@ impl Trial {
         self
     }
 
-    pub(crate) fn cases(&self) -> Vec<Case<'_>> {
+    pub(crate) fn cases(&self) -> Vec<ChangeView<'_>> {
         self.edits
             .iter()
-            .map(|edit| Case {
+            .map(|edit| ChangeView {
                 id: edit.resource.id(),
                 resource: &edit.resource,
                 actions: &edit.actions,
@@ -198,8 +199,8 @@ impl Trial {
             .collect()
     }
 
-    pub(crate) fn surroundings(&self) -> Surroundings {
-        Surroundings { objects: self.live.clone(), ..Surroundings::default() }
+    pub(crate) fn surroundings(&self) -> RelatedObjects {
+        RelatedObjects { objects: self.live.clone(), ..RelatedObjects::default() }
     }
 
     /// The facts of the plan; of a cluster, those that are read list by list are the same.
@@ -214,10 +215,10 @@ impl Trial {
     }
 
     /// What is read of the cluster, and the lists that it was read from.
-    pub(crate) fn read(&self) -> (Surroundings, BTreeSet<String>) {
+    pub(crate) fn read(&self) -> (RelatedObjects, BTreeSet<String>) {
         let mut read = BTreeSet::new();
-        let around = surround(&self.cases(), |lists: &BTreeSet<ResourceList>| {
-            let mut around = Surroundings::default();
+        let around = fetch_related(&self.cases(), |lists: &BTreeSet<ResourceList>| {
+            let mut around = RelatedObjects::default();
             for list in lists {
                 assert!(read.insert(spelled(list)), "{list:?} is read twice");
                 let held = self.live.iter().filter(|(id, object)| holds(list, id, object));
@@ -240,8 +241,8 @@ impl Trial {
         let judgements = classify(&cases, &facts);
         let impact = impact(&cases, &judgements, &facts, &BTreeSet::new());
         let all = cases.iter().map(|case| case.id.clone()).collect();
-        let far = survey(&cases, &self.surroundings(), self.coverage);
-        let figures = figures(&cases, &all, &far);
+        let far = extract_all(&cases, &self.surroundings(), self.coverage);
+        let figures = radius_stats(&cases, &all, &far);
         let judged = cases.iter().map(|case| case.id.clone()).zip(judgements).collect();
         Outcome { judged, facts, impact, figures }
     }
@@ -298,7 +299,7 @@ impl Outcome {
     }
 
     fn reach(&self) -> String {
-        let Figures { dependents, workloads, replicas, stateful } = self.figures;
+        let RadiusStats { dependents, workloads, replicas, stateful } = self.figures;
         format!("{dependents}/{workloads}/{replicas}/{stateful}")
     }
 }
@@ -340,7 +341,7 @@ impl Table {
         self.row(case, trial, class, flags);
         let outcome = trial.run();
         if outcome.reach() != reach {
-            let far = survey(&trial.cases(), &trial.surroundings(), trial.coverage);
+            let far = extract_all(&trial.cases(), &trial.surroundings(), trial.coverage);
             let names: BTreeSet<String> = far.edges.iter().map(|e| e.from.to_string()).collect();
             self.0.push(format!(
                 "{case}: wanted r={reach}, found r={}\n  {names:?}",

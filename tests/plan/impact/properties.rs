@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign::document::effect::{Certainty, Class, Facts, Flag, PreviewState};
 use countersign::objects::blast_radius::impact;
-use countersign::objects::class::{classify, sensitive};
+use countersign::objects::class::{classify, sensitive_paths};
 use countersign::objects::facts::{Coverage, extract};
-use countersign::objects::observed::Surroundings;
+use countersign::objects::observed::RelatedObjects;
 use serde_json::{Value, json};
 
 use super::harness::{Edit, Trial, id, shown};
@@ -251,7 +251,7 @@ fn a_tree_keeps_nothing_running_by_orphaning() {
 }
 
 #[test]
-fn limits_are_said() {
+fn limits_are_reported() {
     let mut many = Trial::empty();
     many = many.with(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "n"}}));
     for place in 0..1_002 {
@@ -266,7 +266,7 @@ fn limits_are_said() {
 }
 
 #[test]
-fn a_chain_that_is_too_long_is_said() {
+fn an_overlong_chain_is_reported() {
     let role = |place: usize, next: usize| {
         json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole",
             "metadata": {"name": format!("r{place}"), "labels": {"is": format!("l{place}")}},
@@ -309,14 +309,14 @@ fn every_class_is_counted_and_namespaces_are_named() {
 fn secret_values_are_sensitive_and_nothing_else_is() {
     let trial = Trial::shop().update("/Secret/shop/db", "/stringData/a~1b", json!("x"));
     let edit = &trial.edits[0];
-    let found: Vec<String> = sensitive(&edit.resource, &edit.before, &edit.after)
+    let found: Vec<String> = sensitive_paths(&edit.resource, &edit.before, &edit.after)
         .iter()
         .map(ToString::to_string)
         .collect();
     assert_eq!(found, ["/data/password", "/stringData/a~1b"]);
     let other = Trial::shop().update("/ConfigMap/shop/flags", "/data/beta", json!("on"));
     let edit = &other.edits[0];
-    assert!(sensitive(&edit.resource, &edit.before, &edit.after).is_empty());
+    assert!(sensitive_paths(&edit.resource, &edit.before, &edit.after).is_empty());
 }
 
 /// Objects of a large tree: a Deployment, its Service, a ConfigMap it reads and a policy each.
@@ -365,7 +365,7 @@ fn large_plans_take_near_linear_time() {
         }
         let (cases, around) = (
             trial.cases(),
-            Surroundings { objects: trial.live.clone(), ..Surroundings::default() },
+            RelatedObjects { objects: trial.live.clone(), ..RelatedObjects::default() },
         );
         let start = std::time::Instant::now();
         let read = trial.read().1.len();

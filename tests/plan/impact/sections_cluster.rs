@@ -1,11 +1,11 @@
 //! Sections B6 to B9: machinery, cluster, immutable paths, selectors.
 
-use countersign::objects::class::Difference;
+use countersign::objects::class::ObjectDiff;
 use serde_json::{Value, json};
 
+use super::harness::{Table, Trial, shown};
 use super::rows::Do::{Create, Delete, Set};
 use super::rows::{core, object, rows};
-use super::harness::{Table, Trial, shown};
 
 #[test]
 fn b6_machinery() {
@@ -204,11 +204,11 @@ fn b8_immutable_paths() {
         let trial = Trial::shop().update(name, pointer, value);
         let edit = &trial.edits[0];
         let found: Vec<String> =
-            edit.difference().fixed().iter().map(ToString::to_string).collect();
+            edit.difference().immutable_paths().iter().map(ToString::to_string).collect();
         let wanted: Vec<&str> = if wanted.is_empty() { vec![] } else { vec![wanted] };
         assert_eq!(found, wanted, "{name} {pointer}");
-        let created = Difference::between(&edit.resource, &Value::Null, &edit.after);
-        assert!(created.fixed().is_empty());
+        let created = ObjectDiff::between(&edit.resource, &Value::Null, &edit.after);
+        assert!(created.immutable_paths().is_empty());
     }
     let frozen = Trial::shop().live("/ConfigMap/shop/flags", "/immutable", json!(true)).update(
         "/ConfigMap/shop/flags",
@@ -216,7 +216,7 @@ fn b8_immutable_paths() {
         json!("x"),
     );
     let difference = frozen.edits[0].difference();
-    let paths = difference.fixed();
+    let paths = difference.immutable_paths();
     assert_eq!(paths.iter().map(|path| path.as_str()).collect::<Vec<_>>(), ["/data"]);
 }
 

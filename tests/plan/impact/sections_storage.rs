@@ -2,9 +2,9 @@
 
 use serde_json::json;
 
+use super::harness::{Trial, shown};
 use super::rows::Do::{Create, Delete, Set};
 use super::rows::{core, object, rows};
-use super::harness::{Trial, shown};
 
 #[test]
 fn b4_storage() {

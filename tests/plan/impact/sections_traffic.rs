@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
+use super::harness::{Table, Trial};
 use super::rows::Do::{Create, Delete, Replace, Set};
 use super::rows::{core, object, rows};
-use super::harness::{Table, Trial};
 
 #[test]
 fn b0_all_kinds() {

@@ -94,7 +94,7 @@ fn in_pairs(facts: &Facts) -> Facts {
 }
 
 #[test]
-fn services_that_select_the_same_say_what_a_link_for_each_pair_says() {
+fn grouped_selections_equal_pairwise_links() {
     let mut grouped = 0;
     for (what, change) in CHANGES {
         for count in [8, 40] {

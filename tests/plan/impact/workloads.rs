@@ -115,7 +115,7 @@ fn deployments_that_scale_move_or_go() {
     let update = shop().update(WEB, "/spec/selector", selector);
     table.row("25 not allowed", &update, "O!", ".");
     let difference = update.edits[0].difference();
-    let paths = difference.fixed();
+    let paths = difference.immutable_paths();
     table.check("25", paths.len() == 1 && paths[0].as_str() == "/spec/selector", "replacePaths");
     let omitted =
         shop().live(WEB, "/spec/replicas", json!(5)).update(WEB, "/spec/replicas", json!(1));

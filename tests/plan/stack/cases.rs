@@ -222,7 +222,7 @@ fn each_change_has_the_class_and_the_flags_of_the_reference() {
         let found = shown(&plan, "It");
         if found != wanted {
             let reasons =
-                plan.judgements().iter().flat_map(|one| &one.reasons).map(|one| &one.rule);
+                plan.assessments().iter().flat_map(|one| &one.reasons).map(|one| &one.rule);
             missed.push(format!(
                 "{name}: wanted {wanted}, found {found}: {:?}",
                 reasons.collect::<Vec<_>>()
@@ -241,7 +241,7 @@ fn id(kind: &str, name: &str) -> String {
 }
 
 #[test]
-fn who_refers_to_what_goes_is_reached_and_who_refers_to_them() {
+fn transitive_dependents_of_a_deleted_resource_are_affected() {
     let parameter = |to: Value| json!({"Type": "AWS::SSM::Parameter", "Properties": {"Value": to}});
     let resources = |name: &str| {
         json!({
@@ -295,7 +295,7 @@ fn stacks_that_import_are_reached() {
 }
 
 #[test]
-fn a_stack_that_goes_takes_everything_along_but_what_is_retained() {
+fn deleting_a_stack_deletes_all_but_retained_resources() {
     let resources = json!({
         "Table": {"Type": "AWS::DynamoDB::Table"},
         "Kept": {"Type": "AWS::DynamoDB::Table", "DeletionPolicy": "Retain"},

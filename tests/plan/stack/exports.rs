@@ -29,7 +29,7 @@ fn an_export_that_others_import_counts_however_it_goes() {
         let plan = trial.plan();
         assert_eq!(shown(&plan, NAME), wanted, "{outputs}");
         let at = plan.document().effect.changes.iter().position(|one| one.id.name == NAME);
-        let reasons = &plan.judgements()[at.unwrap()].reasons;
+        let reasons = &plan.assessments()[at.unwrap()].reasons;
         let is_told = reasons.iter().any(|reason| reason.rule == "stack.export");
         assert_eq!(is_told, wanted == gone, "{outputs}");
         assert_eq!(shown(&alone, NAME), there, "nobody imports it: {outputs}");

@@ -100,12 +100,7 @@ fn what_does_not_follow_from_the_stack_is_refused() {
             json!("Mine"),
             "a macro rewrites",
         ),
-        (
-            "a guard of nobody",
-            at(topic, "/guard"),
-            json!({"uid": "x"}),
-            "`guard` does not match",
-        ),
+        ("a guard of nobody", at(topic, "/guard"), json!({"uid": "x"}), "`guard` does not match"),
     ];
     let mut missed = Vec::new();
     for (name, place, value, wanted) in lies {

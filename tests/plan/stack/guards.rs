@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::harness::{NAME, Trial, shown};
 
 #[test]
-fn what_protects_and_what_opens_is_seen_wherever_it_stands() {
+fn protection_and_exposure_are_detected_in_any_location() {
     let change = |kind: &str, before: Value, after: Value| {
         let side = |properties: Value| json!({"It": {"Type": kind, "Properties": properties}});
         Trial::of(side(before), side(after)).says("It", "Modify", "False")
@@ -172,13 +172,13 @@ fn what_protects_and_what_opens_is_seen_wherever_it_stands() {
 }
 
 #[test]
-fn a_stack_that_may_make_more_or_runs_as_another_is_flagged_itself() {
+fn a_stack_with_more_capabilities_or_a_new_role_is_flagged() {
     let resources = || json!({"It": {"Type": "AWS::SNS::Topic"}});
     let of = |change: fn(&mut Observed)| {
         let mut observed = Trial::of(resources(), resources()).observed();
         change(&mut observed);
         let target = observed.target.clone();
-        let rest = diff::unsaid(&target, observed.stack.as_ref().unwrap());
+        let rest = diff::unreported_changes(&target, observed.stack.as_ref().unwrap());
         let [one] = rest.try_into().unwrap();
         let mut change = Trial::of(Value::Null, resources()).observed().changes.pop().unwrap();
         change.resource = one.resource;

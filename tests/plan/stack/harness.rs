@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use countersign::document::effect::{Preview, PreviewState, TargetIdentity};
 use countersign::document::proposal::Proposal;
 use countersign::document::stack::{Deployed, Detail, Export, Said, Stack};
-use countersign::objects::observed::{ObservedChange, Surroundings};
+use countersign::objects::observed::{ObservedChange, RelatedObjects};
 use countersign::plan::{MakeError, Plan};
 use countersign::target::Observed;
-use countersign::targets::cloudformation::template::Filled;
+use countersign::targets::cloudformation::template::TemplateResolver;
 use countersign::targets::cloudformation::template::diff;
 use serde_json::{Value, json};
 
@@ -62,7 +62,7 @@ impl Trial {
             .find_map(|side| side["Resources"][logical]["Type"].as_str())
             .unwrap();
         self.said.push(Said {
-            resource: diff::resource(NAME, kind, logical).id(),
+            resource: diff::resource_ref(NAME, kind, logical).id(),
             action: action.to_owned(),
             replacement: replacement.to_owned(),
             policy: String::new(),
@@ -149,13 +149,13 @@ impl Trial {
             guard: BTreeMap::new(),
         };
         let [old, new] = [&self.before, &self.after]
-            .map(|template| Filled::new(template, &self.parameters, &target));
+            .map(|template| TemplateResolver::new(template, &self.parameters, &target));
         let mut changes = Vec::new();
         for said in &stack.said {
             let (kind, logical) = (&said.resource.kind, &said.resource.name);
             let [before, after] =
                 [&old, &new].map(|side| side.resource(logical).unwrap_or_default());
-            let resource = diff::resource(NAME, kind, logical);
+            let resource = diff::resource_ref(NAME, kind, logical);
             let (mut after, mut unknown) = (after, Vec::new());
             for (_, at) in self.later.iter().filter(|(name, _)| name == logical) {
                 let (around, name) = at.rsplit_once('/').unwrap();
@@ -170,7 +170,7 @@ impl Trial {
         } else {
             "absent from the change set"
         };
-        for one in diff::unsaid(&target, &stack) {
+        for one in diff::unreported_changes(&target, &stack) {
             changes.push(change(
                 one.resource,
                 one.before.into(),
@@ -188,7 +188,7 @@ impl Trial {
             stack: Some(stack),
             module: None,
             masking: String::new(),
-            surroundings: Surroundings::default(),
+            other_objects: RelatedObjects::default(),
             related: None,
         }
     }
@@ -198,7 +198,7 @@ impl Trial {
         let plan = self.made().unwrap();
         let again = Plan::open(plan.bytes().to_vec()).unwrap();
         assert_eq!(again.document(), plan.document());
-        assert_eq!(again.judgements(), plan.judgements());
+        assert_eq!(again.assessments(), plan.assessments());
         plan
     }
 
@@ -211,7 +211,7 @@ impl Trial {
 pub(crate) fn shown(plan: &Plan, logical: &str) -> String {
     let effect = &plan.document().effect;
     let at = effect.changes.iter().position(|change| change.id.name == logical).unwrap();
-    let class = crate::plan::impact::harness::shown(&plan.judgements()[at]);
+    let class = crate::plan::impact::harness::shown(&plan.assessments()[at]);
     let flags = json!(effect.changes[at].flags);
     let flags = flags.as_array().unwrap().iter().map(|flag| flag.as_str().unwrap());
     [class.as_str()].into_iter().chain(flags).collect::<Vec<_>>().join(" ")

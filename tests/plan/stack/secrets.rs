@@ -20,7 +20,7 @@ fn template(properties: Value) -> Value {
 fn places(asked: Value, seen: Value) -> Vec<String> {
     let (template, object) = (template(asked), json!({"Type": "AWS::X::Y", "Properties": seen}));
     let none = BTreeSet::new();
-    let found = Secrets::of(&Value::Null, &template, &none).in_resource("It", &object);
+    let found = Secrets::new(&Value::Null, &template, &none).in_resource("It", &object);
     found.iter().map(|at| at.as_str().trim_start_matches("/Properties").to_owned()).collect()
 }
 
@@ -102,7 +102,7 @@ fn what_is_named_like_a_secret_is_one_unless_it_only_points_to_one() {
 fn a_parameter_that_becomes_a_password_is_secret_without_being_marked() {
     let template = template(json!({"Password": {"Ref": "Plain"}}));
     let none = BTreeSet::new();
-    let secrets = Secrets::of(&template, &Value::Null, &none);
+    let secrets = Secrets::new(&template, &Value::Null, &none);
     assert!(secrets.parameters().contains("Plain") && secrets.parameters().contains("Word"));
 }
 

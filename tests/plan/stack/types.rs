@@ -45,7 +45,7 @@ fn check(cases: Vec<(&str, Trial, &str)>) {
 }
 
 #[test]
-fn who_depends_on_what_goes_is_known() {
+fn dependents_of_deleted_resources_are_known() {
     let gone = |kind: &str| removed(kind, json!({}));
     check(vec![
         ("service without volumes", gone("AWS::ECS::Service"), "O!"),
@@ -132,7 +132,7 @@ fn a_retention_that_is_not_given_is_that_of_the_service() {
 }
 
 #[test]
-fn a_change_in_place_that_makes_a_store_anew_is_found() {
+fn an_in_place_update_that_recreates_storage_is_detected() {
     let (search, cache) = ("AWS::OpenSearchService::Domain", "AWS::ElastiCache::ReplicationGroup");
     let versions = || [json!("OpenSearch_2.5"), json!("OpenSearch_2.9")];
     let shards = || [json!(2), json!(3)];

@@ -9,8 +9,8 @@ use countersign::document::effect::{Facts, Known, OwnerState};
 use countersign::document::ids::ResourceId;
 use countersign::document::operation::ResourceRef;
 use countersign::objects::class::classify;
-use countersign::objects::facts::surround;
-use countersign::objects::observed::{ResourceList, Surroundings};
+use countersign::objects::facts::fetch_related;
+use countersign::objects::observed::{RelatedObjects, ResourceList};
 use serde_json::{Value, json};
 
 use crate::plan::impact::harness::{Table, Trial, holds, shown, spelled};
@@ -248,7 +248,7 @@ fn each_change_has_listed_what_its_rules_and_its_dependents_are_read_from() {
 }
 
 #[test]
-fn no_list_of_secrets_is_asked_for_but_of_a_namespace_that_goes() {
+fn secrets_are_listed_only_for_a_namespace_deletion() {
     for (name, _) in Trial::shop().live.iter().filter(|(id, _)| id.kind != "Namespace") {
         let (_, read) = Trial::shop().delete(&name.to_string()).read();
         let secrets = |list: &String| list.starts_with("Secret") || list.starts_with('*');
@@ -260,8 +260,8 @@ fn no_list_of_secrets_is_asked_for_but_of_a_namespace_that_goes() {
 /// change.
 fn without(trial: &Trial, refused: &str) -> (Facts, String) {
     let cases = trial.cases();
-    let around = surround(&cases, |lists: &BTreeSet<ResourceList>| {
-        let mut around = Surroundings::default();
+    let around = fetch_related(&cases, |lists: &BTreeSet<ResourceList>| {
+        let mut around = RelatedObjects::default();
         for list in lists {
             // Everything in a namespace is listed kind by kind.
             let refuses = |id: &ResourceId| {
@@ -346,13 +346,13 @@ fn a_cluster_that_is_different_at_each_look_ends_as_unresolved() {
     let spec = json!({"ingress": [{"from": [{"namespaceSelector": {}}]}]});
     let trial = Trial::shop().update("networking.k8s.io/NetworkPolicy/shop/db", "/spec", spec);
     let mut turn = 0;
-    let around = surround(&trial.cases(), |_| {
+    let around = fetch_related(&trial.cases(), |_| {
         // Each look shows one more namespace, with pods that are to be looked at.
         turn += 1;
-        let mut around = Surroundings::default();
+        let mut around = RelatedObjects::default();
         let space = json!({"apiVersion": "v1", "kind": "Namespace",
             "metadata": {"name": format!("n{turn}")}});
-        around.objects.insert(ResourceRef::of(&space).unwrap().id(), space);
+        around.objects.insert(ResourceRef::from_object(&space).unwrap().id(), space);
         Ok::<_, std::convert::Infallible>(around)
     });
     let Ok((around, _)) = around;
@@ -364,7 +364,7 @@ fn a_cluster_that_is_different_at_each_look_ends_as_unresolved() {
 fn what_was_read_is_not_asked_for_again() {
     let trial = Trial::shop().delete("/Namespace//shop");
     let mut looks = Vec::new();
-    let around = surround(&trial.cases(), |lists| {
+    let around = fetch_related(&trial.cases(), |lists| {
         looks.push(lists.iter().map(spelled).collect::<Vec<_>>());
         Ok::<_, std::convert::Infallible>(trial.surroundings())
     });

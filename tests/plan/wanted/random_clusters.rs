@@ -306,7 +306,7 @@ proptest! {
                 None => {
                     let mut object = tape.object();
                     object["metadata"].as_object_mut().unwrap().remove("uid");
-                    let id = ResourceRef::of(&object).unwrap().id();
+                    let id = ResourceRef::from_object(&object).unwrap().id();
                     if !trial.live.contains_key(&id) && changed.insert(id) {
                         trial = trial.create(object);
                     }

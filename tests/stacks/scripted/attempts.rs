@@ -3,17 +3,17 @@
 use std::cell::RefCell;
 use std::time::Duration;
 
-use countersign::apply::{Report, Run};
+use countersign::apply::{ExecuteContext, Report};
 use countersign::error_chain;
 use countersign::plan::{self, Plan};
-use countersign::targets::cloudformation::execute::{Patience, Place, execute};
+use countersign::targets::cloudformation::execute::{StackContext, StackTimeouts, execute};
 use countersign::targets::cloudformation::preview::StackTarget;
 use serde_json::{Value, json};
 
 use super::replies::*;
 use super::{Script, proposal};
 use crate::support::apply::{
-    envelope, fresh, ids, local, local_created, locked, now, receipt, spend,
+    create_local_ledger, envelope, ids, locked, now, open_local_ledger, receipt, spend, unique_id,
 };
 
 pub(super) fn queue(keep: &str) -> Value {
@@ -101,27 +101,27 @@ impl Rounds {
     /// To another template; null: the stack goes.
     pub(super) fn to(script: &Script, template: &Value, more: Value) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        drop(local_created(&folder.path().join("ledger")));
+        drop(create_local_ledger(&folder.path().join("ledger")));
         let plan = script.plan_of(proposal("shop-edge", template, more));
-        let plan = plan.unwrap_or_else(|error| panic!("{}", error_chain::line(&error)));
+        let plan = plan.unwrap_or_else(|error| panic!("{}", error_chain::to_line(&error)));
         Self { folder, plan, told: RefCell::default() }
     }
 
     /// Observes again as the gate does, and applies; whoever resumes does not look before.
     pub(super) fn round(&self, script: &Script, resume: bool, interrupted: bool) -> Report {
-        let ledger = local(&self.folder.path().join("ledger"));
+        let ledger = open_local_ledger(&self.folder.path().join("ledger"));
         let target = script.target();
-        let target = StackTarget { target: &target, reach: script.reach().keeping() };
+        let target = StackTarget { target: &target, connector: script.reach().for_apply() };
         if !resume {
             let proposal = self.plan.document().proposal.clone();
             let again = plan::plan(proposal, &target).unwrap();
             assert_eq!(again.digest(), self.plan.digest());
         }
         let lock = locked(&ledger, "main", self.plan.digest(), resume);
-        let spent = spend(&ledger, lock, &ids(&[10]), fresh(), resume).unwrap();
+        let spent = spend(&ledger, lock, &ids(&[10]), unique_id(), resume).unwrap();
         // Nobody asks to stop before the first write.
         let begun = || interrupted && !script.asked("ExecuteChangeSet").is_empty();
-        let run = Run {
+        let run = ExecuteContext {
             ledger: &ledger,
             spent: &spent,
             expires_at: "2026-03-01T10:00:00Z".parse().unwrap(),
@@ -130,14 +130,15 @@ impl Rounds {
             progress: &|line| self.told.borrow_mut().push(line.to_owned()),
             recheck: &|_| Ok(()),
         };
-        let patience = Patience {
-            silence: Duration::from_secs(1),
-            shortest: Duration::from_millis(1),
-            longest: Duration::from_millis(10),
+        let patience = StackTimeouts {
+            no_response: Duration::from_secs(1),
+            min_interval: Duration::from_millis(1),
+            max_interval: Duration::from_millis(10),
         };
-        let place = Place { target: &target, patience };
+        let place = StackContext { target: &target, timeouts: patience };
         let report = execute(&self.plan, &run, place);
-        let receipt = receipt(spent.lock(), spent.apply_id(), report.outcome(), report.lines());
+        let receipt =
+            receipt(spent.lock(), spent.apply_id(), report.outcome(), report.receipt_items());
         ledger.finish(spent, &envelope(&receipt), None).unwrap();
         report
     }
@@ -149,5 +150,5 @@ pub(super) fn applied(script: &Script) -> Report {
 }
 
 pub(super) fn why(report: &Report) -> String {
-    report.stop().map(|stop| error_chain::line(stop)).unwrap_or_default()
+    report.stop().map(|stop| error_chain::to_line(stop)).unwrap_or_default()
 }

@@ -50,7 +50,7 @@ const DETAIL: &str = "<Scope><member>Properties</member></Scope><Details><member
 fn allowed(script: &Script) -> Plan {
     let allowed = json!({"replace": "allowed"});
     let plan = script.plan_of(proposal("shop-edge", &database("db.t4g.large"), allowed));
-    plan.unwrap_or_else(|error| panic!("{}", error_chain::line(&error)))
+    plan.unwrap_or_else(|error| panic!("{}", error_chain::to_line(&error)))
 }
 
 #[test]
@@ -121,7 +121,7 @@ fn imports_and_drift_are_refused_by_name() {
         (deployed_so("", whole), "the service would import resources, and was not asked to"),
     ] {
         let script = updated(vec![answer]);
-        let error = error_chain::line(&script.plan(&database("db.t4g.large")).unwrap_err());
+        let error = error_chain::to_line(&script.plan(&database("db.t4g.large")).unwrap_err());
         assert!(error.contains(says), "{error}");
         assert_eq!(script.asked("DeleteChangeSet").len(), 1, "{says}");
         assert!(script.asked("CreateChangeSet")[0].contains("ImportExistingResources=false"));
@@ -142,7 +142,7 @@ fn both_texts_that_say_that_nothing_changes_are_understood() {
     }
     let more = "<StatusReason>Export orders cannot be updated as it is in use</StatusReason>";
     let script = updated(vec![described("FAILED", "UNAVAILABLE", more)]);
-    let error = error_chain::line(&script.plan(&database("db.t4g.small")).unwrap_err());
+    let error = error_chain::to_line(&script.plan(&database("db.t4g.small")).unwrap_err());
     assert!(error.contains("Export orders cannot be updated"), "{error}");
 }
 
@@ -207,7 +207,7 @@ fn what_a_template_may_make_has_to_be_acknowledged() {
     let refused =
         error("InsufficientCapabilitiesException", "Requires capabilities : [CAPABILITY_IAM]");
     script.says("CreateChangeSet", refused);
-    let error = error_chain::line(&script.plan(&database("db.t4g.large")).unwrap_err());
+    let error = error_chain::to_line(&script.plan(&database("db.t4g.large")).unwrap_err());
     assert!(error.contains("Requires capabilities : [CAPABILITY_IAM]"), "{error}");
 }
 
@@ -226,12 +226,12 @@ fn a_stack_that_is_busy_stuck_nested_or_protected_is_named_so() {
         ),
     ] {
         let script = Script::new(&[("DescribeStacks", vec![stack(status, more)])]);
-        let error = error_chain::line(&script.plan(&database("db.t4g.large")).unwrap_err());
+        let error = error_chain::to_line(&script.plan(&database("db.t4g.large")).unwrap_err());
         assert!(error.contains(says), "{status}: {error}");
     }
     let protected = "<EnableTerminationProtection>true</EnableTerminationProtection>";
     let script = Script::new(&[("DescribeStacks", vec![stack("UPDATE_COMPLETE", protected)])]);
-    let error = error_chain::line(&script.plan(&Value::Null).unwrap_err());
+    let error = error_chain::to_line(&script.plan(&Value::Null).unwrap_err());
     assert!(error.contains("is protected from deletion"), "{error}");
 }
 
@@ -242,7 +242,7 @@ fn a_replacement_needs_a_rollback() {
     script.settings = "on-failure = \"do-nothing\"";
     let allowed = json!({"replace": "allowed"});
     let proposal = proposal("shop-edge", &database("db.t4g.large"), allowed);
-    let error = error_chain::line(&script.plan_of(proposal).unwrap_err());
+    let error = error_chain::to_line(&script.plan_of(proposal).unwrap_err());
     assert!(error.contains("is replaced, which the service refuses"), "{error}");
 }
 
@@ -263,7 +263,7 @@ fn a_macro_runs_while_planning_and_the_plan_holds_what_it_makes() {
     let stack = json!({"name": "shop-edge", "template": asked,
         "capabilities": ["CAPABILITY_AUTO_EXPAND"]});
     let plan = script.plan_of(proposal("shop-edge", &asked, json!({"stack": stack})));
-    let plan = plan.unwrap_or_else(|error| panic!("{}", error_chain::line(&error)));
+    let plan = plan.unwrap_or_else(|error| panic!("{}", error_chain::to_line(&error)));
     assert_eq!(plan.document().effect.stack.as_ref().unwrap().template, made);
     let sent = script.asked("CreateChangeSet");
     assert!(sent[0].contains("Serverless") && !sent[1].contains("Serverless"), "{sent:?}");

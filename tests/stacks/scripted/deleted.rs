@@ -4,8 +4,8 @@ use countersign::document::statement::{Fate, Outcome};
 use serde_json::{Value, json};
 
 use super::Script;
-use super::replies::*;
 use super::attempts::*;
+use super::replies::*;
 
 /// A stack of two queues that is to be deleted, as it is right before and at the end, after these
 /// events.
@@ -58,7 +58,7 @@ fn a_deletion_that_fails_names_the_resource_that_stays() {
     assert_eq!(report.outcome(), Outcome::Partial, "{}", why(&report));
     let says = "AWS::SQS::Queue Orders: it is in use; the stack is DELETE_FAILED";
     assert!(why(&report).starts_with(says), "{}", why(&report));
-    let lines = report.lines();
+    let lines = report.receipt_items();
     let fate = |name| lines.iter().find(|line| line.item.ends_with(name)).map(|line| line.fate);
     assert_eq!(fate("shop-edge/Orders"), Some(Fate::Failed));
     assert_eq!(fate("shop-edge/Late"), Some(Fate::Written));
@@ -66,7 +66,7 @@ fn a_deletion_that_fails_names_the_resource_that_stays() {
 }
 
 #[test]
-fn of_a_stack_that_is_stuck_only_what_there_is_of_it_is_deleted() {
+fn deleting_a_stuck_stack_covers_only_existing_resources() {
     for (status, left, expected) in [
         (
             "DELETE_FAILED",

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use countersign::plan::Plan;
-use countersign::targets::cloudformation::preview::drifted;
+use countersign::targets::cloudformation::preview::drift_notes;
 use countersign::targets::cloudformation::template::partition;
 use serde_json::{Value, json};
 
@@ -41,11 +41,11 @@ fn planned(answer: String) -> (Script, Plan) {
 
 fn notes(answer: String) -> Vec<String> {
     let (script, plan) = planned(answer);
-    drifted(&plan.document().effect, &script.target(), &script.reach())
+    drift_notes(&plan.document().effect, &script.target(), &script.reach())
 }
 
 #[test]
-fn a_value_that_somebody_changed_by_hand_is_told() {
+fn a_drifted_value_is_reported() {
     let differs = "<PropertyDifferences><member><PropertyPath>/DelaySeconds</PropertyPath>\
          <ExpectedValue>9</ExpectedValue><ActualValue>77</ActualValue>\
          <DifferenceType>NOT_EQUAL</DifferenceType></member></PropertyDifferences>";
@@ -63,7 +63,7 @@ fn a_value_that_somebody_changed_by_hand_is_told() {
 }
 
 #[test]
-fn a_secret_value_that_somebody_changed_by_hand_is_not_told() {
+fn a_drifted_secret_value_is_not_shown() {
     let differs = "<PropertyDifferences><member><PropertyPath>/MasterUserPassword</PropertyPath>\
          <ExpectedValue>a</ExpectedValue><ActualValue>hunter2hunter2</ActualValue>\
          <DifferenceType>NOT_EQUAL</DifferenceType></member></PropertyDifferences>";
@@ -74,7 +74,7 @@ fn a_secret_value_that_somebody_changed_by_hand_is_not_told() {
 }
 
 #[test]
-fn who_may_not_ask_is_told_so_and_no_other_failure_matters() {
+fn only_permission_errors_from_drift_detection_are_reported() {
     let denied = error("AccessDenied", "User is not authorized");
     assert!(notes(denied)[0].contains("`cloudformation:DetectStackResourceDrift` is denied"));
     let unknown = error("InternalFailure", "API action is not yet implemented");

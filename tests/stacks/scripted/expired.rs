@@ -3,8 +3,8 @@
 use countersign::document::statement::Outcome;
 use countersign::error_chain;
 
-use super::replies::*;
 use super::attempts::*;
+use super::replies::*;
 
 const SAID: &str = "The security token included in the request is expired";
 
@@ -51,6 +51,6 @@ fn credentials_that_expire_while_a_change_set_is_read_end_the_plan() {
     let script = ends("UPDATE_COMPLETE", &[]);
     script.says("DescribeChangeSet", expired());
     let error = script.plan(&queue("3600")).unwrap_err();
-    assert!(error_chain::line(&error).contains(SAID), "{error}");
+    assert!(error_chain::to_line(&error).contains(SAID), "{error}");
     assert_eq!(script.asked("DeleteChangeSet").len(), 1, "it is deleted as far as that goes");
 }

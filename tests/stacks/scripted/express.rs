@@ -6,8 +6,8 @@ use countersign::error_chain;
 use countersign::plan;
 use countersign::review::{self, Page, Style};
 
-use super::replies::*;
 use super::attempts::*;
+use super::replies::*;
 use super::{Script, config};
 
 const CONFIGURED: &str = "deployment-mode = \"express\"";
@@ -36,7 +36,8 @@ fn an_express_operation_is_approved_as_one_and_is_rolled_back_where_it_fails() {
 
 #[test]
 fn what_was_not_said_to_be_express_is_not_deployed_so() {
-    let planned = |script: &Script| script.plan(&queue("3600")).map_err(|e| error_chain::line(&e));
+    let planned =
+        |script: &Script| script.plan(&queue("3600")).map_err(|e| error_chain::to_line(&e));
     let keeps = EXPRESS.replace("false", "true");
     for (settings, how, says) in [
         (CONFIGURED, "", "the service would deploy in mode STANDARD, with rollback"),
@@ -65,13 +66,13 @@ fn who_approves_is_told_that_nobody_waits_and_that_nothing_is_rolled_back() {
     let page = Page {
         plan: plan.document(),
         digest: plan.digest(),
-        judgements: &[],
+        assessments: &[],
         verdict: None,
-        standing: None,
-        place: None,
-        in_request: false,
+        approvals: None,
+        folder: None,
+        in_pull_request: false,
         notes: &[],
-        drawn: None,
+        prerendered: None,
     };
     let text = review::terminal(&page, Style::default()).text;
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");

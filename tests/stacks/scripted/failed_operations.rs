@@ -3,8 +3,8 @@
 use countersign::document::statement::{Fate, Outcome};
 use serde_json::json;
 
-use super::replies::*;
 use super::attempts::*;
+use super::replies::*;
 
 #[test]
 fn an_update_that_is_rolled_back_names_the_resource_that_failed_first() {
@@ -36,7 +36,7 @@ fn an_update_that_is_rolled_back_names_the_resource_that_failed_first() {
     assert_eq!(report.outcome(), Outcome::RolledBack);
     let why = why(&report);
     assert!(why.starts_with("AWS::SQS::Queue Orders: Value 3600 is too long"), "{why}");
-    let first = &report.lines()[0];
+    let first = &report.receipt_items()[0];
     assert_eq!(
         (first.fate, first.because.as_str()),
         (Fate::Failed, "Value 3600 is too long for this queue")
@@ -121,7 +121,7 @@ fn an_operation_that_takes_longer_than_the_plan_waits_goes_on_unfollowed() {
 }
 
 #[test]
-fn a_rollback_that_fails_leaves_a_part() {
+fn a_failed_rollback_is_a_partial_apply() {
     let script = ends(
         "UPDATE_ROLLBACK_FAILED",
         &[
@@ -180,7 +180,7 @@ fn an_operation_that_was_submitted_before_is_followed() {
 }
 
 #[test]
-fn whoever_resumes_finds_the_operation_by_its_token_and_begins_none() {
+fn resume_finds_the_operation_by_token_and_starts_no_new_one() {
     let script =
         ends("UPDATE_IN_PROGRESS", &[["e3", "Orders", QUEUE, "UPDATE_IN_PROGRESS", "", ""]]);
     let rounds = Rounds::new(&script);

@@ -3,8 +3,8 @@
 
 use countersign::document::statement::Outcome;
 
-use super::replies::*;
 use super::attempts::*;
+use super::replies::*;
 
 fn trouble() -> String {
     error("InternalFailure", "")

@@ -28,13 +28,13 @@ use countersign::config::{CloudformationTarget, Config, ConfigError, Target};
 use countersign::custody::vault::Vault;
 use countersign::document::proposal::Proposal;
 use countersign::plan::{self, Plan, PlanError};
-use countersign::targets::cloudformation::client::Access;
-use countersign::targets::cloudformation::preview::Reach;
+use countersign::targets::cloudformation::client::AwsConfig;
+use countersign::targets::cloudformation::preview::AwsConnector;
 use countersign::targets::cloudformation::preview::StackTarget;
 use serde_json::{Value, json};
 
 use crate::support::apply::label;
-use crate::support::proposal::proposed;
+use crate::support::proposal::parse_proposal;
 use crate::support::stacks::{Account, REGION};
 
 /// The account of all scripts.
@@ -119,14 +119,14 @@ impl Script {
         parts.find_map(|part| part.strip_prefix("ClientRequestToken=")).unwrap().to_owned()
     }
 
-    fn access(&self) -> Access {
+    fn access(&self) -> AwsConfig {
         let script = SharedHttpConnector::new(self.wire.clone());
         let http = http_client_fn(move |_, _| script.clone());
-        Access { http: Some(http), endpoint: None, ..Account(ACCOUNT.to_owned()).access("") }
+        AwsConfig { http: Some(http), endpoint: None, ..Account(ACCOUNT.to_owned()).access("") }
     }
 
-    fn reach(&self) -> Reach {
-        Reach::new(self.access(), label("main"), Vault::empty(), Default::default())
+    fn reach(&self) -> AwsConnector {
+        AwsConnector::new(self.access(), label("main"), Vault::empty(), Default::default())
     }
 
     fn plan(&self, template: &Value) -> Result<Plan, PlanError> {
@@ -134,7 +134,7 @@ impl Script {
     }
 
     fn plan_of(&self, proposal: Proposal) -> Result<Plan, PlanError> {
-        plan::plan(proposal, &StackTarget { target: &self.target(), reach: self.reach() })
+        plan::plan(proposal, &StackTarget { target: &self.target(), connector: self.reach() })
     }
 
     fn target(&self) -> CloudformationTarget {
@@ -162,5 +162,5 @@ pub(super) fn proposal(stack: &str, template: &Value, more: Value) -> Proposal {
         "apiVersion": "countersign/v1", "kind": "Proposal", "name": "edge", "environment": "prod",
         "target": "main", "operations": [operation],
     });
-    proposed("shop", text.to_string())
+    parse_proposal("shop", text.to_string())
 }

@@ -58,11 +58,11 @@ fn script(changes: &str, own: String, templates: Vec<Value>) -> Script {
 }
 
 fn planned(script: &Script, template: &Value) -> Plan {
-    script.plan(template).unwrap_or_else(|error| panic!("{}", error_chain::line(&error)))
+    script.plan(template).unwrap_or_else(|error| panic!("{}", error_chain::to_line(&error)))
 }
 
 #[test]
-fn the_resources_of_a_stack_in_a_stack_stand_in_the_plan() {
+fn nested_resources_appear_in_the_plan() {
     let (old, new) = (queue(0), queue(5));
     let sides = contexts(&old["Resources"]["Orders"], &new["Resources"]["Orders"]);
     let orders = change(
@@ -88,11 +88,11 @@ fn the_resources_of_a_stack_in_a_stack_stand_in_the_plan() {
     let inner = &effect.stack.as_ref().unwrap().nested["Network"];
     assert_eq!(inner.template, new, "what is approved is what the address gave");
     let again = Plan::open(plan.bytes().to_vec()).unwrap();
-    assert_eq!(again.judgements(), plan.judgements());
+    assert_eq!(again.assessments(), plan.assessments());
 }
 
 #[test]
-fn a_stack_in_a_stack_that_nothing_changes_is_not_in_the_plan() {
+fn an_unchanged_nested_stack_is_omitted() {
     let (old, new) = (outer("a"), outer("b"));
     let sides = contexts(&old["Resources"]["News"], &new["Resources"]["News"]);
     let news = change(
@@ -112,18 +112,18 @@ fn a_stack_in_a_stack_that_nothing_changes_is_not_in_the_plan() {
 }
 
 #[test]
-fn a_stack_in_a_stack_of_which_the_service_says_nothing_is_refused() {
+fn an_undescribed_nested_stack_is_refused() {
     let told = network();
     let (before, after) = (told.split("<ChangeSetId>").next(), told.split("</ChangeSetId>").nth(1));
     let silent = format!("{}{}", before.unwrap(), after.unwrap());
     let script = script(&silent, change_set("", ""), vec![outer("a"), queue(0)]);
     let error = script.plan(&outer("a")).unwrap_err();
-    let said = error_chain::line(&error);
+    let said = error_chain::to_line(&error);
     assert!(said.contains("nested stack Network: the service does not say"), "{said}");
 }
 
 #[test]
-fn the_resources_of_a_stack_in_a_stack_go_with_it() {
+fn deleting_a_nested_stack_deletes_its_resources() {
     let script = Script::new(&[
         ("DescribeStacks", vec![stack("UPDATE_COMPLETE", "")]),
         ("GetTemplate", vec![template(&outer("a")), template(&queue(0))]),
@@ -152,7 +152,7 @@ fn delayed() -> Plan {
 }
 
 #[test]
-fn a_plan_that_hides_or_makes_up_a_part_of_a_stack_in_a_stack_does_not_open() {
+fn a_plan_that_hides_or_invents_nested_resources_is_refused() {
     let honest: Value = serde_json::from_slice(delayed().bytes()).unwrap();
     let opens = |document: &Value| Plan::open(canonical::to_bytes(document).unwrap()).is_ok();
     assert!(opens(&honest));
@@ -174,7 +174,7 @@ fn a_plan_that_hides_or_makes_up_a_part_of_a_stack_in_a_stack_does_not_open() {
 }
 
 #[test]
-fn a_resource_may_have_the_name_of_a_stack_in_a_stack() {
+fn a_resource_may_share_a_nested_stacks_name() {
     // `Api` changes a queue that is called `Network`; the stack `Network` does not change.
     let api = network().replace("Network", "Api");
     let of = |delay: u8| json!({"Resources": {"Network": queue(delay)["Resources"]["Orders"]}});
@@ -222,7 +222,7 @@ fn a_secret_does_not_leave_its_stack_in_clear_text() {
     let refused = |template: &Value| {
         let (old, new) = (queue(0), inner.clone());
         let script = script(&network(), change_set("", ""), vec![template.clone(), old, new]);
-        error_chain::line(&script.plan(template).unwrap_err())
+        error_chain::to_line(&script.plan(template).unwrap_err())
     };
     let mut given = outer("a");
     given["Resources"]["Network"]["Properties"]["Parameters"] = json!({"Login": "open sesame"});
@@ -240,8 +240,8 @@ fn a_secret_does_not_leave_its_stack_in_clear_text() {
             "A": {"Fn::Sub": "x-${Word}"}, "B": "plain"}}}},
     });
     let none = Default::default();
-    let secrets = Secrets::of(&Value::Null, &handing, &none);
-    assert_eq!(secrets.handed_to("Network"), ["A".to_owned()].into());
+    let secrets = Secrets::new(&Value::Null, &handing, &none);
+    assert_eq!(secrets.passed_to("Network"), ["A".to_owned()].into());
 }
 
 #[test]

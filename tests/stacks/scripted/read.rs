@@ -8,7 +8,7 @@ use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use serde_json::{Value, json};
 
 use super::replies::described;
-use crate::support::http::{Connection, answer};
+use crate::support::http::{Connection, build_response};
 use crate::support::tcp_server::{Listener, Port};
 use crate::support::trust::python;
 
@@ -50,12 +50,12 @@ impl Reader {
         let next = Arc::new(Mutex::new(String::new()));
         let given = Arc::clone(&next);
         let server = Port::free().open(move |peer| {
-            let Ok(mut client) = Connection::over(&peer.stream) else { return };
+            let Ok(mut client) = Connection::from_tcp(&peer.stream) else { return };
             while let Ok(Some(_)) = client.request() {
                 let text = given.lock().unwrap().clone();
                 let bad = text.starts_with("<ErrorResponse");
                 let status = if bad { "400 Bad Request" } else { "200 OK" };
-                let whole = answer(status, "Content-Type: text/xml\r\n", text.as_bytes());
+                let whole = build_response(status, "Content-Type: text/xml\r\n", text.as_bytes());
                 if client.send(&whole).is_err() {
                     return;
                 }

@@ -3,8 +3,8 @@
 use countersign::document::statement::Outcome;
 use serde_json::{Value, json};
 
-use super::replies::*;
 use super::attempts::*;
+use super::replies::*;
 
 const CONFIGURED: &str = "role = \"arn:aws:iam::123456789012:role/deploy\"
 notifications = [\"arn:aws:sns:eu-west-1:123456789012:deploys\"]
@@ -61,7 +61,7 @@ fn a_stack_is_deleted_with_the_configured_role() {
 }
 
 #[test]
-fn what_becomes_of_a_failure_is_sent_with_a_new_stack_and_else_when_it_is_executed() {
+fn on_failure_is_sent_at_creation_for_new_stacks_and_otherwise_at_execution() {
     for (settings, new, keeps) in [
         ("", "OnStackFailure=ROLLBACK", "DisableRollback=false"),
         ("on-failure = \"delete\"", "OnStackFailure=DELETE", "DisableRollback=false"),

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::Cluster;
 
 /// How long to wait for an in-flight request.
-const PATIENCE: Duration = Duration::from_secs(70);
+const TIMEOUT: Duration = Duration::from_secs(70);
 
 /// A byte offset in the audit log.
 #[derive(Clone, Copy, Debug)]
@@ -37,7 +37,7 @@ pub(crate) struct Event {
 }
 
 impl Event {
-    fn of(line: &Value) -> Self {
+    fn from_log_line(line: &Value) -> Self {
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let object = &line["objectRef"];
         let uri = text(&line["requestURI"]);
@@ -81,7 +81,7 @@ impl Cluster {
             if under_way.is_empty() {
                 return events;
             }
-            assert!(begun.elapsed() < PATIENCE, "not answered: {under_way:?}");
+            assert!(begun.elapsed() < TIMEOUT, "not answered: {under_way:?}");
             std::thread::sleep(Duration::from_millis(5));
         }
     }
@@ -122,7 +122,7 @@ impl Cluster {
                 }
                 // Ignore requests received before the mark.
                 "ResponseComplete" | "Panic" if under_way.remove(&id).is_some() => {
-                    events.push(Event::of(&line));
+                    events.push(Event::from_log_line(&line));
                 }
                 _ => {}
             }

@@ -25,17 +25,17 @@ pub(crate) struct Leaf {
 impl Authority {
     /// Creates a CA with a new key.
     pub(crate) fn new() -> Self {
-        Self::by(KeyPair::generate().unwrap())
+        Self::from_key(KeyPair::generate().unwrap())
     }
 
     /// Rebuilds a CA from its PEM private key.
-    pub(crate) fn of(key: &str) -> Self {
-        Self::by(KeyPair::from_pem(key).unwrap())
+    pub(crate) fn from_key_pem(key: &str) -> Self {
+        Self::from_key(KeyPair::from_pem(key).unwrap())
     }
 
-    fn by(key: KeyPair) -> Self {
+    fn from_key(key: KeyPair) -> Self {
         let mut params = CertificateParams::default();
-        params.distinguished_name = named("countersign-test-authority", &[]);
+        params.distinguished_name = distinguished_name("countersign-test-authority", &[]);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         let issuer = CertifiedIssuer::self_signed(params, key).unwrap();
@@ -61,7 +61,7 @@ impl Authority {
     /// Issues a server certificate for the loopback address.
     pub(crate) fn server(&self) -> Leaf {
         let mut params = CertificateParams::default();
-        params.distinguished_name = named("server", &[]);
+        params.distinguished_name = distinguished_name("server", &[]);
         params.subject_alt_names = vec![
             SanType::IpAddress([127, 0, 0, 1].into()),
             SanType::DnsName("localhost".try_into().unwrap()),
@@ -72,7 +72,7 @@ impl Authority {
     /// Issues a client certificate for this user and groups.
     pub(crate) fn client(&self, name: &str, groups: &[&str]) -> Leaf {
         let mut params = CertificateParams::default();
-        params.distinguished_name = named(name, groups);
+        params.distinguished_name = distinguished_name(name, groups);
         self.leaf(params, ExtendedKeyUsagePurpose::ClientAuth)
     }
 
@@ -93,12 +93,12 @@ impl Leaf {
     }
 
     /// The key, for TLS.
-    pub(crate) fn private(&self) -> PrivateKeyDer<'static> {
+    pub(crate) fn private_key(&self) -> PrivateKeyDer<'static> {
         PrivateKeyDer::from_pem_slice(self.key.as_bytes()).unwrap()
     }
 }
 
-fn named(name: &str, groups: &[&str]) -> DistinguishedName {
+fn distinguished_name(name: &str, groups: &[&str]) -> DistinguishedName {
     let mut named = DistinguishedName::new();
     named.push(DnType::CommonName, name);
     // A distinguished name holds one value per type, so a second group would replace the first.

@@ -11,13 +11,13 @@ use serde_json::Value;
 
 use super::authority::Authority;
 use super::user::Credential;
-use crate::support::http::{Answer, Connection};
+use crate::support::http::{Connection, HttpResponse};
 use crate::support::tls::{to_server, trusting};
 
 /// How long to wait for a controller.
-const PATIENCE: Duration = Duration::from_secs(60);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long to wait for a response.
-const ANSWER: Duration = Duration::from_secs(60);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) const JSON: &str = "application/json";
 pub(crate) const APPLY: &str = "application/apply-patch+yaml";
@@ -40,14 +40,14 @@ impl Client {
         };
         let begun = trusting(authority);
         let tls = match leaf {
-            Some(leaf) => begun.with_client_auth_cert(leaf.chain(), leaf.private()).unwrap(),
+            Some(leaf) => begun.with_client_auth_cert(leaf.chain(), leaf.private_key()).unwrap(),
             None => begun.with_no_client_auth(),
         };
         Self { address, tls: Arc::new(tls), token }
     }
 
     /// The same user at another address.
-    pub(crate) fn at(&self, address: SocketAddr) -> Self {
+    pub(crate) fn with_address(&self, address: SocketAddr) -> Self {
         Self { address, ..self.clone() }
     }
 
@@ -58,42 +58,42 @@ impl Client {
         path: &str,
         content: &str,
         body: &[u8],
-    ) -> io::Result<Answer> {
+    ) -> io::Result<HttpResponse> {
         let stream = TcpStream::connect(self.address)?;
         stream.set_nodelay(true)?;
-        stream.set_read_timeout(Some(ANSWER))?;
-        let mut connection = Connection::through(to_server(&self.tls, self.address, stream)?);
+        stream.set_read_timeout(Some(RESPONSE_TIMEOUT))?;
+        let mut connection = Connection::from_stream(to_server(&self.tls, self.address, stream)?);
         let token = self.token.iter().map(|token| format!("Authorization: Bearer {token}\r\n"));
         let fields = format!("{}Content-Type: {content}\r\n", token.collect::<String>());
         exchange(&mut connection, (method, path), self.address, &fields, body)
     }
 
-    fn ask(&self, method: &str, path: &str, content: &str, body: &[u8]) -> (u16, Value) {
+    fn request_json(&self, method: &str, path: &str, content: &str, body: &[u8]) -> (u16, Value) {
         let answer = self.send(method, path, content, body).unwrap();
-        value(&answer)
+        parse_response(&answer)
     }
 
     pub(crate) fn get(&self, path: &str) -> (u16, Value) {
-        self.ask("GET", path, JSON, b"")
+        self.request_json("GET", path, JSON, b"")
     }
 
     pub(crate) fn post(&self, path: &str, body: &Value) -> (u16, Value) {
-        self.ask("POST", path, JSON, body.to_string().as_bytes())
+        self.request_json("POST", path, JSON, body.to_string().as_bytes())
     }
 
     pub(crate) fn put(&self, path: &str, body: &Value) -> (u16, Value) {
-        self.ask("PUT", path, JSON, body.to_string().as_bytes())
+        self.request_json("PUT", path, JSON, body.to_string().as_bytes())
     }
 
     /// `content` is the type of the patch, such as [`MERGE`].
     pub(crate) fn patch(&self, path: &str, content: &str, body: &Value) -> (u16, Value) {
-        self.ask("PATCH", path, content, body.to_string().as_bytes())
+        self.request_json("PATCH", path, content, body.to_string().as_bytes())
     }
 
     /// `body` is a `DeleteOptions`, or null.
     pub(crate) fn delete(&self, path: &str, body: &Value) -> (u16, Value) {
         let body = if body.is_null() { Vec::new() } else { body.to_string().into_bytes() };
-        self.ask("DELETE", path, JSON, &body)
+        self.request_json("DELETE", path, JSON, &body)
     }
 
     /// Gets an object that must exist.
@@ -139,7 +139,7 @@ impl Client {
             }
             let waited = begun.elapsed();
             assert!(
-                waited < PATIENCE,
+                waited < WAIT_TIMEOUT,
                 "{path}: {what}: not within {waited:?}: {status} {answer:#}"
             );
             std::thread::sleep(Duration::from_millis(50));
@@ -153,28 +153,28 @@ fn exchange(
     host: SocketAddr,
     fields: &str,
     body: &[u8],
-) -> io::Result<Answer> {
+) -> io::Result<HttpResponse> {
     let head = format!(
         "{method} {path} HTTP/1.1\r\nHost: {host}\r\n{fields}Accept: {JSON}\r\n\
          Content-Length: {}\r\nConnection: close\r\n\r\n",
         body.len()
     );
     connection.send(&[head.as_bytes(), body].concat())?;
-    connection.answer(method, &mut |_| Ok(()))
+    connection.read_response(method, &mut |_| Ok(()))
 }
 
 /// Returns status and body. A non-JSON body becomes a string.
-fn value(answer: &Answer) -> (u16, Value) {
+fn parse_response(answer: &HttpResponse) -> (u16, Value) {
     let text = || Value::String(String::from_utf8_lossy(&answer.body).into_owned());
     (answer.status, serde_json::from_slice(&answer.body).unwrap_or_else(|_| text()))
 }
 
 /// A POST without TLS.
-pub(super) fn plain(address: SocketAddr, path: &str, body: &Value) -> (u16, Value) {
-    let mut connection = Connection::over(&TcpStream::connect(address).unwrap()).unwrap();
+pub(super) fn post_without_tls(address: SocketAddr, path: &str, body: &Value) -> (u16, Value) {
+    let mut connection = Connection::from_tcp(&TcpStream::connect(address).unwrap()).unwrap();
     let body = body.to_string();
     let asked = ("POST", path);
-    value(&exchange(&mut connection, asked, address, "", body.as_bytes()).unwrap())
+    parse_response(&exchange(&mut connection, asked, address, "", body.as_bytes()).unwrap())
 }
 
 /// The object's API path.

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use countersign::config::Secret;
 use countersign::custody::masking::MaskingKey;
-use countersign::custody::vault::{SourceWorld, Vault, references};
+use countersign::custody::vault::{SecretSourceContext, Vault, references};
 use countersign::document::proposal::Proposal;
 use serde_json::{Value, json};
 
 use crate::support::apply::label;
-use crate::support::proposal::proposed;
+use crate::support::proposal::parse_proposal;
 
 /// A proposal with these operations.
 pub(crate) fn proposal(operations: Value) -> Proposal {
@@ -19,7 +19,7 @@ pub(crate) fn proposal(operations: Value) -> Proposal {
         "apiVersion": "countersign/v1", "kind": "Proposal", "name": "one", "environment": "prod",
         "target": "main", "operations": operations,
     });
-    proposed("shop", text.to_string())
+    parse_proposal("shop", text.to_string())
 }
 
 /// A vault in which `db-password` is this value, and may go to `/data/password` of Secret `db`.
@@ -31,10 +31,15 @@ pub(crate) fn vault(folder: &Path, namespace: &str, operations: &Value, value: &
     let proposal = proposal(operations.clone());
     let references: Vec<_> = proposal.operations.iter().flat_map(references).collect();
     let key = MaskingKey::parse(&"ab".repeat(32)).unwrap();
-    let mask = key.of_plan(&label("shop"), &label("prod"), &label("one")).unwrap();
+    let mask = key.for_plan(&label("shop"), &label("prod"), &label("one")).unwrap();
     let environment = [("CANARY".into(), value.into())];
     let patience = Duration::from_secs(10);
-    let world = SourceWorld { folder, environment: &environment, patience, interrupted: &|| false };
+    let world = SecretSourceContext {
+        folder,
+        environment: &environment,
+        timeout: patience,
+        interrupted: &|| false,
+    };
     let mask = Some(("key-1".to_owned(), mask));
     Vault::open(&secrets, &references, &label("main"), mask, world).unwrap()
 }

@@ -6,30 +6,32 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use countersign::ledger::kubernetes::Location;
-use countersign::targets::kubernetes::client::{Access, Cluster as Connection, Identity, Proxies};
+use countersign::targets::kubernetes::client::{
+    Cluster as Connection, ClusterConfig, ClusterIdentity, Proxies,
+};
 
 use super::user::User;
 use super::{Cluster, Namespace, cluster, rights};
 
 /// Grants the ledger role in an existing namespace, under names unique to this user.
 pub(crate) fn grant(cluster: &Cluster, namespace: &str, user: &User) {
-    cluster.made(&rights::ledger(namespace, user.name()));
+    cluster.apply_all(&rights::ledger(namespace, user.name()));
     for path in [
         "/api/v1/namespaces/kube-system".to_owned(),
         format!("/api/v1/namespaces/{namespace}/configmaps"),
         format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases"),
     ] {
-        allowed(user, &path);
+        wait_for_access(user, &path);
     }
 }
 
 /// Waits until the user can read `path`: RBAC changes take a moment to propagate.
-pub(crate) fn allowed(user: &User, path: &str) {
+pub(crate) fn wait_for_access(user: &User, path: &str) {
     user.client().wait_for(path, "the right is in force", |answer| answer["code"] != 403);
 }
 
 /// Creates a unique namespace and a user who may keep a ledger there.
-pub(crate) fn granted() -> (Namespace, User) {
+pub(crate) fn ledger_namespace_and_user() -> (Namespace, User) {
     let cluster = cluster();
     let (namespace, user) = (cluster.namespace("ledger"), cluster.user());
     grant(cluster, namespace.name(), &user);
@@ -37,8 +39,8 @@ pub(crate) fn granted() -> (Namespace, User) {
 }
 
 /// The test cluster's identity.
-pub(crate) fn identity() -> &'static Identity {
-    static IDENTITY: OnceLock<Identity> = OnceLock::new();
+pub(crate) fn identity() -> &'static ClusterIdentity {
+    static IDENTITY: OnceLock<ClusterIdentity> = OnceLock::new();
     IDENTITY.get_or_init(|| {
         let folder = tempfile::tempdir().unwrap();
         let access = access(cluster().administrator().kubeconfig(folder.path()));
@@ -48,15 +50,21 @@ pub(crate) fn identity() -> &'static Identity {
     })
 }
 
-fn access(kubeconfig: PathBuf) -> Access {
+fn access(kubeconfig: PathBuf) -> ClusterConfig {
     let patience = Duration::from_secs(30);
     let (context, proxies) = ("prod".to_owned(), Proxies::default());
-    Access { kubeconfig: vec![kubeconfig], context, patience, proxies, pod: None }
+    ClusterConfig {
+        kubeconfig: vec![kubeconfig],
+        context,
+        timeout: patience,
+        proxies,
+        in_cluster: None,
+    }
 }
 
 /// A ledger location that uses this kubeconfig.
 pub(crate) fn location(kubeconfig: PathBuf, namespace: &str) -> Location {
-    let Identity { uid, ca_spki } = identity().clone();
+    let ClusterIdentity { uid, ca_spki } = identity().clone();
     Location {
         access: access(kubeconfig),
         cluster: uid,

@@ -21,21 +21,21 @@ pub(crate) fn manifest(name: &str) -> Vec<Value> {
 
 /// [`TARGET`] for one user and namespace, with unique object names.
 pub(crate) fn target(namespace: &str, user: &str) -> Vec<Value> {
-    own(TARGET, ("shop", &["planner", "applier"]), namespace, user)
+    adapt_manifest(TARGET, ("shop", &["planner", "applier"]), namespace, user)
 }
 
 /// Like [`target`], for [`LEDGER`].
 pub(crate) fn ledger(namespace: &str, user: &str) -> Vec<Value> {
-    own(LEDGER, ("countersign", &["applier"]), namespace, user)
+    adapt_manifest(LEDGER, ("countersign", &["applier"]), namespace, user)
 }
 
 /// Like [`target`], for [`EVIDENCE`].
 pub(crate) fn evidence(namespace: &str, user: &str) -> Vec<Value> {
-    own(EVIDENCE, ("shop", &["planner"]), namespace, user)
+    adapt_manifest(EVIDENCE, ("shop", &["planner"]), namespace, user)
 }
 
 /// Replaces the namespace and users in `from`, who all have the same grants, with the test's.
-fn own(name: &str, from: (&str, &[&str]), namespace: &str, user: &str) -> Vec<Value> {
+fn adapt_manifest(name: &str, from: (&str, &[&str]), namespace: &str, user: &str) -> Vec<Value> {
     let mut objects = manifest(name);
     for object in &mut objects {
         let own = |name: &Value| format!("{}-{namespace}-{user}", name.as_str().unwrap()).into();
@@ -44,7 +44,7 @@ fn own(name: &str, from: (&str, &[&str]), namespace: &str, user: &str) -> Vec<Va
         if metadata["namespace"] == from.0 {
             metadata["namespace"] = namespace.into();
         }
-        for name in each(object, "rules").flat_map(|rule| each(rule, "resourceNames")) {
+        for name in items_mut(object, "rules").flat_map(|rule| items_mut(rule, "resourceNames")) {
             if *name == from.0 {
                 *name = namespace.into();
             }
@@ -63,13 +63,16 @@ fn own(name: &str, from: (&str, &[&str]), namespace: &str, user: &str) -> Vec<Va
 }
 
 /// The items of an array field; empty if the field is missing.
-fn each<'o>(object: &'o mut Value, member: &str) -> impl Iterator<Item = &'o mut Value> + use<'o> {
+fn items_mut<'o>(
+    object: &'o mut Value,
+    member: &str,
+) -> impl Iterator<Item = &'o mut Value> + use<'o> {
     object.get_mut(member).and_then(Value::as_array_mut).into_iter().flatten()
 }
 
 impl Cluster {
     /// Creates or updates the objects.
-    pub(crate) fn made(&self, objects: &[Value]) {
+    pub(crate) fn apply_all(&self, objects: &[Value]) {
         let admin = self.admin();
         for object in objects {
             admin.apply(object);

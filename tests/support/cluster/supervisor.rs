@@ -71,7 +71,7 @@ impl Supervisor {
         commands.flush().unwrap();
     }
 
-    pub(super) fn answer(&mut self) -> String {
+    pub(super) fn read_reply(&mut self) -> String {
         let mut line = String::new();
         self.answers.read_line(&mut line).unwrap();
         assert!(line.ends_with('\n'), "the cluster ended; its last words stand above");

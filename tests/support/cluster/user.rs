@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
-use super::Place;
+use super::ClusterInfo;
 use super::authority::Leaf;
 use super::client::Client;
 use crate::support::proxy::Proxy;
@@ -15,7 +15,7 @@ use crate::support::proxy::Proxy;
 /// A user of a cluster.
 #[derive(Clone, Debug)]
 pub(crate) struct User {
-    place: Arc<Place>,
+    place: Arc<ClusterInfo>,
     name: String,
     credential: Credential,
 }
@@ -28,11 +28,11 @@ pub(crate) enum Credential {
 }
 
 impl User {
-    pub(super) fn with_token(place: Arc<Place>, name: String, token: String) -> Self {
+    pub(super) fn with_token(place: Arc<ClusterInfo>, name: String, token: String) -> Self {
         Self { place, name, credential: Credential::Token(token) }
     }
 
-    pub(super) fn with_certificate(place: Arc<Place>, name: &str, groups: &[&str]) -> Self {
+    pub(super) fn with_certificate(place: Arc<ClusterInfo>, name: &str, groups: &[&str]) -> Self {
         let leaf = place.authority.client(name, groups);
         Self { place, name: name.to_owned(), credential: Credential::Certificate(leaf) }
     }
@@ -74,7 +74,7 @@ impl User {
     }
 
     /// Writes a kubeconfig that connects through `proxy`.
-    pub(crate) fn kubeconfig_by(&self, folder: &Path, proxy: &Proxy) -> PathBuf {
+    pub(crate) fn kubeconfig_via(&self, folder: &Path, proxy: &Proxy) -> PathBuf {
         let server = format!("https://{}", proxy.address());
         self.kubeconfig_to(folder, &server, self.place.authority.pem())
     }

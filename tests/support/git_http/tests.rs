@@ -11,7 +11,7 @@ struct Remote {
 
 impl Remote {
     /// A server with an empty repository.
-    fn new(rights: Rights) -> Self {
+    fn new(rights: AccessRules) -> Self {
         let folder = tempfile::tempdir().unwrap();
         git(folder.path(), &["init", "-q", "--bare", "-b", "main", "served/project.git"]).unwrap();
         let server = GitHttp::serve(&folder.path().join("served"), rights);
@@ -55,8 +55,8 @@ fn git(folder: &Path, arguments: &[&str]) -> Result<String, String> {
 }
 
 #[test]
-fn what_is_pushed_is_fetched() {
-    let remote = Remote::new(Rights::open());
+fn pushed_commits_can_be_fetched() {
+    let remote = Remote::new(AccessRules::open());
     remote.clone("a", "", b"text").unwrap();
     remote.server.take_served();
     remote.git(&["-C", "a", "push", "-q", "origin", "main"]).unwrap();
@@ -72,8 +72,8 @@ fn what_is_pushed_is_fetched() {
 }
 
 #[test]
-fn a_fetch_whose_request_is_packed_is_understood() {
-    let remote = Remote::new(Rights::open());
+fn a_compressed_fetch_request_is_accepted() {
+    let remote = Remote::new(AccessRules::open());
     remote.clone("a", "", b"text").unwrap();
     remote.git(&["-C", "a", "push", "-q", "origin", "main"]).unwrap();
     remote.git(&["clone", "-q", &remote.url(""), "b"]).unwrap();
@@ -96,8 +96,8 @@ fn a_fetch_whose_request_is_packed_is_understood() {
 }
 
 #[test]
-fn a_push_in_chunks_lands_whole() {
-    let remote = Remote::new(Rights::open());
+fn a_chunked_push_arrives_intact() {
+    let remote = Remote::new(AccessRules::open());
     // More than `http.postBuffer`, and nothing that can be compressed.
     let mut large = vec![0; 3 << 20];
     getrandom::fill(&mut large).unwrap();
@@ -109,7 +109,7 @@ fn a_push_in_chunks_lands_whole() {
 
 #[test]
 fn nobody_gets_in_without_the_password() {
-    let remote = Remote::new(Rights::login("alice", "right"));
+    let remote = Remote::new(AccessRules::login("alice", "right"));
     for login in ["", "alice:wrong@", "bob:right@"] {
         let refused = remote.clone("a", login, b"text").unwrap_err();
         let said = ["could not read Username", "Authentication failed"];
@@ -125,7 +125,7 @@ fn nobody_gets_in_without_the_password() {
 
 #[test]
 fn a_server_that_takes_no_pushes_says_403() {
-    let remote = Remote::new(Rights { push: false, ..Rights::open() });
+    let remote = Remote::new(AccessRules { push: false, ..AccessRules::open() });
     remote.clone("a", "", b"text").unwrap();
     remote.server.take_served();
     let refused = remote.git(&["-C", "a", "push", "-q", "origin", "main"]).unwrap_err();
@@ -134,8 +134,8 @@ fn a_server_that_takes_no_pushes_says_403() {
 }
 
 #[test]
-fn what_the_backend_does_not_know_is_not_found() {
-    let remote = Remote::new(Rights::open());
+fn an_unknown_repository_is_not_found() {
+    let remote = Remote::new(AccessRules::open());
     let missing = format!("http://{}/other.git", remote.server.address());
     let refused = remote.git(&["clone", "-q", &missing, "a"]).unwrap_err();
     assert!(refused.contains("not found"), "{refused}");

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::support::http::{Request, answer};
+use crate::support::http::{Request, build_response};
 
 /// What happens to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,17 +38,21 @@ pub(crate) enum Fault {
 
 impl Fault {
     /// The response that the proxy sends without forwarding, if any.
-    pub(super) fn answered(self) -> Option<Vec<u8>> {
+    pub(super) fn canned_response(self) -> Option<Vec<u8>> {
         match self {
             Self::Answer(status) => {
                 let body = format!("the proxy answers {status}\n");
                 let status = format!("{status} Answered by the proxy");
-                Some(answer(&status, "Content-Type: text/plain\r\n", body.as_bytes()))
+                Some(build_response(&status, "Content-Type: text/plain\r\n", body.as_bytes()))
             }
             Self::Throttle => {
                 let body = "<ErrorResponse><Error><Type>Sender</Type><Code>Throttling</Code>\
                             <Message>Rate exceeded</Message></Error></ErrorResponse>";
-                Some(answer("400 Bad Request", "Content-Type: text/xml\r\n", body.as_bytes()))
+                Some(build_response(
+                    "400 Bad Request",
+                    "Content-Type: text/xml\r\n",
+                    body.as_bytes(),
+                ))
             }
             Self::Status(status, wait) => {
                 let reason = match status {
@@ -67,7 +71,7 @@ impl Fault {
                 let fields =
                     format!("Content-Type: application/json\r\n{}", wait.unwrap_or_default());
                 let status = format!("{status} Answered by the proxy");
-                Some(answer(&status, &fields, body.to_string().as_bytes()))
+                Some(build_response(&status, &fields, body.to_string().as_bytes()))
             }
             _ => None,
         }
@@ -75,9 +79,9 @@ impl Fault {
 }
 
 /// Methods separated by `|`, and a substring of the path or query. Either may be empty.
-pub(crate) type Kind = (&'static str, &'static str);
+pub(crate) type RequestPattern = (&'static str, &'static str);
 
-fn is_of((methods, target): Kind, request: &Request) -> bool {
+fn matches_pattern((methods, target): RequestPattern, request: &Request) -> bool {
     let method = methods.is_empty() || methods.split('|').any(|one| one == request.method());
     method && request.target().contains(target)
 }
@@ -104,9 +108,9 @@ pub(crate) fn is_dry_run(request: &Request) -> bool {
 #[derive(Clone, Debug)]
 pub(crate) struct Rule {
     fault: Fault,
-    of: Kind,
+    of: RequestPattern,
     which: fn(&Request) -> bool,
-    after: Option<Kind>,
+    after: Option<RequestPattern>,
     skip: usize,
     times: usize,
     /// The requests it applied to, if it applies once to each.
@@ -121,22 +125,22 @@ impl Rule {
     }
 
     /// Only requests that match this pattern.
-    pub(crate) fn on(self, of: Kind) -> Self {
+    pub(crate) fn on(self, of: RequestPattern) -> Self {
         Self { of, ..self }
     }
 
     /// Only requests that satisfy this predicate, such as [`writes`].
-    pub(crate) fn which(self, which: fn(&Request) -> bool) -> Self {
+    pub(crate) fn filter(self, which: fn(&Request) -> bool) -> Self {
         Self { which, ..self }
     }
 
     /// Only requests after the first match of this pattern.
-    pub(crate) fn after(self, of: Kind) -> Self {
+    pub(crate) fn after(self, of: RequestPattern) -> Self {
         Self { after: Some(of), ..self }
     }
 
     /// Starts at the matching request with this number (1-based).
-    pub(crate) fn from(self, number: usize) -> Self {
+    pub(crate) fn starting_at(self, number: usize) -> Self {
         Self { skip: number - 1, ..self }
     }
 
@@ -151,12 +155,12 @@ impl Rule {
     }
 
     /// Counts a request, and returns the fault if this rule applies.
-    pub(super) fn meets(&mut self, request: &Request) -> Option<Fault> {
+    pub(super) fn fault_for(&mut self, request: &Request) -> Option<Fault> {
         if let Some(first) = self.after {
-            self.after = self.after.filter(|_| !is_of(first, request));
+            self.after = self.after.filter(|_| !matches_pattern(first, request));
             return None;
         }
-        if !is_of(self.of, request) || !(self.which)(request) {
+        if !matches_pattern(self.of, request) || !(self.which)(request) {
             return None;
         }
         if let Some(met) = &mut self.met

@@ -4,7 +4,7 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use super::*;
-use crate::support::http::{Answer, answer};
+use crate::support::http::{HttpResponse, build_response};
 
 /// A server that answers each request with its method, target and body.
 struct Echo {
@@ -17,7 +17,7 @@ impl Echo {
         let reached = Arc::<Mutex<Vec<String>>>::default();
         let wrote = Arc::clone(&reached);
         let listening = Port::free().open(move |peer| {
-            let mut client = Connection::over(&peer.stream).unwrap();
+            let mut client = Connection::from_tcp(&peer.stream).unwrap();
             while let Ok(Some(request)) = client.request() {
                 let body = String::from_utf8(request.body.clone()).unwrap();
                 let said = format!("{} {} {body}", request.method(), request.target());
@@ -30,7 +30,7 @@ impl Echo {
                             .to_vec()
                     }
                     "/close" => b"HTTP/1.1 200 OK\r\n\r\nup to the end".to_vec(),
-                    _ => answer("200 OK", "", said.as_bytes()),
+                    _ => build_response("200 OK", "", said.as_bytes()),
                 };
                 client.send(&sent).unwrap();
                 if request.target() == "/close" {
@@ -42,7 +42,7 @@ impl Echo {
     }
 
     fn proxy(&self) -> Proxy {
-        Proxy::before(self.listening.address())
+        Proxy::new(self.listening.address())
     }
 
     fn reached(&self) -> Vec<String> {
@@ -56,10 +56,10 @@ struct Client {
 }
 
 impl Client {
-    fn of(proxy: &Proxy) -> io::Result<Self> {
+    fn connect(proxy: &Proxy) -> io::Result<Self> {
         let stream = TcpStream::connect(proxy.address())?;
         stream.set_read_timeout(Some(Duration::from_secs(20)))?;
-        Ok(Self { connection: Connection::over(&stream)?, stream })
+        Ok(Self { connection: Connection::from_tcp(&stream)?, stream })
     }
 
     fn send(&mut self, method: &str, target: &str, body: &str) -> io::Result<()> {
@@ -68,51 +68,51 @@ impl Client {
         self.connection.send(text.as_bytes())
     }
 
-    fn ask(&mut self, method: &str, target: &str, body: &str) -> io::Result<Answer> {
+    fn request(&mut self, method: &str, target: &str, body: &str) -> io::Result<HttpResponse> {
         self.send(method, target, body)?;
-        self.connection.answer(method, &mut |_| Ok(()))
+        self.connection.read_response(method, &mut |_| Ok(()))
     }
 }
 
-fn put(proxy: &Proxy) -> io::Result<Answer> {
-    Client::of(proxy)?.ask("PUT", "/a?b", "some text")
+fn put(proxy: &Proxy) -> io::Result<HttpResponse> {
+    Client::connect(proxy)?.request("PUT", "/a?b", "some text")
 }
 
 const PUT: &str = "PUT /a?b some text";
 
 #[track_caller]
-fn lost(answer: io::Result<Answer>) {
+fn assert_no_response(answer: io::Result<HttpResponse>) {
     assert!(answer.is_err(), "{answer:?}");
 }
 
 #[test]
-fn requests_of_one_connection_are_forwarded_and_written_down() {
+fn requests_on_one_connection_are_forwarded_and_recorded() {
     let echo = Echo::new();
     let proxy = echo.proxy();
-    let mut client = Client::of(&proxy).unwrap();
+    let mut client = Client::connect(&proxy).unwrap();
     for (method, target, body) in [("GET", "/", ""), ("PUT", "/a?b", "x"), ("POST", "/c", "yy")] {
-        let answer = client.ask(method, target, body).unwrap();
+        let answer = client.request(method, target, body).unwrap();
         assert_eq!(answer.body, format!("{method} {target} {body}").as_bytes());
         assert_eq!((answer.status, answer.last), (200, false));
     }
-    let seen: Vec<_> = proxy.take_seen().into_iter().map(|seen| seen.target).collect();
+    let seen: Vec<_> = proxy.take_requests().into_iter().map(|seen| seen.target).collect();
     assert_eq!(seen, ["/", "/a?b", "/c"]);
-    assert!(proxy.take_seen().is_empty());
+    assert!(proxy.take_requests().is_empty());
 }
 
 #[test]
 fn every_framing_of_bodies_passes() {
     let echo = Echo::new();
     let proxy = echo.proxy();
-    let mut client = Client::of(&proxy).unwrap();
-    assert_eq!(client.ask("GET", "/chunks", "").unwrap().body, b"abcde");
+    let mut client = Client::connect(&proxy).unwrap();
+    assert_eq!(client.request("GET", "/chunks", "").unwrap().body, b"abcde");
     let chunked = "POST /x HTTP/1.1\r\nTransfer-Encoding: chunked\r\nExpect: 100-continue\r\n\r\n\
                    4\r\nsome\r\n5\r\n text\r\n0\r\n\r\n";
     client.connection.send(chunked.as_bytes()).unwrap();
-    let answer = client.connection.answer("POST", &mut |_| Ok(())).unwrap();
+    let answer = client.connection.read_response("POST", &mut |_| Ok(())).unwrap();
     assert_eq!(answer.body, b"POST /x some text");
     assert!(answer.bytes.starts_with(b"HTTP/1.1 100 Continue"));
-    let answer = client.ask("GET", "/close", "").unwrap();
+    let answer = client.request("GET", "/close", "").unwrap();
     assert_eq!((answer.body.as_slice(), answer.last), (b"up to the end".as_slice(), true));
 }
 
@@ -120,11 +120,11 @@ fn every_framing_of_bodies_passes() {
 fn a_refused_connection_reaches_nobody_until_it_is_healed() {
     let echo = Echo::new();
     let proxy = echo.proxy();
-    let mut before = Client::of(&proxy).unwrap();
-    before.ask("GET", "/", "").unwrap();
+    let mut before = Client::connect(&proxy).unwrap();
+    before.request("GET", "/", "").unwrap();
     proxy.refuse();
     proxy.refuse();
-    lost(before.ask("GET", "/", ""));
+    assert_no_response(before.request("GET", "/", ""));
     let refused = put(&proxy).unwrap_err();
     assert_eq!(refused.kind(), io::ErrorKind::ConnectionRefused);
     proxy.heal();
@@ -133,7 +133,7 @@ fn a_refused_connection_reaches_nobody_until_it_is_healed() {
 }
 
 #[test]
-fn what_lands_and_what_comes_back_is_as_the_fault_says() {
+fn each_fault_affects_request_and_response_as_documented() {
     let echo = Echo::new();
     let proxy = echo.proxy();
     let table = [
@@ -157,26 +157,26 @@ fn what_lands_and_what_comes_back_is_as_the_fault_says() {
         let reached: &[&str] = if lands { &[PUT] } else { &[] };
         assert_eq!(echo.reached(), reached, "{fault:?}");
         assert_eq!(put(&proxy).unwrap().status, 200, "{fault:?}");
-        let faults: Vec<_> = proxy.take_seen().into_iter().map(|seen| seen.fault).collect();
+        let faults: Vec<_> = proxy.take_requests().into_iter().map(|seen| seen.fault).collect();
         assert_eq!(faults, [Some(fault), None]);
         assert_eq!(echo.reached(), [PUT]);
     }
     for (method, fault) in [("GET", Fault::CutBody), ("HEAD", Fault::CutAfter)] {
         proxy.add(Rule::each(fault).times(1));
-        lost(Client::of(&proxy).unwrap().ask(method, "/", ""));
+        assert_no_response(Client::connect(&proxy).unwrap().request(method, "/", ""));
         assert_eq!(echo.reached().len(), usize::from(method == "HEAD"), "without a body");
     }
 }
 
 #[test]
-fn a_stalled_request_is_answered_by_nothing_while_its_client_waits() {
+fn a_stalled_request_gets_no_response() {
     let echo = Echo::new();
     let proxy = echo.proxy();
     for (fault, lands) in [(Fault::Stall, 0), (Fault::StallAfter, 1)] {
         proxy.add(Rule::each(fault));
-        let mut client = Client::of(&proxy).unwrap();
+        let mut client = Client::connect(&proxy).unwrap();
         client.stream.set_read_timeout(Some(Duration::from_millis(200))).unwrap();
-        let waited = client.ask("PUT", "/a", "").unwrap_err();
+        let waited = client.request("PUT", "/a", "").unwrap_err();
         assert_eq!(waited.kind(), io::ErrorKind::WouldBlock, "{fault:?}");
         let reached = (0..1000).find_map(|_| {
             let reached = echo.reached().len();
@@ -192,13 +192,13 @@ fn a_stalled_request_is_answered_by_nothing_while_its_client_waits() {
     }
     // Dropping the proxy closes connections that wait.
     proxy.add(Rule::each(Fault::Stall));
-    let mut client = Client::of(&proxy).unwrap();
+    let mut client = Client::connect(&proxy).unwrap();
     client.send("GET", "/", "").unwrap();
-    while proxy.take_seen().last().is_none_or(|seen| seen.fault != Some(Fault::Stall)) {
+    while proxy.take_requests().last().is_none_or(|seen| seen.fault != Some(Fault::Stall)) {
         std::thread::sleep(Duration::from_millis(2));
     }
     drop(proxy);
-    let left = client.connection.answer("GET", &mut |_| Ok(())).unwrap_err();
+    let left = client.connection.read_response("GET", &mut |_| Ok(())).unwrap_err();
     assert_ne!(left.kind(), io::ErrorKind::WouldBlock);
 }
 
@@ -207,8 +207,8 @@ fn a_request_that_is_held_lands_though_its_client_has_left() {
     let echo = Echo::new();
     let proxy = echo.proxy();
     proxy.add(Rule::each(Fault::Hold(Duration::from_secs(1))).times(1));
-    Client::of(&proxy).unwrap().send("PUT", "/late", "").unwrap();
-    while proxy.take_seen().is_empty() {
+    Client::connect(&proxy).unwrap().send("PUT", "/late", "").unwrap();
+    while proxy.take_requests().is_empty() {
         std::thread::sleep(Duration::from_millis(2));
     }
     put(&proxy).unwrap();
@@ -228,7 +228,7 @@ fn a_request_at_the_gate_waits_for_the_test() {
         proxy.add(Rule::each(Fault::Gate).times(1));
         std::thread::scope(|scope| {
             let waits = scope.spawn(|| put(&proxy));
-            proxy.held(1);
+            proxy.wait_until_held(1);
             assert_eq!(echo.reached().len(), 0);
             if lands {
                 proxy.forward_held()
@@ -242,20 +242,20 @@ fn a_request_at_the_gate_waits_for_the_test() {
     }
     // Dropping the proxy does not wait.
     proxy.add(Rule::each(Fault::Gate));
-    let mut client = Client::of(&proxy).unwrap();
+    let mut client = Client::connect(&proxy).unwrap();
     client.send("GET", "/", "").unwrap();
-    proxy.held(1);
+    proxy.wait_until_held(1);
     drop(proxy);
-    assert!(client.connection.answer("GET", &mut |_| Ok(())).is_err());
+    assert!(client.connection.read_response("GET", &mut |_| Ok(())).is_err());
 }
 
 #[test]
-fn a_rule_meets_the_requests_that_it_names() {
+fn a_rule_applies_only_to_matching_requests() {
     let echo = Echo::new();
     let proxy = echo.proxy();
-    let mut client = Client::of(&proxy).unwrap();
-    proxy.add(Rule::each(Fault::Answer(503)).on(("PUT", "plan/")).from(2).times(2));
-    let mut status = |method, target| client.ask(method, target, "").unwrap().status;
+    let mut client = Client::connect(&proxy).unwrap();
+    proxy.add(Rule::each(Fault::Answer(503)).on(("PUT", "plan/")).starting_at(2).times(2));
+    let mut status = |method, target| client.request(method, target, "").unwrap().status;
     let table = [
         ("PUT", "/plan/a", 200),
         ("GET", "/plan/a", 200),

@@ -4,25 +4,27 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::rbac_diff::{Widened, widened};
+use super::rbac_diff::{AddedPermissions, added_permissions};
 use crate::document::effect::{Flag, Known};
-use crate::objects::class::change_kind::Verb;
-use crate::objects::class::rule_context::{Findings, Look};
-use crate::objects::class::aliases::{M, MAY, O, SURE};
+use crate::objects::class::aliases::{CERTAIN, MUTATING, OUTAGE, POSSIBLE};
+use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::edge_types;
 use crate::objects::facts::properties::bound_role;
 use crate::objects::object_fields::{labels, list, members, text};
 
-pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
+pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
     match (look.group(), look.kind()) {
-        ("rbac.authorization.k8s.io", "Role" | "ClusterRole") => role(look, out),
-        ("rbac.authorization.k8s.io", "RoleBinding" | "ClusterRoleBinding") => binding(look, out),
-        ("", "ServiceAccount") => account(look, out),
+        ("rbac.authorization.k8s.io", "Role" | "ClusterRole") => check_role(look, out),
+        ("rbac.authorization.k8s.io", "RoleBinding" | "ClusterRoleBinding") => {
+            check_binding(look, out)
+        }
+        ("", "ServiceAccount") => check_service_account(look, out),
         _ => {}
     }
 }
 
-fn flag(widened: Widened, rule: &str, out: &mut Findings) {
+fn flag_new_permissions(widened: AddedPermissions, rule: &str, out: &mut Findings) {
     if widened.any {
         out.flag(Flag::Privilege, rule, "allows what was not allowed before");
     }
@@ -31,31 +33,40 @@ fn flag(widened: Widened, rule: &str, out: &mut Findings) {
     }
 }
 
-fn role(look: &Look<'_>, out: &mut Findings) {
+fn check_role(look: &RuleContext<'_>, out: &mut Findings) {
     let (before, after) = (list(look.before(), "/rules"), list(look.after(), "/rules"));
     let bound =
-        look.into(edge_types::GRANTS).any(|edge| !edge.optional && (edge.before || edge.after));
+        look.incoming(edge_types::GRANTS).any(|edge| !edge.optional && (edge.before || edge.after));
     match look.verb {
-        Verb::Create => flag(widened(&[], after), "role.widened", out),
-        Verb::Update => {
+        ChangeKind::Create => {
+            flag_new_permissions(added_permissions(&[], after), "role.widened", out)
+        }
+        ChangeKind::Update => {
             if look.before().get("aggregationRule").is_some() && look.differs("/rules") {
-                out.add(M, SURE, "role.aggregated", "its controller overwrites the rules");
-            } else if widened(after, before).any && bound {
-                out.add(O, MAY, "role.narrowed", "its subjects may do less");
+                out.add(
+                    MUTATING,
+                    CERTAIN,
+                    "role.aggregated",
+                    "its controller overwrites the rules",
+                );
+            } else if added_permissions(after, before).any && bound {
+                out.add(OUTAGE, POSSIBLE, "role.narrowed", "its subjects may do less");
             }
-            flag(widened(before, after), "role.widened", out);
-            aggregates(look, after, out);
+            flag_new_permissions(added_permissions(before, after), "role.widened", out);
+            check_aggregation(look, after, out);
         }
-        Verb::Delete if bound => {
-            out.add(O, MAY, "role.deleted", "its subjects may do nothing with it");
+        ChangeKind::Delete if bound => {
+            out.add(OUTAGE, POSSIBLE, "role.deleted", "its subjects may do nothing with it");
         }
-        Verb::Replace => flag(widened(before, after), "role.widened", out),
-        Verb::Delete | Verb::Nothing => {}
+        ChangeKind::Replace => {
+            flag_new_permissions(added_permissions(before, after), "role.widened", out)
+        }
+        ChangeKind::Delete | ChangeKind::NoOp => {}
     }
 }
 
 /// Checks labels that aggregate this role's rules into other roles.
-fn aggregates(look: &Look<'_>, rules: &[Value], out: &mut Findings) {
+fn check_aggregation(look: &RuleContext<'_>, rules: &[Value], out: &mut Findings) {
     let put = |object| -> BTreeSet<&str> {
         let own = labels(object).into_iter().flatten();
         own.map(|(key, _)| key.as_str())
@@ -63,18 +74,23 @@ fn aggregates(look: &Look<'_>, rules: &[Value], out: &mut Findings) {
             .collect()
     };
     let (old, new) = (put(look.before()), put(look.after()));
-    let gained = look.into(edge_types::AGGREGATES).any(|edge| edge.after && !edge.before);
-    let lost = look.into(edge_types::AGGREGATES).any(|edge| edge.before && !edge.after);
+    let gained = look.incoming(edge_types::AGGREGATES).any(|edge| edge.after && !edge.before);
+    let lost = look.incoming(edge_types::AGGREGATES).any(|edge| edge.before && !edge.after);
     if gained || !new.is_subset(&old) {
-        flag(widened(&[], rules), "role.aggregated", out);
+        flag_new_permissions(added_permissions(&[], rules), "role.aggregated", out);
     }
     if lost || !old.is_subset(&new) {
-        out.add(O, MAY, "role.unaggregated", "subjects of the aggregated role may do less");
+        out.add(
+            OUTAGE,
+            POSSIBLE,
+            "role.unaggregated",
+            "subjects of the aggregated role may do less",
+        );
     }
 }
 
 /// Each subject's kind, namespace and name. A ServiceAccount defaults to the binding's namespace.
-fn subjects(look: &Look<'_>, object: &Value) -> BTreeSet<(String, String, String)> {
+fn subjects(look: &RuleContext<'_>, object: &Value) -> BTreeSet<(String, String, String)> {
     list(object, "/subjects")
         .iter()
         .map(|subject| {
@@ -88,10 +104,10 @@ fn subjects(look: &Look<'_>, object: &Value) -> BTreeSet<(String, String, String
         .collect()
 }
 
-fn binding(look: &Look<'_>, out: &mut Findings) {
+fn check_binding(look: &RuleContext<'_>, out: &mut Findings) {
     let (old, new) = (subjects(look, look.before()), subjects(look, look.after()));
-    if look.verb == Verb::Update && !old.is_subset(&new) {
-        out.add(O, MAY, "binding.subject-removed", "a subject may no longer act");
+    if look.verb == ChangeKind::Update && !old.is_subset(&new) {
+        out.add(OUTAGE, POSSIBLE, "binding.subject-removed", "a subject may no longer act");
     }
     if look.after().is_null() {
         return;
@@ -123,23 +139,25 @@ fn binding(look: &Look<'_>, out: &mut Findings) {
 }
 
 /// Whether the bound role allows privilege escalation. An unreadable role is assumed to.
-fn role_escalates(look: &Look<'_>) -> bool {
+fn role_escalates(look: &RuleContext<'_>) -> bool {
     let Some(role) = bound_role(&look.case.id, look.after()) else { return true };
     let strong = matches!(role.name.as_str(), "cluster-admin" | "admin" | "edit");
     if role.kind == "ClusterRole" && (strong || role.name.starts_with("system:")) {
         return true;
     }
-    if let Some(case) = look.other(&role) {
+    if let Some(case) = look.change_for(&role) {
         let opaque = case.after.is_null() || case.after.get("aggregationRule").is_some();
-        return opaque || widened(&[], list(case.after, "/rules")).escalation;
+        return opaque || added_permissions(&[], list(case.after, "/rules")).escalation;
     }
     match look.role(&role) {
-        Some(fact) if fact.present == Known::Yes => widened(&[], list(&fact.rules, "")).escalation,
+        Some(fact) if fact.present == Known::Yes => {
+            added_permissions(&[], list(&fact.rules, "")).escalation
+        }
         Some(_) | None => true,
     }
 }
 
-fn account(look: &Look<'_>, out: &mut Findings) {
+fn check_service_account(look: &RuleContext<'_>, out: &mut Findings) {
     if look.after().is_null() {
         return;
     }
@@ -156,13 +174,13 @@ fn account(look: &Look<'_>, out: &mut Findings) {
     }
     let off =
         |object: &Value| object.get("automountServiceAccountToken") == Some(&Value::Bool(false));
-    if look.verb != Verb::Create && off(look.before()) && !off(look.after()) {
+    if look.verb != ChangeKind::Create && off(look.before()) && !off(look.after()) {
         out.flag(Flag::Identity, "account.automount", "its pods get its token");
     }
     let pulls = |object| {
         list(object, "/imagePullSecrets").iter().map(|s| text(s, "/name")).collect::<BTreeSet<_>>()
     };
-    if look.verb == Verb::Update && !pulls(look.before()).is_subset(&pulls(look.after())) {
-        out.add(O, MAY, "account.pull-secret", "its new pods may not get their images");
+    if look.verb == ChangeKind::Update && !pulls(look.before()).is_subset(&pulls(look.after())) {
+        out.add(OUTAGE, POSSIBLE, "account.pull-secret", "its new pods may not get their images");
     }
 }

@@ -6,40 +6,42 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use crate::document::effect::{Flag, Known};
-use crate::objects::class::change_kind::Verb;
-use crate::objects::class::rule_context::{Findings, Look};
-use crate::objects::class::aliases::{A, M, MAY, O, SURE, UNREAD};
+use crate::objects::class::aliases::{ADDITIVE, CERTAIN, MUTATING, OUTAGE, POSSIBLE, UNKNOWN};
+use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::edge_types;
 use crate::objects::object_fields::{id, list, text};
 
-pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
+pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
     match (look.group(), look.kind()) {
         (
             "admissionregistration.k8s.io",
             "ValidatingWebhookConfiguration" | "MutatingWebhookConfiguration",
-        ) => webhooks(look, out),
+        ) => check_webhooks(look, out),
         (
             "admissionregistration.k8s.io",
             "ValidatingAdmissionPolicy" | "MutatingAdmissionPolicy",
-        ) => policy(look, out),
-        ("admissionregistration.k8s.io", kind) if kind.ends_with("Binding") => binding(look, out),
-        ("apiregistration.k8s.io", "APIService") => api(look, out),
+        ) => check_policy(look, out),
+        ("admissionregistration.k8s.io", kind) if kind.ends_with("Binding") => {
+            check_binding(look, out)
+        }
+        ("apiregistration.k8s.io", "APIService") => check_api_service(look, out),
         _ => {}
     }
 }
 
 /// Whether the Service in a `clientConfig` exists. A URL backend is assumed to exist.
-pub(super) fn backend(look: &Look<'_>, service: Option<&Value>) -> Known {
+pub(super) fn backend_exists(look: &RuleContext<'_>, service: Option<&Value>) -> Known {
     let Some(service) = service else { return Known::Yes };
     let to = id("", "Service", text(service, "/namespace"), text(service, "/name"));
-    look.stands(edge_types::CALLBACK, &to)
+    look.exists_after(edge_types::CALLBACK, &to)
 }
 
-fn fails(webhook: &Value) -> bool {
+fn fails_closed(webhook: &Value) -> bool {
     text(webhook, "/failurePolicy") != "Ignore"
 }
 
-fn webhooks(look: &Look<'_>, out: &mut Findings) {
+fn check_webhooks(look: &RuleContext<'_>, out: &mut Findings) {
     let named = |object| -> BTreeMap<&str, &Value> {
         list(object, "/webhooks").iter().map(|hook| (text(hook, "/name"), hook)).collect()
     };
@@ -49,41 +51,46 @@ fn webhooks(look: &Look<'_>, out: &mut Findings) {
     }
     for (name, hook) in &after {
         let old = before.get(name).copied();
-        if look.verb == Verb::Update && old == Some(*hook) {
+        if look.verb == ChangeKind::Update && old == Some(*hook) {
             continue;
         }
-        closes(look, old, hook, out);
-        if old.is_some_and(|old| loosened(old, hook)) {
-            unguarded(out);
+        check_fail_closed(look, old, hook, out);
+        if old.is_some_and(|old| is_loosened(old, hook)) {
+            report_loosened(out);
         }
     }
     if before.keys().any(|name| !after.contains_key(name)) {
-        unguarded(out);
+        report_loosened(out);
     }
 }
 
-fn unguarded(out: &mut Findings) {
-    out.add(M, SURE, "webhook.loosened", "less is checked by it");
+fn report_loosened(out: &mut Findings) {
+    out.add(MUTATING, CERTAIN, "webhook.loosened", "less is checked by it");
     out.flag(Flag::GuardRemoved, "webhook.loosened", "less is checked by it");
 }
 
 /// A webhook that fails closed can block every write that it matches.
-fn closes(look: &Look<'_>, old: Option<&Value>, hook: &Value, out: &mut Findings) {
-    if !fails(hook) || list(hook, "/rules").is_empty() {
-        if look.verb == Verb::Create {
-            out.add(A, SURE, "webhook.ignored", "");
+fn check_fail_closed(
+    look: &RuleContext<'_>,
+    old: Option<&Value>,
+    hook: &Value,
+    out: &mut Findings,
+) {
+    if !fails_closed(hook) || list(hook, "/rules").is_empty() {
+        if look.verb == ChangeKind::Create {
+            out.add(ADDITIVE, CERTAIN, "webhook.ignored", "");
         }
         return;
     }
     let says = "every write that it matches fails, because its Service is not there";
-    match backend(look, hook.pointer("/clientConfig/service")) {
-        Known::No => out.add(O, SURE, "webhook.no-backend", says),
-        Known::Unread => out.add(O, UNREAD, "webhook.no-backend", says),
+    match backend_exists(look, hook.pointer("/clientConfig/service")) {
+        Known::No => out.add(OUTAGE, CERTAIN, "webhook.no-backend", says),
+        Known::Unread => out.add(OUTAGE, UNKNOWN, "webhook.no-backend", says),
         Known::Yes => {}
     }
     let wider = old.is_none_or(|old| {
-        !fails(old)
-            || !tuples(hook).is_subset(&tuples(old))
+        !fails_closed(old)
+            || !expand_rules(hook).is_subset(&expand_rules(old))
             || [
                 "namespaceSelector",
                 "objectSelector",
@@ -95,20 +102,25 @@ fn closes(look: &Look<'_>, old: Option<&Value>, hook: &Value, out: &mut Findings
             .any(|member| old.get(member) != hook.get(member))
     });
     if wider {
-        out.add(O, MAY, "webhook.closed", "writes that it matches fail while it does not answer");
+        out.add(
+            OUTAGE,
+            POSSIBLE,
+            "webhook.closed",
+            "writes that it matches fail while it does not answer",
+        );
     }
 }
 
-fn loosened(old: &Value, new: &Value) -> bool {
-    fails(old) && !fails(new)
-        || !tuples(old).is_subset(&tuples(new))
+fn is_loosened(old: &Value, new: &Value) -> bool {
+    fails_closed(old) && !fails_closed(new)
+        || !expand_rules(old).is_subset(&expand_rules(new))
         || ["namespaceSelector", "objectSelector", "matchConditions"]
             .iter()
             .any(|member| old.get(member) != new.get(member))
 }
 
 /// Expands a webhook's rules into (group, version, resource, operation, scope) tuples.
-fn tuples(hook: &Value) -> BTreeSet<[String; 5]> {
+fn expand_rules(hook: &Value) -> BTreeSet<[String; 5]> {
     let mut found = BTreeSet::new();
     let texts = |rule: &Value, at: &str| -> Vec<String> {
         list(rule, at).iter().filter_map(Value::as_str).map(str::to_owned).collect()
@@ -129,13 +141,13 @@ fn tuples(hook: &Value) -> BTreeSet<[String; 5]> {
     found
 }
 
-fn policy(look: &Look<'_>, out: &mut Findings) {
-    if look.verb != Verb::Update || !look.touches("/spec/**") {
+fn check_policy(look: &RuleContext<'_>, out: &mut Findings) {
+    if look.verb != ChangeKind::Update || !look.touches("/spec/**") {
         return;
     }
-    let bound = look.into(edge_types::BINDS).any(|edge| edge.after);
+    let bound = look.incoming(edge_types::BINDS).any(|edge| edge.after);
     if bound && text(look.after(), "/spec/failurePolicy") != "Ignore" {
-        out.add(O, MAY, "admission.stricter", "writes that it matches may be refused");
+        out.add(OUTAGE, POSSIBLE, "admission.stricter", "writes that it matches may be refused");
     }
     let rules = |object| -> BTreeSet<String> {
         ["/spec/validations", "/spec/mutations", "/spec/matchConstraints/resourceRules"]
@@ -154,7 +166,7 @@ fn policy(look: &Look<'_>, out: &mut Findings) {
 }
 
 /// Whether a binding can deny requests. A binding of a mutating policy is always enforced.
-fn denies(look: &Look<'_>, object: &Value) -> bool {
+fn denies(look: &RuleContext<'_>, object: &Value) -> bool {
     if object.is_null() {
         return false;
     }
@@ -162,17 +174,17 @@ fn denies(look: &Look<'_>, object: &Value) -> bool {
     mutating || list(object, "/spec/validationActions").iter().any(|a| a.as_str() == Some("Deny"))
 }
 
-fn binding(look: &Look<'_>, out: &mut Findings) {
+fn check_binding(look: &RuleContext<'_>, out: &mut Findings) {
     let (old, new) = (denies(look, look.before()), denies(look, look.after()));
     let touched = match look.verb {
-        Verb::Create | Verb::Replace => true,
-        Verb::Update => look.touches("/spec/**"),
-        Verb::Delete | Verb::Nothing => false,
+        ChangeKind::Create | ChangeKind::Replace => true,
+        ChangeKind::Update => look.touches("/spec/**"),
+        ChangeKind::Delete | ChangeKind::NoOp => false,
     };
     if new && touched {
-        out.add(O, MAY, "admission.bound", "writes that it matches may be refused");
+        out.add(OUTAGE, POSSIBLE, "admission.bound", "writes that it matches may be refused");
     }
-    if look.verb == Verb::Update && old && touched {
+    if look.verb == ChangeKind::Update && old && touched {
         let narrower = look.touches("/spec/matchResources/**") || look.differs("/spec/policyName");
         if !new || narrower {
             out.flag(Flag::GuardRemoved, "admission.loosened", "less may be checked by it");
@@ -180,11 +192,11 @@ fn binding(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-fn api(look: &Look<'_>, out: &mut Findings) {
+fn check_api_service(look: &RuleContext<'_>, out: &mut Findings) {
     let service = |object: &'_ Value| object.pointer("/spec/service").is_some_and(|s| !s.is_null());
-    if look.verb.goes() {
+    if look.verb.deletes() {
         if service(look.before()) {
-            out.add(O, SURE, "api.deleted", "its API is no longer served");
+            out.add(OUTAGE, CERTAIN, "api.deleted", "its API is no longer served");
         }
         return;
     }
@@ -192,9 +204,9 @@ fn api(look: &Look<'_>, out: &mut Findings) {
         return;
     }
     let says = "while its Service is not there, no namespace can be deleted";
-    match backend(look, look.after().pointer("/spec/service")) {
-        Known::No => out.add(O, MAY, "api.no-backend", says),
-        Known::Unread => out.add(O, UNREAD, "api.no-backend", says),
+    match backend_exists(look, look.after().pointer("/spec/service")) {
+        Known::No => out.add(OUTAGE, POSSIBLE, "api.no-backend", says),
+        Known::Unread => out.add(OUTAGE, UNKNOWN, "api.no-backend", says),
         Known::Yes => {}
     }
 }

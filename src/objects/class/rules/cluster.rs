@@ -6,25 +6,25 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use crate::document::effect::Flag;
-use crate::objects::class::change_kind::Verb;
-use crate::objects::class::rule_context::{Findings, Look};
-use crate::objects::class::aliases::{M, MAY, O, R, SURE};
+use crate::objects::class::aliases::{CERTAIN, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE};
+use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::object_fields::{list, members, text};
 
-pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
-    if look.verb != Verb::Update {
+pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
+    if look.verb != ChangeKind::Update {
         return;
     }
     match (look.group(), look.kind()) {
-        ("", "Node") => taints(look, out),
-        ("", "ResourceQuota") => quota(look, out),
-        ("", "LimitRange") => limits(look, out),
-        ("policy", "PodDisruptionBudget") => budget(look, out),
+        ("", "Node") => check_taints(look, out),
+        ("", "ResourceQuota") => check_quota(look, out),
+        ("", "LimitRange") => check_limit_range(look, out),
+        ("policy", "PodDisruptionBudget") => check_disruption_budget(look, out),
         _ => {}
     }
 }
 
-fn taints(look: &Look<'_>, out: &mut Findings) {
+fn check_taints(look: &RuleContext<'_>, out: &mut Findings) {
     let evicting = |object| -> BTreeSet<(&str, &str)> {
         list(object, "/spec/taints")
             .iter()
@@ -33,12 +33,17 @@ fn taints(look: &Look<'_>, out: &mut Findings) {
             .collect()
     };
     if !evicting(look.after()).is_subset(&evicting(look.before())) {
-        out.add(R, SURE, "node.evicts", "pods that do not tolerate the taint are evicted");
+        out.add(
+            DISRUPTIVE,
+            CERTAIN,
+            "node.evicts",
+            "pods that do not tolerate the taint are evicted",
+        );
     }
 }
 
 /// Parses a quantity into thousandths, rounded down.
-fn quantity(value: &Value) -> Option<i128> {
+fn quantity_in_millis(value: &Value) -> Option<i128> {
     let text = match value {
         Value::String(text) => text.clone(),
         Value::Number(number) => number.to_string(),
@@ -73,24 +78,24 @@ fn quantity(value: &Value) -> Option<i128> {
 }
 
 /// Compares the new limit with the old one. Returns `None` if they are not comparable.
-fn moves(before: &Value, after: &Value) -> Option<Ordering> {
+fn compare_limits(before: &Value, after: &Value) -> Option<Ordering> {
     match (before, after) {
         (Value::String(a), Value::String(b)) if a.ends_with('%') && b.ends_with('%') => {
             let percent = |text: &str| text.trim_end_matches('%').parse::<i64>().ok();
             Some(percent(b)?.cmp(&percent(a)?))
         }
-        _ => Some(quantity(after)?.cmp(&quantity(before)?)),
+        _ => Some(quantity_in_millis(after)?.cmp(&quantity_in_millis(before)?)),
     }
 }
 
 /// Whether any limit is tightened and whether any is relaxed. Incomparable values count as both.
 #[derive(Default)]
-struct Bounds {
+struct LimitChanges {
     tighter: bool,
     looser: bool,
 }
 
-impl Bounds {
+impl LimitChanges {
     /// `upper` is true for an upper limit, where a smaller value is tighter.
     fn compare(&mut self, before: Option<&Value>, after: Option<&Value>, upper: bool) {
         match (before, after) {
@@ -98,7 +103,7 @@ impl Bounds {
             (None, Some(_)) => self.tighter = true,
             (Some(_), None) => self.looser = true,
             (Some(before), Some(after)) if before == after => {}
-            (Some(before), Some(after)) => match moves(before, after) {
+            (Some(before), Some(after)) => match compare_limits(before, after) {
                 Some(Ordering::Equal) => {}
                 Some(Ordering::Less) if upper => self.tighter = true,
                 Some(Ordering::Greater) if !upper => self.tighter = true,
@@ -111,29 +116,29 @@ impl Bounds {
         }
     }
 
-    fn tell(self, rule: &str, says: &'static str, out: &mut Findings) {
+    fn report(self, rule: &str, says: &'static str, out: &mut Findings) {
         if self.tighter {
-            out.add(O, MAY, rule, says);
+            out.add(OUTAGE, POSSIBLE, rule, says);
         }
         if self.looser {
-            out.add(M, SURE, rule, "bounds less than before");
+            out.add(MUTATING, CERTAIN, rule, "bounds less than before");
             out.flag(Flag::GuardRemoved, rule, "bounds less than before");
         }
     }
 }
 
-fn quota(look: &Look<'_>, out: &mut Findings) {
+fn check_quota(look: &RuleContext<'_>, out: &mut Findings) {
     let hard = |object| members(object, "/spec/hard").collect::<BTreeMap<_, _>>();
     let (before, after) = (hard(look.before()), hard(look.after()));
     let keys: BTreeSet<&str> = before.keys().chain(after.keys()).copied().collect();
-    let mut bounds = Bounds::default();
+    let mut bounds = LimitChanges::default();
     for key in keys {
         bounds.compare(before.get(key).copied(), after.get(key).copied(), true);
     }
-    bounds.tell("quota.hard", "pods beyond it are refused", out);
+    bounds.report("quota.hard", "pods beyond it are refused", out);
 }
 
-fn limits(look: &Look<'_>, out: &mut Findings) {
+fn check_limit_range(look: &RuleContext<'_>, out: &mut Findings) {
     let read = |object, member: &str| -> BTreeMap<String, &Value> {
         let mut found = BTreeMap::new();
         for limit in list(object, "/spec/limits") {
@@ -144,7 +149,7 @@ fn limits(look: &Look<'_>, out: &mut Findings) {
         }
         found
     };
-    let mut bounds = Bounds::default();
+    let mut bounds = LimitChanges::default();
     for (member, upper) in [("/max", true), ("/maxLimitRequestRatio", true), ("/min", false)] {
         let (before, after) = (read(look.before(), member), read(look.after(), member));
         let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
@@ -152,17 +157,17 @@ fn limits(look: &Look<'_>, out: &mut Findings) {
             bounds.compare(before.get(key).copied(), after.get(key).copied(), upper);
         }
     }
-    bounds.tell("limits.range", "pods outside it are refused", out);
+    bounds.report("limits.range", "pods outside it are refused", out);
 }
 
-fn budget(look: &Look<'_>, out: &mut Findings) {
-    let mut bounds = Bounds::default();
+fn check_disruption_budget(look: &RuleContext<'_>, out: &mut Findings) {
+    let mut bounds = LimitChanges::default();
     for (at, upper) in [("/spec/minAvailable", false), ("/spec/maxUnavailable", true)] {
         bounds.compare(look.before().pointer(at), look.after().pointer(at), upper);
     }
     if bounds.looser || look.differs("/spec/selector") {
         let says = "eviction is held back less";
-        out.add(M, SURE, "budget.looser", says);
+        out.add(MUTATING, CERTAIN, "budget.looser", says);
         out.flag(Flag::GuardRemoved, "budget.looser", says);
     }
 }

@@ -3,29 +3,31 @@
 use serde_json::Value;
 
 use crate::document::edited_file;
-use crate::objects::class::change_kind::Verb;
-use crate::objects::class::field_diff::Changed;
-use crate::objects::class::rule_context::{Findings, Look};
-use crate::objects::class::aliases::{A, D, M, R, SURE, UNREAD};
+use crate::objects::class::aliases::{ADDITIVE, CERTAIN, DATA_LOSS, DISRUPTIVE, MUTATING, UNKNOWN};
+use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::class::field_diff::ChangedField;
+use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::object_fields::{annotation, list, text};
 
 /// Classifies the creation, deletion or replacement of an unknown kind.
-pub(in crate::objects::class) fn whole(look: &Look<'_>, out: &mut Findings) {
+pub(in crate::objects::class) fn evaluate_lifecycle(look: &RuleContext<'_>, out: &mut Findings) {
     match look.verb {
-        Verb::Create => out.add(A, UNREAD, "unknown.create", "a controller may act on it"),
+        ChangeKind::Create => {
+            out.add(ADDITIVE, UNKNOWN, "unknown.create", "a controller may act on it")
+        }
         // The file declares no objects, but may be an input to a build.
-        Verb::Delete if edited_file::is_plain(&look.case.id) => {
-            out.add(R, UNREAD, "file.delete", "what is built from it changes");
+        ChangeKind::Delete if edited_file::is_plain(&look.case.id) => {
+            out.add(DISRUPTIVE, UNKNOWN, "file.delete", "what is built from it changes");
         }
-        Verb::Delete | Verb::Replace => {
-            out.add(D, UNREAD, "unknown.delete", "what it stands for may go with it");
+        ChangeKind::Delete | ChangeKind::Replace => {
+            out.add(DATA_LOSS, UNKNOWN, "unknown.delete", "what it stands for may go with it");
         }
-        Verb::Update | Verb::Nothing => {}
+        ChangeKind::Update | ChangeKind::NoOp => {}
     }
 }
 
 /// Kinds whose replicas either have no volumes or keep them when scaled down.
-const KEEPING: [(&str, &str); 4] = [
+const KINDS_KEEPING_VOLUMES: [(&str, &str); 4] = [
     ("argoproj.io", "Rollout"),
     ("countersign", "Manifest"),
     ("helm.toolkit.fluxcd.io", "HelmRelease"),
@@ -34,46 +36,63 @@ const KEEPING: [(&str, &str); 4] = [
 
 /// Whether a kind can be scaled down without losing volumes.
 pub(in crate::objects::class) fn keeps_volumes(group: &str, kind: &str) -> bool {
-    KEEPING.contains(&(group, kind))
+    KINDS_KEEPING_VOLUMES.contains(&(group, kind))
 }
 
 /// Classifies a field update that no table row covers. `keeps` means scaling down loses no volumes.
-pub(in crate::objects::class) fn update(changed: &Changed<'_>, keeps: bool, out: &mut Findings) {
+pub(in crate::objects::class) fn evaluate_update(
+    changed: &ChangedField<'_>,
+    keeps: bool,
+    out: &mut Findings,
+) {
     let mut segments = changed.segments.iter().map(String::as_str);
     let path = &changed.pointer;
     if segments.next() == Some("metadata") || path.as_str() == "/apiVersion" {
-        out.at(path, M, UNREAD, "unknown.metadata", "a controller may read it");
+        out.add_at(path, MUTATING, UNKNOWN, "unknown.metadata", "a controller may read it");
         return;
     }
     let key = changed.segments.last().map_or("", String::as_str);
     if !keeps && shrinks(key, changed.before, changed.after) {
-        out.at(path, D, UNREAD, "unknown.fewer", "members that go may take their volumes along");
+        out.add_at(
+            path,
+            DATA_LOSS,
+            UNKNOWN,
+            "unknown.fewer",
+            "members that go may take their volumes along",
+        );
         return;
     }
-    out.at(path, R, UNREAD, "unknown.update", "a controller may restart what it runs");
+    out.add_at(
+        path,
+        DISRUPTIVE,
+        UNKNOWN,
+        "unknown.update",
+        "a controller may restart what it runs",
+    );
 }
 
-const COUNTS: [&str; 4] = ["replicas", "size", "count", "instances"];
-const SETS: [&str; 4] = ["nodeSets", "instances", "nodePools", "nodes"];
+const REPLICA_COUNT_FIELDS: [&str; 4] = ["replicas", "size", "count", "instances"];
+const REPLICA_LIST_FIELDS: [&str; 4] = ["nodeSets", "instances", "nodePools", "nodes"];
 
 /// Whether a replica count or list shrinks, in the field `key` or anywhere below it.
 fn shrinks(key: &str, before: Option<&Value>, after: Option<&Value>) -> bool {
     let Some(before) = before else { return false };
     match before {
-        Value::Number(old) if COUNTS.contains(&key) => {
+        Value::Number(old) if REPLICA_COUNT_FIELDS.contains(&key) => {
             let new = after.and_then(Value::as_i64);
             new.is_none_or(|new| old.as_i64().is_none_or(|old| new < old))
         }
         Value::Array(old) => {
             let new = after.and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
-            let fewer = SETS.contains(&key) && new.len() < old.len();
+            let fewer = REPLICA_LIST_FIELDS.contains(&key) && new.len() < old.len();
             fewer
                 || old.iter().enumerate().any(|(place, item)| {
                     // Match items by name, or by position if they have none.
                     let name = text(item, "/name");
                     let named = new.iter().find(|other| text(other, "/name") == name);
                     let other = if name.is_empty() { new.get(place) } else { named };
-                    (other.is_some() || SETS.contains(&key)) && shrinks("", Some(item), other)
+                    (other.is_some() || REPLICA_LIST_FIELDS.contains(&key))
+                        && shrinks("", Some(item), other)
                 })
         }
         Value::Object(old) => old.iter().any(|(name, value)| {
@@ -84,15 +103,15 @@ fn shrinks(key: &str, before: Option<&Value>, after: Option<&Value>) -> bool {
     }
 }
 
-pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
-    if !look.verb.goes() {
+pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
+    if !look.verb.deletes() {
         return;
     }
     let before = look.before();
     let group = look.group();
-    if outside_kept(group, before) == Some(false) {
+    if retains_external_resource(group, before) == Some(false) {
         let says = "what it stands for outside the cluster is deleted";
-        out.add(D, SURE, "custom.outside", says);
+        out.add(DATA_LOSS, CERTAIN, "custom.outside", says);
     }
     let cascades = match (group, look.kind()) {
         ("argoproj.io", "Application") => {
@@ -107,18 +126,18 @@ pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
         _ => false,
     };
     if cascades {
-        out.add(D, UNREAD, "custom.cascade", "everything that it manages goes with it");
+        out.add(DATA_LOSS, UNKNOWN, "custom.cascade", "everything that it manages goes with it");
     }
     if group == "elasticsearch.k8s.elastic.co"
         && text(before, "/spec/volumeClaimDeletePolicy") == "DeleteOnScaledownOnly"
     {
-        out.add(M, SURE, "custom.claims-kept", "its claims stay");
+        out.add(MUTATING, CERTAIN, "custom.claims-kept", "its claims stay");
     }
 }
 
 /// Whether the live object's deletion policy keeps its external resource; `None` for other kinds.
 /// A policy that this plan sets does not count.
-fn outside_kept(group: &str, live: &Value) -> Option<bool> {
+fn retains_external_resource(group: &str, live: &Value) -> Option<bool> {
     let said = if group.ends_with(".services.k8s.aws") {
         annotation(live, "services.k8s.aws/deletion-policy")
     } else if group.ends_with(".cnrm.cloud.google.com") {

@@ -5,23 +5,23 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use crate::document::effect::{Certainty, Flag, OwnerState};
-use crate::objects::class::change_kind::Verb;
-use crate::objects::class::rule_context::{Findings, Look};
-use crate::objects::class::aliases::{M, MAY, R, SURE, UNREAD};
-use crate::objects::object_fields::{label, list, text, yes};
+use crate::objects::class::aliases::{CERTAIN, DISRUPTIVE, MUTATING, POSSIBLE, UNKNOWN};
+use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::class::rule_context::{Findings, RuleContext};
+use crate::objects::object_fields::{is_true_at, label, list, text};
 
-pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
+pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
     if is_system(look) {
         out.flag(Flag::System, "system", "belongs to the system itself");
     }
-    owners(look, out);
-    if look.verb == Verb::Update && !finalizers_lost(look).is_empty() {
-        out.add(M, SURE, "finalizers.removed", "skips a cleanup");
+    check_owners(look, out);
+    if look.verb == ChangeKind::Update && !removed_finalizers(look).is_empty() {
+        out.add(MUTATING, CERTAIN, "finalizers.removed", "skips a cleanup");
         out.flag(Flag::GuardRemoved, "finalizers.removed", "skips a cleanup");
     }
 }
 
-fn finalizers_lost<'a>(look: &Look<'a>) -> BTreeSet<&'a str> {
+fn removed_finalizers<'a>(look: &RuleContext<'a>) -> BTreeSet<&'a str> {
     let held = |object: &'a Value| -> BTreeSet<&'a str> {
         list(object, "/metadata/finalizers").iter().filter_map(Value::as_str).collect()
     };
@@ -30,7 +30,7 @@ fn finalizers_lost<'a>(look: &Look<'a>) -> BTreeSet<&'a str> {
 }
 
 /// The owner references that the change adds.
-fn gained<'a>(look: &Look<'a>) -> Vec<&'a Value> {
+fn added_owners<'a>(look: &RuleContext<'a>) -> Vec<&'a Value> {
     let uids = |object: &'a Value| -> BTreeSet<&'a str> {
         list(object, "/metadata/ownerReferences").iter().map(|o| text(o, "/uid")).collect()
     };
@@ -39,63 +39,73 @@ fn gained<'a>(look: &Look<'a>) -> Vec<&'a Value> {
     all.filter(|owner| !old.contains(text(owner, "/uid"))).collect()
 }
 
-fn owners(look: &Look<'_>, out: &mut Findings) {
-    for owner in gained(look) {
+fn check_owners(look: &RuleContext<'_>, out: &mut Findings) {
+    for owner in added_owners(look) {
         out.flag(Flag::Owner, "owner.gained", "goes when its owner goes");
         let certainty = match look.owner(text(owner, "/uid")) {
             // If the owner is missing, `implicit_deletion` leads to further findings.
-            OwnerState::Present | OwnerState::Absent | OwnerState::Foreign => SURE,
-            OwnerState::Unread => UNREAD,
+            OwnerState::Present | OwnerState::Absent | OwnerState::Foreign => CERTAIN,
+            OwnerState::Unread => UNKNOWN,
         };
-        if look.verb == Verb::Update {
-            out.add(M, certainty, "owner.gained", "goes when its owner goes");
+        if look.verb == ChangeKind::Update {
+            out.add(MUTATING, certainty, "owner.gained", "goes when its owner goes");
         }
     }
     let controlled = |object| {
-        list(object, "/metadata/ownerReferences").iter().find(|owner| yes(owner, "/controller"))
+        list(object, "/metadata/ownerReferences")
+            .iter()
+            .find(|owner| is_true_at(owner, "/controller"))
     };
-    if look.verb == Verb::Update && look.differs("/metadata/ownerReferences") {
+    if look.verb == ChangeKind::Update && look.differs("/metadata/ownerReferences") {
         out.flag(Flag::Owner, "owner.changed", "");
-        if gained(look).is_empty() {
-            out.add(M, SURE, "owner.changed", "");
+        if added_owners(look).is_empty() {
+            out.add(MUTATING, CERTAIN, "owner.changed", "");
         }
         let after = controlled(look.after()).map(|owner| text(owner, "/uid"));
         if controlled(look.before()).is_some_and(|owner| Some(text(owner, "/uid")) != after) {
-            out.add(R, MAY, "owner.lost", "its controller starts a substitute");
+            out.add(DISRUPTIVE, POSSIBLE, "owner.lost", "its controller starts a substitute");
         }
     }
 }
 
 /// Detects an implicit deletion: a new owner does not exist, or a terminating object loses a
 /// finalizer. The certainty is unknown if the owner could not be read.
-pub(in crate::objects::class) fn ends(look: &Look<'_>, out: &mut Findings) -> Option<Certainty> {
-    if look.verb.goes() || look.after().is_null() {
+pub(in crate::objects::class) fn implicit_deletion(
+    look: &RuleContext<'_>,
+    out: &mut Findings,
+) -> Option<Certainty> {
+    if look.verb.deletes() || look.after().is_null() {
         return None;
     }
     let mut ends = None;
-    for owner in gained(look) {
+    for owner in added_owners(look) {
         match look.owner(text(owner, "/uid")) {
             OwnerState::Present => {}
             OwnerState::Absent | OwnerState::Foreign => {
-                ends = Some(SURE);
-                out.add(M, SURE, "owner.absent", "is deleted, because the owner is not there");
+                ends = Some(CERTAIN);
+                out.add(
+                    MUTATING,
+                    CERTAIN,
+                    "owner.absent",
+                    "is deleted, because the owner is not there",
+                );
             }
             OwnerState::Unread => {
-                ends = ends.or(Some(UNREAD));
-                out.add(M, UNREAD, "owner.unread", "is deleted if the owner is not there");
+                ends = ends.or(Some(UNKNOWN));
+                out.add(MUTATING, UNKNOWN, "owner.unread", "is deleted if the owner is not there");
             }
         }
     }
     let deleted = !text(look.before(), "/metadata/deletionTimestamp").is_empty();
-    if deleted && !finalizers_lost(look).is_empty() {
-        ends = Some(SURE);
-        out.add(M, SURE, "finalizers.last", "is deleted at once");
+    if deleted && !removed_finalizers(look).is_empty() {
+        ends = Some(CERTAIN);
+        out.add(MUTATING, CERTAIN, "finalizers.last", "is deleted at once");
     }
     ends
 }
 
-fn is_system(look: &Look<'_>) -> bool {
-    const SPACES: [&str; 3] = ["kube-system", "kube-public", "kube-node-lease"];
+fn is_system(look: &RuleContext<'_>) -> bool {
+    const SYSTEM_NAMESPACES: [&str; 3] = ["kube-system", "kube-public", "kube-node-lease"];
     let id = &look.case.id;
     let name = id.name.as_str();
     let space = if id.kind == "Namespace" { name } else { id.namespace.as_str() };
@@ -107,7 +117,7 @@ fn is_system(look: &Look<'_>) -> bool {
         && !crate::objects::object_fields::annotation(object, "apf.kubernetes.io/autoupdate-spec")
             .is_empty();
     let built_in = ["kubernetes.io/bootstrapping", "kube-aggregator.kubernetes.io/automanaged"];
-    SPACES.contains(&space)
+    SYSTEM_NAMESPACES.contains(&space)
         || name.starts_with("system:")
         || api
         || class

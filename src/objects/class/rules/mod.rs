@@ -18,23 +18,23 @@ mod networking;
 mod rbac_diff;
 mod workload;
 
-use super::rule_context::{Findings, Look};
+use super::rule_context::{Findings, RuleContext};
 
 /// Runs every rule on a change.
-pub(super) fn run(look: &Look<'_>, out: &mut Findings) {
-    metadata::judge(look, out);
-    workload::judge(look, out);
-    stateful::judge(look, out);
-    pod::judge(look, out);
-    pod_security::judge(look, out);
-    service::judge(look, out);
-    networking::judge(look, out);
-    config::judge(look, out);
-    storage::judge(look, out);
-    access::judge(look, out);
-    admission::judge(look, out);
-    crd::judge(look, out);
-    namespace::judge(look, out);
-    cluster::judge(look, out);
-    custom::judge(look, out);
+pub(super) fn run(look: &RuleContext<'_>, out: &mut Findings) {
+    metadata::evaluate(look, out);
+    workload::evaluate(look, out);
+    stateful::evaluate(look, out);
+    pod::evaluate(look, out);
+    pod_security::evaluate(look, out);
+    service::evaluate(look, out);
+    networking::evaluate(look, out);
+    config::evaluate(look, out);
+    storage::evaluate(look, out);
+    access::evaluate(look, out);
+    admission::evaluate(look, out);
+    crd::evaluate(look, out);
+    namespace::evaluate(look, out);
+    cluster::evaluate(look, out);
+    custom::evaluate(look, out);
 }

@@ -5,15 +5,15 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use crate::document::effect::Flag;
-use crate::objects::class::change_kind::Verb;
-use crate::objects::class::rule_context::{Findings, Look};
+use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::{edge_types, references};
-use crate::objects::object_fields::{containers, list, members, template, text, yes};
+use crate::objects::object_fields::{containers, is_true_at, list, members, template, text};
 
-static NOTHING: Value = Value::Null;
+static NULL: Value = Value::Null;
 
-pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
-    if !matches!(look.verb, Verb::Create | Verb::Update | Verb::Replace) {
+pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
+    if !matches!(look.verb, ChangeKind::Create | ChangeKind::Update | ChangeKind::Replace) {
         return;
     }
     if (look.group(), look.kind()) == ("", "PersistentVolume") {
@@ -24,15 +24,15 @@ pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
             out.flag(Flag::Host, "volume.host", "gives access to a folder of the host");
         }
     }
-    secrets(look, out);
+    check_secret_access(look, out);
     let of = |object| template(look.group(), look.kind(), object);
     let Some(after) = of(look.after()) else { return };
-    let before = of(look.before()).unwrap_or(&NOTHING);
-    if before == after && look.verb == Verb::Update {
+    let before = of(look.before()).unwrap_or(&NULL);
+    if before == after && look.verb == ChangeKind::Update {
         return;
     }
     // Flag pods that were already privileged too, since they may now run new code.
-    if let Some(says) = host(after) {
+    if let Some(says) = describe_host_access(after) {
         out.flag(Flag::Host, "pod.host", says);
     }
     if host_ports(after).any(|port| !host_ports(before).any(|old| old == port)) {
@@ -62,12 +62,13 @@ pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
 }
 
 /// Flags new references to Secrets.
-fn secrets(look: &Look<'_>, out: &mut Findings) {
+fn check_secret_access(look: &RuleContext<'_>, out: &mut Findings) {
     let named = |object| -> BTreeSet<(String, String)> {
-        references::of(&look.case.id, object)
+        references::extract(&look.case.id, object)
             .into_iter()
             .filter(|link| {
-                matches!(link.row, edge_types::SECRET | edge_types::TLS) && link.part.is_empty()
+                matches!(link.edge_type, edge_types::SECRET | edge_types::TLS)
+                    && link.part.is_empty()
             })
             .map(|link| (link.to.2.to_owned(), link.to.3.to_owned()))
             .collect()
@@ -86,7 +87,7 @@ fn host_ports(template: &Value) -> impl Iterator<Item = &Value> {
 }
 
 /// Capabilities that the Baseline Pod Security Standard allows.
-const BASELINE: [&str; 13] = [
+const BASELINE_CAPABILITIES: [&str; 13] = [
     "AUDIT_WRITE",
     "CHOWN",
     "DAC_OVERRIDE",
@@ -117,8 +118,8 @@ const SAFE_SYSCTLS: [&str; 10] = [
 ];
 
 /// Describes the first way found in which a pod can access its host or the kernel.
-fn host(template: &Value) -> Option<&'static str> {
-    let spec = |at: &str| yes(template, &format!("/spec/{at}"));
+fn describe_host_access(template: &Value) -> Option<&'static str> {
+    let spec = |at: &str| is_true_at(template, &format!("/spec/{at}"));
     if spec("hostNetwork") || spec("hostPID") || spec("hostIPC") {
         return Some("shares a namespace of the host");
     }
@@ -130,13 +131,13 @@ fn host(template: &Value) -> Option<&'static str> {
     if sysctls.iter().any(|sysctl| !SAFE_SYSCTLS.contains(&text(sysctl, "/name"))) {
         return Some("changes settings of the kernel");
     }
-    if containers(template).any(|container| yes(container, "/securityContext/privileged")) {
+    if containers(template).any(|container| is_true_at(container, "/securityContext/privileged")) {
         return Some("runs a privileged container");
     }
     let mut contexts = containers(template)
         .filter_map(|container| container.get("securityContext"))
         .chain(template.pointer("/spec/securityContext"));
-    if contexts.any(loose) {
+    if contexts.any(exceeds_baseline) {
         return Some("runs with more rights than the Baseline profile leaves");
     }
     let annotated = members(template, "/metadata/annotations").any(|(key, value)| {
@@ -152,15 +153,16 @@ fn host(template: &Value) -> Option<&'static str> {
     on_control_plane(template).then_some("runs on the control plane")
 }
 
-fn loose(context: &Value) -> bool {
+fn exceeds_baseline(context: &Value) -> bool {
     let capability = |name: &Value| {
-        name.as_str().is_none_or(|name| !BASELINE.contains(&name.trim_start_matches("CAP_")))
+        name.as_str()
+            .is_none_or(|name| !BASELINE_CAPABILITIES.contains(&name.trim_start_matches("CAP_")))
     };
     list(context, "/capabilities/add").iter().any(capability)
         || text(context, "/procMount") == "Unmasked"
         || text(context, "/seccompProfile/type") == "Unconfined"
         || text(context, "/appArmorProfile/type") == "Unconfined"
-        || yes(context, "/windowsOptions/hostProcess")
+        || is_true_at(context, "/windowsOptions/hostProcess")
 }
 
 fn on_control_plane(template: &Value) -> bool {

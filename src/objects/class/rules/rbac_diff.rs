@@ -9,23 +9,23 @@ const MAX_TUPLES: usize = 20_000;
 
 /// Summarizes the permissions that one set of rules adds to another.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Widened {
+pub(super) struct AddedPermissions {
     /// At least one permission is added.
     pub(super) any: bool,
     /// An added permission allows privilege escalation.
     pub(super) escalation: bool,
 }
 
-fn texts<'a>(rule: &'a Value, pointer: &str) -> Vec<&'a str> {
+fn strings_at<'a>(rule: &'a Value, pointer: &str) -> Vec<&'a str> {
     list(rule, pointer).iter().filter_map(Value::as_str).collect()
 }
 
 /// What `after` allows beyond `before`; both are lists of rules.
-pub(super) fn widened(before: &[Value], after: &[Value]) -> Widened {
-    let mut found = Widened::default();
+pub(super) fn added_permissions(before: &[Value], after: &[Value]) -> AddedPermissions {
+    let mut found = AddedPermissions::default();
     for rule in after {
-        let verbs = texts(rule, "/verbs");
-        let urls = texts(rule, "/nonResourceURLs");
+        let verbs = strings_at(rule, "/verbs");
+        let urls = strings_at(rule, "/nonResourceURLs");
         for verb in &verbs {
             for url in &urls {
                 if !before.iter().any(|old| allows_url(old, url, verb)) {
@@ -34,15 +34,15 @@ pub(super) fn widened(before: &[Value], after: &[Value]) -> Widened {
                 }
             }
         }
-        let (groups, resources) = (texts(rule, "/apiGroups"), texts(rule, "/resources"));
-        let names = texts(rule, "/resourceNames");
+        let (groups, resources) = (strings_at(rule, "/apiGroups"), strings_at(rule, "/resources"));
+        let names = strings_at(rule, "/resourceNames");
         let named: Vec<Option<&str>> =
             if names.is_empty() { vec![None] } else { names.into_iter().map(Some).collect() };
         let size = [verbs.len(), groups.len(), resources.len(), named.len()]
             .into_iter()
             .fold(1usize, usize::saturating_mul);
         if size > MAX_TUPLES {
-            return Widened { any: true, escalation: true };
+            return AddedPermissions { any: true, escalation: true };
         }
         for group in &groups {
             for resource in &resources {
@@ -65,12 +65,12 @@ fn allows(rule: &Value, group: &str, resource: &str, verb: &str, name: Option<&s
     let resource_held = |held: &str| {
         held == "*" || held == resource || sub.as_deref().is_some_and(|sub| held == sub)
     };
-    let names = texts(rule, "/resourceNames");
+    let names = strings_at(rule, "/resourceNames");
     let named = names.is_empty() || name.is_some_and(|name| names.contains(&name));
     named
-        && texts(rule, "/apiGroups").iter().any(|held| *held == "*" || *held == group)
-        && texts(rule, "/resources").into_iter().any(resource_held)
-        && texts(rule, "/verbs").iter().any(|held| *held == "*" || *held == verb)
+        && strings_at(rule, "/apiGroups").iter().any(|held| *held == "*" || *held == group)
+        && strings_at(rule, "/resources").into_iter().any(resource_held)
+        && strings_at(rule, "/verbs").iter().any(|held| *held == "*" || *held == verb)
 }
 
 fn allows_url(rule: &Value, url: &str, verb: &str) -> bool {
@@ -78,8 +78,8 @@ fn allows_url(rule: &Value, url: &str, verb: &str) -> bool {
         Some(start) => url.starts_with(start),
         None => *held == url,
     };
-    texts(rule, "/nonResourceURLs").iter().any(held)
-        && texts(rule, "/verbs").iter().any(|held| *held == "*" || *held == verb)
+    strings_at(rule, "/nonResourceURLs").iter().any(held)
+        && strings_at(rule, "/verbs").iter().any(|held| *held == "*" || *held == verb)
 }
 
 /// Whether a permission allows privilege escalation through pods, Secrets, roles or the API itself.

@@ -7,58 +7,60 @@ use serde_json::Value;
 
 use crate::document::effect::Flag;
 use crate::document::ids::ResourceId;
-use crate::objects::class::change_kind::Verb;
-use crate::objects::class::rule_context::{Findings, Look, Selects};
-use crate::objects::class::aliases::{M, MAY, O, R, SURE};
+use crate::objects::class::aliases::{CERTAIN, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE};
+use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::class::rule_context::{Findings, RuleContext, ServiceMatch};
 use crate::objects::facts::edge_types;
-use crate::objects::object_fields::{Workload, labels, list, members, size, template, text};
+use crate::objects::object_fields::{
+    Workload, declared_pods, labels, list, members, template, text,
+};
 
-pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
+pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
     if (look.group(), look.kind()) == ("", "Service") {
-        exposure(look, out);
+        check_exposure(look, out);
         match look.verb {
-            Verb::Update => {
-                selector(look, out);
-                ports(look, out);
-                ranges(look, out);
+            ChangeKind::Update => {
+                check_selector(look, out);
+                check_ports(look, out);
+                check_addresses(look, out);
             }
-            Verb::Delete => deleted(look, out),
-            Verb::Create | Verb::Replace | Verb::Nothing => {}
+            ChangeKind::Delete => check_deletion(look, out),
+            ChangeKind::Create | ChangeKind::Replace | ChangeKind::NoOp => {}
         }
     }
-    if Workload::of(look.group(), look.kind()).is_some() && look.verb == Verb::Update {
-        lost_edges(look, out);
+    if Workload::from_kind(look.group(), look.kind()).is_some() && look.verb == ChangeKind::Update {
+        check_selection_changes(look, out);
     }
 }
 
-fn selects<'a>(look: &Look<'a>) -> Vec<Selects<'a>> {
+fn selected_workloads<'a>(look: &RuleContext<'a>) -> Vec<ServiceMatch<'a>> {
     look.selects(&look.case.id, edge_types::SELECTS).collect()
 }
 
-fn selector(look: &Look<'_>, out: &mut Findings) {
+fn check_selector(look: &RuleContext<'_>, out: &mut Findings) {
     if !look.differs("/spec/selector") {
         return;
     }
     let filled = |object| members(object, "/spec/selector").next().is_some();
     let rule = "service.selector";
     if filled(look.before()) && !filled(look.after()) {
-        out.add(O, MAY, rule, "its addresses are no longer kept up to date");
+        out.add(OUTAGE, POSSIBLE, rule, "its addresses are no longer kept up to date");
         return;
     }
-    let selects = selects(look);
+    let selects = selected_workloads(look);
     let had = selects.iter().any(|one| one.before);
     let has = selects.iter().any(|one| one.after);
     // If both the selector and the labels change, there is a gap between the two writes.
-    let moved = |one: &Selects<'_>| pods_moved(look, one.workload);
+    let moved = |one: &ServiceMatch<'_>| pod_labels_change(look, one.workload);
     if had && !has {
-        out.add(O, SURE, rule, "no pod is left behind it");
+        out.add(OUTAGE, CERTAIN, rule, "no pod is left behind it");
     } else if selects.iter().any(|one| one.before != one.after) || selects.iter().any(moved) {
-        out.add(R, SURE, rule, "leads to other pods");
+        out.add(DISRUPTIVE, CERTAIN, rule, "leads to other pods");
     }
 }
 
-fn pods_moved(look: &Look<'_>, workload: &ResourceId) -> bool {
-    look.other(workload).is_some_and(|case| {
+fn pod_labels_change(look: &RuleContext<'_>, workload: &ResourceId) -> bool {
+    look.change_for(workload).is_some_and(|case| {
         let pods = |object| template(&workload.group, &workload.kind, object).and_then(labels);
         pods(case.before) != pods(case.after)
     })
@@ -76,58 +78,60 @@ fn port_map(object: &Value) -> BTreeMap<(i64, &str), &Value> {
     list(object, "/spec/ports").iter().map(|port| (key(port), port)).collect()
 }
 
-fn target_names(object: &Value) -> BTreeSet<&str> {
+fn named_target_ports(object: &Value) -> BTreeSet<&str> {
     let names = list(object, "/spec/ports").iter().map(|port| text(port, "/targetPort"));
     names.filter(|name| !name.is_empty()).collect()
 }
 
-fn ports(look: &Look<'_>, out: &mut Findings) {
+fn check_ports(look: &RuleContext<'_>, out: &mut Findings) {
     let (before, after) = (port_map(look.before()), port_map(look.after()));
     if look.differs("/spec/ports") && before.iter().any(|(key, port)| after.get(key) != Some(port))
     {
-        out.add(O, MAY, "service.port", "a port that clients use goes or changes");
+        out.add(OUTAGE, POSSIBLE, "service.port", "a port that clients use goes or changes");
     }
     if !look.differs("/spec/ports") && !look.differs("/spec/selector") {
         return;
     }
-    if !selects(look).iter().any(|one| one.after) {
+    if !selected_workloads(look).iter().any(|one| one.after) {
         return;
     }
-    for name in target_names(look.after()) {
+    for name in named_target_ports(look.after()) {
         let mut ports = look.selects(&look.case.id, edge_types::PORT);
         let declared = ports.any(|one| one.after && edge_types::part(one.by) == name);
         if !declared {
-            out.add(O, SURE, "service.port-undeclared", "a named port has no target");
+            out.add(OUTAGE, CERTAIN, "service.port-undeclared", "a named port has no target");
         }
     }
 }
 
-fn texts<'a>(object: &'a Value, pointer: &str) -> BTreeSet<&'a str> {
+fn strings_at<'a>(object: &'a Value, pointer: &str) -> BTreeSet<&'a str> {
     list(object, pointer).iter().filter_map(Value::as_str).collect()
 }
 
-fn ranges(look: &Look<'_>, out: &mut Findings) {
+fn check_addresses(look: &RuleContext<'_>, out: &mut Findings) {
     let at = "/spec/loadBalancerSourceRanges";
-    let (before, after) = (texts(look.before(), at), texts(look.after(), at));
+    let (before, after) = (strings_at(look.before(), at), strings_at(look.after(), at));
     let rule = "service.source-ranges";
     let narrowed = if before.is_empty() { !after.is_empty() } else { !before.is_subset(&after) };
     if narrowed && !after.is_empty() {
-        out.add(O, MAY, rule, "clients outside the ranges are cut off");
+        out.add(OUTAGE, POSSIBLE, rule, "clients outside the ranges are cut off");
     }
     if !before.is_empty() && (after.is_empty() || !after.is_subset(&before)) {
         out.flag(Flag::Exposure, rule, "is reached from more addresses");
     }
-    let (old, new) =
-        (texts(look.before(), "/spec/externalIPs"), texts(look.after(), "/spec/externalIPs"));
+    let (old, new) = (
+        strings_at(look.before(), "/spec/externalIPs"),
+        strings_at(look.after(), "/spec/externalIPs"),
+    );
     if old.is_subset(&new) && old != new {
-        out.add(M, SURE, "service.external-ips", "");
+        out.add(MUTATING, CERTAIN, "service.external-ips", "");
     } else if old != new {
-        out.add(O, MAY, "service.external-ips", "an address that it answered on goes");
+        out.add(OUTAGE, POSSIBLE, "service.external-ips", "an address that it answered on goes");
     }
 }
 
-fn exposure(look: &Look<'_>, out: &mut Findings) {
-    if look.verb == Verb::Delete {
+fn check_exposure(look: &RuleContext<'_>, out: &mut Findings) {
+    if look.verb == ChangeKind::Delete {
         return;
     }
     let open = |object| matches!(text(object, "/spec/type"), "LoadBalancer" | "NodePort");
@@ -136,43 +140,43 @@ fn exposure(look: &Look<'_>, out: &mut Findings) {
     if open(look.after()) && kind(look.before()) != kind(look.after()) {
         out.flag(Flag::Exposure, rule, "is reached from outside the cluster");
     }
-    let ips = |object| texts(object, "/spec/externalIPs");
+    let ips = |object| strings_at(object, "/spec/externalIPs");
     if !ips(look.after()).is_subset(&ips(look.before())) {
         out.flag(Flag::Exposure, rule, "is reached on another address");
     }
 }
 
-fn deleted(look: &Look<'_>, out: &mut Findings) {
+fn check_deletion(look: &RuleContext<'_>, out: &mut Findings) {
     let rule = "service.deleted";
-    if selects(look).iter().any(|one| one.before) {
-        out.add(O, SURE, rule, "its clients no longer reach its pods");
+    if selected_workloads(look).iter().any(|one| one.before) {
+        out.add(OUTAGE, CERTAIN, rule, "its clients no longer reach its pods");
     }
-    if look.into(edge_types::SLICE).any(|edge| edge.before || edge.after) {
-        out.add(O, SURE, rule, "its clients no longer reach its addresses");
+    if look.incoming(edge_types::SLICE).any(|edge| edge.before || edge.after) {
+        out.add(OUTAGE, CERTAIN, rule, "its clients no longer reach its addresses");
     }
     for row in [edge_types::BACKEND, edge_types::CALLBACK] {
-        if look.into(row).any(|edge| edge.after) {
-            out.add(O, SURE, "service.still-named", "is still named by what leads to it");
+        if look.incoming(row).any(|edge| edge.after) {
+            out.add(OUTAGE, CERTAIN, "service.still-named", "is still named by what leads to it");
         }
     }
 }
 
 /// Checks Services, policies and budgets that start or stop selecting this workload.
-fn lost_edges(look: &Look<'_>, out: &mut Findings) {
+fn check_selection_changes(look: &RuleContext<'_>, out: &mut Findings) {
     let id = &look.case.id;
     let pods = |object| template(&id.group, &id.kind, object).and_then(labels);
     let relabelled = pods(look.before()) != pods(look.after());
-    let resized = size(id, look.before()) != size(id, look.after());
+    let resized = declared_pods(id, look.before()) != declared_pods(id, look.after());
     for row in [edge_types::SELECTS, edge_types::PORT] {
-        for lost in look.selected(row).filter(|one| one.before && !one.after) {
-            let service = look.other(lost.service);
+        for lost in look.selected_by(row).filter(|one| one.before && !one.after) {
+            let service = look.change_for(lost.service);
             if service.is_some_and(|case| case.after.is_null()) {
                 continue;
             }
             let named = edge_types::part(lost.by);
             // A Service that no longer uses the port name is not affected.
             let wanted = row == edge_types::SELECTS
-                || service.is_none_or(|case| target_names(case.after).contains(named));
+                || service.is_none_or(|case| named_target_ports(case.after).contains(named));
             let own = relabelled || resized || row == edge_types::PORT;
             if !wanted || !own {
                 continue;
@@ -185,27 +189,32 @@ fn lost_edges(look: &Look<'_>, out: &mut Findings) {
                 }
                 _ => ("service.lost-edge", "leaves its Service"),
             };
-            out.add(if left { R } else { O }, SURE, rule, says);
+            out.add(if left { DISRUPTIVE } else { OUTAGE }, CERTAIN, rule, says);
         }
     }
-    for edge in look.out(edge_types::POLICY) {
+    for edge in look.outgoing(edge_types::POLICY) {
         if edge.before && !edge.after {
-            out.add(M, SURE, "policy.lost", "leaves a NetworkPolicy");
+            out.add(MUTATING, CERTAIN, "policy.lost", "leaves a NetworkPolicy");
             out.flag(Flag::Exposure, "policy.lost", "leaves a NetworkPolicy");
             out.flag(Flag::GuardRemoved, "policy.lost", "leaves a NetworkPolicy");
         } else if edge.after && !edge.before {
-            out.add(O, MAY, "policy.gained", "comes under a NetworkPolicy");
+            out.add(OUTAGE, POSSIBLE, "policy.gained", "comes under a NetworkPolicy");
         }
     }
-    for edge in look.out(edge_types::POLICY_PEER) {
+    for edge in look.outgoing(edge_types::POLICY_PEER) {
         if edge.before && !edge.after {
-            out.add(O, MAY, "policy.peer-lost", "a NetworkPolicy may no longer let it through");
+            out.add(
+                OUTAGE,
+                POSSIBLE,
+                "policy.peer-lost",
+                "a NetworkPolicy may no longer let it through",
+            );
         } else if edge.after && !edge.before {
             out.flag(Flag::Exposure, "policy.peer-gained", "a NetworkPolicy lets it through");
         }
     }
-    if look.out(edge_types::BUDGET).any(|edge| edge.before && !edge.after) {
-        out.add(M, SURE, "budget.lost", "leaves its PodDisruptionBudget");
+    if look.outgoing(edge_types::BUDGET).any(|edge| edge.before && !edge.after) {
+        out.add(MUTATING, CERTAIN, "budget.lost", "leaves its PodDisruptionBudget");
         out.flag(Flag::GuardRemoved, "budget.lost", "leaves its PodDisruptionBudget");
     }
 }

@@ -1,22 +1,22 @@
 //! Rules for claims, volumes and snapshots: whether deleting them destroys data.
 
 use crate::document::effect::{Flag, Known};
-use crate::objects::class::change_kind::Verb;
-use crate::objects::class::rule_context::{Findings, Look};
-use crate::objects::class::aliases::{D, M, MAY, O, SURE, UNREAD};
+use crate::objects::class::aliases::{CERTAIN, DATA_LOSS, MUTATING, OUTAGE, POSSIBLE, UNKNOWN};
+use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::edge_types;
 use crate::objects::object_fields::text;
 
-pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
-    let gone = look.verb.goes();
+pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
+    let gone = look.verb.deletes();
     match (look.group(), look.kind()) {
-        ("", "PersistentVolumeClaim") if gone => claim(look, out),
-        ("", "PersistentVolume") if gone => volume(look, out),
-        ("", "Node") if gone && look.into(edge_types::PINNED).any(|edge| edge.before) => {
-            out.add(D, MAY, "node.local-volume", "a local volume is on it");
+        ("", "PersistentVolumeClaim") if gone => check_claim_deletion(look, out),
+        ("", "PersistentVolume") if gone => check_volume_deletion(look, out),
+        ("", "Node") if gone && look.incoming(edge_types::PINNED).any(|edge| edge.before) => {
+            out.add(DATA_LOSS, POSSIBLE, "node.local-volume", "a local volume is on it");
         }
         ("storage.k8s.io", "StorageClass")
-            if look.verb == Verb::Replace || look.verb == Verb::Update =>
+            if look.verb == ChangeKind::Replace || look.verb == ChangeKind::Update =>
         {
             let kept = |object| text(object, "/reclaimPolicy") == "Retain";
             if kept(look.before()) && !kept(look.after()) {
@@ -28,61 +28,61 @@ pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
             }
         }
         ("snapshot.storage.k8s.io", "VolumeSnapshotContent") if gone => {
-            policy(text(look.before(), "/spec/deletionPolicy"), out);
+            check_snapshot_deletion(text(look.before(), "/spec/deletionPolicy"), out);
         }
         ("snapshot.storage.k8s.io", "VolumeSnapshot") if gone => {
             let fact = look.volume(&look.case.id);
-            policy(fact.map_or("", |fact| fact.reclaim.as_str()), out);
+            check_snapshot_deletion(fact.map_or("", |fact| fact.reclaim.as_str()), out);
         }
         _ => {}
     }
 }
 
-fn claim(look: &Look<'_>, out: &mut Findings) {
+fn check_claim_deletion(look: &RuleContext<'_>, out: &mut Findings) {
     let rule = "claim.volume";
     let Some(fact) = look.volume(&look.case.id) else {
-        out.add(D, UNREAD, rule, "its volume may be deleted");
+        out.add(DATA_LOSS, UNKNOWN, rule, "its volume may be deleted");
         return;
     };
     match (fact.bound, fact.reclaim.as_str(), fact.mounted) {
-        (Known::No, _, _) => out.add(M, SURE, rule, "holds no volume yet"),
+        (Known::No, _, _) => out.add(MUTATING, CERTAIN, rule, "holds no volume yet"),
         (Known::Unread, _, _) | (Known::Yes, "", _) => {
-            out.add(D, UNREAD, rule, "its volume may be deleted");
+            out.add(DATA_LOSS, UNKNOWN, rule, "its volume may be deleted");
         }
         (Known::Yes, "Retain", Known::Yes) => {
-            out.add(O, MAY, rule, "what mounts it cannot start again");
+            out.add(OUTAGE, POSSIBLE, rule, "what mounts it cannot start again");
         }
         (Known::Yes, "Retain", Known::No) => {
-            out.add(M, SURE, rule, "its volume is kept, but no claim finds it again");
+            out.add(MUTATING, CERTAIN, rule, "its volume is kept, but no claim finds it again");
             out.flag(Flag::Irreversible, rule, "");
         }
         (Known::Yes, "Retain", Known::Unread) => {
-            out.add(O, UNREAD, rule, "what mounts it cannot start again");
+            out.add(OUTAGE, UNKNOWN, rule, "what mounts it cannot start again");
         }
-        (Known::Yes, _, _) => out.add(D, SURE, rule, "its volume is deleted"),
+        (Known::Yes, _, _) => out.add(DATA_LOSS, CERTAIN, rule, "its volume is deleted"),
     }
 }
 
-fn volume(look: &Look<'_>, out: &mut Findings) {
+fn check_volume_deletion(look: &RuleContext<'_>, out: &mut Findings) {
     let before = look.before();
     let rule = "volume.deleted";
     let bound = !text(before, "/spec/claimRef/name").is_empty();
     let kept = text(before, "/spec/persistentVolumeReclaimPolicy") == "Retain";
     if bound {
-        out.add(D, MAY, rule, "its claim loses it");
-    } else if !look.filled_in() {
+        out.add(DATA_LOSS, POSSIBLE, rule, "its claim loses it");
+    } else if !look.has_server_preview() {
         // The cluster sets `claimRef`, so a manifest may lack it even if the volume is bound.
-        out.add(D, UNREAD, rule, "its claim may lose it");
+        out.add(DATA_LOSS, UNKNOWN, rule, "its claim may lose it");
     } else if !kept {
-        out.add(D, MAY, rule, "its bytes may go with it");
+        out.add(DATA_LOSS, POSSIBLE, rule, "its bytes may go with it");
     }
 }
 
-fn policy(policy: &str, out: &mut Findings) {
+fn check_snapshot_deletion(policy: &str, out: &mut Findings) {
     let rule = "snapshot.deleted";
     match policy {
-        "Retain" => out.add(M, SURE, rule, "its bytes are kept"),
-        "Delete" => out.add(D, SURE, rule, "its bytes are deleted"),
-        _ => out.add(D, UNREAD, rule, "its bytes may be deleted"),
+        "Retain" => out.add(MUTATING, CERTAIN, rule, "its bytes are kept"),
+        "Delete" => out.add(DATA_LOSS, CERTAIN, rule, "its bytes are deleted"),
+        _ => out.add(DATA_LOSS, UNKNOWN, rule, "its bytes may be deleted"),
     }
 }

@@ -6,56 +6,65 @@ use serde_json::Value;
 
 use crate::document::effect::Certainty;
 use crate::document::operation::Propagation;
-use crate::objects::class::change_kind::Verb;
-use crate::objects::class::rule_context::{Findings, Look};
-use crate::objects::class::aliases::{A, M, MAY, O, R, SURE, UNREAD};
-use crate::objects::object_fields::{Workload, controller, list, number, share, size, text, yes};
+use crate::objects::class::aliases::{
+    ADDITIVE, CERTAIN, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE, UNKNOWN,
+};
+use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::class::rule_context::{Findings, RuleContext};
+use crate::objects::object_fields::{
+    Workload, controller, declared_pods, is_true_at, list, number, resolve_int_or_percent, text,
+};
 
-pub(super) fn judge(look: &Look<'_>, out: &mut Findings) {
-    let Some(workload) = Workload::of(look.group(), look.kind()) else { return };
-    if owned(look, workload, out) {
+pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
+    let Some(workload) = Workload::from_kind(look.group(), look.kind()) else { return };
+    if check_owned_replica_set(look, workload, out) {
         return;
     }
     match look.verb {
-        Verb::Delete => deleted(look, workload, out),
-        Verb::Replace => replaced(look, workload, out),
-        Verb::Create => adopts(look, out),
-        Verb::Update => updated(look, workload, out),
-        Verb::Nothing => {}
+        ChangeKind::Delete => check_deletion(look, workload, out),
+        ChangeKind::Replace => check_replacement(look, workload, out),
+        ChangeKind::Create => check_adoption(look, out),
+        ChangeKind::Update => check_update(look, workload, out),
+        ChangeKind::NoOp => {}
     }
 }
 
 /// Handles a ReplicaSet whose controller reverts changes to it. Returns whether this is one.
-fn owned(look: &Look<'_>, workload: Workload, out: &mut Findings) -> bool {
+fn check_owned_replica_set(look: &RuleContext<'_>, workload: Workload, out: &mut Findings) -> bool {
     let replica = matches!(workload, Workload::ReplicaSet | Workload::ReplicationController);
     if !replica || controller(look.object()).is_none() {
         return false;
     }
     match look.verb {
-        Verb::Create => out.add(R, UNREAD, "owned.create", "its owner may undo it"),
-        Verb::Update if look.touches("/spec/**") => {
-            out.add(R, SURE, "owned.undone", "its owner undoes it, with new pods");
+        ChangeKind::Create => out.add(DISRUPTIVE, UNKNOWN, "owned.create", "its owner may undo it"),
+        ChangeKind::Update if look.touches("/spec/**") => {
+            out.add(DISRUPTIVE, CERTAIN, "owned.undone", "its owner undoes it, with new pods");
         }
-        Verb::Update => out.add(M, SURE, "owned.metadata", ""),
-        Verb::Delete | Verb::Replace => {
-            out.add(R, SURE, "owned.recreated", "its owner recreates it, with new pods");
+        ChangeKind::Update => out.add(MUTATING, CERTAIN, "owned.metadata", ""),
+        ChangeKind::Delete | ChangeKind::Replace => {
+            out.add(
+                DISRUPTIVE,
+                CERTAIN,
+                "owned.recreated",
+                "its owner recreates it, with new pods",
+            );
         }
-        Verb::Nothing => {}
+        ChangeKind::NoOp => {}
     }
     true
 }
 
 /// Whether a deletion leaves the pods running. Always false for a folder, which has no propagation.
-pub(super) fn orphans(look: &Look<'_>) -> bool {
-    look.verb == Verb::Delete
-        && look.filled_in()
+pub(super) fn orphans_pods(look: &RuleContext<'_>) -> bool {
+    look.verb == ChangeKind::Delete
+        && look.has_server_preview()
         && look.case.propagation == Some(Propagation::Orphan)
 }
 
-fn deleted(look: &Look<'_>, workload: Workload, out: &mut Findings) {
-    let n = size(&look.case.id, look.before());
-    if orphans(look) && workload != Workload::Pod {
-        out.add(M, SURE, "workload.orphans", "its pods run on without a controller");
+fn check_deletion(look: &RuleContext<'_>, workload: Workload, out: &mut Findings) {
+    let n = declared_pods(&look.case.id, look.before());
+    if orphans_pods(look) && workload != Workload::Pod {
+        out.add(MUTATING, CERTAIN, "workload.orphans", "its pods run on without a controller");
         return;
     }
     match workload {
@@ -65,25 +74,25 @@ fn deleted(look: &Look<'_>, workload: Workload, out: &mut Findings) {
         | Workload::ReplicationController
         | Workload::DaemonSet => {
             if n > 0 {
-                out.add(O, SURE, "workload.deleted", "all its pods stop");
+                out.add(OUTAGE, CERTAIN, "workload.deleted", "all its pods stop");
             }
         }
-        Workload::Job => out.add(R, MAY, "job.deleted", "work in flight is lost"),
+        Workload::Job => out.add(DISRUPTIVE, POSSIBLE, "job.deleted", "work in flight is lost"),
         Workload::CronJob => {
-            out.add(R, SURE, "cronjob.deleted", "its Jobs and their pods go too");
+            out.add(DISRUPTIVE, CERTAIN, "cronjob.deleted", "its Jobs and their pods go too");
         }
-        Workload::Pod => pod_gone(look, out),
+        Workload::Pod => check_pod_deletion(look, out),
     }
 }
 
-fn replaced(look: &Look<'_>, workload: Workload, out: &mut Findings) {
+fn check_replacement(look: &RuleContext<'_>, workload: Workload, out: &mut Findings) {
     match workload {
         Workload::ReplicaSet | Workload::ReplicationController => {
-            if size(&look.case.id, look.before()) > 0 {
-                out.add(O, SURE, "workload.replaced", "all its pods stop first");
+            if declared_pods(&look.case.id, look.before()) > 0 {
+                out.add(OUTAGE, CERTAIN, "workload.replaced", "all its pods stop first");
             }
         }
-        Workload::Pod => pod_gone(look, out),
+        Workload::Pod => check_pod_deletion(look, out),
         Workload::Deployment
         | Workload::StatefulSet
         | Workload::DaemonSet
@@ -92,41 +101,46 @@ fn replaced(look: &Look<'_>, workload: Workload, out: &mut Findings) {
     }
 }
 
-fn pod_gone(look: &Look<'_>, out: &mut Findings) {
+fn check_pod_deletion(look: &RuleContext<'_>, out: &mut Findings) {
     if controller(look.before()).is_some() {
-        out.add(R, SURE, "pod.owned", "its controller starts another");
+        out.add(DISRUPTIVE, CERTAIN, "pod.owned", "its controller starts another");
     } else {
-        out.add(O, SURE, "pod.bare", "nothing starts it again");
+        out.add(OUTAGE, CERTAIN, "pod.bare", "nothing starts it again");
     }
 }
 
 /// A new controller adopts the bare pods that it selects and deletes any surplus.
-fn adopts(look: &Look<'_>, out: &mut Findings) {
-    let adopted = look.into("adopts").filter(|edge| edge.after || edge.before);
+fn check_adoption(look: &RuleContext<'_>, out: &mut Findings) {
+    let adopted = look.incoming("adopts").filter(|edge| edge.after || edge.before);
     let adopted = u64::try_from(adopted.count()).unwrap_or(u64::MAX);
     let surplus = match look.kind() {
         // An adopted pod is restarted with the new template.
         "StatefulSet" => adopted > 0,
-        _ => adopted > size(&look.case.id, look.after()),
+        _ => adopted > declared_pods(&look.case.id, look.after()),
     };
     if surplus {
-        out.add(R, SURE, "workload.adopts", "takes over pods that run already, and stops some");
+        out.add(
+            DISRUPTIVE,
+            CERTAIN,
+            "workload.adopts",
+            "takes over pods that run already, and stops some",
+        );
     } else if adopted > 0 {
-        out.add(A, SURE, "workload.adopts", "takes over pods that run already");
+        out.add(ADDITIVE, CERTAIN, "workload.adopts", "takes over pods that run already");
     }
 }
 
-fn updated(look: &Look<'_>, workload: Workload, out: &mut Findings) {
-    let template = look.differs(workload.template());
+fn check_update(look: &RuleContext<'_>, workload: Workload, out: &mut Findings) {
+    let template = look.differs(workload.template_pointer());
     match workload {
         Workload::Deployment => {
             if template {
-                deployment_rolls(look, out);
+                check_deployment_rollout(look, out);
             }
-            replicas(look, out);
+            check_replicas(look, out);
         }
-        Workload::DaemonSet if template => daemon_rolls(look, out),
-        Workload::ReplicaSet | Workload::ReplicationController => replicas(look, out),
+        Workload::DaemonSet if template => check_daemon_set_rollout(look, out),
+        Workload::ReplicaSet | Workload::ReplicationController => check_replicas(look, out),
         // StatefulSets and Pods have their own modules, and the tables cover Jobs.
         Workload::DaemonSet
         | Workload::StatefulSet
@@ -136,47 +150,47 @@ fn updated(look: &Look<'_>, workload: Workload, out: &mut Findings) {
     }
 }
 
-const ROLLS: &str = "workload.rolls";
+const ROLLOUT_RULE: &str = "workload.rolls";
 
 /// A rollout is an outage if all pods can be down at once, by `Recreate` or `maxUnavailable`.
-fn deployment_rolls(look: &Look<'_>, out: &mut Findings) {
+fn check_deployment_rollout(look: &RuleContext<'_>, out: &mut Findings) {
     let after = look.after();
     let n = number(after, "/spec/replicas").unwrap_or(1).max(0);
-    if n == 0 || yes(after, "/spec/paused") {
-        out.add(M, SURE, ROLLS, "takes effect later");
+    if n == 0 || is_true_at(after, "/spec/paused") {
+        out.add(MUTATING, CERTAIN, ROLLOUT_RULE, "takes effect later");
         return;
     }
     let rolling = |name: &str| after.pointer(&format!("/spec/strategy/rollingUpdate/{name}"));
     let recreate = text(after, "/spec/strategy/type") == "Recreate";
-    let surge = share(rolling("maxSurge"), "25%", n, true);
-    let away = match share(rolling("maxUnavailable"), "25%", n, false) {
+    let surge = resolve_int_or_percent(rolling("maxSurge"), "25%", n, true);
+    let away = match resolve_int_or_percent(rolling("maxUnavailable"), "25%", n, false) {
         // The rollout could not make progress otherwise.
         0 if surge == 0 => 1,
         away => away,
     };
     if recreate || away >= n {
-        out.add(O, SURE, ROLLS, "all its pods stop before new ones start");
+        out.add(OUTAGE, CERTAIN, ROLLOUT_RULE, "all its pods stop before new ones start");
     } else {
-        out.add(R, SURE, ROLLS, "restarts its pods");
+        out.add(DISRUPTIVE, CERTAIN, ROLLOUT_RULE, "restarts its pods");
     }
 }
 
-fn daemon_rolls(look: &Look<'_>, out: &mut Findings) {
+fn check_daemon_set_rollout(look: &RuleContext<'_>, out: &mut Findings) {
     let after = look.after();
     if narrower_placement(look.before(), after) {
         let says = "its pods stop on nodes that no longer match";
-        out.add(O, MAY, "daemonset.placement", says);
+        out.add(OUTAGE, POSSIBLE, "daemonset.placement", says);
     }
     if text(after, "/spec/updateStrategy/type") == "OnDelete" {
-        out.add(M, SURE, ROLLS, "takes effect when its pods are deleted");
+        out.add(MUTATING, CERTAIN, ROLLOUT_RULE, "takes effect when its pods are deleted");
         return;
     }
     let most = after.pointer("/spec/updateStrategy/rollingUpdate/maxUnavailable");
     let all = most.and_then(Value::as_str).and_then(|text| text.strip_suffix('%'));
     if all.and_then(|text| text.parse::<u64>().ok()).is_some_and(|percent| percent >= 100) {
-        out.add(O, SURE, ROLLS, "all its pods stop before new ones start");
+        out.add(OUTAGE, CERTAIN, ROLLOUT_RULE, "all its pods stop before new ones start");
     } else {
-        out.add(R, SURE, ROLLS, "restarts its pods");
+        out.add(DISRUPTIVE, CERTAIN, ROLLOUT_RULE, "restarts its pods");
     }
 }
 
@@ -191,24 +205,24 @@ fn narrower_placement(before: &Value, after: &Value) -> bool {
 
 /// Checks a change to the replica count. An autoscaler may override it, except that a count of 0
 /// disables the autoscaler.
-pub(super) fn replicas(look: &Look<'_>, out: &mut Findings) {
+pub(super) fn check_replicas(look: &RuleContext<'_>, out: &mut Findings) {
     if !look.differs("/spec/replicas") {
         return;
     }
     let [before, after] =
         [look.before(), look.after()].map(|object| number(object, "/spec/replicas").unwrap_or(1));
     let certainty = match look.declared() {
-        Some(fact) if fact.max.is_some() => MAY,
-        Some(_) => SURE,
+        Some(fact) if fact.max.is_some() => POSSIBLE,
+        Some(_) => CERTAIN,
         None => Certainty::Unknown,
     };
     let rule = "workload.replicas";
     if after <= 0 && before > 0 {
-        out.add(O, SURE, rule, "all its pods stop");
+        out.add(OUTAGE, CERTAIN, rule, "all its pods stop");
     } else if after < before {
-        out.add(R, certainty, rule, "runs fewer pods");
+        out.add(DISRUPTIVE, certainty, rule, "runs fewer pods");
     } else {
-        out.add(M, certainty, rule, "");
+        out.add(MUTATING, certainty, rule, "");
     }
 }
 

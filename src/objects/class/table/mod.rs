@@ -7,13 +7,13 @@ use std::sync::LazyLock;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::field_diff::{Changed, fit};
+use super::field_diff::{ChangedField, match_score};
 use crate::document::effect::{Certainty, Class, Flag};
 
 /// The rule for creating, deleting or replacing an object.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Whole {
+pub(crate) struct LifecycleRule {
     pub(crate) class: Class,
     #[serde(default = "certain")]
     pub(crate) certainty: Certainty,
@@ -26,7 +26,7 @@ pub(crate) struct Whole {
 /// A condition on the old and new value of a field.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum When {
+pub(crate) enum FieldCondition {
     #[default]
     Always,
     /// The field is added.
@@ -45,8 +45,8 @@ pub(crate) enum When {
     Raised(i64),
 }
 
-impl When {
-    fn holds(&self, changed: &Changed<'_>) -> bool {
+impl FieldCondition {
+    fn matches(&self, changed: &ChangedField<'_>) -> bool {
         let word = |side: Option<&Value>, word: &str| match side {
             Some(Value::String(text)) => text == word,
             Some(Value::Bool(value)) => word == if *value { "true" } else { "false" },
@@ -73,11 +73,11 @@ impl When {
 /// The rule for updating one field.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
-pub(crate) struct Row {
+pub(crate) struct FieldRule {
     /// A path pattern. `*` matches one segment, and a final `**` any remainder.
     pub(crate) path: String,
     #[serde(default)]
-    pub(crate) when: When,
+    pub(crate) when: FieldCondition,
     #[serde(default = "mutating")]
     pub(crate) class: Class,
     #[serde(default = "certain")]
@@ -104,16 +104,16 @@ fn mutating() -> Class {
 /// All table rules for one kind.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Rows {
+pub(crate) struct KindRules {
     /// A leading `*` matches any prefix.
     pub(crate) group: String,
     /// `*` for every kind of the group.
     pub(crate) kind: String,
-    pub(crate) create: Whole,
-    pub(crate) delete: Whole,
-    pub(crate) replace: Whole,
+    pub(crate) create: LifecycleRule,
+    pub(crate) delete: LifecycleRule,
+    pub(crate) replace: LifecycleRule,
     #[serde(default)]
-    pub(crate) update: Vec<Row>,
+    pub(crate) update: Vec<FieldRule>,
 }
 
 /// The contents of one table file.
@@ -121,10 +121,10 @@ pub(crate) struct Rows {
 #[serde(deny_unknown_fields)]
 struct Table {
     #[serde(default)]
-    kind: Vec<Rows>,
+    kind: Vec<KindRules>,
     /// Rules that apply to every kind.
     #[serde(default)]
-    update: Vec<Row>,
+    update: Vec<FieldRule>,
 }
 
 const FILES: [&str; 8] = [
@@ -143,12 +143,12 @@ static TABLES: LazyLock<Vec<Table>> =
     LazyLock::new(|| FILES.iter().map(|file| toml::from_str(file).unwrap_or_default()).collect());
 
 /// The rules for a kind, if the tables have it.
-pub(crate) fn rows(group: &str, kind: &str) -> Option<&'static Rows> {
-    let all = || all().filter(|rows| group_fits(&rows.group, group));
+pub(crate) fn rules_for_kind(group: &str, kind: &str) -> Option<&'static KindRules> {
+    let all = || all().filter(|rows| group_matches(&rows.group, group));
     all().find(|rows| rows.kind == kind).or_else(|| all().find(|rows| rows.kind == "*"))
 }
 
-fn group_fits(pattern: &str, group: &str) -> bool {
+fn group_matches(pattern: &str, group: &str) -> bool {
     match pattern.strip_prefix('*') {
         Some(end) => group.ends_with(end),
         None => pattern == group,
@@ -156,23 +156,27 @@ fn group_fits(pattern: &str, group: &str) -> bool {
 }
 
 /// The rules of every kind in the tables.
-pub(crate) fn all() -> impl Iterator<Item = &'static Rows> {
+pub(crate) fn all() -> impl Iterator<Item = &'static KindRules> {
     TABLES.iter().flat_map(|table| &table.kind)
 }
 
 /// The rules that apply to every kind.
-fn generic() -> impl Iterator<Item = &'static Row> {
+fn generic() -> impl Iterator<Item = &'static FieldRule> {
     TABLES.iter().flat_map(|table| &table.update)
 }
 
 /// The best rule for a changed field. Prefers the more specific pattern, then a rule with a
 /// condition, then a kind-specific rule.
-pub(crate) fn best(rows: Option<&'static Rows>, changed: &Changed<'_>) -> Option<&'static Row> {
+pub(crate) fn best_match(
+    rows: Option<&'static KindRules>,
+    changed: &ChangedField<'_>,
+) -> Option<&'static FieldRule> {
     let own = rows.into_iter().flat_map(|rows| &rows.update).map(|row| (row, 1));
     let all = own.chain(generic().map(|row| (row, 0)));
     let fitting = all.filter_map(|(row, kind)| {
-        let score = fit(&row.path, &changed.segments).filter(|_| row.when.holds(changed))?;
-        Some(((score, row.when != When::Always, kind), row))
+        let score =
+            match_score(&row.path, &changed.segments).filter(|_| row.when.matches(changed))?;
+        Some(((score, row.when != FieldCondition::Always, kind), row))
     });
     // Break ties by severity, so that the order of the rows does not matter.
     fitting.max_by_key(|(score, row)| (*score, row.class, row.certainty)).map(|(_, row)| row)
@@ -184,7 +188,7 @@ mod tests {
 
     use super::*;
 
-    fn updates() -> impl Iterator<Item = (&'static str, &'static Row)> {
+    fn updates() -> impl Iterator<Item = (&'static str, &'static FieldRule)> {
         let own = all().flat_map(|rows| rows.update.iter().map(|row| (rows.kind.as_str(), row)));
         own.chain(generic().map(|row| ("any", row)))
     }

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::service::Service;
-use super::types::{self, StackNow};
-use super::{Failure, Why};
+use super::service::AwsClient;
+use super::types::{self, LiveStack};
+use super::{AwsError, AwsErrorKind};
 use crate::clock::Instant;
-use crate::remote::aws_json::{self, At, Operation};
+use crate::remote::aws_json::{self, AwsEndpoint, Operation};
 
 /// The maximum number of pages read from a list.
-const PAGES: usize = 20;
+const MAX_PAGES: usize = 20;
 
 const ALARMS: Operation = Operation {
     service: "monitoring",
@@ -33,25 +33,26 @@ pub struct Alarm {
     /// Its name.
     pub name: String,
     /// The monitored metric, such as `CPUUtilization of AWS/EC2`.
-    pub watches: String,
+    pub metric: String,
     /// Why it is in alarm, and since when.
     pub reason: String,
 }
 
-impl Service {
+impl AwsClient {
     /// Lists all stacks in the region.
     ///
     /// # Errors
     /// [`AwsError`].
-    pub fn stacks(&self) -> Result<Vec<StackNow>, Failure> {
+    pub fn stacks(&self) -> Result<Vec<LiveStack>, AwsError> {
         const CALL: &str = "DescribeStacks";
         let client = self.client();
         self.run(CALL, async move {
             let mut pages = client.describe_stacks().into_paginator().send();
             let mut stacks = Vec::new();
             while let Some(page) = pages.next().await {
-                let page = page.map_err(|error| Failure::of(CALL, error))?;
-                stacks.extend(page.stacks.unwrap_or_default().into_iter().map(types::stack));
+                let page = page.map_err(|error| AwsError::from_sdk(CALL, error))?;
+                stacks
+                    .extend(page.stacks.unwrap_or_default().into_iter().map(types::convert_stack));
             }
             Ok(stacks)
         })
@@ -61,21 +62,22 @@ impl Service {
     ///
     /// # Errors
     /// [`AwsError`].
-    pub fn alarms(&self) -> Result<Vec<Alarm>, Failure> {
+    pub fn alarms(&self) -> Result<Vec<Alarm>, AwsError> {
         const CALL: &str = "DescribeAlarms";
-        let (credentials, region, endpoint) = self.place();
-        let at = At { credentials, region, endpoint };
+        let (credentials, region, endpoint) = self.connection_settings();
+        let at = AwsEndpoint { credentials, region, endpoint };
         self.run(CALL, async move {
             let (mut alarms, mut next) = (Vec::new(), Value::Null);
-            for _ in 0..PAGES {
+            for _ in 0..MAX_PAGES {
                 let mut body = json!({"StateValue": "ALARM", "MaxRecords": 100});
                 if let (Some(body), false) = (body.as_object_mut(), next.is_null()) {
                     body.insert("NextToken".to_owned(), next);
                 }
-                let answer =
-                    aws_json::ask(ALARMS, &at, &body).await.map_err(|why| failed(CALL, why))?;
+                let answer = aws_json::send_request(ALARMS, &at, &body)
+                    .await
+                    .map_err(|why| request_error(CALL, why))?;
                 let found = answer.get("MetricAlarms").and_then(Value::as_array);
-                alarms.extend(found.into_iter().flatten().map(alarm));
+                alarms.extend(found.into_iter().flatten().map(parse_alarm));
                 next = answer.get("NextToken").cloned().unwrap_or_default();
                 if next.is_null() {
                     break;
@@ -90,12 +92,12 @@ impl Service {
     ///
     /// # Errors
     /// [`AwsError`].
-    pub fn spent(&self, now: Instant) -> Result<Vec<(String, String)>, Failure> {
+    pub fn cost_by_service(&self, now: Instant) -> Result<Vec<(String, String)>, AwsError> {
         const CALL: &str = "GetCostAndUsage";
-        let (credentials, region, endpoint) = self.place();
+        let (credentials, region, endpoint) = self.connection_settings();
         // Cost Explorer has one endpoint for all regions.
         let region = if region.starts_with("cn-") { "cn-northwest-1" } else { "us-east-1" };
-        let at = At { credentials, region: region.to_owned(), endpoint };
+        let at = AwsEndpoint { credentials, region: region.to_owned(), endpoint };
         let day = |at: Instant| at.to_string().chars().take(10).collect::<String>();
         let body = json!({
             "TimePeriod": {"Start": day(now.plus_seconds(-30 * 86_400)), "End": day(now)},
@@ -104,29 +106,31 @@ impl Service {
             "GroupBy": [{"Type": "DIMENSION", "Key": "SERVICE"}],
         });
         self.run(CALL, async move {
-            let answer = aws_json::ask(COST, &at, &body).await.map_err(|why| failed(CALL, why))?;
-            Ok(services(&answer))
+            let answer = aws_json::send_request(COST, &at, &body)
+                .await
+                .map_err(|why| request_error(CALL, why))?;
+            Ok(sum_by_service(&answer))
         })
     }
 }
 
-fn failed(call: &'static str, message: String) -> Failure {
-    Failure { call, why: Why::Other, code: String::new(), message }
+fn request_error(call: &'static str, message: String) -> AwsError {
+    AwsError { call, why: AwsErrorKind::Other, code: String::new(), message }
 }
 
-fn alarm(alarm: &Value) -> Alarm {
+fn parse_alarm(alarm: &Value) -> Alarm {
     let text = |name: &str| alarm.get(name).and_then(Value::as_str).unwrap_or_default();
     let dimensions = alarm.get("Dimensions").and_then(Value::as_array).into_iter().flatten();
     let of: Vec<&str> = dimensions.filter_map(|one| one.get("Value")?.as_str()).collect();
     Alarm {
         name: text("AlarmName").to_owned(),
-        watches: format!("{} of {} {}", text("MetricName"), text("Namespace"), of.join(" ")),
+        metric: format!("{} of {} {}", text("MetricName"), text("Namespace"), of.join(" ")),
         reason: text("StateReason").to_owned(),
     }
 }
 
 /// Sums the cost of each service. A period that spans two months has two amounts per service.
-fn services(answer: &Value) -> Vec<(String, String)> {
+fn sum_by_service(answer: &Value) -> Vec<(String, String)> {
     let mut spent: BTreeMap<(String, String), f64> = BTreeMap::new();
     let months = answer.get("ResultsByTime").and_then(Value::as_array);
     let groups = months.into_iter().flatten().filter_map(|one| one.get("Groups")?.as_array());
@@ -150,6 +154,6 @@ mod tests {
                 "Metrics": {"UnblendedCost": {"Amount": amount, "Unit": "USD"}}}]})
         };
         let answer = json!({"ResultsByTime": [group("1.2345"), group("2.5"), {"Groups": []}]});
-        assert_eq!(services(&answer), [("Amazon EC2".to_owned(), "3.73 USD".to_owned())]);
+        assert_eq!(sum_by_service(&answer), [("Amazon EC2".to_owned(), "3.73 USD".to_owned())]);
     }
 }

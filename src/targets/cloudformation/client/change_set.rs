@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use aws_sdk_cloudformation::operation::describe_change_set::DescribeChangeSetOutput;
 use aws_sdk_cloudformation::types;
 
-use super::types::{Parameter, parameters};
+use super::types::{Parameter, convert_parameters};
 
 /// A change set, with all response pages merged.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub struct ChangeSet {
     /// `STANDARD`, or `EXPRESS`: complete once its resources are configured.
     pub mode: String,
     /// Whether an express deployment skips rollback on failure.
-    pub keeps: bool,
+    pub disable_rollback: bool,
     /// Whether it imports existing resources that belong to no stack.
     pub imports: bool,
     /// Effective parameters by name.
@@ -34,7 +34,7 @@ pub struct ChangeSet {
 
 impl ChangeSet {
     /// Fills in a missing reason and missing resources from another description.
-    pub(super) fn completed(mut self, other: Self) -> Self {
+    pub(super) fn merge(mut self, other: Self) -> Self {
         let known =
             |change: &ResourceChange| self.changes.iter().any(|one| one.logical == change.logical);
         let more: Vec<_> = other.changes.into_iter().filter(|change| !known(change)).collect();
@@ -64,7 +64,7 @@ pub struct ResourceChange {
     /// Which attributes: `Properties`, `Tags` ...
     pub scope: Vec<String>,
     /// The causes of the change.
-    pub details: Vec<Reason>,
+    pub details: Vec<ChangeDetail>,
     /// The resource before the change, as JSON text; `None` if not reported.
     pub before: Option<String>,
     /// The resource after the change.
@@ -75,7 +75,7 @@ pub struct ResourceChange {
 
 /// Why a resource would change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Reason {
+pub struct ChangeDetail {
     /// The attribute: `Properties` ...
     pub attribute: String,
     /// Name of the property; may be empty.
@@ -96,7 +96,7 @@ pub struct Reason {
 
 /// An entry in a stack's list of change sets.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Listed {
+pub struct ChangeSetSummary {
     /// Its ARN.
     pub id: String,
     /// Its name.
@@ -108,12 +108,15 @@ pub struct Listed {
 }
 
 /// Converts one response page. Its changes are appended to `changes` instead of being returned.
-pub(super) fn page(page: DescribeChangeSetOutput, changes: &mut Vec<ResourceChange>) -> ChangeSet {
+pub(super) fn convert_page(
+    page: DescribeChangeSetOutput,
+    changes: &mut Vec<ResourceChange>,
+) -> ChangeSet {
     let deployment = page.deployment_config.as_ref();
     let mode = deployment.and_then(|deployment| deployment.mode.as_ref());
     let keeps = deployment.and_then(|deployment| deployment.disable_rollback);
     let found = page.changes.unwrap_or_default().into_iter();
-    changes.extend(found.filter_map(|found| found.resource_change).map(change));
+    changes.extend(found.filter_map(|found| found.resource_change).map(convert_change));
     ChangeSet {
         id: page.change_set_id.unwrap_or_default(),
         stack_id: page.stack_id.unwrap_or_default(),
@@ -124,14 +127,14 @@ pub(super) fn page(page: DescribeChangeSetOutput, changes: &mut Vec<ResourceChan
             .map(|status| status.as_str().to_owned())
             .unwrap_or_default(),
         mode: mode.map_or("STANDARD", |mode| mode.as_str()).to_owned(),
-        keeps: keeps.unwrap_or_default(),
+        disable_rollback: keeps.unwrap_or_default(),
         imports: page.import_existing_resources.unwrap_or_default(),
-        parameters: parameters(page.parameters),
+        parameters: convert_parameters(page.parameters),
         changes: Vec::new(),
     }
 }
 
-fn change(change: types::ResourceChange) -> ResourceChange {
+fn convert_change(change: types::ResourceChange) -> ResourceChange {
     let scope = change.scope.unwrap_or_default();
     ResourceChange {
         action: change.action.map(|action| action.as_str().to_owned()).unwrap_or_default(),
@@ -141,20 +144,20 @@ fn change(change: types::ResourceChange) -> ResourceChange {
         replacement: change.replacement.map(|r| r.as_str().to_owned()).unwrap_or_default(),
         policy: change.policy_action.map(|policy| policy.as_str().to_owned()).unwrap_or_default(),
         scope: scope.iter().map(|attribute| attribute.as_str().to_owned()).collect(),
-        details: change.details.unwrap_or_default().into_iter().map(reason).collect(),
+        details: change.details.unwrap_or_default().into_iter().map(convert_detail).collect(),
         before: change.before_context,
         after: change.after_context,
         change_set: change.change_set_id.unwrap_or_default(),
     }
 }
 
-fn reason(detail: types::ResourceChangeDetail) -> Reason {
+fn convert_detail(detail: types::ResourceChangeDetail) -> ChangeDetail {
     let target = detail.target;
     let target = target.as_ref();
     let text = |text: Option<&str>| text.unwrap_or_default().to_owned();
     let evaluation = detail.evaluation.as_ref().map(types::EvaluationType::as_str);
     let source = detail.change_source.as_ref().map(types::ChangeSource::as_str);
-    Reason {
+    ChangeDetail {
         attribute: text(target.and_then(|t| t.attribute.as_ref()).map(|a| a.as_str())),
         name: text(target.and_then(|t| t.name.as_deref())),
         path: text(target.and_then(|t| t.path.as_deref())),
@@ -166,8 +169,8 @@ fn reason(detail: types::ResourceChangeDetail) -> Reason {
     }
 }
 
-pub(super) fn listed(summary: types::ChangeSetSummary) -> Listed {
-    Listed {
+pub(super) fn convert_summary(summary: types::ChangeSetSummary) -> ChangeSetSummary {
+    ChangeSetSummary {
         id: summary.change_set_id.unwrap_or_default(),
         name: summary.change_set_name.unwrap_or_default(),
         description: summary.description.unwrap_or_default(),

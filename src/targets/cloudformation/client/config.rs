@@ -10,18 +10,18 @@ use aws_config::{BehaviorVersion, Region};
 use aws_sdk_cloudformation::config::{SharedCredentialsProvider, SharedHttpClient};
 use thiserror::Error;
 
-use crate::remote::aws_credentials::{NoKeys, found};
+use crate::remote::aws_credentials::{CredentialsNotFound, load_credentials};
 
 /// Total attempts for a request that is throttled or fails transiently.
-const TRIES: u32 = 8;
+const MAX_ATTEMPTS: u32 = 8;
 /// The longest delay between attempts.
-const LONGEST: Duration = Duration::from_secs(10);
+const MAX_BACKOFF: Duration = Duration::from_secs(10);
 /// The time limit for establishing a connection.
-const CONNECT: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How to connect to CloudFormation.
 #[derive(Clone)]
-pub struct Access {
+pub struct AwsConfig {
     /// The AWS profile to use as the only source of credentials; `None` uses the default chain.
     pub profile: Option<String>,
     /// The region.
@@ -29,23 +29,23 @@ pub struct Access {
     /// A custom endpoint for both CloudFormation and STS.
     pub endpoint: Option<String>,
     /// The time limit for each attempt of a request.
-    pub patience: Duration,
+    pub timeout: Duration,
     /// Explicit credentials that replace the provider chain.
     pub credentials: Option<SharedCredentialsProvider>,
     /// A custom HTTP client. The default uses HTTPS and the environment's proxy settings.
     pub http: Option<SharedHttpClient>,
 }
 
-impl Access {
+impl AwsConfig {
     /// Creates settings that use the same credentials as the AWS CLI.
-    pub fn of(
+    pub fn new(
         profile: Option<String>,
         region: &str,
         endpoint: Option<String>,
         patience: Duration,
     ) -> Self {
         let region = region.to_owned();
-        Self { profile, region, endpoint, patience, credentials: None, http: None }
+        Self { profile, region, endpoint, timeout: patience, credentials: None, http: None }
     }
 }
 
@@ -54,10 +54,10 @@ impl Access {
 pub enum ConnectError {
     /// No credentials were found.
     #[error(transparent)]
-    Credentials(#[from] NoKeys),
+    Credentials(#[from] CredentialsNotFound),
     /// The runtime thread could not start, or the client panicked.
     #[error("no connection to AWS can be made: {0}")]
-    Broken(String),
+    Runtime(String),
 }
 
 /// The clients of one connection.
@@ -67,7 +67,7 @@ pub(super) struct Clients {
     pub(super) credentials: SharedCredentialsProvider,
 }
 
-impl Access {
+impl AwsConfig {
     /// Loads credentials and creates the clients. Nothing is sent to CloudFormation yet.
     pub(super) async fn clients(&self) -> Result<Clients, ConnectError> {
         let region = Region::new(self.region.clone());
@@ -75,12 +75,13 @@ impl Access {
             Some(own) => own.clone(),
             // Load eagerly, so that missing credentials get their own error. The client caches
             // them.
-            None => found(self.profile.as_deref(), &self.region).await?.0,
+            None => load_credentials(self.profile.as_deref(), &self.region).await?.0,
         };
-        let retry = RetryConfig::standard().with_max_attempts(TRIES).with_max_backoff(LONGEST);
+        let retry =
+            RetryConfig::standard().with_max_attempts(MAX_ATTEMPTS).with_max_backoff(MAX_BACKOFF);
         let timeouts = TimeoutConfig::builder()
-            .connect_timeout(CONNECT)
-            .operation_attempt_timeout(self.patience)
+            .connect_timeout(CONNECT_TIMEOUT)
+            .operation_attempt_timeout(self.timeout)
             .build();
         // Built from scratch, because a loaded configuration would include endpoint overrides
         // from the environment and profiles.
@@ -108,7 +109,7 @@ impl Access {
     }
 }
 
-impl fmt::Debug for Access {
+impl fmt::Debug for AwsConfig {
     /// Omits credentials.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("AwsConfig")

@@ -5,8 +5,8 @@ use aws_sdk_cloudformation::config::retry::RetryConfig;
 use aws_sdk_cloudformation::types::StackResourceDriftStatus;
 use serde_json::Value;
 
-use super::error::Failure;
-use super::service::Service;
+use super::error::AwsError;
+use super::service::AwsClient;
 
 /// How a resource differs from its template.
 #[derive(Clone, Debug, PartialEq)]
@@ -22,13 +22,13 @@ pub enum Drift {
     },
 }
 
-impl Service {
+impl AwsClient {
     /// Compares a resource with the deployed template. Returns `None` if it is in sync or its type
     /// does not support drift detection.
     ///
     /// # Errors
     /// [`AwsError`].
-    pub fn drift(&self, stack: &str, logical: &str) -> Result<Option<Drift>, Failure> {
+    pub fn detect_drift(&self, stack: &str, logical: &str) -> Result<Option<Drift>, AwsError> {
         const CALL: &str = "DetectStackResourceDrift";
         let request = self.client().detect_stack_resource_drift();
         let request = request.stack_name(stack).logical_resource_id(logical);
@@ -36,7 +36,7 @@ impl Service {
         let once = Builder::default().retry_config(RetryConfig::disabled());
         self.run(CALL, async move {
             let answer = request.customize().config_override(once).send().await;
-            let answer = answer.map_err(|error| Failure::of(CALL, error))?;
+            let answer = answer.map_err(|error| AwsError::from_sdk(CALL, error))?;
             let Some(found) = answer.stack_resource_drift else { return Ok(None) };
             let properties = found.actual_properties.unwrap_or_default();
             Ok(match found.stack_resource_drift_status {

@@ -14,11 +14,11 @@ mod preview_client;
 mod template_upload;
 mod write;
 
-pub use change_set::{ChangeSet, Listed, Reason, ResourceChange};
-pub use config::{Access, ConnectError};
+pub use change_set::{ChangeDetail, ChangeSet, ChangeSetSummary, ResourceChange};
+pub use config::{AwsConfig, ConnectError};
 pub use drift::Drift;
-pub use error::{Failure, Why};
+pub use error::{AwsError, AwsErrorKind};
 pub use preview_client::{DESCRIPTION, NewChangeSet, PreviewClient};
-pub use service::{Identity, Service};
-pub use types::{Event, Output, Parameter, Rollback, StackNow, Trigger};
+pub use service::{AwsClient, CallerIdentity};
+pub use types::{LiveStack, Output, Parameter, Rollback, StackEvent, Trigger};
 pub use write::Writer;

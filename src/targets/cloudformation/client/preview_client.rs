@@ -9,19 +9,19 @@ use std::fmt;
 
 use zeroize::Zeroizing;
 
-use super::error::{Failure, Why};
-use super::service::Service;
+use super::error::{AwsError, AwsErrorKind};
+use super::service::AwsClient;
 use super::types::Rollback;
 
 /// The description of every change set that Countersign creates.
 pub const DESCRIPTION: &str = "Made by countersign to see what would change";
 /// Status of a stack that has a change set and nothing else.
-const EMPTY: &str = "REVIEW_IN_PROGRESS";
+const EMPTY_STACK_STATUS: &str = "REVIEW_IN_PROGRESS";
 
 /// Requests that change no resource.
 #[derive(Clone, Copy, Debug)]
 pub struct PreviewClient<'s> {
-    service: &'s Service,
+    service: &'s AwsClient,
 }
 
 /// The input of `CreateChangeSet`.
@@ -68,11 +68,11 @@ impl fmt::Debug for NewChangeSet {
 }
 
 impl<'s> PreviewClient<'s> {
-    pub(super) fn of(service: &'s Service) -> Self {
+    pub(super) fn new(service: &'s AwsClient) -> Self {
         Self { service }
     }
 
-    pub(super) fn service(&self) -> &'s Service {
+    pub(super) fn service(&self) -> &'s AwsClient {
         self.service
     }
 
@@ -81,7 +81,7 @@ impl<'s> PreviewClient<'s> {
     ///
     /// # Errors
     /// [`AwsError`].
-    pub fn create(&self, new: NewChangeSet) -> Result<(String, String), Failure> {
+    pub fn create(&self, new: NewChangeSet) -> Result<(String, String), AwsError> {
         const CALL: &str = "CreateChangeSet";
         let kind = if new.exists { ChangeSetType::Update } else { ChangeSetType::Create };
         let parameter = |(key, value): (String, Option<Zeroizing<String>>)| {
@@ -112,15 +112,15 @@ impl<'s> PreviewClient<'s> {
             .set_capabilities(Some(new.capabilities.iter().map(capability).collect()))
             .set_role_arn(text(new.role))
             .set_notification_arns(Some(new.notifications))
-            .rollback_configuration(rollback(new.rollback))
+            .rollback_configuration(rollback_config(new.rollback))
             .set_tags(Some(new.tags.into_iter().map(tag).collect()))
             .set_on_stack_failure(on_failure.map(|name| OnStackFailure::from(name.as_str())))
-            .set_deployment_config(new.express.map(express));
+            .set_deployment_config(new.express.map(express_config));
         self.service.run(CALL, async move {
-            let answer = request.send().await.map_err(|error| Failure::of(CALL, error))?;
+            let answer = request.send().await.map_err(|error| AwsError::from_sdk(CALL, error))?;
             match (answer.id, answer.stack_id) {
                 (Some(id), Some(stack)) => Ok((id, stack)),
-                _ => Err(Failure::odd(CALL, "it names no change set")),
+                _ => Err(AwsError::invalid_response(CALL, "it names no change set")),
             }
         })
     }
@@ -129,13 +129,13 @@ impl<'s> PreviewClient<'s> {
     ///
     /// # Errors
     /// [`AwsError`]; [`AwsErrorKind::Outdated`] while it is being executed.
-    pub fn delete(&self, id: &str) -> Result<(), Failure> {
+    pub fn delete(&self, id: &str) -> Result<(), AwsError> {
         const CALL: &str = "DeleteChangeSet";
         let request = self.service.client().delete_change_set().change_set_name(id);
         self.service.run(CALL, async move {
-            match request.send().await.map_err(|error| Failure::of(CALL, error)) {
+            match request.send().await.map_err(|error| AwsError::from_sdk(CALL, error)) {
                 Ok(_) => Ok(()),
-                Err(failure) if failure.why == Why::Absent => Ok(()),
+                Err(failure) if failure.why == AwsErrorKind::NotFound => Ok(()),
                 Err(failure) => Err(failure),
             }
         })
@@ -146,29 +146,29 @@ impl<'s> PreviewClient<'s> {
     ///
     /// # Errors
     /// [`AwsError`].
-    pub fn delete_empty(&self, stack_id: &str) -> Result<bool, Failure> {
+    pub fn delete_empty_stack(&self, stack_id: &str) -> Result<bool, AwsError> {
         const CALL: &str = "DeleteStack";
         // Check in this order: if a change set is executed in between, the status shows it.
         if !self.service.change_sets(stack_id)?.is_empty() {
             return Ok(false);
         }
         let found = self.service.stack(stack_id)?;
-        if found.is_none_or(|stack| stack.status != EMPTY) {
+        if found.is_none_or(|stack| stack.status != EMPTY_STACK_STATUS) {
             return Ok(false);
         }
         let request = self.service.client().delete_stack().stack_name(stack_id);
         self.service.run(CALL, async move {
-            request.send().await.map_err(|error| Failure::of(CALL, error)).map(|_| true)
+            request.send().await.map_err(|error| AwsError::from_sdk(CALL, error)).map(|_| true)
         })
     }
 }
 
 /// Configures an express deployment, which by default does not roll back on failure.
-pub(super) fn express(keeps: bool) -> DeploymentConfig {
+pub(super) fn express_config(keeps: bool) -> DeploymentConfig {
     DeploymentConfig::builder().mode(DeploymentConfigMode::Express).disable_rollback(keeps).build()
 }
 
-fn rollback(rollback: Rollback) -> RollbackConfiguration {
+fn rollback_config(rollback: Rollback) -> RollbackConfiguration {
     let triggers = rollback.triggers.into_iter();
     let triggers = triggers
         .map(|trigger| RollbackTrigger::builder().arn(trigger.arn).r#type(trigger.kind).build());

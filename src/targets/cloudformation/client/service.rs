@@ -9,16 +9,16 @@ use aws_sdk_cloudformation::config::retry::RetryConfig;
 use aws_sdk_cloudformation::config::{Builder, SharedCredentialsProvider};
 use aws_sdk_cloudformation::types::{ResourceStatus, TemplateStage};
 
-use super::change_set::{self, ChangeSet, Listed};
-use super::config::{Access, Clients, ConnectError};
-use super::error::{Failure, Why};
+use super::change_set::{self, ChangeSet, ChangeSetSummary};
+use super::config::{AwsConfig, Clients, ConnectError};
+use super::error::{AwsError, AwsErrorKind};
 use super::preview_client::PreviewClient;
-use super::types::{self, Event, StackNow};
-use crate::remote::runtime::Worker;
+use super::types::{self, LiveStack, StackEvent};
+use crate::remote::runtime::RequestRuntime;
 
 /// The caller's identity according to STS.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Identity {
+pub struct CallerIdentity {
     /// `aws`, `aws-cn` ...
     pub partition: String,
     /// Twelve digits.
@@ -29,39 +29,42 @@ pub struct Identity {
 
 /// A connection that is cheap to clone. Calls block; calls from different threads run concurrently.
 #[derive(Clone)]
-pub struct Service {
-    open: Arc<Open>,
+pub struct AwsClient {
+    inner: Arc<AwsClientInner>,
 }
 
-struct Open {
+struct AwsClientInner {
     clients: Clients,
     region: String,
     endpoint: Option<String>,
-    worker: Worker,
+    worker: RequestRuntime,
 }
 
-impl Service {
+impl AwsClient {
     /// Loads credentials. Nothing is sent to CloudFormation yet.
     ///
     /// # Errors
     /// [`ConnectError`].
-    pub fn connect(access: &Access) -> Result<Self, ConnectError> {
-        let worker = Worker::start().map_err(|error| ConnectError::Broken(error.to_string()))?;
+    pub fn connect(access: &AwsConfig) -> Result<Self, ConnectError> {
+        let worker =
+            RequestRuntime::start().map_err(|error| ConnectError::Runtime(error.to_string()))?;
         let asked = access.clone();
         let clients = worker.run(async move { asked.clients().await });
-        let broken = || Err(ConnectError::Broken("a fault of this program".to_owned()));
+        let broken = || Err(ConnectError::Runtime("a fault of this program".to_owned()));
         let clients = clients.unwrap_or_else(broken)?;
         let (region, endpoint) = (access.region.clone(), access.endpoint.clone());
-        Ok(Self { open: Arc::new(Open { clients, region, endpoint, worker }) })
+        Ok(Self { inner: Arc::new(AwsClientInner { clients, region, endpoint, worker }) })
     }
 
     pub(super) fn client(&self) -> aws_sdk_cloudformation::Client {
-        self.open.clients.cloudformation.clone()
+        self.inner.clients.cloudformation.clone()
     }
 
     /// The credentials, region and custom endpoint.
-    pub(super) fn place(&self) -> (SharedCredentialsProvider, String, Option<String>) {
-        let Open { clients, region, endpoint, worker: _ } = &*self.open;
+    pub(super) fn connection_settings(
+        &self,
+    ) -> (SharedCredentialsProvider, String, Option<String>) {
+        let AwsClientInner { clients, region, endpoint, worker: _ } = &*self.inner;
         (clients.credentials.clone(), region.clone(), endpoint.clone())
     }
 
@@ -69,30 +72,32 @@ impl Service {
     pub(super) fn run<T: Send + 'static>(
         &self,
         call: &'static str,
-        request: impl Future<Output = Result<T, Failure>> + Send + 'static,
-    ) -> Result<T, Failure> {
+        request: impl Future<Output = Result<T, AwsError>> + Send + 'static,
+    ) -> Result<T, AwsError> {
         let broken = || {
             let (code, message) = (String::new(), "a fault of this program".to_owned());
-            Err(Failure { call, why: Why::Unanswered, code, message })
+            Err(AwsError { call, why: AwsErrorKind::NoResponse, code, message })
         };
-        self.open.worker.run(request).unwrap_or_else(broken)
+        self.inner.worker.run(request).unwrap_or_else(broken)
     }
 
     /// Returns the caller's identity, which determines whose stacks are visible.
     ///
     /// # Errors
     /// [`AwsError`].
-    pub fn identity(&self) -> Result<Identity, Failure> {
+    pub fn identity(&self) -> Result<CallerIdentity, AwsError> {
         const CALL: &str = "GetCallerIdentity";
-        let client = self.open.clients.sts.clone();
+        let client = self.inner.clients.sts.clone();
         self.run(CALL, async move {
             let answer = client.get_caller_identity().send().await;
-            let answer = answer.map_err(|error| Failure::of(CALL, error))?;
+            let answer = answer.map_err(|error| AwsError::from_sdk(CALL, error))?;
             let arn = answer.arn.unwrap_or_default();
             let partition = arn.split(':').nth(1).unwrap_or_default().to_owned();
             match answer.account {
-                Some(account) if !partition.is_empty() => Ok(Identity { partition, account, arn }),
-                Some(_) | None => Err(Failure::odd(CALL, "it names no account")),
+                Some(account) if !partition.is_empty() => {
+                    Ok(CallerIdentity { partition, account, arn })
+                }
+                Some(_) | None => Err(AwsError::invalid_response(CALL, "it names no account")),
             }
         })
     }
@@ -101,13 +106,13 @@ impl Service {
     ///
     /// # Errors
     /// [`AwsError`].
-    pub fn stack(&self, name: &str) -> Result<Option<StackNow>, Failure> {
+    pub fn stack(&self, name: &str) -> Result<Option<LiveStack>, AwsError> {
         const CALL: &str = "DescribeStacks";
         let request = self.client().describe_stacks().stack_name(name);
         self.run(CALL, async move {
-            match request.send().await.map_err(|error| Failure::of(CALL, error)) {
-                Ok(answer) => Ok(answer.stacks.unwrap_or_default().pop().map(types::stack)),
-                Err(failure) if failure.why == Why::Absent => Ok(None),
+            match request.send().await.map_err(|error| AwsError::from_sdk(CALL, error)) {
+                Ok(answer) => Ok(answer.stacks.unwrap_or_default().pop().map(types::convert_stack)),
+                Err(failure) if failure.why == AwsErrorKind::NotFound => Ok(None),
                 Err(failure) => Err(failure),
             }
         })
@@ -117,13 +122,15 @@ impl Service {
     ///
     /// # Errors
     /// [`AwsError`].
-    pub fn template(&self, stack: &str) -> Result<String, Failure> {
+    pub fn template(&self, stack: &str) -> Result<String, AwsError> {
         const CALL: &str = "GetTemplate";
         let request = self.client().get_template().stack_name(stack);
         let request = request.template_stage(TemplateStage::Original);
         self.run(CALL, async move {
-            let answer = request.send().await.map_err(|error| Failure::of(CALL, error))?;
-            answer.template_body.ok_or_else(|| Failure::odd(CALL, "it holds no template"))
+            let answer = request.send().await.map_err(|error| AwsError::from_sdk(CALL, error))?;
+            answer
+                .template_body
+                .ok_or_else(|| AwsError::invalid_response(CALL, "it holds no template"))
         })
     }
 
@@ -131,7 +138,7 @@ impl Service {
     ///
     /// # Errors
     /// [`AwsError`].
-    pub fn processed(&self, arn: &str) -> Result<String, Failure> {
+    pub fn processed_template(&self, arn: &str) -> Result<String, AwsError> {
         const CALL: &str = "GetTemplate";
         let request = self.client().get_template().template_stage(TemplateStage::Processed);
         let request = match arn.contains(":changeSet/") {
@@ -143,8 +150,10 @@ impl Service {
         let once = Builder::default().retry_config(retry);
         self.run(CALL, async move {
             let answer = request.customize().config_override(once).send().await;
-            let answer = answer.map_err(|error| Failure::of(CALL, error))?;
-            answer.template_body.ok_or_else(|| Failure::odd(CALL, "it holds no template"))
+            let answer = answer.map_err(|error| AwsError::from_sdk(CALL, error))?;
+            answer
+                .template_body
+                .ok_or_else(|| AwsError::invalid_response(CALL, "it holds no template"))
         })
     }
 
@@ -153,8 +162,8 @@ impl Service {
     ///
     /// # Errors
     /// [`AwsError`].
-    pub fn change_set(&self, id: &str) -> Result<Option<ChangeSet>, Failure> {
-        let found = self.described(id, true)?;
+    pub fn change_set(&self, id: &str) -> Result<Option<ChangeSet>, AwsError> {
+        let found = self.describe_change_set(id, true)?;
         // When property values are requested, CloudFormation omits the failure reason and any
         // resources whose values it cannot validate.
         let lacks = |found: &ChangeSet| {
@@ -163,14 +172,14 @@ impl Service {
         };
         match found {
             Some(found) if lacks(&found) => {
-                let whole = self.described(id, false)?;
-                Ok(whole.map(|whole| found.completed(whole)))
+                let whole = self.describe_change_set(id, false)?;
+                Ok(whole.map(|whole| found.merge(whole)))
             }
             found => Ok(found),
         }
     }
 
-    fn described(&self, id: &str, values: bool) -> Result<Option<ChangeSet>, Failure> {
+    fn describe_change_set(&self, id: &str, values: bool) -> Result<Option<ChangeSet>, AwsError> {
         const CALL: &str = "DescribeChangeSet";
         let (client, id) = (self.client(), id.to_owned());
         self.run(CALL, async move {
@@ -178,13 +187,13 @@ impl Service {
             loop {
                 let request = client.describe_change_set().change_set_name(&id);
                 let request = request.include_property_values(values).set_next_token(token);
-                let answer = match request.send().await.map_err(|e| Failure::of(CALL, e)) {
+                let answer = match request.send().await.map_err(|e| AwsError::from_sdk(CALL, e)) {
                     Ok(answer) => answer,
-                    Err(failure) if failure.why == Why::Absent => return Ok(None),
+                    Err(failure) if failure.why == AwsErrorKind::NotFound => return Ok(None),
                     Err(failure) => return Err(failure),
                 };
                 token = answer.next_token.clone().filter(|token| !token.is_empty());
-                let page = change_set::page(answer, &mut changes);
+                let page = change_set::convert_page(answer, &mut changes);
                 if token.is_none() {
                     return Ok(Some(ChangeSet { changes, ..page }));
                 }
@@ -196,15 +205,16 @@ impl Service {
     ///
     /// # Errors
     /// [`AwsError`].
-    pub fn change_sets(&self, stack: &str) -> Result<Vec<Listed>, Failure> {
+    pub fn change_sets(&self, stack: &str) -> Result<Vec<ChangeSetSummary>, AwsError> {
         const CALL: &str = "ListChangeSets";
         let mut pages = self.client().list_change_sets().stack_name(stack).into_paginator().send();
         self.run(CALL, async move {
             let mut found = Vec::new();
             while let Some(page) = pages.next().await {
-                let page = page.map_err(|error| Failure::of(CALL, error))?;
-                found
-                    .extend(page.summaries.unwrap_or_default().into_iter().map(change_set::listed));
+                let page = page.map_err(|error| AwsError::from_sdk(CALL, error))?;
+                found.extend(
+                    page.summaries.unwrap_or_default().into_iter().map(change_set::convert_summary),
+                );
             }
             Ok(found)
         })
@@ -214,13 +224,13 @@ impl Service {
     ///
     /// # Errors
     /// [`AwsError`].
-    pub fn importers(&self, export: &str) -> Result<Vec<String>, Failure> {
+    pub fn importers(&self, export: &str) -> Result<Vec<String>, AwsError> {
         const CALL: &str = "ListImports";
         let mut pages = self.client().list_imports().export_name(export).into_paginator().send();
         self.run(CALL, async move {
             let mut found = Vec::new();
             while let Some(page) = pages.next().await {
-                match page.map_err(|error| Failure::of(CALL, error)) {
+                match page.map_err(|error| AwsError::from_sdk(CALL, error)) {
                     Ok(page) => found.extend(page.imports.unwrap_or_default()),
                     // CloudFormation reports an unused export as an error.
                     Err(failure) if failure.message.contains("is not imported by") => break,
@@ -235,14 +245,14 @@ impl Service {
     ///
     /// # Errors
     /// [`AwsError`].
-    pub fn resources(&self, stack: &str) -> Result<BTreeMap<String, String>, Failure> {
+    pub fn resources(&self, stack: &str) -> Result<BTreeMap<String, String>, AwsError> {
         const CALL: &str = "ListStackResources";
         let request = self.client().list_stack_resources().stack_name(stack);
         let mut pages = request.into_paginator().send();
         self.run(CALL, async move {
             let mut found = BTreeMap::new();
             while let Some(page) = pages.next().await {
-                let page = page.map_err(|error| Failure::of(CALL, error))?;
+                let page = page.map_err(|error| AwsError::from_sdk(CALL, error))?;
                 for one in page.stack_resource_summaries.unwrap_or_default() {
                     let (status, own) = (one.resource_status, one.physical_resource_id);
                     let own = own.filter(|id| !id.is_empty());
@@ -264,13 +274,13 @@ impl Service {
     ///
     /// # Errors
     /// [`AwsError`].
-    pub fn newest_event(&self, stack: &str) -> Result<String, Failure> {
+    pub fn newest_event(&self, stack: &str) -> Result<String, AwsError> {
         const CALL: &str = "DescribeStackEvents";
         let request = self.client().describe_stack_events().stack_name(stack);
         self.run(CALL, async move {
-            let page = request.send().await.map_err(|error| Failure::of(CALL, error))?;
+            let page = request.send().await.map_err(|error| AwsError::from_sdk(CALL, error))?;
             let first = page.stack_events.unwrap_or_default().into_iter().next();
-            Ok(first.map(|event| types::event(event).id).unwrap_or_default())
+            Ok(first.map(|event| types::convert_event(event).id).unwrap_or_default())
         })
     }
 
@@ -279,15 +289,17 @@ impl Service {
     ///
     /// # Errors
     /// [`AwsError`].
-    pub fn events(&self, stack: &str, after: &str) -> Result<Vec<Event>, Failure> {
+    pub fn events(&self, stack: &str, after: &str) -> Result<Vec<StackEvent>, AwsError> {
         const CALL: &str = "DescribeStackEvents";
         let request = self.client().describe_stack_events().stack_name(stack);
         let (mut pages, after) = (request.into_paginator().send(), after.to_owned());
         self.run(CALL, async move {
             let mut found = Vec::new();
             while let Some(page) = pages.next().await {
-                let page = page.map_err(|error| Failure::of(CALL, error))?;
-                for event in page.stack_events.unwrap_or_default().into_iter().map(types::event) {
+                let page = page.map_err(|error| AwsError::from_sdk(CALL, error))?;
+                for event in
+                    page.stack_events.unwrap_or_default().into_iter().map(types::convert_event)
+                {
                     if event.id == after {
                         return Ok(found);
                     }
@@ -300,13 +312,13 @@ impl Service {
 
     /// Returns a client for creating and deleting change sets.
     pub fn preview(&self) -> PreviewClient<'_> {
-        PreviewClient::of(self)
+        PreviewClient::new(self)
     }
 }
 
-impl fmt::Debug for Service {
+impl fmt::Debug for AwsClient {
     /// Omits credentials.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("AwsClient").field("region", &self.open.region).finish_non_exhaustive()
+        f.debug_struct("AwsClient").field("region", &self.inner.region).finish_non_exhaustive()
     }
 }

@@ -5,7 +5,7 @@ use object_store::aws::AmazonS3Builder;
 use object_store::path::Path;
 use object_store::{ClientOptions, ObjectStore as _, PutOptions, PutPayload};
 
-use super::error::{Failure, Why};
+use super::error::{AwsError, AwsErrorKind};
 use super::preview_client::PreviewClient;
 use crate::document::ids::Digest;
 use crate::error_chain;
@@ -18,8 +18,8 @@ impl PreviewClient<'_> {
     ///
     /// # Errors
     /// [`AwsError`], including when the bucket is not versioned.
-    pub fn upload(&self, bucket: &str, template: &str) -> Result<String, Failure> {
-        let (credentials, region, endpoint) = self.service().place();
+    pub fn upload(&self, bucket: &str, template: &str) -> Result<String, AwsError> {
+        let (credentials, region, endpoint) = self.service().connection_settings();
         let name = format!("countersign/{}.json", Digest::of(template.as_bytes()));
         let url = match &endpoint {
             Some(endpoint) => format!("{endpoint}/{bucket}/{name}"),
@@ -31,7 +31,7 @@ impl PreviewClient<'_> {
         let (bucket, bytes) = (bucket.to_owned(), template.as_bytes().to_vec());
         self.service().run(CALL, async move {
             let keys = credentials.provide_credentials().await;
-            let keys = keys.map_err(|error| failed(Why::Credentials, &error))?;
+            let keys = keys.map_err(|error| upload_error(AwsErrorKind::Credentials, &error))?;
             let mut builder = AmazonS3Builder::new()
                 .with_bucket_name(bucket)
                 .with_region(region)
@@ -45,15 +45,16 @@ impl PreviewClient<'_> {
                 let options = ClientOptions::new().with_allow_http(plain);
                 builder = builder.with_endpoint(endpoint).with_client_options(options);
             }
-            let store = builder.build().map_err(|error| failed(Why::Other, &error))?;
+            let store =
+                builder.build().map_err(|error| upload_error(AwsErrorKind::Other, &error))?;
             let payload = PutPayload::from(bytes);
             let put = store.put_opts(&Path::from(name), payload, PutOptions::default()).await;
-            let put = put.map_err(|error| failed(Why::Other, &error))?;
+            let put = put.map_err(|error| upload_error(AwsErrorKind::Other, &error))?;
             match put.version.filter(|version| version != "null") {
                 Some(version) => Ok(format!("{url}?versionId={version}")),
-                None => Err(Failure {
+                None => Err(AwsError {
                     call: CALL,
-                    why: Why::Other,
+                    why: AwsErrorKind::Other,
                     code: "the bucket is not versioned".to_owned(),
                     message: "anyone with write access could replace the template".to_owned(),
                 }),
@@ -62,11 +63,11 @@ impl PreviewClient<'_> {
     }
 }
 
-fn failed(why: Why, error: &(dyn std::error::Error + 'static)) -> Failure {
-    Failure {
+fn upload_error(why: AwsErrorKind, error: &(dyn std::error::Error + 'static)) -> AwsError {
+    AwsError {
         call: CALL,
         why,
         code: "the template cannot be uploaded".to_owned(),
-        message: error_chain::line(error),
+        message: error_chain::to_line(error),
     }
 }

@@ -6,7 +6,7 @@ use aws_sdk_cloudformation::types;
 
 /// The current state of a stack.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StackNow {
+pub struct LiveStack {
     /// Its ARN, which changes if the stack is recreated under the same name.
     pub id: String,
     /// Its name.
@@ -34,7 +34,7 @@ pub struct StackNow {
     /// ARN of the change set that was executed last; empty if none was.
     pub change_set: String,
     /// When it was last updated, or else created.
-    pub changed: String,
+    pub last_updated: String,
     /// ARN of the parent of a nested stack; empty otherwise.
     pub parent: String,
 }
@@ -79,7 +79,7 @@ pub struct Trigger {
 
 /// Something that happened to a stack or one of its resources.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Event {
+pub struct StackEvent {
     /// The event ID.
     pub id: String,
     /// The resource's logical ID, or the stack's name for the stack itself.
@@ -96,7 +96,7 @@ pub struct Event {
     pub token: String,
 }
 
-pub(super) fn stack(stack: types::Stack) -> StackNow {
+pub(super) fn convert_stack(stack: types::Stack) -> LiveStack {
     let changed = stack.last_updated_time.or(stack.creation_time);
     let mut outputs: Vec<Output> = stack
         .outputs
@@ -110,26 +110,28 @@ pub(super) fn stack(stack: types::Stack) -> StackNow {
         .collect();
     outputs.sort();
     let capabilities = stack.capabilities.unwrap_or_default();
-    StackNow {
+    LiveStack {
         id: stack.stack_id.unwrap_or_default(),
         name: stack.stack_name.unwrap_or_default(),
         status: stack.stack_status.map(|status| status.as_str().to_owned()).unwrap_or_default(),
         reason: stack.stack_status_reason.unwrap_or_default(),
-        parameters: parameters(stack.parameters),
+        parameters: convert_parameters(stack.parameters),
         role: stack.role_arn.unwrap_or_default(),
         notifications: stack.notification_arns.unwrap_or_default(),
-        rollback: rollback(stack.rollback_configuration),
-        tags: tags(stack.tags),
+        rollback: convert_rollback(stack.rollback_configuration),
+        tags: convert_tags(stack.tags),
         capabilities: capabilities.iter().map(|one| one.as_str().to_owned()).collect(),
         outputs,
         protected: stack.enable_termination_protection.unwrap_or_default(),
         change_set: stack.change_set_id.unwrap_or_default(),
-        changed: changed.map(|time| time.to_string()).unwrap_or_default(),
+        last_updated: changed.map(|time| time.to_string()).unwrap_or_default(),
         parent: stack.parent_id.unwrap_or_default(),
     }
 }
 
-pub(super) fn parameters(all: Option<Vec<types::Parameter>>) -> BTreeMap<String, Parameter> {
+pub(super) fn convert_parameters(
+    all: Option<Vec<types::Parameter>>,
+) -> BTreeMap<String, Parameter> {
     let one = |parameter: types::Parameter| {
         let value = parameter.parameter_value.unwrap_or_default();
         let resolved = parameter.resolved_value.unwrap_or_default();
@@ -138,12 +140,12 @@ pub(super) fn parameters(all: Option<Vec<types::Parameter>>) -> BTreeMap<String,
     all.unwrap_or_default().into_iter().filter_map(one).collect()
 }
 
-fn tags(all: Option<Vec<types::Tag>>) -> BTreeMap<String, String> {
+fn convert_tags(all: Option<Vec<types::Tag>>) -> BTreeMap<String, String> {
     let all = all.unwrap_or_default().into_iter();
     all.filter_map(|tag| Some((tag.key?, tag.value.unwrap_or_default()))).collect()
 }
 
-fn rollback(rollback: Option<types::RollbackConfiguration>) -> Rollback {
+fn convert_rollback(rollback: Option<types::RollbackConfiguration>) -> Rollback {
     let Some(rollback) = rollback else { return Rollback::default() };
     let triggers = rollback.rollback_triggers.unwrap_or_default().into_iter();
     let one = |trigger: types::RollbackTrigger| Trigger {
@@ -154,9 +156,9 @@ fn rollback(rollback: Option<types::RollbackConfiguration>) -> Rollback {
     Rollback { triggers: triggers.map(one).collect(), minutes }
 }
 
-pub(super) fn event(event: types::StackEvent) -> Event {
+pub(super) fn convert_event(event: types::StackEvent) -> StackEvent {
     let status = event.resource_status.map(|status| status.as_str().to_owned());
-    Event {
+    StackEvent {
         id: event.event_id.unwrap_or_default(),
         logical: event.logical_resource_id.unwrap_or_default(),
         physical: event.physical_resource_id.unwrap_or_default(),

@@ -3,20 +3,20 @@
 use aws_sdk_cloudformation::config::Builder;
 use aws_sdk_cloudformation::config::retry::RetryConfig;
 
-use super::error::Failure;
-use super::preview_client::express;
-use super::service::Service;
+use super::error::AwsError;
+use super::preview_client::express_config;
+use super::service::AwsClient;
 
 /// Changes stacks; used only during an apply. It never retries, because the caller needs to know
 /// when a response was lost.
 #[derive(Clone, Debug)]
 pub struct Writer {
-    service: Service,
+    service: AwsClient,
 }
 
 impl Writer {
     /// Creates a writer that uses this connection.
-    pub fn of(service: &Service) -> Self {
+    pub fn new(service: &AwsClient) -> Self {
         Self { service: service.clone() }
     }
 
@@ -25,13 +25,13 @@ impl Writer {
     ///
     /// # Errors
     /// [`AwsError`].
-    pub fn execute(&self, id: &str, token: &str, keeps: Option<bool>) -> Result<(), Failure> {
+    pub fn execute(&self, id: &str, token: &str, keeps: Option<bool>) -> Result<(), AwsError> {
         const CALL: &str = "ExecuteChangeSet";
         let request = self.service.client().execute_change_set().change_set_name(id);
         let request = request.client_request_token(token).set_disable_rollback(keeps);
         self.service.run(CALL, async move {
-            let answer = request.customize().config_override(once()).send().await;
-            answer.map_err(|error| Failure::of(CALL, error)).map(|_| ())
+            let answer = request.customize().config_override(without_retries()).send().await;
+            answer.map_err(|error| AwsError::from_sdk(CALL, error)).map(|_| ())
         })
     }
 
@@ -44,19 +44,19 @@ impl Writer {
         stack_id: &str,
         token: &str,
         (role, waits): (&str, bool),
-    ) -> Result<(), Failure> {
+    ) -> Result<(), AwsError> {
         const CALL: &str = "DeleteStack";
         let request = self.service.client().delete_stack().stack_name(stack_id);
         let role = Some(role.to_owned()).filter(|role| !role.is_empty());
         let request = request.client_request_token(token).set_role_arn(role);
-        let request = request.set_deployment_config((!waits).then(|| express(false)));
+        let request = request.set_deployment_config((!waits).then(|| express_config(false)));
         self.service.run(CALL, async move {
-            let answer = request.customize().config_override(once()).send().await;
-            answer.map_err(|error| Failure::of(CALL, error)).map(|_| ())
+            let answer = request.customize().config_override(without_retries()).send().await;
+            answer.map_err(|error| AwsError::from_sdk(CALL, error)).map(|_| ())
         })
     }
 }
 
-fn once() -> Builder {
+fn without_retries() -> Builder {
     Builder::default().retry_config(RetryConfig::disabled())
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use crate::targets::cloudformation::client::Failure;
+use crate::targets::cloudformation::client::AwsError;
 use crate::targets::cloudformation::preview::ObserveError;
 
 /// Why a stack did not reach the planned state.
@@ -12,25 +12,25 @@ use crate::targets::cloudformation::preview::ObserveError;
 pub enum StackError {
     /// The account is unreachable or is not the pinned one.
     #[error(transparent)]
-    Unreached(Box<ObserveError>),
+    Connect(Box<ObserveError>),
     /// A request to CloudFormation failed.
     #[error("the service cannot be asked")]
-    Unanswered(#[source] Failure),
+    Request(#[source] AwsError),
     /// No change set was kept when the target was observed again.
     #[error("nothing was sent: there is no change set")]
-    Forgotten,
+    NoChangeSet,
     /// The ledger recorded a different change set.
     #[error("nothing was sent: the change set is not the one that was recorded")]
     Unrecorded,
     /// CloudFormation rejected the request.
     #[error("the service refused, and nothing was changed")]
-    Refused(#[source] Failure),
+    Refused(#[source] AwsError),
     /// The operation may or may not have started.
     #[error("the operation may or may not have started")]
-    Unknown(#[source] Failure),
+    Unknown(#[source] AwsError),
     /// The operation is still running after the plan's timeout.
     #[error("it is {status} after {} seconds, and goes on", .after.as_secs())]
-    Slow {
+    Timeout {
         /// Its status.
         status: String,
         /// How long it was watched.
@@ -38,7 +38,7 @@ pub enum StackError {
     },
     /// Countersign stopped watching, for example after an interrupt. The operation continues.
     #[error("it is {0}, and goes on without being followed")]
-    Left(String),
+    StillRunning(String),
     /// A resource failed, and CloudFormation rolled everything back.
     #[error("{0}; the service rolled everything back")]
     RolledBack(String),
@@ -54,16 +54,16 @@ pub enum StackError {
 
 impl StackError {
     /// Whether an operation may have started.
-    pub(super) fn is_unknown(&self) -> bool {
+    pub(super) fn may_have_started(&self) -> bool {
         match self {
             Self::Unknown(_)
-            | Self::Slow { .. }
-            | Self::Left(_)
+            | Self::Timeout { .. }
+            | Self::StillRunning(_)
             | Self::RolledBack(_)
             | Self::Failed { .. } => true,
-            Self::Unreached(_)
-            | Self::Unanswered(_)
-            | Self::Forgotten
+            Self::Connect(_)
+            | Self::Request(_)
+            | Self::NoChangeSet
             | Self::Unrecorded
             | Self::Refused(_) => false,
         }

@@ -2,21 +2,21 @@
 
 use std::collections::BTreeSet;
 
-use super::stack_events::Mark;
+use super::stack_events::EventCursor;
 use crate::document::ids::Digest;
 use crate::document::statement::ApprovalId;
 use crate::plan::Plan;
-use crate::targets::cloudformation::client::{Event, Failure};
-use crate::targets::cloudformation::preview::Here;
+use crate::targets::cloudformation::client::{AwsError, StackEvent};
+use crate::targets::cloudformation::preview::AccountConnection;
 
 /// The idempotency token for one attempt to apply a plan.
-pub(super) fn token(plan: &Plan, apply_id: &ApprovalId) -> String {
+pub(super) fn request_token(plan: &Plan, apply_id: &ApprovalId) -> String {
     let both = format!("{}\n{apply_id}\n", plan.digest());
     format!("countersign-{}", Digest::of(both.as_bytes()))
 }
 
 /// The operations that apply attempts recorded before sending them.
-pub(super) struct Begun<'b> {
+pub(super) struct RecordedOperations<'b> {
     /// ARNs of change sets that were to be executed.
     change_sets: BTreeSet<&'b str>,
     /// ARNs of their stacks, or of the one that was to be deleted.
@@ -24,15 +24,22 @@ pub(super) struct Begun<'b> {
     tokens: BTreeSet<String>,
 }
 
-impl<'b> Begun<'b> {
+impl<'b> RecordedOperations<'b> {
     /// `items` are what the attempts `ids` recorded.
-    pub(super) fn of(plan: &Plan, ids: &[ApprovalId], items: &'b BTreeSet<String>) -> Self {
-        let tokens = ids.iter().map(|id| token(plan, id)).collect();
-        Self::by(tokens, items.iter().map(String::as_str))
+    pub(super) fn from_attempts(
+        plan: &Plan,
+        ids: &[ApprovalId],
+        items: &'b BTreeSet<String>,
+    ) -> Self {
+        let tokens = ids.iter().map(|id| request_token(plan, id)).collect();
+        Self::from_tokens(tokens, items.iter().map(String::as_str))
     }
 
     /// `items` are what was recorded for operations with these tokens.
-    pub(super) fn by(tokens: BTreeSet<String>, items: impl Iterator<Item = &'b str>) -> Self {
+    pub(super) fn from_tokens(
+        tokens: BTreeSet<String>,
+        items: impl Iterator<Item = &'b str>,
+    ) -> Self {
         let (mut change_sets, mut stacks) = (BTreeSet::new(), BTreeSet::new());
         for item in items {
             match item.split(':').nth(5) {
@@ -46,26 +53,30 @@ impl<'b> Begun<'b> {
 
     /// Returns the stack and first event of the recorded operation; `None` if it never started.
     /// Operations started by others are ignored.
-    pub(super) fn find(&self, here: &Here) -> Result<Option<(String, Mark)>, Failure> {
+    pub(super) fn find(
+        &self,
+        here: &AccountConnection,
+    ) -> Result<Option<(String, EventCursor)>, AwsError> {
         for stack in &self.stacks {
             let Some(now) = here.service.stack(stack)? else { continue };
             let events = here.service.events(stack, "")?;
-            let own = |event: &&Event| event.physical == **stack;
-            let ours = |event: &&Event| self.tokens.contains(&event.token);
+            let own = |event: &&StackEvent| event.physical == **stack;
+            let ours = |event: &&StackEvent| self.tokens.contains(&event.token);
             // The oldest stack-level event with our token marks the start.
             let marked = events.iter().rev().filter(own).find(ours);
             if let Some(first) = marked {
-                return Ok(Some(((*stack).to_owned(), Mark::From(first.id.clone()))));
+                return Ok(Some(((*stack).to_owned(), EventCursor::From(first.id.clone()))));
             }
             // `DELETE_FAILED` may come from an earlier deletion, so it does not count.
             let gone = ["DELETE_IN_PROGRESS", "DELETE_COMPLETE"].contains(&&*now.status);
             let deleted = self.change_sets.is_empty() && gone;
             if deleted || self.change_sets.contains(&*now.change_set) {
                 // Not every event has a token. The latest start belongs to the latest execution.
-                let unnamed = |event: &&Event| begins(&event.status) && event.token.is_empty();
+                let unnamed =
+                    |event: &&StackEvent| is_start_status(&event.status) && event.token.is_empty();
                 let first = events.iter().filter(own).find(unnamed);
                 if let Some(first) = first {
-                    return Ok(Some(((*stack).to_owned(), Mark::From(first.id.clone()))));
+                    return Ok(Some(((*stack).to_owned(), EventCursor::From(first.id.clone()))));
                 }
             }
         }
@@ -73,15 +84,15 @@ impl<'b> Begun<'b> {
     }
 
     /// Deletes the empty stacks left by recorded change sets that were never executed.
-    pub(super) fn clear_stacks(&self, here: &Here) -> Result<(), Failure> {
+    pub(super) fn delete_empty_stacks(&self, here: &AccountConnection) -> Result<(), AwsError> {
         for stack in &self.stacks {
-            here.service.preview().delete_empty(stack)?;
+            here.service.preview().delete_empty_stack(stack)?;
         }
         Ok(())
     }
 
     /// Deletes the recorded change sets so that they can no longer be executed.
-    pub(super) fn clear(&self, here: &Here) -> Result<(), Failure> {
+    pub(super) fn delete_change_sets(&self, here: &AccountConnection) -> Result<(), AwsError> {
         for change_set in &self.change_sets {
             here.service.preview().delete(change_set)?;
         }
@@ -90,6 +101,6 @@ impl<'b> Begun<'b> {
 }
 
 /// Whether this stack status marks the start of an operation.
-pub(super) fn begins(status: &str) -> bool {
+pub(super) fn is_start_status(status: &str) -> bool {
     ["CREATE_IN_PROGRESS", "UPDATE_IN_PROGRESS", "DELETE_IN_PROGRESS"].contains(&status)
 }

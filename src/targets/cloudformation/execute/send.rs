@@ -1,17 +1,17 @@
 //! The only code that changes a stack. Every request requires a matching ledger record.
 
 use crate::ledger::{Recorded, Written};
-use crate::targets::cloudformation::client::{Failure, Writer};
+use crate::targets::cloudformation::client::{AwsError, Writer};
 
 /// A write request and the ledger record that permits it.
 #[derive(Debug)]
 pub struct Order<'o> {
     recorded: Recorded,
-    what: What<'o>,
+    action: StackAction<'o>,
 }
 
 #[derive(Debug)]
-enum What<'o> {
+enum StackAction<'o> {
     Execute { keeps: Option<bool> },
     Delete { role: &'o str, waits: bool },
 }
@@ -32,7 +32,7 @@ impl<'o> Order<'o> {
     /// }
     /// ```
     pub fn execute(recorded: Recorded, id: &str, keeps: Option<bool>) -> Option<Self> {
-        (recorded.item() == id).then_some(Self { recorded, what: What::Execute { keeps } })
+        (recorded.item() == id).then_some(Self { recorded, action: StackAction::Execute { keeps } })
     }
 
     /// Creates an order to delete the stack; `None` if a different one was recorded. With `waits`,
@@ -42,29 +42,29 @@ impl<'o> Order<'o> {
         stack_id: &str,
         (role, waits): (&'o str, bool),
     ) -> Option<Self> {
-        let what = What::Delete { role, waits };
-        (recorded.item() == stack_id).then_some(Self { recorded, what })
+        let what = StackAction::Delete { role, waits };
+        (recorded.item() == stack_id).then_some(Self { recorded, action: what })
     }
 }
 
 /// The result of sending an order.
 #[derive(Debug)]
-pub enum Sent<'o> {
+pub enum SendOutcome<'o> {
     /// CloudFormation started the operation.
-    Begun(Written),
+    Started(Written),
     /// The start was not confirmed. Resending the order with the same token is safe.
-    Failed(Order<'o>, Failure),
+    Failed(Order<'o>, AwsError),
 }
 
 /// Sends an order.
-pub fn send<'o>(writer: &Writer, order: Order<'o>, token: &str) -> Sent<'o> {
+pub fn send<'o>(writer: &Writer, order: Order<'o>, token: &str) -> SendOutcome<'o> {
     let item = order.recorded.item();
-    let answer = match order.what {
-        What::Execute { keeps } => writer.execute(item, token, keeps),
-        What::Delete { role, waits } => writer.delete(item, token, (role, waits)),
+    let answer = match order.action {
+        StackAction::Execute { keeps } => writer.execute(item, token, keeps),
+        StackAction::Delete { role, waits } => writer.delete(item, token, (role, waits)),
     };
     match answer {
-        Ok(()) => Sent::Begun(order.recorded.written()),
-        Err(failure) => Sent::Failed(order, failure),
+        Ok(()) => SendOutcome::Started(order.recorded.written()),
+        Err(failure) => SendOutcome::Failed(order, failure),
     }
 }

@@ -2,15 +2,15 @@
 
 use std::time::{Duration, Instant};
 
-use super::recovery::begins;
-use super::{Place, StackError, service, stack};
-use crate::apply::report::Stop;
-use crate::targets::cloudformation::client::{Event, Failure, StackNow, Why};
-use crate::targets::cloudformation::preview::{Here, is_busy};
+use super::recovery::is_start_status;
+use super::{StackContext, StackError, request_error, stack_error};
+use crate::apply::report::StopReason;
+use crate::targets::cloudformation::client::{AwsError, AwsErrorKind, LiveStack, StackEvent};
+use crate::targets::cloudformation::preview::{AccountConnection, is_busy};
 
 /// Where the events of an operation begin.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Mark {
+pub(super) enum EventCursor {
     /// After the event with this ID; if empty, at the stack's first event.
     After(String),
     /// At the event with this ID.
@@ -18,86 +18,86 @@ pub(super) enum Mark {
 }
 
 /// The final or current state of an operation.
-pub(super) struct Ended {
+pub(super) struct OperationState {
     /// The stack, which may have been deleted since.
-    pub(super) now: StackNow,
+    pub(super) stack: LiveStack,
     /// The events of the operation, oldest first.
-    pub(super) events: Vec<Event>,
+    pub(super) events: Vec<StackEvent>,
     /// The status the operation left the stack in, regardless of later operations.
     pub(super) status: String,
 }
 
-impl Ended {
-    fn of(now: StackNow, mut events: Vec<Event>) -> Self {
+impl OperationState {
+    fn new(now: LiveStack, mut events: Vec<StackEvent>) -> Self {
         let mut status = now.status.clone();
-        if let Some(next) = later(&events, &now.id) {
+        if let Some(next) = next_operation_start(&events, &now.id) {
             events.truncate(next);
             let last = events.iter().rev().find(|event| event.physical == now.id);
             status = last.map(|event| event.status.clone()).unwrap_or_default();
         }
-        Self { now, events, status }
+        Self { stack: now, events, status }
     }
 }
 
 /// The index of the first event of a later operation.
-fn later(events: &[Event], stack: &str) -> Option<usize> {
+fn next_operation_start(events: &[StackEvent], stack: &str) -> Option<usize> {
     let mut ended = false;
     for (at, event) in events.iter().enumerate().filter(|(_, event)| event.physical == stack) {
-        if ended && begins(&event.status) {
+        if ended && is_start_status(&event.status) {
             return Some(at);
         }
-        ended |= rests(&event.status);
+        ended |= is_terminal_status(&event.status);
     }
     None
 }
 
 /// Watches an operation on one stack.
 #[derive(Clone, Copy)]
-pub(super) struct Follow<'f> {
-    pub(super) here: &'f Here,
-    pub(super) place: Place<'f>,
+pub(super) struct StackWatcher<'f> {
+    pub(super) connection: &'f AccountConnection,
+    pub(super) context: StackContext<'f>,
     /// ARN of the stack.
     pub(super) stack: &'f str,
-    pub(super) tell: &'f dyn Fn(&str),
+    pub(super) progress: &'f dyn Fn(&str),
 }
 
-impl Follow<'_> {
+impl StackWatcher<'_> {
     /// Returns the current state without waiting.
-    pub(super) fn now(&self, mark: &Mark) -> Result<Ended, Stop> {
-        let failed = |failure| service(self.place, failure);
-        let events = events(self.here, self.stack, mark).map_err(failed)?;
-        let now = self.here.service.stack(self.stack).map_err(failed)?;
+    pub(super) fn current_state(&self, mark: &EventCursor) -> Result<OperationState, StopReason> {
+        let failed = |failure| request_error(self.context, failure);
+        let events = fetch_events(self.connection, self.stack, mark).map_err(failed)?;
+        let now = self.connection.service.stack(self.stack).map_err(failed)?;
         match now {
-            Some(now) => Ok(Ended::of(now, events)),
-            None => Err(Stop::Target("its stack is gone".to_owned())),
+            Some(now) => Ok(OperationState::new(now, events)),
+            None => Err(StopReason::Target("its stack is gone".to_owned())),
         }
     }
 
     /// Waits for the operation to end, reporting progress.
-    pub(super) fn until_the_end(
+    pub(super) fn wait_for_completion(
         &self,
-        mark: &Mark,
+        mark: &EventCursor,
         most: Duration,
         interrupted: &dyn Fn() -> bool,
-    ) -> Result<Ended, Stop> {
-        let patience = self.place.patience;
+    ) -> Result<OperationState, StopReason> {
+        let patience = self.context.timeouts;
         let (since, mut heard) = (Instant::now(), Instant::now());
-        let (mut status, mut pause) = ("under way".to_owned(), patience.shortest);
+        let (mut status, mut pause) = ("under way".to_owned(), patience.min_interval);
         let (mut mark, mut all) = (mark.clone(), Vec::new());
-        if matches!(mark, Mark::After(_)) {
+        if matches!(mark, EventCursor::After(_)) {
             // The operation has just started, so there are no events yet.
             std::thread::sleep(pause);
         }
         loop {
-            match events(self.here, self.stack, &mark) {
+            match fetch_events(self.connection, self.stack, &mark) {
                 Ok(new) => {
                     heard = Instant::now();
                     if let Some(last) = new.last() {
-                        mark = Mark::After(last.id.clone());
-                        pause = patience.shortest;
+                        mark = EventCursor::After(last.id.clone());
+                        pause = patience.min_interval;
                     }
                     for event in &new {
-                        (self.tell)(&self.line(event));
+                        (self.progress)(&self.format_event(event));
                         if event.physical == self.stack {
                             status.clone_from(&event.status);
                         }
@@ -105,64 +105,72 @@ impl Follow<'_> {
                     all.extend(new);
                 }
                 // The operation continues even while polling fails.
-                Err(failure) if heard.elapsed() < patience.silence && passes(&failure) => {}
-                Err(failure) => return Err(service(self.place, failure)),
+                Err(failure)
+                    if heard.elapsed() < patience.no_response && is_transient(&failure) => {}
+                Err(failure) => return Err(request_error(self.context, failure)),
             }
-            if rests(&status) || later(&all, self.stack).is_some() {
-                let now = self.here.service.stack(self.stack);
-                match now.map_err(|failure| service(self.place, failure))? {
-                    Some(now) if rests(&now.status) || later(&all, self.stack).is_some() => {
-                        return Ok(Ended::of(now, all));
+            if is_terminal_status(&status) || next_operation_start(&all, self.stack).is_some() {
+                let now = self.connection.service.stack(self.stack);
+                match now.map_err(|failure| request_error(self.context, failure))? {
+                    Some(now)
+                        if is_terminal_status(&now.status)
+                            || next_operation_start(&all, self.stack).is_some() =>
+                    {
+                        return Ok(OperationState::new(now, all));
                     }
                     Some(_) => {}
-                    None => return Err(Stop::Target("its stack is gone".to_owned())),
+                    None => return Err(StopReason::Target("its stack is gone".to_owned())),
                 }
             }
             if interrupted() {
-                return Err(stack(StackError::Left(status)));
+                return Err(stack_error(StackError::StillRunning(status)));
             }
             if since.elapsed() >= most {
-                return Err(stack(StackError::Slow { status, after: since.elapsed() }));
+                return Err(stack_error(StackError::Timeout { status, after: since.elapsed() }));
             }
             std::thread::sleep(pause);
-            pause = (pause * 3 / 2).min(patience.longest);
+            pause = (pause * 3 / 2).min(patience.max_interval);
         }
     }
 
-    fn line(&self, event: &Event) -> String {
-        let Event { logical, kind, status, reason, .. } = event;
+    fn format_event(&self, event: &StackEvent) -> String {
+        let StackEvent { logical, kind, status, reason, .. } = event;
         let reason = match reason.is_empty() {
             true => String::new(),
-            false => format!(": {}", self.place.target.reach.vault().filter(reason)),
+            false => format!(": {}", self.context.target.connector.vault().redact(reason)),
         };
         format!("{status} {kind} {logical}{reason}")
     }
 }
 
 /// Whether a retry may succeed.
-fn passes(failure: &Failure) -> bool {
+fn is_transient(failure: &AwsError) -> bool {
     match failure.why {
-        Why::Throttled | Why::Unanswered | Why::Credentials => true,
-        Why::Absent
-        | Why::Denied
-        | Why::Outdated
-        | Why::Begun
-        | Why::Capabilities
-        | Why::Invalid
-        | Why::Other => false,
+        AwsErrorKind::Throttled | AwsErrorKind::NoResponse | AwsErrorKind::Credentials => true,
+        AwsErrorKind::NotFound
+        | AwsErrorKind::Denied
+        | AwsErrorKind::Outdated
+        | AwsErrorKind::AlreadyStarted
+        | AwsErrorKind::Capabilities
+        | AwsErrorKind::Invalid
+        | AwsErrorKind::Other => false,
     }
 }
 
 /// Whether this stack status marks the end of an operation.
-fn rests(status: &str) -> bool {
+fn is_terminal_status(status: &str) -> bool {
     !is_busy(status) && (status.ends_with("_COMPLETE") || status.ends_with("_FAILED"))
 }
 
 /// Fetches the events starting at `mark`, oldest first.
-fn events(here: &Here, stack: &str, mark: &Mark) -> Result<Vec<Event>, Failure> {
+fn fetch_events(
+    here: &AccountConnection,
+    stack: &str,
+    mark: &EventCursor,
+) -> Result<Vec<StackEvent>, AwsError> {
     let mut events = match mark {
-        Mark::After(id) => here.service.events(stack, id)?,
-        Mark::From(id) => {
+        EventCursor::After(id) => here.service.events(stack, id)?,
+        EventCursor::From(id) => {
             let mut events = here.service.events(stack, "")?;
             let first = events.iter().position(|event| event.id == *id);
             events.truncate(first.map_or(events.len(), |at| at + 1));

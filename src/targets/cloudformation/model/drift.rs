@@ -25,7 +25,7 @@ pub(crate) fn differences(planned: &Effect, now: &Effect, found: &mut Vec<String
         });
         return;
     }
-    settings(name, was, is, found);
+    compare_settings(name, was, is, found);
     let of = |effect: &Effect| -> BTreeMap<_, _> {
         effect.changes.iter().map(|change| (change.id.clone(), change.resource.clone())).collect()
     };
@@ -45,7 +45,7 @@ pub(crate) fn differences(planned: &Effect, now: &Effect, found: &mut Vec<String
 }
 
 /// Compares the stack's settings, parameters and importers.
-fn settings(name: &str, was: &Stack, is: &Stack, found: &mut Vec<String>) {
+fn compare_settings(name: &str, was: &Stack, is: &Stack, found: &mut Vec<String>) {
     let mut differ = |what: &str, was: &Value, is: &Value| {
         if was != is {
             let hidden = [was, is].iter().any(|side| side.to_string().contains("hmac-sha256:"));

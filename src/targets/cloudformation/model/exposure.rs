@@ -4,18 +4,18 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::Look;
-use super::property_changes::blocks;
+use super::StackRuleContext;
+use super::property_changes::blocking_rules;
 use crate::document::effect::Flag;
 use crate::objects::class::rule_context::Findings;
 use crate::objects::object_fields::text;
 use crate::targets::cloudformation::template::diff::STACK_TYPE;
 
 /// CIDR ranges that match every address.
-const EVERYWHERE: [&str; 2] = ["0.0.0.0/0", "::/0"];
+const ANY_ADDRESS: [&str; 2] = ["0.0.0.0/0", "::/0"];
 
 /// Properties that allow public access when true.
-const OPENS: [&str; 6] = [
+const PUBLIC_WHEN_TRUE: [&str; 6] = [
     "AllowUnauthenticatedIdentities",
     "EndpointPublicAccess",
     "IsPubliclyAccessible",
@@ -25,26 +25,26 @@ const OPENS: [&str; 6] = [
 ];
 
 /// Properties that block public access when true.
-const CLOSES: [&str; 4] =
+const PRIVATE_WHEN_TRUE: [&str; 4] =
     ["BlockPublicAcls", "BlockPublicPolicy", "IgnorePublicAcls", "RestrictPublicBuckets"];
 
 /// Property values that allow public access.
-const VALUES: [(&str, &str); 4] = [
+const PUBLIC_VALUES: [(&str, &str); 4] = [
     ("AccessControl", "PublicRead"),
     ("AccessControl", "PublicReadWrite"),
     ("Principal", "*"),
     ("Scheme", "internet-facing"),
 ];
 
-pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
+pub(super) fn check(look: &StackRuleContext<'_>, out: &mut Findings) {
     let (before, after) = (look.before(), look.after());
     let kind = look.kind();
     // A stack's parameters are assessed through the resources that use them.
     if after.is_null() || kind == STACK_TYPE {
         return;
     }
-    let mut opened: BTreeSet<(String, String)> = openings(kind, after);
-    for known in openings(kind, before) {
+    let mut opened: BTreeSet<(String, String)> = exposures(kind, after);
+    for known in exposures(kind, before) {
         opened.remove(&known);
     }
     if !opened.is_empty() {
@@ -52,15 +52,15 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
     }
     let firewall = "/Properties/DistributionConfig/WebACLId";
     let unguarded = !text(before, firewall).is_empty() && text(after, firewall).is_empty();
-    let lets =
-        kind == "AWS::WAFv2::WebACL" && blocks(before).difference(&blocks(after)).next().is_some();
+    let lets = kind == "AWS::WAFv2::WebACL"
+        && blocking_rules(before).difference(&blocking_rules(after)).next().is_some();
     if unguarded || lets {
         out.flag(Flag::Exposure, "stack.exposure", "lets requests through that were blocked");
     }
 }
 
 /// The settings that expose a resource, as name and value.
-fn openings(kind: &str, object: &Value) -> BTreeSet<(String, String)> {
+fn exposures(kind: &str, object: &Value) -> BTreeSet<(String, String)> {
     let mut found = BTreeSet::new();
     if object.is_null() {
         return found;
@@ -82,7 +82,7 @@ fn openings(kind: &str, object: &Value) -> BTreeSet<(String, String)> {
         && object.pointer("/Properties/GatewayId").is_some()
         && ["/Properties/DestinationCidrBlock", "/Properties/DestinationIpv6CidrBlock"]
             .iter()
-            .any(|at| EVERYWHERE.contains(&text(object, at)));
+            .any(|at| ANY_ADDRESS.contains(&text(object, at)));
     if route {
         found.insert((kind.to_owned(), "GatewayId".to_owned()));
     }
@@ -95,40 +95,40 @@ fn openings(kind: &str, object: &Value) -> BTreeSet<(String, String)> {
             && (object.pointer("/Properties/Egress").is_some_and(is_true)
                 || text(object, "/Properties/RuleAction") == "deny"));
     if !out_only {
-        walk(object.get("Properties").unwrap_or(&Value::Null), &mut found);
+        collect_exposures(object.get("Properties").unwrap_or(&Value::Null), &mut found);
     }
     found
 }
 
-fn walk(value: &Value, found: &mut BTreeSet<(String, String)>) {
+fn collect_exposures(value: &Value, found: &mut BTreeSet<(String, String)>) {
     // `iam_policies` handles policy statements, taking effect and condition into account.
     if value.get("Effect").is_some() {
         return;
     }
     for item in value.as_array().into_iter().flatten() {
-        walk(item, found);
+        collect_exposures(item, found);
     }
     for (name, inner) in value.as_object().into_iter().flatten() {
         if name == "SecurityGroupEgress" || name.starts_with("Destination") {
             continue;
         }
         let plain = inner.as_str().unwrap_or_default();
-        let everywhere = EVERYWHERE.contains(&plain)
+        let everywhere = ANY_ADDRESS.contains(&plain)
             || inner
                 .as_array()
                 .into_iter()
                 .flatten()
-                .any(|one| EVERYWHERE.iter().any(|all| one == all));
+                .any(|one| ANY_ADDRESS.iter().any(|all| one == all));
         if everywhere {
             // Include sibling properties, so that opening a different port counts as new exposure.
             found.insert((name.clone(), value.to_string()));
         }
-        let opens = OPENS.contains(&name.as_str()) && is_true(inner);
-        let closes = CLOSES.contains(&name.as_str()) && !is_true(inner);
-        if opens || closes || VALUES.contains(&(name.as_str(), plain)) {
+        let opens = PUBLIC_WHEN_TRUE.contains(&name.as_str()) && is_true(inner);
+        let closes = PRIVATE_WHEN_TRUE.contains(&name.as_str()) && !is_true(inner);
+        if opens || closes || PUBLIC_VALUES.contains(&(name.as_str(), plain)) {
             found.insert((name.clone(), plain.to_owned()));
         }
-        walk(inner, found);
+        collect_exposures(inner, found);
     }
 }
 

@@ -9,7 +9,7 @@ use crate::document::effect::Edge;
 use crate::document::ids::ResourceId;
 use crate::document::stack::Stack;
 use crate::objects::object_fields::text;
-use crate::targets::cloudformation::template::Filled;
+use crate::targets::cloudformation::template::TemplateResolver;
 use crate::targets::cloudformation::template::diff;
 use crate::targets::cloudformation::template::references::references;
 
@@ -26,7 +26,11 @@ pub(super) struct Graph {
 
 impl Graph {
     /// `filled` holds the new and the deployed template, with their parameter values.
-    pub(super) fn of(name: &str, stack: &Stack, filled: &[Option<Filled<'_>>; 2]) -> Self {
+    pub(super) fn build(
+        name: &str,
+        stack: &Stack,
+        filled: &[Option<TemplateResolver<'_>>; 2],
+    ) -> Self {
         let mut found: BTreeMap<(ResourceId, ResourceId, String), [bool; 2]> = BTreeMap::new();
         let deployed = stack.deployed.as_ref().map_or(&Value::Null, |deployed| &deployed.template);
         let [new, old] = filled;
@@ -35,14 +39,14 @@ impl Graph {
         {
             let resources = template.get("Resources").and_then(Value::as_object);
             let stands = |resource: &Value| {
-                !filled.as_ref().is_some_and(|filled| filled.is_left_out(resource))
+                !filled.as_ref().is_some_and(|filled| filled.is_excluded(resource))
             };
             let ids: BTreeMap<&str, ResourceId> = resources
                 .into_iter()
                 .flatten()
                 .filter(|(_, resource)| stands(resource))
                 .map(|(logical, resource)| {
-                    let id = diff::resource(name, text(resource, "/Type"), logical).id();
+                    let id = diff::resource_ref(name, text(resource, "/Type"), logical).id();
                     (logical.as_str(), id)
                 })
                 .collect();
@@ -58,20 +62,24 @@ impl Graph {
                 let Some(from) = ids.get(logical.as_str()) else { continue };
                 for one in references(resource) {
                     if let Some(to) = ids.get(one.name.as_str()) {
-                        add(from, to, named(REFERENCE, &one.attribute));
+                        add(from, to, edge_label(REFERENCE, &one.attribute));
                     }
                 }
             }
             let outputs = template.get("Outputs").and_then(Value::as_object);
             for output in outputs.into_iter().flat_map(|all| all.values()) {
                 for export in &stack.exports {
-                    if !is_named(output, &export.name, name) {
+                    if !may_define_export(output, &export.name, name) {
                         continue;
                     }
                     for one in output.get("Value").map(references).unwrap_or_default() {
                         let Some(to) = ids.get(one.name.as_str()) else { continue };
                         for importer in &export.importers {
-                            add(&diff::stack(importer).id(), to, named(IMPORT, &export.name));
+                            add(
+                                &diff::stack_ref(importer).id(),
+                                to,
+                                edge_label(IMPORT, &export.name),
+                            );
                         }
                     }
                 }
@@ -91,7 +99,7 @@ impl Graph {
                 };
                 let ends = (said.resource.clone(), cause.resource.clone());
                 if !known.contains(&ends) {
-                    found.insert((ends.0, ends.1, named(REFERENCE, attribute)), [false, true]);
+                    found.insert((ends.0, ends.1, edge_label(REFERENCE, attribute)), [false, true]);
                 }
             }
         }
@@ -113,7 +121,7 @@ impl Graph {
 
     /// Whether a custom resource refers to this resource, as those that empty a bucket before its
     /// deletion do.
-    pub(super) fn is_emptied(&self, id: &ResourceId) -> bool {
+    pub(super) fn is_used_by_custom_resource(&self, id: &ResourceId) -> bool {
         let custom = |kind: &str| {
             kind == "AWS::CloudFormation::CustomResource" || (kind.starts_with("Custom::"))
         };
@@ -121,12 +129,12 @@ impl Graph {
     }
 }
 
-fn named(row: &str, part: &str) -> String {
+fn edge_label(row: &str, part: &str) -> String {
     if part.is_empty() { row.to_owned() } else { format!("{row}:{part}") }
 }
 
 /// Whether an output may define this export. The export name can include the stack name.
-pub(super) fn is_named(output: &Value, export: &str, stack: &str) -> bool {
+pub(super) fn may_define_export(output: &Value, export: &str, stack: &str) -> bool {
     let Some(name) = output.pointer("/Export/Name") else { return false };
     let written = match name.as_str().or_else(|| name.get("Fn::Sub")?.as_str()) {
         Some(text) => text.replace("${AWS::StackName}", stack),

@@ -8,13 +8,13 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
-use super::Look;
+use super::StackRuleContext;
 use crate::document::effect::{Flag, Step};
 use crate::objects::class::rule_context::Findings;
 use crate::targets::cloudformation::template::diff::STACK_TYPE;
 
 /// The limit on grants compared individually. A larger policy is treated as allowing everything.
-const MOST: usize = 20_000;
+const MAX_GRANTS: usize = 20_000;
 
 /// One combination that a statement allows or denies. Unresolved values are kept as text and
 /// match only themselves.
@@ -35,19 +35,20 @@ struct Grants {
     inverse: BTreeSet<String>,
     /// Attached customer managed and AWS managed policies.
     managed: BTreeSet<String>,
-    many: bool,
+    exceeds_limit: bool,
 }
 
-pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
+pub(super) fn check(look: &StackRuleContext<'_>, out: &mut Findings) {
     // A stack's parameters are assessed through the resources that use them.
     if look.kind() == STACK_TYPE {
         return;
     }
-    let (before, mut after) = (Grants::of(look.before()), Grants::of(&with_references(look)));
+    let (before, mut after) =
+        (Grants::from_resource(look.before()), Grants::from_resource(&with_references(look)));
     if look.kind() == "AWS::EC2::VPCEndpoint" {
-        return endpoint(&before, &after, look, out);
+        return check_endpoint_policy(&before, &after, look, out);
     }
-    after.allow.retain(|grant| !grant.is_default(look.account));
+    after.allow.retain(|grant| !grant.delegates_to_account(look.account));
     let mut flag = |flag, says| out.flag(flag, "stack.grant", says);
     let held = |grant: &&Grant| !before.allows(grant);
     let new: Vec<&Grant> = after.allow.iter().filter(held).collect();
@@ -65,27 +66,27 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
     let unbound = stays
         && boundary(look.before()).is_some()
         && boundary(look.before()) != boundary(look.after());
-    if !new.is_empty() || inverse || !managed.is_empty() || after.many || unbound {
+    if !new.is_empty() || inverse || !managed.is_empty() || after.exceeds_limit || unbound {
         flag(Flag::Privilege, "allows what it did not allow");
     }
     // A key policy applies only to its key, and a new key has not encrypted anything yet.
     let of_new_key = look.kind() == "AWS::KMS::Key" && look.before().is_null();
     let takes_over = inverse
-        || after.many
+        || after.exceeds_limit
         || (!of_new_key && new.iter().any(|grant| grant.escalates()))
-        || managed.iter().any(|name| is_mighty(name));
+        || managed.iter().any(|name| is_escalating_policy(name));
     if takes_over {
         flag(Flag::Escalation, "allows enough to take over");
     }
-    if new.iter().any(|grant| grant.is_foreign(look.account)) {
+    if new.iter().any(|grant| grant.is_external(look.account)) {
         flag(Flag::Exposure, "can be reached from more places, or by more");
     }
-    special(look, out);
+    check_admin_access(look, out);
 }
 
 /// The resource after the change. If a condition refers to a stack resource that has no ARN yet,
 /// the template's reference is restored so that the condition still restricts the grant.
-fn with_references<'a>(look: &Look<'a>) -> Cow<'a, Value> {
+fn with_references<'a>(look: &StackRuleContext<'a>) -> Cow<'a, Value> {
     let resources = look.stack.template.get("Resources");
     let own = resources.and_then(|all| all.get(&look.case.resource.name));
     let mut after = Cow::Borrowed(look.after());
@@ -109,7 +110,12 @@ fn with_references<'a>(look: &Look<'a>) -> Cow<'a, Value> {
 /// default policy allows everything.
 ///
 /// Source: AWS PrivateLink Guide, "Control access to VPC endpoints using endpoint policies".
-fn endpoint(before: &Grants, after: &Grants, look: &Look<'_>, out: &mut Findings) {
+fn check_endpoint_policy(
+    before: &Grants,
+    after: &Grants,
+    look: &StackRuleContext<'_>,
+    out: &mut Findings,
+) {
     let both = !look.before().is_null() && !look.after().is_null();
     let limits = |grants: &Grants| !grants.allow.is_empty() || !grants.deny.is_empty();
     let covered = |new: &Grant| before.allows(new);
@@ -120,7 +126,7 @@ fn endpoint(before: &Grants, after: &Grants, look: &Look<'_>, out: &mut Findings
 }
 
 /// Flags administrative access that is granted without a policy document.
-fn special(look: &Look<'_>, out: &mut Findings) {
+fn check_admin_access(look: &StackRuleContext<'_>, out: &mut Findings) {
     if look.after().is_null() || look.before() == look.after() {
         return;
     }
@@ -148,34 +154,34 @@ impl Grants {
         self.deny.iter().any(|own| !after.deny.iter().any(|new| new.covers(own)))
     }
 
-    fn of(object: &Value) -> Self {
+    fn from_resource(object: &Value) -> Self {
         let mut grants = Self::default();
         if let Some(properties) = object.get("Properties") {
-            grants.search(properties);
+            grants.add_policies(properties);
         }
         grants
     }
 
-    fn search(&mut self, value: &Value) {
-        let document = document(value);
+    fn add_policies(&mut self, value: &Value) {
+        let document = parse_policy(value);
         if let Some(document) = &document {
-            let statements = document.get("Statement").map(many).unwrap_or_default();
-            statements.into_iter().for_each(|statement| self.statement(statement));
+            let statements = document.get("Statement").map(as_list).unwrap_or_default();
+            statements.into_iter().for_each(|statement| self.add_statement(statement));
             return;
         }
         for item in value.as_array().into_iter().flatten() {
-            self.search(item);
+            self.add_policies(item);
         }
         for (name, inner) in value.as_object().into_iter().flatten() {
             if name == "ManagedPolicyArns" || name == "ManagedPolicies" {
-                self.managed.extend(many(inner).into_iter().map(atom));
+                self.managed.extend(as_list(inner).into_iter().map(to_text));
             } else {
-                self.search(inner);
+                self.add_policies(inner);
             }
         }
     }
 
-    fn statement(&mut self, statement: &Value) {
+    fn add_statement(&mut self, statement: &Value) {
         let denies = statement.get("Effect").is_some_and(|effect| effect == "Deny");
         let inverse = ["NotAction", "NotResource", "NotPrincipal"];
         if !denies && inverse.iter().any(|name| statement.get(*name).is_some()) {
@@ -188,7 +194,7 @@ impl Grants {
                 .filter_map(|name| Some((name.starts_with("Not"), statement.get(name)?)));
             let texts = found.flat_map(|(not, value)| {
                 let mark = if not { "!" } else { "" };
-                many(value).into_iter().map(move |one| format!("{mark}{}", atom(one)))
+                as_list(value).into_iter().map(move |one| format!("{mark}{}", to_text(one)))
             });
             let texts: Vec<String> = texts.collect();
             if texts.is_empty() { vec![String::new()] } else { texts }
@@ -196,14 +202,14 @@ impl Grants {
         let principals = match statement.get("Principal").or_else(|| statement.get("NotPrincipal"))
         {
             None => vec![String::new()],
-            Some(Value::Object(kinds)) if is_kinds(kinds) => kinds
+            Some(Value::Object(kinds)) if is_principal_map(kinds) => kinds
                 .iter()
                 .flat_map(|(kind, who)| {
-                    many(who).into_iter().map(move |one| format!("{kind}:{}", atom(one)))
+                    as_list(who).into_iter().map(move |one| format!("{kind}:{}", to_text(one)))
                 })
                 .collect(),
             Some(other) => {
-                many(other).into_iter().map(|one| format!("AWS:{}", atom(one))).collect()
+                as_list(other).into_iter().map(|one| format!("AWS:{}", to_text(one))).collect()
             }
         };
         let (actions, resources) =
@@ -211,8 +217,8 @@ impl Grants {
         let condition = statement.get("Condition").map(ToString::to_string).unwrap_or_default();
         let size = [principals.len(), actions.len(), resources.len()];
         let held = if denies { &mut self.deny } else { &mut self.allow };
-        if size.into_iter().fold(1, usize::saturating_mul) > MOST.saturating_sub(held.len()) {
-            self.many = true;
+        if size.into_iter().fold(1, usize::saturating_mul) > MAX_GRANTS.saturating_sub(held.len()) {
+            self.exceeds_limit = true;
             return;
         }
         for principal in &principals {
@@ -234,10 +240,10 @@ impl Grant {
     /// Whether this grant applies to everything that `other` applies to.
     fn covers(&self, other: &Self) -> bool {
         let Self { principal, action, resource, condition } = self;
-        (principal == &other.principal || principal == ANYBODY)
+        (principal == &other.principal || principal == ANY_PRINCIPAL)
             && (condition.is_empty() || condition == &other.condition)
-            && fits(action, &other.action)
-            && fits(resource, &other.resource)
+            && pattern_covers(action, &other.action)
+            && pattern_covers(resource, &other.resource)
     }
 
     /// Whether it allows privilege escalation: editing permissions, running code as another
@@ -248,21 +254,21 @@ impl Grant {
             return false;
         }
         let wide = self.action == "*"
-            || MIGHTY.iter().any(|service| self.action == format!("{service}:*"));
+            || ESCALATING_SERVICES.iter().any(|service| self.action == format!("{service}:*"));
         let everywhere = self.resource == "*" || self.resource.ends_with(":role/*");
         let becomes = ["iam:passrole", "sts:assumerole"];
-        wide || TAKES_OVER.iter().any(|action| fits(&self.action, action))
-            || (everywhere && becomes.iter().any(|action| fits(&self.action, action)))
+        wide || ESCALATING_ACTIONS.iter().any(|action| pattern_covers(&self.action, action))
+            || (everywhere && becomes.iter().any(|action| pattern_covers(&self.action, action)))
     }
 
     /// Whether its condition restricts access to this account or one of its networks.
-    fn is_bounded(&self, own: &str) -> bool {
+    fn is_restricted_to_account(&self, own: &str) -> bool {
         let Ok(Value::Object(condition)) = serde_json::from_str(&self.condition) else {
             return false;
         };
         let operators = ["stringequals", "stringlike", "arnequals", "arnlike"];
         let is_own = |value: &&Value| {
-            let text = atom(value);
+            let text = to_text(value);
             let account = match text.strip_prefix("arn:") {
                 Some(rest) => rest.split(':').nth(3).unwrap_or_default(),
                 None => text.as_str(),
@@ -275,7 +281,8 @@ impl Grant {
         condition.iter().any(|(operator, keys)| {
             operators.contains(&operator.to_lowercase().as_str())
                 && keys.as_object().into_iter().flatten().any(|(key, values)| {
-                    BOUNDS.contains(&key.to_lowercase().as_str()) && many(values).iter().all(is_own)
+                    RESTRICTING_KEYS.contains(&key.to_lowercase().as_str())
+                        && as_list(values).iter().all(is_own)
                 })
         })
     }
@@ -284,7 +291,7 @@ impl Grant {
     /// grant allows nothing without another policy.
     ///
     /// Source: AWS KMS Developer Guide, "Default key policy".
-    fn is_default(&self, own: &str) -> bool {
+    fn delegates_to_account(&self, own: &str) -> bool {
         let Some(name) = self.principal.strip_prefix("AWS:") else { return false };
         let root = name.strip_prefix("arn:").and_then(|rest| rest.split_once(":iam::"));
         let is_root = root.is_some_and(|(_, who)| who == format!("{own}:root"));
@@ -292,9 +299,9 @@ impl Grant {
     }
 
     /// Whether it grants public or cross-account access.
-    fn is_foreign(&self, own: &str) -> bool {
+    fn is_external(&self, own: &str) -> bool {
         let Some(name) = self.principal.strip_prefix("AWS:") else { return false };
-        if name == "*" && self.is_bounded(own) {
+        if name == "*" && self.is_restricted_to_account(own) {
             return false;
         }
         let account = name.split(':').nth(4).unwrap_or(name);
@@ -303,12 +310,12 @@ impl Grant {
     }
 }
 
-const ANYBODY: &str = "AWS:*";
+const ANY_PRINCIPAL: &str = "AWS:*";
 
 /// Condition keys, in lowercase, that restrict access to one account or network.
 ///
 /// Source: Amazon S3 User Guide, "The meaning of public".
-const BOUNDS: [&str; 9] = [
+const RESTRICTING_KEYS: [&str; 9] = [
     "aws:principalaccount",
     "aws:principalarn",
     "aws:sourceaccount",
@@ -321,7 +328,7 @@ const BOUNDS: [&str; 9] = [
 ];
 
 /// Services for which full access allows privilege escalation.
-const MIGHTY: [&str; 10] = [
+const ESCALATING_SERVICES: [&str; 10] = [
     "cloudformation",
     "ec2",
     "iam",
@@ -335,7 +342,7 @@ const MIGHTY: [&str; 10] = [
 ];
 
 /// Actions, in lowercase, that each allow privilege escalation.
-const TAKES_OVER: [&str; 22] = [
+const ESCALATING_ACTIONS: [&str; 22] = [
     "iam:addusertogroup",
     "iam:attachgrouppolicy",
     "iam:attachrolepolicy",
@@ -361,7 +368,7 @@ const TAKES_OVER: [&str; 22] = [
 ];
 
 /// Whether an AWS managed policy allows privilege escalation.
-fn is_mighty(name: &str) -> bool {
+fn is_escalating_policy(name: &str) -> bool {
     let name = name.rsplit('/').next().unwrap_or_default().trim_end_matches('"');
     let services =
         ["CloudFormation", "EC2", "IAM", "KeyManagement", "Lambda", "Organizations", "S3"];
@@ -372,9 +379,9 @@ fn is_mighty(name: &str) -> bool {
 }
 
 /// Parses a policy document given as an object or as a JSON string.
-fn document(value: &Value) -> Option<Cow<'_, Value>> {
+fn parse_policy(value: &Value) -> Option<Cow<'_, Value>> {
     let is = |value: &Value| {
-        let statements = value.get("Statement").map(many).unwrap_or_default();
+        let statements = value.get("Statement").map(as_list).unwrap_or_default();
         statements.iter().any(|statement| statement.get("Effect").is_some())
     };
     if is(value) {
@@ -385,23 +392,23 @@ fn document(value: &Value) -> Option<Cow<'_, Value>> {
 }
 
 /// The items of a list. Any other value is treated as a list of one.
-fn many(value: &Value) -> Vec<&Value> {
+fn as_list(value: &Value) -> Vec<&Value> {
     value.as_array().map_or_else(|| vec![value], |items| items.iter().collect())
 }
 
 /// Whether an object maps principal types to principals, as opposed to being an intrinsic function.
-fn is_kinds(map: &Map<String, Value>) -> bool {
+fn is_principal_map(map: &Map<String, Value>) -> bool {
     let kinds = ["AWS", "Service", "Federated", "CanonicalUser"];
     map.keys().all(|kind| kinds.contains(&kind.as_str()))
 }
 
-fn atom(value: &Value) -> String {
+fn to_text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
 /// Whether a pattern with `*` and `?` matches everything that `text`, itself possibly a pattern,
 /// does. An intrinsic function matches only itself.
-fn fits(pattern: &str, text: &str) -> bool {
+fn pattern_covers(pattern: &str, text: &str) -> bool {
     if pattern == text || pattern == "*" {
         return true;
     }
@@ -455,8 +462,8 @@ mod tests {
             let statement = json!({"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
                 "Resource": "*", "Condition": condition});
             let mut grants = Grants::default();
-            grants.statement(&statement);
-            let found = grants.allow.iter().any(|grant| grant.is_foreign(own));
+            grants.add_statement(&statement);
+            let found = grants.allow.iter().any(|grant| grant.is_external(own));
             assert_eq!(found, wanted, "{statement}");
         }
     }
@@ -476,7 +483,7 @@ mod tests {
             ("*", "{\"Ref\":\"A\"}", true),
             ("{\"Ref\":\"*\"}", "{\"Ref\":\"A\"}", false),
         ] {
-            assert_eq!(fits(pattern, text), wanted, "{pattern} {text}");
+            assert_eq!(pattern_covers(pattern, text), wanted, "{pattern} {text}");
         }
     }
 }

@@ -4,13 +4,15 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::Look;
+use super::StackRuleContext;
 use crate::document::effect::{Flag, Step};
 use crate::objects::class::rule_context::Findings;
-use crate::targets::cloudformation::template::unpinned::{dynamic_references, unversioned};
+use crate::targets::cloudformation::template::unpinned::{
+    dynamic_references, unversioned_references,
+};
 
 /// Properties that set the role something runs as, or who may assume it.
-const ROLES: [&str; 8] = [
+const ROLE_PROPERTIES: [&str; 8] = [
     "AssumeRolePolicyDocument",
     "ExecutionRoleArn",
     "IamInstanceProfile",
@@ -22,7 +24,7 @@ const ROLES: [&str; 8] = [
 ];
 
 /// Resource types that create or assign an identity.
-const IDENTITIES: [&str; 8] = [
+const IDENTITY_TYPES: [&str; 8] = [
     "AWS::EKS::PodIdentityAssociation",
     "AWS::IAM::AccessKey",
     "AWS::IAM::OIDCProvider",
@@ -33,16 +35,16 @@ const IDENTITIES: [&str; 8] = [
     "AWS::SSO::Assignment",
 ];
 
-pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
+pub(super) fn check(look: &StackRuleContext<'_>, out: &mut Findings) {
     let (before, after) = (look.before(), look.after());
     if after.is_null() {
         return;
     }
     let kind = look.kind();
-    if IDENTITIES.contains(&kind) {
+    if IDENTITY_TYPES.contains(&kind) {
         out.flag(Flag::Identity, "stack.identity", "gives an identity, or is one");
     }
-    let role = |name: &String| ROLES.contains(&name.as_str());
+    let role = |name: &String| ROLE_PROPERTIES.contains(&name.as_str());
     if look.changed.iter().any(|changed| changed.segments.iter().any(role)) {
         out.flag(Flag::Identity, "stack.identity", "another identity is used, or may be taken");
     }
@@ -57,40 +59,42 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
         out.flag(Flag::Admission, "stack.admission", "changes what the service accepts or may do");
     }
     // The change set may show the resolved value instead of the dynamic reference.
-    let [asked, deployed] = look.filled.each_ref().map(|template| {
+    let [asked, deployed] = look.templates.each_ref().map(|template| {
         let resource = template.as_ref()?.resource(&look.case.resource.name);
         resource.filter(|_| !look.case.resource.namespace.is_empty())
     });
-    let mut found = unversioned(after);
-    found.extend(asked.as_ref().map(unversioned).unwrap_or_default());
-    let mut known = unversioned(before);
-    known.extend(deployed.as_ref().map(unversioned).unwrap_or_default());
+    let mut found = unversioned_references(after);
+    found.extend(asked.as_ref().map(unversioned_references).unwrap_or_default());
+    let mut known = unversioned_references(before);
+    known.extend(deployed.as_ref().map(unversioned_references).unwrap_or_default());
     if found.difference(&known).next().is_some() {
         let says = "looks a value up without a version";
         out.flag(Flag::UnpinnedReference, "stack.reference", says);
     }
     let mut known = BTreeSet::new();
-    texts(before, &mut |text| known.extend(secrets(text)));
+    for_each_string(before, &mut |text| known.extend(secret_references(text)));
     let mut reads = false;
-    texts(after, &mut |text| reads |= secrets(text).iter().any(|secret| !known.contains(secret)));
+    for_each_string(after, &mut |text| {
+        reads |= secret_references(text).iter().any(|secret| !known.contains(secret))
+    });
     if reads {
         out.flag(Flag::SecretAccess, "stack.secret", "reads a secret that it did not read before");
     }
 }
 
 /// The dynamic references to secrets in a string.
-fn secrets(text: &str) -> Vec<String> {
+fn secret_references(text: &str) -> Vec<String> {
     let secret =
         |name: &&str| name.starts_with("secretsmanager:") || name.starts_with("ssm-secure:");
     dynamic_references(text).filter(secret).map(str::to_owned).collect()
 }
 
 /// Calls `each` for every string in a value.
-pub(super) fn texts(value: &Value, each: &mut impl FnMut(&str)) {
+pub(super) fn for_each_string(value: &Value, each: &mut impl FnMut(&str)) {
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
         Value::String(text) => each(text),
-        Value::Array(items) => items.iter().for_each(|item| texts(item, each)),
-        Value::Object(map) => map.values().for_each(|inner| texts(inner, each)),
+        Value::Array(items) => items.iter().for_each(|item| for_each_string(item, each)),
+        Value::Object(map) => map.values().for_each(|inner| for_each_string(inner, each)),
     }
 }

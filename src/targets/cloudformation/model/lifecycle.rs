@@ -6,20 +6,21 @@
 
 use serde_json::Value;
 
-use super::graph::is_named;
-use super::{Look, Replacement};
+use super::graph::may_define_export;
+use super::{Replacement, StackRuleContext};
 use crate::document::effect::{Certainty, Class, Flag};
 use crate::document::stack::{Export, Said};
 use crate::objects::class::rule_context::Findings;
 use crate::objects::object_fields::text;
 use crate::targets::cloudformation::resource_types::{
-    DataRetention, can_snapshot, is_emptied, is_held, is_revision, is_unused, sorts,
+    DataRetention, can_snapshot, categories, is_deleted_only_if_unused, is_deletion_protected,
+    is_emptied_on_delete, is_revision,
 };
 use crate::targets::cloudformation::template::diff::STACK_TYPE;
 
 /// What remains after a resource is removed or replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Left {
+enum Remnant {
     /// The whole resource, outside any stack.
     All,
     /// A snapshot.
@@ -28,12 +29,12 @@ enum Left {
     Nothing,
 }
 
-pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
+pub(super) fn check(look: &StackRuleContext<'_>, out: &mut Findings) {
     if look.case.resource.namespace.is_empty() {
-        return itself(look, out);
+        return check_stack(look, out);
     }
     let replaces = look.replacement();
-    let action = look.said.map_or("", |said| said.action.as_str());
+    let action = look.reported.map_or("", |said| said.action.as_str());
     if is_nested(look) && look.stack.nested.contains_key(&look.case.resource.name) {
         // Its resources are listed as separate changes.
         let class = if look.creates() { Class::Additive } else { Class::Mutating };
@@ -44,20 +45,20 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
         out.add(Class::DataLoss, Certainty::Unknown, "stack.dynamic", says);
     }
     if look.creates() {
-        let sure = match sorts(look.kind(), look.after()).contains(&DataRetention::Custom) {
+        let sure = match categories(look.kind(), look.after()).contains(&DataRetention::Custom) {
             true => Certainty::Unknown,
             false => Certainty::Certain,
         };
         out.add(Class::Additive, sure, "stack.create", "");
     } else if look.deletes() {
-        removed(look, out);
+        check_removal(look, out);
     } else if replaces != Replacement::No {
-        replaced(look, replaces, out);
+        check_replacement(look, replaces, out);
     }
 }
 
 /// Classifies a change to the stack itself.
-fn itself(look: &Look<'_>, out: &mut Findings) {
+fn check_stack(look: &StackRuleContext<'_>, out: &mut Findings) {
     let (class, rule, says) = match (look.creates(), look.deletes()) {
         (true, _) => (Class::Additive, "stack.made", ""),
         (_, true) => (Class::Mutating, "stack.deleted", "goes with everything that it lists"),
@@ -82,15 +83,15 @@ pub fn lost_exports<'e>(
     let has = |side: &Value, export: &str| {
         let outputs = side.pointer("/Properties/Outputs").and_then(Value::as_object);
         let mut outputs = outputs.into_iter().flat_map(|all| all.values());
-        outputs.any(|output| is_named(output, export, stack))
+        outputs.any(|output| may_define_export(output, export, stack))
     };
     exports.iter().filter(|one| has(before, &one.name) && !has(after, &one.name)).collect()
 }
 
 /// What remains of a removed resource under the deployed `DeletionPolicy`.
-fn left_on_removal(look: &Look<'_>) -> Left {
+fn remnant_on_removal(look: &StackRuleContext<'_>) -> Remnant {
     let kind = look.kind();
-    let said = look.said.map(|said| said.policy.as_str()).unwrap_or_default();
+    let said = look.reported.map(|said| said.policy.as_str()).unwrap_or_default();
     let asked = if said.is_empty() { text(look.before(), "/DeletionPolicy") } else { said };
     let member = look.before().pointer("/Properties/DBClusterIdentifier").is_some();
     let own = match kind {
@@ -98,58 +99,58 @@ fn left_on_removal(look: &Look<'_>) -> Left {
         "AWS::RDS::DBInstance" if !member => "Snapshot",
         _ => "Delete",
     };
-    left(if asked.is_empty() { own } else { asked }, kind)
+    remnant_for_policy(if asked.is_empty() { own } else { asked }, kind)
 }
 
 /// What remains of the old resource after a replacement. The new template's policy counts only if
 /// the deployed template agrees.
-fn left_on_replacement(look: &Look<'_>) -> Left {
-    let said = look.said.map(|said| said.policy.as_str()).unwrap_or_default();
+fn remnant_on_replacement(look: &StackRuleContext<'_>) -> Remnant {
+    let said = look.reported.map(|said| said.policy.as_str()).unwrap_or_default();
     if let Some(policy) = said.strip_prefix("ReplaceAnd") {
-        return left(policy, look.kind());
+        return remnant_for_policy(policy, look.kind());
     }
     let sides = [look.before(), look.after()].map(|side| text(side, "/UpdateReplacePolicy"));
-    let [before, after] = sides.map(|policy| left(policy, look.kind()));
+    let [before, after] = sides.map(|policy| remnant_for_policy(policy, look.kind()));
     before.max(after)
 }
 
 /// Whether replacing the resource destroys its data.
-pub(super) fn is_lost_on_replacement(look: &Look<'_>) -> bool {
-    left_on_replacement(look) == Left::Nothing
+pub(super) fn is_lost_on_replacement(look: &StackRuleContext<'_>) -> bool {
+    remnant_on_replacement(look) == Remnant::Nothing
 }
 
-fn left(policy: &str, kind: &str) -> Left {
+fn remnant_for_policy(policy: &str, kind: &str) -> Remnant {
     match policy {
-        "Retain" | "RetainExceptOnCreate" => Left::All,
-        "Snapshot" if can_snapshot(kind) => Left::Snapshot,
-        _ => Left::Nothing,
+        "Retain" | "RetainExceptOnCreate" => Remnant::All,
+        "Snapshot" if can_snapshot(kind) => Remnant::Snapshot,
+        _ => Remnant::Nothing,
     }
 }
 
-fn removed(look: &Look<'_>, out: &mut Findings) {
+fn check_removal(look: &StackRuleContext<'_>, out: &mut Findings) {
     let mut add = |class, sure, rule: &str, says| out.add(class, sure, rule, says);
     let (sure, maybe, unknown) = (Certainty::Certain, Certainty::Possible, Certainty::Unknown);
-    if is_held(look.before()) {
+    if is_deletion_protected(look.before()) {
         let says = "is protected from deletion, and stays";
         return add(Class::Mutating, sure, "stack.held", says);
     }
-    match left_on_removal(look) {
-        Left::All => {
+    match remnant_on_removal(look) {
+        Remnant::All => {
             let says = "leaves the stack and stays, in nobody's care";
             add(Class::Mutating, sure, "stack.retained", says);
             return out.flags(&[Flag::Irreversible]);
         }
-        Left::Snapshot => {
+        Remnant::Snapshot => {
             return add(Class::Outage, sure, "stack.snapshot", "goes, and leaves a snapshot");
         }
-        Left::Nothing => {}
+        Remnant::Nothing => {}
     }
-    for sort in sorts(look.kind(), look.before()) {
+    for sort in categories(look.kind(), look.before()) {
         match sort {
             DataRetention::Data => add(Class::DataLoss, sure, "stack.data", "loses what it stores"),
             DataRetention::Guarded
-                if is_emptied(look.kind(), look.before())
-                    || look.graph.is_emptied(&look.case.id) =>
+                if is_emptied_on_delete(look.kind(), look.before())
+                    || look.graph.is_used_by_custom_resource(&look.case.id) =>
             {
                 add(
                     Class::DataLoss,
@@ -162,7 +163,7 @@ fn removed(look: &Look<'_>, out: &mut Findings) {
                 let says = "loses what it stores, unless the service refuses because it holds some";
                 add(Class::DataLoss, maybe, "stack.guarded", says);
             }
-            DataRetention::Maybe => {
+            DataRetention::AttachedStorage => {
                 add(
                     Class::DataLoss,
                     maybe,
@@ -170,7 +171,7 @@ fn removed(look: &Look<'_>, out: &mut Findings) {
                     "loses the storage that is attached to it",
                 );
             }
-            DataRetention::Endpoint if is_unused(look.kind(), look.before()) => {
+            DataRetention::Endpoint if is_deleted_only_if_unused(look.kind(), look.before()) => {
                 let says = "goes only if nothing uses it";
                 add(Class::Mutating, sure, "stack.removed", says);
             }
@@ -201,17 +202,17 @@ fn removed(look: &Look<'_>, out: &mut Findings) {
     }
 }
 
-fn replaced(look: &Look<'_>, replaces: Replacement, out: &mut Findings) {
+fn check_replacement(look: &StackRuleContext<'_>, replaces: Replacement, out: &mut Findings) {
     let (maybe, unknown) = (Certainty::Possible, Certainty::Unknown);
-    let sure = match (replaces, look.said) {
-        (Replacement::Yes, Some(said)) if is_certain(said) => Certainty::Certain,
+    let sure = match (replaces, look.reported) {
+        (Replacement::Yes, Some(said)) if is_replacement_certain(said) => Certainty::Certain,
         _ => maybe,
     };
-    let left = left_on_replacement(look);
+    let left = remnant_on_replacement(look);
     let mut add = |class, sure, rule: &str, says| out.add(class, sure, rule, says);
-    for sort in sorts(look.kind(), look.before()) {
+    for sort in categories(look.kind(), look.before()) {
         match (sort, left) {
-            (DataRetention::Data, Left::Nothing) => {
+            (DataRetention::Data, Remnant::Nothing) => {
                 add(
                     Class::DataLoss,
                     sure,
@@ -219,7 +220,7 @@ fn replaced(look: &Look<'_>, replaces: Replacement, out: &mut Findings) {
                     "is recreated, and empty; the old one is deleted",
                 );
             }
-            (DataRetention::Data, Left::All | Left::Snapshot) => {
+            (DataRetention::Data, Remnant::All | Remnant::Snapshot) => {
                 add(
                     Class::Outage,
                     sure,
@@ -227,11 +228,14 @@ fn replaced(look: &Look<'_>, replaces: Replacement, out: &mut Findings) {
                     "is recreated, and empty; what it stored stays aside",
                 );
             }
-            (DataRetention::Guarded | DataRetention::Maybe, Left::Nothing) => {
+            (DataRetention::Guarded | DataRetention::AttachedStorage, Remnant::Nothing) => {
                 let says = "is recreated; what the old one stores can be lost";
                 add(Class::DataLoss, maybe, "stack.guarded", says);
             }
-            (DataRetention::Guarded | DataRetention::Maybe, Left::All | Left::Snapshot) => {
+            (
+                DataRetention::Guarded | DataRetention::AttachedStorage,
+                Remnant::All | Remnant::Snapshot,
+            ) => {
                 add(
                     Class::Outage,
                     sure,
@@ -280,7 +284,7 @@ fn replaced(look: &Look<'_>, replaces: Replacement, out: &mut Findings) {
 
 /// Whether a reported replacement is certain. A change set without details is trusted; otherwise
 /// some detail must require recreation because of a known value.
-fn is_certain(said: &Said) -> bool {
+fn is_replacement_certain(said: &Said) -> bool {
     said.details.is_empty()
         || said.details.iter().any(|detail| {
             detail.recreation == "Always" && detail.evaluation == "Static" && !detail.after_unknown
@@ -288,6 +292,6 @@ fn is_certain(said: &Said) -> bool {
 }
 
 /// Whether the resource is a nested stack, which has its own change set.
-pub(super) fn is_nested(look: &Look<'_>) -> bool {
+pub(super) fn is_nested(look: &StackRuleContext<'_>) -> bool {
     look.kind() == STACK_TYPE && !look.case.resource.namespace.is_empty()
 }

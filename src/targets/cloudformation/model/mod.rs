@@ -20,22 +20,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use self::graph::Graph;
-use super::template::Filled;
+use super::template::TemplateResolver;
 use super::template::diff::STACK_TYPE;
 use super::template::nested;
-use super::template::nested::Place;
+use super::template::nested::StackNode;
 use crate::document::effect::{
     Because, Certainty, Class, Effect, Facts, PreviewState, Step, TargetIdentity,
 };
 use crate::document::ids::{Pointer, ResourceId};
 use crate::document::operation::ResourceRef;
 use crate::document::stack::{Said, Stack};
-use crate::objects::assessment::{Assessment, Case, Reason};
-use crate::objects::class::field_diff::Changed;
+use crate::objects::assessment::{Assessment, ChangeView, Reason};
+use crate::objects::class::field_diff::ChangedField;
 use crate::objects::class::rule_context::Findings;
 use crate::objects::observed::ObservedChange;
 use crate::objects::validate::{DeriveError, ValidatedChange};
-use crate::target::{self, Basis, Part};
+use crate::target::{self, DescriptionPart, ModelInput};
 
 /// The target model for CloudFormation stacks.
 #[derive(Debug)]
@@ -44,12 +44,12 @@ pub struct Model;
 impl target::Model for Model {
     fn validate<'s>(
         &self,
-        basis: Basis<'_>,
+        basis: ModelInput<'_>,
         changes: &'s [ObservedChange],
     ) -> Result<Vec<ValidatedChange<'s>>, DeriveError> {
-        let Basis { proposal, target, stack, module: _, files } = basis;
+        let ModelInput { proposal, target, stack, module: _, files } = basis;
         match stack.filter(|_| files.is_empty()) {
-            Some(stack) => validate::settle(proposal, target, stack, changes),
+            Some(stack) => validate::validate_changes(proposal, target, stack, changes),
             None => Err(DeriveError::Target),
         }
     }
@@ -57,19 +57,19 @@ impl target::Model for Model {
     /// The rules need nothing but the plan's stack data.
     fn assess(
         &self,
-        basis: Basis<'_>,
-        cases: &[Case<'_>],
+        basis: ModelInput<'_>,
+        cases: &[ChangeView<'_>],
         facts: Facts,
     ) -> (Facts, Vec<Assessment>) {
         match basis.stack {
-            Some(stack) => judge(cases, basis.target, stack),
+            Some(stack) => assess_changes(cases, basis.target, stack),
             None => (facts, cases.iter().map(|_| Assessment::unknown()).collect()),
         }
     }
 
     /// Returns a single wave, because CloudFormation orders the changes itself.
     fn order(&self, changes: &[ValidatedChange<'_>]) -> Result<Vec<Vec<ResourceId>>, DeriveError> {
-        Ok(ValidatedChange::at_once(changes))
+        Ok(ValidatedChange::single_wave(changes))
     }
 
     fn differences(&self, planned: &Effect, now: &Effect) -> Vec<String> {
@@ -78,27 +78,27 @@ impl target::Model for Model {
         found
     }
 
-    fn describe(&self, target: &TargetIdentity) -> Vec<Part> {
+    fn describe(&self, target: &TargetIdentity) -> Vec<DescriptionPart> {
         let TargetIdentity::Cloudformation { partition, account, region, stack, stack_id } = target
         else {
             return Vec::new();
         };
         let new = if stack_id.is_empty() { " (new), account " } else { ", account " };
         let mut parts = vec![
-            Part::words("cloudformation, stack "),
-            Part::name(stack),
-            Part::words(new),
-            Part::name(account),
-            Part::words(", "),
-            Part::name(region),
+            DescriptionPart::text("cloudformation, stack "),
+            DescriptionPart::name(stack),
+            DescriptionPart::text(new),
+            DescriptionPart::name(account),
+            DescriptionPart::text(", "),
+            DescriptionPart::name(region),
         ];
         if partition != "aws" {
-            parts.extend([Part::words(", partition "), Part::name(partition)]);
+            parts.extend([DescriptionPart::text(", partition "), DescriptionPart::name(partition)]);
         }
         parts
     }
 
-    fn item(&self) -> &'static str {
+    fn item_noun(&self) -> &'static str {
         "resource"
     }
 }
@@ -120,27 +120,29 @@ pub(crate) fn replacement(said: &Said, after: &Value) -> Replacement {
     match (said.action.as_str(), said.replacement.as_str()) {
         ("Add" | "Remove", _) | (_, "False" | "") => Replacement::No,
         (_, "True") => Replacement::Yes,
-        ("Modify", "Conditional") if super::resource_types::stays(said, after) => Replacement::No,
+        ("Modify", "Conditional") if super::resource_types::is_updated_in_place(said, after) => {
+            Replacement::No
+        }
         _ => Replacement::Maybe,
     }
 }
 
 /// The input to the rules for one change.
-struct Look<'a> {
-    case: &'a Case<'a>,
+struct StackRuleContext<'a> {
+    case: &'a ChangeView<'a>,
     /// The change set's entry; `None` if it omits the resource.
-    said: Option<&'a Said>,
+    reported: Option<&'a Said>,
     /// The changed fields, if the resource exists both before and after.
-    changed: &'a [Changed<'a>],
+    changed: &'a [ChangedField<'a>],
     stack: &'a Stack,
     /// The account that the stack is in.
     account: &'a str,
     graph: &'a Graph,
     /// The new and the deployed template, with their parameter values.
-    filled: &'a [Option<Filled<'a>>; 2],
+    templates: &'a [Option<TemplateResolver<'a>>; 2],
 }
 
-impl<'a> Look<'a> {
+impl<'a> StackRuleContext<'a> {
     fn kind(&self) -> &'a str {
         &self.case.resource.kind
     }
@@ -160,7 +162,7 @@ impl<'a> Look<'a> {
 
     /// Whether the change set replaces the resource.
     fn replacement(&self) -> Replacement {
-        self.said.map_or(Replacement::No, |said| replacement(said, self.after()))
+        self.reported.map_or(Replacement::No, |said| replacement(said, self.after()))
     }
 
     fn creates(&self) -> bool {
@@ -173,34 +175,34 @@ impl<'a> Look<'a> {
 }
 
 /// Rule inputs shared by all changes in one root or nested stack.
-struct Home<'s> {
+struct StackAnalysis<'s> {
     stack: &'s Stack,
     graph: Graph,
-    filled: [Option<Filled<'s>>; 2],
+    filled: [Option<TemplateResolver<'s>>; 2],
     said: BTreeMap<&'s ResourceId, &'s Said>,
 }
 
-impl<'s> Home<'s> {
-    fn of(place: &'s Place<'s>) -> Self {
+impl<'s> StackAnalysis<'s> {
+    fn new(place: &'s StackNode<'s>) -> Self {
         let (target, stack) = (&place.target, place.stack);
         let deployed = stack.deployed.as_ref();
         let filled = [
-            Some(Filled::new(&stack.template, &stack.parameters, target)),
-            deployed.map(|old| Filled::new(&old.template, &old.parameters, target)),
+            Some(TemplateResolver::new(&stack.template, &stack.parameters, target)),
+            deployed.map(|old| TemplateResolver::new(&old.template, &old.parameters, target)),
         ];
         let said = stack.said.iter().map(|said| (&said.resource, said)).collect();
-        Self { stack, graph: Graph::of(place.name(), stack, &filled), filled, said }
+        Self { stack, graph: Graph::build(place.name(), stack, &filled), filled, said }
     }
 }
 
 /// Raises each nested stack to the most severe class among its changes, so that the blast radius
 /// includes the users of its outputs.
-fn around(cases: &[Case<'_>], judgements: &mut [Assessment]) {
+fn propagate_nested_classes(cases: &[ChangeView<'_>], judgements: &mut [Assessment]) {
     let mut worst: BTreeMap<String, (Class, Certainty)> = BTreeMap::new();
     for (case, judged) in cases.iter().zip(judgements.iter()) {
         // Visit every enclosing stack.
-        let mut home = nested::home(case.resource);
-        while nested::is_within(home) {
+        let mut home = nested::stack_name(case.resource);
+        while nested::is_nested(home) {
             let of = worst.entry(home.to_owned()).or_insert((judged.class, judged.certainty));
             if judged.class > of.0 {
                 *of = (judged.class, judged.certainty);
@@ -226,39 +228,43 @@ fn around(cases: &[Case<'_>], judgements: &mut [Assessment]) {
 }
 
 /// Returns the stack's facts and an assessment of each change, in the order of `cases`.
-fn judge(cases: &[Case<'_>], target: &TargetIdentity, stack: &Stack) -> (Facts, Vec<Assessment>) {
+fn assess_changes(
+    cases: &[ChangeView<'_>],
+    target: &TargetIdentity,
+    stack: &Stack,
+) -> (Facts, Vec<Assessment>) {
     let account = match target {
         TargetIdentity::Cloudformation { account, .. } => account.as_str(),
         TargetIdentity::Directory { .. }
         | TargetIdentity::Kubernetes { .. }
         | TargetIdentity::Opentofu { .. } => "",
     };
-    let places = Place::all(target, stack);
-    let homes: BTreeMap<&str, Home<'_>> =
-        places.iter().map(|place| (place.name(), Home::of(place))).collect();
+    let places = StackNode::all(target, stack);
+    let homes: BTreeMap<&str, StackAnalysis<'_>> =
+        places.iter().map(|place| (place.name(), StackAnalysis::new(place))).collect();
     let mut judgements: Vec<Assessment> = cases
         .iter()
         .map(|case| {
-            let home = homes.get(nested::home(case.resource));
-            let Some(Home { stack, graph, filled, said }) = home else {
+            let home = homes.get(nested::stack_name(case.resource));
+            let Some(StackAnalysis { stack, graph, filled, said }) = home else {
                 return Assessment::unknown();
             };
-            judge_one(&Look {
+            assess_change(&StackRuleContext {
                 case,
-                said: said.get(&case.id).copied(),
+                reported: said.get(&case.id).copied(),
                 changed: &case.difference.changed,
                 stack,
                 account,
                 graph,
-                filled,
+                templates: filled,
             })
         })
         .collect();
-    around(cases, &mut judgements);
+    propagate_nested_classes(cases, &mut judgements);
     let edges: BTreeSet<_> = homes.values().flat_map(|home| &home.graph.edges).cloned().collect();
     let worse = cases.iter().zip(&judgements).filter(|(_, one)| one.class >= Class::Disruptive);
     let starts = worse
-        .map(|(case, _)| (case.id.clone(), crate::objects::blast_radius::goes(case)))
+        .map(|(case, _)| (case.id.clone(), crate::objects::blast_radius::deletes_object(case)))
         .collect();
     let ids: BTreeSet<&ResourceId> = cases.iter().map(|case| &case.id).collect();
     let reached = crate::objects::stack_walk::walk(&starts, &ids, &edges).edges;
@@ -267,16 +273,16 @@ fn judge(cases: &[Case<'_>], target: &TargetIdentity, stack: &Stack) -> (Facts, 
     (Facts { edges: edges.into_iter().collect(), ..Facts::default() }, judgements)
 }
 
-fn judge_one(look: &Look<'_>) -> Assessment {
+fn assess_change(look: &StackRuleContext<'_>) -> Assessment {
     let mut found = Findings::default();
     if !look.case.actions.is_empty() {
-        lifecycle::find(look, &mut found);
-        property_changes::find(look, &mut found);
-        protections::find(look, &mut found);
-        identity::find(look, &mut found);
-        unpinned_code::find(look, &mut found);
-        exposure::find(look, &mut found);
-        iam_policies::find(look, &mut found);
+        lifecycle::check(look, &mut found);
+        property_changes::check(look, &mut found);
+        protections::check(look, &mut found);
+        identity::check(look, &mut found);
+        unpinned_code::check(look, &mut found);
+        exposure::check(look, &mut found);
+        iam_policies::check(look, &mut found);
     }
     let least = match look.case.actions {
         [] => (Class::None, Certainty::Certain),

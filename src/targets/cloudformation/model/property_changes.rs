@@ -5,17 +5,19 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{Look, Replacement, lifecycle};
+use super::{Replacement, StackRuleContext, lifecycle};
 use crate::document::effect::{Certainty, Class, Step};
 use crate::document::ids::Pointer;
 use crate::objects::class::rule_context::Findings;
 use crate::objects::object_fields::is_on;
 use crate::targets::cloudformation::resource_types::tables::{
-    Off, PROPERTIES, Replaces, Switch, has,
+    OffEffect, PROPERTIES, ReplacementRule, Switch, lists_property,
 };
-use crate::targets::cloudformation::resource_types::{DataRetention, is_single, sorts};
+use crate::targets::cloudformation::resource_types::{
+    DataRetention, categories, is_single_instance,
+};
 
-pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
+pub(super) fn check(look: &StackRuleContext<'_>, out: &mut Findings) {
     if look.case.actions != [Step::Update] || look.case.resource.namespace.is_empty() {
         return;
     }
@@ -26,49 +28,55 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
         let says = "its own resources change, and nobody has said how";
         return out.add(Class::DataLoss, Certainty::Unknown, "stack.nested", says);
     }
-    let unknown = match sorts(look.kind(), look.object()).as_slice() {
+    let unknown = match categories(look.kind(), look.object()).as_slice() {
         [DataRetention::Custom] => Some("its own code decides what the change does"),
         [DataRetention::Unknown] => Some("its type is not known"),
         _ => None,
     };
     // `lifecycle` already reports a possible replacement, which is at least as severe.
     let may_be_replaced = look.replacement() == Replacement::Maybe;
-    for (at, property) in touched(look) {
+    for (at, property) in changed_properties(look) {
         let Some(property) = property else {
-            out.at(&at, Class::Mutating, Certainty::Certain, "stack.attribute", "");
+            out.add_at(&at, Class::Mutating, Certainty::Certain, "stack.attribute", "");
             continue;
         };
         if let Some(says) = unknown {
-            out.at(&at, Class::Disruptive, Certainty::Unknown, "stack.unknown", says);
-        } else if is_interrupted(look, &property) {
+            out.add_at(&at, Class::Disruptive, Certainty::Unknown, "stack.unknown", says);
+        } else if causes_interruption(look, &property) {
             let says = "is interrupted";
-            match is_single(look.kind(), look.after()) {
-                true => out.at(&at, Class::Outage, Certainty::Possible, "stack.interrupted", says),
-                false => {
-                    out.at(&at, Class::Disruptive, Certainty::Certain, "stack.interrupted", says)
+            match is_single_instance(look.kind(), look.after()) {
+                true => {
+                    out.add_at(&at, Class::Outage, Certainty::Possible, "stack.interrupted", says)
                 }
+                false => out.add_at(
+                    &at,
+                    Class::Disruptive,
+                    Certainty::Certain,
+                    "stack.interrupted",
+                    says,
+                ),
             }
         } else if !may_be_replaced {
-            out.at(&at, Class::Mutating, Certainty::Certain, "stack.property", "");
+            out.add_at(&at, Class::Mutating, Certainty::Certain, "stack.property", "");
         }
         if PROPERTIES.routes.iter().any(|kind| kind == look.kind()) {
             let says = "can lead requests elsewhere, or nowhere";
-            out.at(&at, Class::Outage, Certainty::Possible, "stack.route", says);
+            out.add_at(&at, Class::Outage, Certainty::Possible, "stack.route", says);
         }
-        anew(look, &at, &property, out);
+        check_unreported_replacement(look, &at, &property, out);
     }
-    off(look, out);
-    fewer_rules(look, out);
-    firewall(look, out);
+    check_scale_down(look, out);
+    check_removed_rules(look, out);
+    check_firewall(look, out);
 }
 
 /// The changed paths, each with its top-level property. The property is `None` for changes that
 /// interrupt nothing: tags, metadata, descriptions, policies and `DependsOn`.
-fn touched(look: &Look<'_>) -> BTreeSet<(Pointer, Option<String>)> {
+fn changed_properties(look: &StackRuleContext<'_>) -> BTreeSet<(Pointer, Option<String>)> {
     let seen = look.changed.iter().map(|changed| changed.pointer.clone());
     let mut places: BTreeSet<Pointer> = seen.collect();
     // Include reported paths without a visible difference; only CloudFormation knows their effect.
-    for detail in look.said.into_iter().flat_map(|said| &said.details) {
+    for detail in look.reported.into_iter().flat_map(|said| &said.details) {
         let known = places.iter().any(|at| at.is_within(&detail.path) || detail.path.is_within(at));
         if !known {
             places.insert(detail.path.clone());
@@ -88,13 +96,14 @@ fn touched(look: &Look<'_>) -> BTreeSet<(Pointer, Option<String>)> {
 }
 
 /// Whether changing a property interrupts the running resource.
-fn is_interrupted(look: &Look<'_>, property: &str) -> bool {
+fn causes_interruption(look: &StackRuleContext<'_>, property: &str) -> bool {
     let after = look.after();
     match (look.kind(), property) {
         // Only when backups are turned on or off.
         ("AWS::RDS::DBInstance", "BackupRetentionPeriod") => {
-            let none =
-                |side: &Value| number(side.pointer("/Properties/BackupRetentionPeriod")) == Some(0);
+            let none = |side: &Value| {
+                as_integer(side.pointer("/Properties/BackupRetentionPeriod")) == Some(0)
+            };
             none(look.before()) != none(after)
         }
         // Without such an update policy, only instances launched later are affected.
@@ -104,13 +113,18 @@ fn is_interrupted(look: &Look<'_>, property: &str) -> bool {
         ) => ["AutoScalingRollingUpdate", "AutoScalingInstanceRefresh"]
             .iter()
             .any(|policy| after.pointer(&format!("/UpdatePolicy/{policy}")).is_some()),
-        (kind, _) => has(&PROPERTIES.interrupts, kind, property),
+        (kind, _) => lists_property(&PROPERTIES.interrupts, kind, property),
     }
 }
 
 /// Checks for properties that replace the whole data store, which change sets do not report.
-fn anew(look: &Look<'_>, at: &Pointer, property: &str, out: &mut Findings) {
-    let rule = |one: &&Replaces| one.kind == look.kind() && one.property == property;
+fn check_unreported_replacement(
+    look: &StackRuleContext<'_>,
+    at: &Pointer,
+    property: &str,
+    out: &mut Findings,
+) {
+    let rule = |one: &&ReplacementRule| one.kind == look.kind() && one.property == property;
     let Some(rule) = PROPERTIES.replaces.iter().find(rule) else { return };
     if is_on(look.after(), &format!("/UpdatePolicy/{}", rule.unless)) {
         return;
@@ -121,11 +135,11 @@ fn anew(look: &Look<'_>, at: &Pointer, property: &str, out: &mut Findings) {
         }
         false => (Class::Outage, "is recreated, unless its update policy says otherwise"),
     };
-    out.at(at, class, Certainty::Possible, "stack.anew", says);
+    out.add_at(at, class, Certainty::Possible, "stack.anew", says);
 }
 
 /// Checks for reduced counts and disabled settings.
-fn off(look: &Look<'_>, out: &mut Findings) {
+fn check_scale_down(look: &StackRuleContext<'_>, out: &mut Findings) {
     for Switch { kind, property, value: word, effect } in &PROPERTIES.off {
         if *kind != look.kind() {
             continue;
@@ -140,18 +154,20 @@ fn off(look: &Look<'_>, out: &mut Findings) {
         let [was, is] = [before, after].map(|value| value.is_some_and(|value| is_off(value, word)));
         if is && !was {
             let (class, sure, says) = match effect {
-                Off::Stops => (Class::Outage, Certainty::Certain, "is turned off"),
-                Off::MayStop => (Class::Outage, Certainty::Possible, "may go down to nothing"),
-                Off::Locks => {
+                OffEffect::Stops => (Class::Outage, Certainty::Certain, "is turned off"),
+                OffEffect::MayStop => {
+                    (Class::Outage, Certainty::Possible, "may go down to nothing")
+                }
+                OffEffect::Locks => {
                     let says = "is turned off: nobody can read what it encrypts";
                     (Class::DataLoss, Certainty::Possible, says)
                 }
             };
-            out.at(&at, class, sure, "stack.off", says);
-        } else if let (Some(before), Some(after)) = (number(before), number(after))
+            out.add_at(&at, class, sure, "stack.off", says);
+        } else if let (Some(before), Some(after)) = (as_integer(before), as_integer(after))
             && after < before
         {
-            out.at(&at, Class::Disruptive, Certainty::Certain, "stack.fewer", "runs fewer");
+            out.add_at(&at, Class::Disruptive, Certainty::Certain, "stack.fewer", "runs fewer");
         }
     }
 }
@@ -159,19 +175,19 @@ fn off(look: &Look<'_>, out: &mut Findings) {
 fn is_off(value: &Value, word: &str) -> bool {
     let text = value.as_str().unwrap_or_default();
     *value == Value::Bool(false)
-        || number(Some(value)) == Some(0)
+        || as_integer(Some(value)) == Some(0)
         || text == "false"
         || (!word.is_empty() && text == word)
 }
 
 /// Parses an integer, which templates may also write as a string.
-pub(super) fn number(value: Option<&Value>) -> Option<i64> {
+pub(super) fn as_integer(value: Option<&Value>) -> Option<i64> {
     let value = value?;
     value.as_i64().or_else(|| value.as_str()?.parse().ok())
 }
 
 /// Checks for removed security group rules, which clients may rely on.
-fn fewer_rules(look: &Look<'_>, out: &mut Findings) {
+fn check_removed_rules(look: &StackRuleContext<'_>, out: &mut Findings) {
     for name in ["SecurityGroupIngress", "SecurityGroupEgress"] {
         let at = Pointer::default().join("Properties").join(name);
         let rules = |side: &Value| -> BTreeSet<String> {
@@ -180,25 +196,25 @@ fn fewer_rules(look: &Look<'_>, out: &mut Findings) {
         };
         if !rules(look.before()).is_subset(&rules(look.after())) {
             let says = "closes what was open";
-            out.at(&at, Class::Outage, Certainty::Possible, "stack.closed", says);
+            out.add_at(&at, Class::Outage, Certainty::Possible, "stack.closed", says);
         }
     }
 }
 
 /// Checks for a web ACL that blocks requests it used to allow.
-fn firewall(look: &Look<'_>, out: &mut Findings) {
+fn check_firewall(look: &StackRuleContext<'_>, out: &mut Findings) {
     if look.kind() != "AWS::WAFv2::WebACL" {
         return;
     }
-    let [before, after] = [look.before(), look.after()].map(blocks);
+    let [before, after] = [look.before(), look.after()].map(blocking_rules);
     if let Some(at) = after.difference(&before).next() {
         let says = "blocks requests that it let through";
-        out.at(at, Class::Outage, Certainty::Possible, "stack.blocks", says);
+        out.add_at(at, Class::Outage, Certainty::Possible, "stack.blocks", says);
     }
 }
 
 /// The paths of a web ACL's blocking actions.
-pub(super) fn blocks(acl: &Value) -> BTreeSet<Pointer> {
+pub(super) fn blocking_rules(acl: &Value) -> BTreeSet<Pointer> {
     let root = Pointer::default().join("Properties");
     let mut found = BTreeSet::new();
     if acl.pointer("/Properties/DefaultAction/Block").is_some() {

@@ -4,8 +4,8 @@
 
 use serde_json::Value;
 
-use super::Look;
-use super::property_changes::number;
+use super::StackRuleContext;
+use super::property_changes::as_integer;
 use crate::document::effect::{Certainty, Class, Flag, Step};
 use crate::document::ids::Pointer;
 use crate::objects::class::rule_context::Findings;
@@ -44,7 +44,7 @@ const FOREVER: i64 = i64::MAX;
 /// data immediately.
 ///
 /// Source: the resource schemas of CloudFormation, the API references of the services.
-const SIZES: [(&str, i64, bool); 15] = [
+const RETENTION_LIMITS: [(&str, i64, bool); 15] = [
     ("AutomatedSnapshotRetentionPeriod", 1, true),
     ("AutomaticBackupRetentionDays", 30, false),
     ("BackupRetentionPeriod", 1, false),
@@ -63,7 +63,8 @@ const SIZES: [(&str, i64, bool); 15] = [
 ];
 
 /// Retention values that mean "keep forever".
-const ENDLESS: [(&str, i64); 2] = [("ManualSnapshotRetentionPeriod", -1), ("RetentionDays", 0)];
+const UNLIMITED_RETENTION: [(&str, i64); 2] =
+    [("ManualSnapshotRetentionPeriod", -1), ("RetentionDays", 0)];
 
 /// Retention properties that delete automated backups when set to 0.
 ///
@@ -71,7 +72,7 @@ const ENDLESS: [(&str, i64); 2] = [("ManualSnapshotRetentionPeriod", -1), ("Rete
 const BACKUPS: [&str; 2] = ["AutomatedSnapshotRetentionPeriod", "BackupRetentionPeriod"];
 
 /// Properties that protect a resource whenever they are set.
-const PRESENT: [&str; 8] = [
+const PROTECTIVE_PROPERTIES: [&str; 8] = [
     "BackupPolicy",
     "BucketEncryption",
     "EncryptionConfiguration",
@@ -83,7 +84,7 @@ const PRESENT: [&str; 8] = [
 ];
 
 /// Resource types that monitor or protect other resources.
-const WATCHERS: [&str; 14] = [
+const PROTECTIVE_TYPES: [&str; 14] = [
     "AWS::AccessAnalyzer::Analyzer",
     "AWS::Backup::BackupPlan",
     "AWS::Backup::BackupSelection",
@@ -102,8 +103,8 @@ const WATCHERS: [&str; 14] = [
 
 const RULE: &str = "stack.guard";
 
-pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
-    if WATCHERS.contains(&look.kind()) && look.case.actions.contains(&Step::Delete) {
+pub(super) fn check(look: &StackRuleContext<'_>, out: &mut Findings) {
+    if PROTECTIVE_TYPES.contains(&look.kind()) && look.case.actions.contains(&Step::Delete) {
         out.flag(Flag::GuardRemoved, RULE, "watches or protects others, and goes");
     }
     if look.changed.is_empty() {
@@ -118,7 +119,7 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
         if keeps(look.before()) && !keeps(look.after()) {
             let says = "loses the policy that keeps what it stores";
             out.flag(Flag::GuardRemoved, RULE, says);
-            out.at(&at, Class::Mutating, Certainty::Certain, RULE, says);
+            out.add_at(&at, Class::Mutating, Certainty::Certain, RULE, says);
         }
     }
     for changed in look.changed {
@@ -129,17 +130,19 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
         if switched && !after.is_some_and(is_on) {
             out.flag(Flag::GuardRemoved, RULE, "a protection is turned off");
         }
-        if PRESENT.into_iter().any(named)
+        if PROTECTIVE_PROPERTIES.into_iter().any(named)
             && before.is_some()
             && (after.is_none() || name.ends_with("KeyId"))
         {
             out.flag(Flag::GuardRemoved, RULE, "a protection is taken away or changed");
         }
-        for (size, default, expires) in SIZES.into_iter().filter(|(size, ..)| size == name) {
+        for (size, default, expires) in
+            RETENTION_LIMITS.into_iter().filter(|(size, ..)| size == name)
+        {
             // Lustre has no automatic backups by default.
             let none = changed.segments.iter().any(|part| part == "LustreConfiguration");
-            let kept = |side: Option<&Value>| match number(side) {
-                Some(given) if ENDLESS.contains(&(size, given)) => FOREVER,
+            let kept = |side: Option<&Value>| match as_integer(side) {
+                Some(given) if UNLIMITED_RETENTION.contains(&(size, given)) => FOREVER,
                 Some(given) => given,
                 None if none => 0,
                 None => default,
@@ -149,7 +152,7 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
                 out.flag(Flag::GuardRemoved, RULE, "keeps less, or not as long");
                 if is == 0 && BACKUPS.contains(&name.as_str()) {
                     let says = "the backups that there are go";
-                    out.at(
+                    out.add_at(
                         &changed.pointer,
                         Class::DataLoss,
                         Certainty::Certain,
@@ -159,7 +162,7 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
                 }
                 if expires {
                     let says = "what is older than the new limit goes";
-                    out.at(
+                    out.add_at(
                         &changed.pointer,
                         Class::DataLoss,
                         Certainty::Possible,
@@ -170,11 +173,11 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
             }
         }
     }
-    if expiry(look.after()) < expiry(look.before()) {
+    if min_expiration_days(look.after()) < min_expiration_days(look.before()) {
         out.flag(Flag::GuardRemoved, RULE, "keeps less, or not as long");
         let at = Pointer::default().join("Properties").join("LifecycleConfiguration");
         let says = "what is older than the new limit goes";
-        out.at(&at, Class::DataLoss, Certainty::Possible, "stack.expires", says);
+        out.add_at(&at, Class::DataLoss, Certainty::Possible, "stack.expires", says);
     }
     if is_protected_balancer(look.before()) && !is_protected_balancer(look.after()) {
         out.flag(Flag::GuardRemoved, RULE, "a protection is turned off");
@@ -185,16 +188,16 @@ pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
     if ages(look.after()) && !ages(look.before()) {
         let at = Pointer::default().join("Properties").join("TimeToLiveSpecification");
         let says = "deletes what has expired from now on";
-        out.at(&at, Class::DataLoss, Certainty::Possible, "stack.expires", says);
+        out.add_at(&at, Class::DataLoss, Certainty::Possible, "stack.expires", says);
     }
 }
 
 /// The shortest expiration, in days, among a bucket's enabled lifecycle rules.
-fn expiry(bucket: &Value) -> i64 {
+fn min_expiration_days(bucket: &Value) -> i64 {
     let rules =
         bucket.pointer("/Properties/LifecycleConfiguration/Rules").and_then(Value::as_array);
     let enabled = rules.into_iter().flatten().filter(|rule| rule.get("Status").is_some_and(is_on));
-    enabled.filter_map(|rule| number(rule.get("ExpirationInDays"))).min().unwrap_or(i64::MAX)
+    enabled.filter_map(|rule| as_integer(rule.get("ExpirationInDays"))).min().unwrap_or(i64::MAX)
 }
 
 fn is_on(value: &Value) -> bool {

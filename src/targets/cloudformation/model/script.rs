@@ -2,10 +2,10 @@
 
 use serde_json::Value;
 
-use super::identity::texts;
+use super::identity::for_each_string;
 
 /// Programs and functions that download.
-const DOWNLOADS: [&str; 13] = [
+const DOWNLOAD_COMMANDS: [&str; 13] = [
     "curl ",
     "wget ",
     "aws s3 cp s3:",
@@ -22,7 +22,7 @@ const DOWNLOADS: [&str; 13] = [
 ];
 
 /// Programs that run a file or their input.
-const RUNS: [&str; 17] = [
+const INTERPRETERS: [&str; 17] = [
     "bash",
     "sh",
     "zsh",
@@ -45,20 +45,20 @@ const RUNS: [&str; 17] = [
 /// Whether a script both downloads and runs code, even if the template splits it into pieces.
 pub(super) fn downloads_and_runs(value: &Value) -> bool {
     let mut script = String::new();
-    texts(value, &mut |text| script.push_str(text));
+    for_each_string(value, &mut |text| script.push_str(text));
     let script = script.to_ascii_lowercase();
     let lines = script.lines().filter(|line| !line.trim_start().starts_with('#'));
     let code = lines.collect::<Vec<_>>().join("\n");
-    DOWNLOADS.iter().any(|word| code.contains(word)) && runs(&code)
+    DOWNLOAD_COMMANDS.iter().any(|word| code.contains(word)) && runs_code(&code)
 }
 
-fn runs(code: &str) -> bool {
+fn runs_code(code: &str) -> bool {
     let starts = |c: char| c.is_whitespace() || "|;&(<>`\"'".contains(c);
     let mut words = code.split(starts).map(|word| word.rsplit('/').next().unwrap_or_default());
     code.contains("chmod +x")
         || code.contains("chmod 7")
         || code.contains("./")
-        || words.any(|word| RUNS.contains(&word))
+        || words.any(|word| INTERPRETERS.contains(&word))
 }
 
 #[cfg(test)]

@@ -7,17 +7,17 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{Look, script};
+use super::{StackRuleContext, script};
 use crate::document::effect::{Flag, Step};
 use crate::objects::class::rule_context::Findings;
-use crate::targets::cloudformation::template::function;
+use crate::targets::cloudformation::template::as_intrinsic;
 
 /// Properties that name an image.
 const IMAGES: [&str; 3] = ["Image", "ImageUri", "ImageIdentifier"];
 
 /// Properties that locate code or a definition in S3, each with the fields that can pin its
 /// version or content, if the service has any.
-const PLACES: [(&str, &[&str]); 8] = [
+const S3_LOCATIONS: [(&str, &[&str]); 8] = [
     ("BodyS3Location", &["Version", "ETag", "Etag"]),
     ("Code", &["S3ObjectVersion"]),
     ("Content", &["S3ObjectVersion"]),
@@ -31,7 +31,7 @@ const PLACES: [(&str, &[&str]); 8] = [
 const KEYS: [&str; 3] = ["FileKey", "Key", "S3Key"];
 
 /// Properties that hold an S3 URL, which cannot include a version.
-const ADDRESSES: [&str; 5] = [
+const S3_URLS: [&str; 5] = [
     "CodeS3Location",
     "DefinitionS3Location",
     "RequestMappingTemplateS3Location",
@@ -41,48 +41,48 @@ const ADDRESSES: [&str; 5] = [
 
 /// The kind of code that is not pinned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Loose {
+enum UnpinnedKind {
     Image,
     Object,
     Script,
 }
 
-pub(super) fn find(look: &Look<'_>, out: &mut Findings) {
+pub(super) fn check(look: &StackRuleContext<'_>, out: &mut Findings) {
     let (mut known, mut new) = (BTreeSet::new(), BTreeSet::new());
-    visit(look.before(), &mut known);
-    visit(look.after(), &mut new);
+    collect_unpinned(look.before(), &mut known);
+    collect_unpinned(look.after(), &mut new);
     let anew = look.case.actions.contains(&Step::Create);
     for one in new {
         let is_known = known.contains(&one);
         match one.0 {
-            Loose::Image if !is_known => out.flag(Flag::UnpinnedImage, "stack.image", ""),
+            UnpinnedKind::Image if !is_known => out.flag(Flag::UnpinnedImage, "stack.image", ""),
             // A recreated resource fetches its code again, even if the location is unchanged.
-            Loose::Object if !is_known || anew => {
+            UnpinnedKind::Object if !is_known || anew => {
                 let says = "runs what lies in a bucket, without a version";
                 out.flag(Flag::UnpinnedImage, "stack.code", says);
             }
-            Loose::Script if !is_known => {
+            UnpinnedKind::Script if !is_known => {
                 let says = "its start script downloads code and runs it";
                 out.flag(Flag::UnpinnedImage, "stack.script", says);
             }
-            Loose::Image | Loose::Object | Loose::Script => {}
+            UnpinnedKind::Image | UnpinnedKind::Object | UnpinnedKind::Script => {}
         }
     }
 }
 
 /// Collects all unpinned references in a value, each with its text.
-fn visit(value: &Value, found: &mut BTreeSet<(Loose, String)>) {
+fn collect_unpinned(value: &Value, found: &mut BTreeSet<(UnpinnedKind, String)>) {
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
-        Value::Array(items) => items.iter().for_each(|item| visit(item, found)),
+        Value::Array(items) => items.iter().for_each(|item| collect_unpinned(item, found)),
         Value::Object(map) => {
             for (name, inner) in map {
                 for one in branches(inner) {
-                    if let Some(loose) = named(name, one) {
+                    if let Some(loose) = unpinned_kind(name, one) {
                         found.insert((loose, one.to_string()));
                     }
                 }
-                visit(inner, found);
+                collect_unpinned(inner, found);
             }
         }
     }
@@ -90,33 +90,33 @@ fn visit(value: &Value, found: &mut BTreeSet<(Loose, String)>) {
 
 /// The possible values of an `Fn::If` that only CloudFormation can resolve.
 fn branches(value: &Value) -> Vec<&Value> {
-    match function(value) {
+    match as_intrinsic(value) {
         Some(("Fn::If", Value::Array(parts))) => parts.iter().skip(1).flat_map(branches).collect(),
         Some(_) | None => vec![value],
     }
 }
 
 /// Classifies a property that refers to unpinned code.
-fn named(name: &str, value: &Value) -> Option<Loose> {
+fn unpinned_kind(name: &str, value: &Value) -> Option<UnpinnedKind> {
     if name.starts_with("UserData") {
-        return script::downloads_and_runs(value).then_some(Loose::Script);
+        return script::downloads_and_runs(value).then_some(UnpinnedKind::Script);
     }
-    let is_text = value.is_string() || function(value).is_some();
+    let is_text = value.is_string() || as_intrinsic(value).is_some();
     if IMAGES.contains(&name) && is_text {
         let text = value.to_string();
         let provided = text.starts_with("\"aws/codebuild/") || text.starts_with("\"ami-");
-        return (!provided && !text.contains("@sha256:")).then_some(Loose::Image);
+        return (!provided && !text.contains("@sha256:")).then_some(UnpinnedKind::Image);
     }
-    if ADDRESSES.contains(&name) && is_text && !is_named_by_hash(value) {
-        return Some(Loose::Object);
+    if S3_URLS.contains(&name) && is_text && !is_named_by_hash(value) {
+        return Some(UnpinnedKind::Object);
     }
-    let (_, versions) = PLACES.iter().find(|(place, _)| *place == name)?;
+    let (_, versions) = S3_LOCATIONS.iter().find(|(place, _)| *place == name)?;
     let is_place = KEYS.iter().any(|key| value.get(key).is_some());
     // Objects in an unversioned bucket have the version "null" and can be overwritten.
     let holds = |version: &Value| !version.is_null() && *version != "" && *version != "null";
     let pinned = versions.iter().any(|version| value.get(version).is_some_and(holds));
     let by_hash = || KEYS.iter().filter_map(|key| value.get(key)).any(is_named_by_hash);
-    (is_place && !pinned && !by_hash()).then_some(Loose::Object)
+    (is_place && !pinned && !by_hash()).then_some(UnpinnedKind::Object)
 }
 
 /// Whether an object is named after its content hash, as with CDK and `sam package`.

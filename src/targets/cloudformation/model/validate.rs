@@ -12,20 +12,20 @@ use crate::document::ids::{Pointer, ResourceId};
 use crate::document::operation::{Action, Consent, Operation, StackBody};
 use crate::document::proposal::Proposal;
 use crate::document::stack::{Said, Stack};
-use crate::objects::class::Difference;
+use crate::objects::class::ObjectDiff;
 use crate::objects::observed::ObservedChange;
-use crate::objects::validate::{DeriveError, ValidatedChange, steps, wrong};
+use crate::objects::validate::{DeriveError, ValidatedChange, derive_steps, mismatch_error};
 use crate::targets::cloudformation::resource_types;
 use crate::targets::cloudformation::template::diff;
 use crate::targets::cloudformation::template::diff::{STACK_TYPE, TemplateChange};
 use crate::targets::cloudformation::template::nested;
-use crate::targets::cloudformation::template::nested::Place;
+use crate::targets::cloudformation::template::nested::StackNode;
 use crate::targets::cloudformation::template::secrets::Secrets;
 use crate::targets::cloudformation::template::unpinned;
 use crate::targets::cloudformation::template::unpinned::Unpinned;
 
 /// Validates a stack's changes against its single operation and computes the derived fields.
-pub(super) fn settle<'s>(
+pub(super) fn validate_changes<'s>(
     proposal: &Proposal,
     target: &TargetIdentity,
     stack: &Stack,
@@ -34,23 +34,23 @@ pub(super) fn settle<'s>(
     let [operation] = proposal.operations.as_slice() else {
         return Err(DeriveError::Stack("a plan of a stack has one operation".to_owned()));
     };
-    let refuse = |message: String| Err(wrong(operation, &message));
+    let refuse = |message: String| Err(mismatch_error(operation, &message));
     let Action::Stack(body) = &operation.action else {
         return refuse("a CloudFormation target accepts only `stack` operations".to_owned());
     };
     let TargetIdentity::Cloudformation { stack: name, .. } = target else {
         return Err(DeriveError::Target);
     };
-    let places = Place::all(target, stack);
+    let places = StackNode::all(target, stack);
     let mut homes = BTreeMap::new();
     for place in &places {
-        let home = Home::of(operation, place)?;
-        shown(operation, place.stack, &home.secrets)?;
+        let home = ExpectedChanges::new(operation, place)?;
+        check_secrets_masked(operation, place.stack, &home.secrets)?;
         if homes.insert(place.name(), home).is_some() {
             return refuse(format!("{} appears twice", place.name()));
         }
     }
-    asked(operation, body, name, stack)?;
+    check_matches_operation(operation, body, name, stack)?;
     let mut settled = Vec::with_capacity(changes.len());
     for seen in changes {
         let id = seen.resource.id();
@@ -59,20 +59,24 @@ pub(super) fn settle<'s>(
         if seen.operation != operation.id {
             return Err(DeriveError::Pairing(seen.operation.clone()));
         }
-        let home = homes.get_mut(nested::home(&seen.resource)).ok_or_else(unpaired)?;
-        let mut one = match home.said.get(&id) {
-            Some(said) if home.left.remove(&id) => of_change_set(operation, seen, said, home.name)?,
+        let home = homes.get_mut(nested::stack_name(&seen.resource)).ok_or_else(unpaired)?;
+        let mut one = match home.reported.get(&id) {
+            Some(said) if home.unmatched.remove(&id) => {
+                validate_reported(operation, seen, said, home.name)?
+            }
             Some(_) => return Err(DeriveError::Stack(format!("{id} changes twice"))),
             None => {
-                let one = home.unsaid.remove(&id).ok_or_else(unpaired)?;
-                of_templates(operation, seen, &one, home.stack)?
+                let one = home.unreported.remove(&id).ok_or_else(unpaired)?;
+                validate_unreported(operation, seen, &one, home.stack)?
             }
         };
-        one.sensitive = hidden(operation, seen, &home.secrets)?;
-        plain(operation, seen)?;
+        one.sensitive = sensitive_paths(operation, seen, &home.secrets)?;
+        check_invariants(operation, seen)?;
         settled.push(one);
     }
-    let missing = |home: Home<'_>| home.left.into_iter().chain(home.unsaid.into_keys()).next();
+    let missing = |home: ExpectedChanges<'_>| {
+        home.unmatched.into_iter().chain(home.unreported.into_keys()).next()
+    };
     match homes.into_values().find_map(missing) {
         Some(id) => Err(DeriveError::Stack(format!("{id} changes, but the plan omits it"))),
         None => Ok(settled),
@@ -80,18 +84,18 @@ pub(super) fn settle<'s>(
 }
 
 /// The changes that the plan must contain for one root or nested stack.
-struct Home<'s> {
+struct ExpectedChanges<'s> {
     name: &'s str,
     stack: &'s Stack,
     secrets: Secrets<'s>,
-    said: BTreeMap<ResourceId, &'s Said>,
+    reported: BTreeMap<ResourceId, &'s Said>,
     /// Change set entries not yet matched to a change.
-    left: BTreeSet<ResourceId>,
-    unsaid: BTreeMap<ResourceId, TemplateChange>,
+    unmatched: BTreeSet<ResourceId>,
+    unreported: BTreeMap<ResourceId, TemplateChange>,
 }
 
-impl<'s> Home<'s> {
-    fn of(operation: &Operation, place: &'s Place<'s>) -> Result<Self, DeriveError> {
+impl<'s> ExpectedChanges<'s> {
+    fn new(operation: &Operation, place: &'s StackNode<'s>) -> Result<Self, DeriveError> {
         let (name, stack) = (place.name(), place.stack);
         let refuse = |message: &str| Err(DeriveError::Stack(format!("{name}: {message}")));
         let in_order = stack.said.is_sorted_by(|a, b| a.resource < b.resource)
@@ -100,39 +104,40 @@ impl<'s> Home<'s> {
             return refuse("its change set entries or exports are unsorted or duplicated");
         }
         // The root template is checked together with the operation.
-        let inner = Some(&stack.template).filter(|_| nested::is_within(name));
-        if let Some(floating) = inner.and_then(|inner| unpinned::floating(inner).into_iter().next())
+        let inner = Some(&stack.template).filter(|_| nested::is_nested(name));
+        if let Some(floating) =
+            inner.and_then(|inner| unpinned::find_unpinned(inner).into_iter().next())
         {
-            return Err(later(operation, floating));
+            return Err(unpinned_error(operation, floating));
         }
-        if !stack.said.iter().all(|said| is_listed(stack, said)) {
+        if !stack.said.iter().all(|said| has_nested_templates(stack, said)) {
             return refuse("the plan omits the changes to a nested stack");
         }
         let known = |logical: &String| {
             let plain = logical.bytes().all(|letter| letter.is_ascii_alphanumeric());
             let deployed = stack.deployed.as_ref().map(|deployed| &deployed.template);
             let mut sides = [Some(&stack.template), deployed].into_iter().flatten();
-            plain && sides.any(|side| nested::declared(side).any(|one| one == logical))
+            plain && sides.any(|side| nested::logical_ids(side).any(|one| one == logical))
         };
         if !stack.nested.keys().all(known) {
             return refuse("a nested stack is not declared in either template");
         }
         let said: BTreeMap<ResourceId, &Said> =
             stack.said.iter().map(|said| (said.resource.clone(), said)).collect();
-        let unsaid = diff::unsaid(&place.target, stack).into_iter();
+        let unsaid = diff::unreported_changes(&place.target, stack).into_iter();
         Ok(Self {
             name,
             stack,
             secrets: place.secrets(),
-            left: said.keys().cloned().collect(),
-            said,
-            unsaid: unsaid.map(|one| (one.resource.id(), one)).collect(),
+            unmatched: said.keys().cloned().collect(),
+            reported: said,
+            unreported: unsaid.map(|one| (one.resource.id(), one)).collect(),
         })
     }
 }
 
 /// Whether the plan has a nested stack's old and new templates, as its action requires.
-fn is_listed(stack: &Stack, said: &Said) -> bool {
+fn has_nested_templates(stack: &Stack, said: &Said) -> bool {
     if said.resource.kind != STACK_TYPE {
         return true;
     }
@@ -149,7 +154,7 @@ fn is_listed(stack: &Stack, said: &Said) -> bool {
 }
 
 /// Checks that the stack to be deployed matches the operation.
-fn asked(
+fn check_matches_operation(
     operation: &Operation,
     body: &StackBody,
     name: &str,
@@ -157,12 +162,12 @@ fn asked(
 ) -> Result<(), DeriveError> {
     let StackBody { name: asked, template, parameters, tags, capabilities } = body;
     let differs =
-        |what: &str| Err(wrong(operation, &format!("{what} not what the operation says")));
+        |what: &str| Err(mismatch_error(operation, &format!("{what} not what the operation says")));
     if asked != name {
         return differs("the stack is");
     }
-    if let Some(floating) = unpinned::floating(template).into_iter().next() {
-        return Err(later(operation, floating));
+    if let Some(floating) = unpinned::find_unpinned(template).into_iter().next() {
+        return Err(unpinned_error(operation, floating));
     }
     if *template != stack.template {
         return differs("the template is");
@@ -190,13 +195,17 @@ fn asked(
     Ok(())
 }
 
-fn later(operation: &Operation, floating: Unpinned) -> DeriveError {
+fn unpinned_error(operation: &Operation, floating: Unpinned) -> DeriveError {
     let (operation, message) = (operation.id.clone(), floating.to_string());
     DeriveError::Unpinned { operation, message, instead: floating.instead }
 }
 
 /// Checks that secrets are masked in the new and deployed templates and parameters.
-fn shown(operation: &Operation, stack: &Stack, secrets: &Secrets<'_>) -> Result<(), DeriveError> {
+fn check_secrets_masked(
+    operation: &Operation,
+    stack: &Stack,
+    secrets: &Secrets<'_>,
+) -> Result<(), DeriveError> {
     let sides = [
         Some((&stack.template, &stack.parameters)),
         stack.deployed.as_ref().map(|deployed| (&deployed.template, &deployed.parameters)),
@@ -204,24 +213,24 @@ fn shown(operation: &Operation, stack: &Stack, secrets: &Secrets<'_>) -> Result<
     for (template, parameters) in sides.into_iter().flatten() {
         let bare = |at: &Pointer| !template.pointer(at.as_str()).is_some_and(vault::is_masked);
         if let Some(at) = secrets.in_template(template).into_iter().find(bare) {
-            return Err(unmasked(operation, &format!("{at} of the template")));
+            return Err(unmasked_secret_error(operation, &format!("{at} of the template")));
         }
         let hidden = parameters.iter().filter(|(name, _)| secrets.parameters().contains(*name));
         for (name, value) in hidden {
             if !vault::is_masked(value) && value != "" && !value.is_null() {
-                return Err(unmasked(operation, &format!("parameter {name}")));
+                return Err(unmasked_secret_error(operation, &format!("parameter {name}")));
             }
         }
     }
     Ok(())
 }
 
-fn unmasked(operation: &Operation, what: &str) -> DeriveError {
-    wrong(operation, &format!("{what} holds a secret value, and a plan holds masks only"))
+fn unmasked_secret_error(operation: &Operation, what: &str) -> DeriveError {
+    mismatch_error(operation, &format!("{what} holds a secret value, and a plan holds masks only"))
 }
 
 /// Returns the paths of a change's secrets, checking that each is masked.
-fn hidden(
+fn sensitive_paths(
     operation: &Operation,
     seen: &ObservedChange,
     secrets: &Secrets<'_>,
@@ -230,7 +239,10 @@ fn hidden(
     for object in [&seen.before, &seen.after] {
         for at in secrets.in_change(&seen.resource, object) {
             if !object.pointer(at.as_str()).is_some_and(vault::is_masked) {
-                return Err(unmasked(operation, &format!("{}: {at}", seen.resource.id())));
+                return Err(unmasked_secret_error(
+                    operation,
+                    &format!("{}: {at}", seen.resource.id()),
+                ));
             }
             found.insert(at);
         }
@@ -239,9 +251,9 @@ fn hidden(
 }
 
 /// Checks the invariants that hold for every stack change.
-fn plain(operation: &Operation, seen: &ObservedChange) -> Result<(), DeriveError> {
+fn check_invariants(operation: &Operation, seen: &ObservedChange) -> Result<(), DeriveError> {
     let id = seen.resource.id();
-    let refuse = |message: &str| Err(wrong(operation, &format!("{id}: {message}")));
+    let refuse = |message: &str| Err(mismatch_error(operation, &format!("{id}: {message}")));
     if !seen.force.is_empty() || !seen.without_effect.is_empty() {
         return refuse("a stack has no field managers");
     }
@@ -263,15 +275,15 @@ fn plain(operation: &Operation, seen: &ObservedChange) -> Result<(), DeriveError
 }
 
 /// Validates a change that the change set reports.
-fn of_change_set<'s>(
+fn validate_reported<'s>(
     operation: &Operation,
     seen: &'s ObservedChange,
     said: &Said,
     stack: &str,
 ) -> Result<ValidatedChange<'s>, DeriveError> {
     let id = seen.resource.id();
-    let refuse = |message: &str| Err(wrong(operation, &format!("{id}: {message}")));
-    let named = diff::resource(stack, &seen.resource.kind, &seen.resource.name);
+    let refuse = |message: &str| Err(mismatch_error(operation, &format!("{id}: {message}")));
+    let named = diff::resource_ref(stack, &seen.resource.kind, &seen.resource.name);
     if named != seen.resource {
         return refuse("`resource` is not a resource of this stack");
     }
@@ -316,22 +328,22 @@ fn of_change_set<'s>(
         }
         _ if said.action == "Remove"
             && said.policy != "Retain"
-            && resource_types::is_held(&seen.before) =>
+            && resource_types::is_deletion_protected(&seen.before) =>
         {
-            held()
+            deletion_protected_preview()
         }
         true => seen.preview.clone(),
         // A blocked change makes the whole plan unappliable, so its reason needs no check.
         false if shown == PreviewState::Blocked => seen.preview.clone(),
         false => return refuse("`preview` does not fit what the change set says"),
     };
-    told(operation, &preview)?;
+    check_preview_reason(operation, &preview)?;
     let replace_paths = paths.into_iter().collect();
-    Ok(ValidatedChange { preview, replace_paths, ..of(operation, seen, actions) })
+    Ok(ValidatedChange { preview, replace_paths, ..validated_change(operation, seen, actions) })
 }
 
 /// Validates a template difference that the change set omits.
-fn of_templates<'s>(
+fn validate_unreported<'s>(
     operation: &Operation,
     seen: &'s ObservedChange,
     one: &TemplateChange,
@@ -340,7 +352,7 @@ fn of_templates<'s>(
     let id = seen.resource.id();
     let TemplateChange { resource, before, after } = one;
     if (resource, before, after) != (&seen.resource, &seen.before, &seen.after) {
-        return Err(wrong(operation, &format!("{id}: it is not what the templates say")));
+        return Err(mismatch_error(operation, &format!("{id}: it is not what the templates say")));
     }
     let because = match stack.template.is_null() {
         true => Because::NoChangeSet,
@@ -354,37 +366,37 @@ fn of_templates<'s>(
     };
     if !fits {
         let message = format!("{id}: `preview` is invalid for a change that the change set omits");
-        return Err(wrong(operation, &message));
+        return Err(mismatch_error(operation, &message));
     }
-    told(operation, &seen.preview)?;
-    let plain = of(operation, seen, steps(before, after, false));
-    Ok(match after.is_null() && resource_types::is_held(before) {
-        true => ValidatedChange { preview: held(), ..plain },
+    check_preview_reason(operation, &seen.preview)?;
+    let plain = validated_change(operation, seen, derive_steps(before, after, false));
+    Ok(match after.is_null() && resource_types::is_deletion_protected(before) {
+        true => ValidatedChange { preview: deletion_protected_preview(), ..plain },
         false => plain,
     })
 }
 
 /// The preview of a deletion blocked by deletion protection.
-fn held() -> Preview {
+fn deletion_protected_preview() -> Preview {
     let because = "it is protected from deletion; first turn that off in a plan of its own";
     Preview { state: PreviewState::Blocked, because: because.into(), by: String::new() }
 }
 
 /// Checks that a preview has a reason if and only if it needs one.
-fn told(operation: &Operation, preview: &Preview) -> Result<(), DeriveError> {
+fn check_preview_reason(operation: &Operation, preview: &Preview) -> Result<(), DeriveError> {
     let Preview { state, because, by } = preview;
     let server = *state == PreviewState::Server;
     match because.is_empty() == server && by.is_empty() {
         true => Ok(()),
-        false => Err(wrong(operation, "`preview` has a missing or unexpected reason")),
+        false => Err(mismatch_error(operation, "`preview` has a missing or unexpected reason")),
     }
 }
 
-fn of<'s>(
+fn validated_change<'s>(
     operation: &Operation,
     seen: &'s ObservedChange,
     actions: Vec<Step>,
 ) -> ValidatedChange<'s> {
-    let difference = Difference::between(&seen.resource, &seen.before, &seen.after);
-    ValidatedChange::plain(operation, seen, difference.into(), actions)
+    let difference = ObjectDiff::between(&seen.resource, &seen.before, &seen.after);
+    ValidatedChange::new(operation, seen, difference.into(), actions)
 }

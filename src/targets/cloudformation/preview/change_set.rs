@@ -2,33 +2,33 @@
 
 use std::time::{Duration, Instant};
 
-use crate::targets::cloudformation::client::{Failure, Service};
+use crate::targets::cloudformation::client::{AwsClient, AwsError};
 
 /// How long to wait for nested change sets to be deleted.
-const SLOW: Duration = Duration::from_secs(30);
-const PAUSE: Duration = Duration::from_secs(1);
+const DELETE_TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Deletes a change set on drop, along with the empty stack that it created.
 #[derive(Debug)]
-pub struct Made {
-    service: Service,
+pub struct ChangeSetGuard {
+    service: AwsClient,
     id: String,
     stack_id: String,
     /// Whether there was no stack before.
     new: bool,
     /// Whether it has nested change sets, which CloudFormation deletes asynchronously.
-    nests: bool,
-    open: bool,
+    has_nested: bool,
+    armed: bool,
 }
 
-impl Made {
+impl ChangeSetGuard {
     pub(super) fn new(
-        service: &Service,
+        service: &AwsClient,
         (id, stack_id): (String, String),
         new: bool,
         nests: bool,
     ) -> Self {
-        Self { service: service.clone(), id, stack_id, new, nests, open: true }
+        Self { service: service.clone(), id, stack_id, new, has_nested: nests, armed: true }
     }
 
     /// ARN of the change set.
@@ -42,43 +42,43 @@ impl Made {
     }
 
     /// Whether the change set creates the stack.
-    pub fn is_new(&self) -> bool {
+    pub fn creates_stack(&self) -> bool {
         self.new
     }
 
     /// Leaves the change set in place, because it was or may have been executed.
-    pub fn spent(mut self) {
-        self.open = false;
+    pub fn disarm(mut self) {
+        self.armed = false;
     }
 
     /// Deletes the change set.
     ///
     /// # Errors
     /// [`AwsError`]. The change set may still exist.
-    pub fn delete(mut self) -> Result<(), Failure> {
-        self.open = false;
-        self.clear()
+    pub fn delete(mut self) -> Result<(), AwsError> {
+        self.armed = false;
+        self.clean_up()
     }
 
-    fn clear(&self) -> Result<(), Failure> {
+    fn clean_up(&self) -> Result<(), AwsError> {
         self.service.preview().delete(&self.id)?;
         let since = Instant::now();
         while self.new
-            && !self.service.preview().delete_empty(&self.stack_id)?
-            && self.nests
-            && since.elapsed() < SLOW
+            && !self.service.preview().delete_empty_stack(&self.stack_id)?
+            && self.has_nested
+            && since.elapsed() < DELETE_TIMEOUT
         {
-            std::thread::sleep(PAUSE);
+            std::thread::sleep(POLL_INTERVAL);
         }
         Ok(())
     }
 }
 
-impl Drop for Made {
+impl Drop for ChangeSetGuard {
     fn drop(&mut self) {
-        if self.open {
+        if self.armed {
             // An error is already being returned, and the stack's next plan cleans up leftovers.
-            let _left = self.clear();
+            let _left = self.clean_up();
         }
     }
 }

@@ -4,74 +4,81 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value};
 
-use super::create::Answer;
+use super::create::ChangeSetPreview;
 use super::error::ObserveError;
-use super::mask::Mask;
-use super::nested::Inner;
-use super::readable::Readable;
+use super::mask::StackMasker;
+use super::nested::NestedStack;
+use super::readable::ResourceNormalizer;
 use crate::document::effect::{Because, Preview, PreviewState, TargetIdentity};
 use crate::document::ids::Pointer;
 use crate::document::operation::ResourceRef;
 use crate::document::stack::{Detail, Said, Stack};
 use crate::objects::observed::ObservedChange;
-use crate::targets::cloudformation::client::{Reason, ResourceChange};
-use crate::targets::cloudformation::template::Filled;
+use crate::targets::cloudformation::client::{ChangeDetail, ResourceChange};
+use crate::targets::cloudformation::template::TemplateResolver;
 use crate::targets::cloudformation::template::diff;
 
 /// CloudFormation's placeholder for a value that is known only at deploy time.
-pub(super) const LATER: &str = "{{changeSet:KNOWN_AFTER_APPLY}}";
+pub(super) const KNOWN_AFTER_APPLY: &str = "{{changeSet:KNOWN_AFTER_APPLY}}";
 
 /// A change set converted for a plan.
 #[derive(Default)]
-pub(super) struct Told {
+pub(super) struct ChangeSetContents {
     pub(super) said: Vec<Said>,
     pub(super) changes: Vec<ObservedChange>,
     pub(super) unresolved: BTreeSet<String>,
     /// Nested stacks that are created, updated or deleted.
-    pub(super) inner: Vec<Inner>,
+    pub(super) inner: Vec<NestedStack>,
 }
 
 /// Converts the change set of the stack `identity`. `stack` is complete except for its changes.
-pub(super) fn told(
+pub(super) fn convert_change_set(
     identity: &TargetIdentity,
-    mask: &Mask<'_>,
+    mask: &StackMasker<'_>,
     stack: &Stack,
-    answer: Answer,
-) -> Result<Told, ObserveError> {
-    let Some(change_set) = answer else { return Ok(Told::default()) };
+    answer: ChangeSetPreview,
+) -> Result<ChangeSetContents, ObserveError> {
+    let Some(change_set) = answer else { return Ok(ChangeSetContents::default()) };
     let TargetIdentity::Cloudformation { stack: name, .. } = identity else {
-        return Ok(Told::default());
+        return Ok(ChangeSetContents::default());
     };
     let nothing = BTreeMap::new();
     let old = match &stack.deployed {
-        Some(deployed) => Filled::new(&deployed.template, &deployed.parameters, identity),
-        None => Filled::new(&Value::Null, &nothing, identity),
+        Some(deployed) => TemplateResolver::new(&deployed.template, &deployed.parameters, identity),
+        None => TemplateResolver::new(&Value::Null, &nothing, identity),
     };
-    let new = Filled::new(&stack.template, &stack.parameters, identity);
-    let mut told = Told::default();
+    let new = TemplateResolver::new(&stack.template, &stack.parameters, identity);
+    let mut told = ChangeSetContents::default();
     for change in change_set.changes {
-        let resource = diff::resource(name, &change.kind, &change.logical);
+        let resource = diff::resource_ref(name, &change.kind, &change.logical);
         let comes = change.action == "Add";
         let goes = change.action == "Remove";
-        let mut side = |there: bool, text: &Option<String>, filled: &Filled<'_>, word: &str| {
-            if !there {
-                return Value::Null;
-            }
-            let asked = filled.resource(&change.logical);
-            let (object, whole) = object(&resource, text.as_deref(), asked);
-            if !whole {
-                told.unresolved.insert(format!("{}: what it is {word} is cut off", resource.id()));
-            }
-            object
-        };
+        let mut side =
+            |there: bool, text: &Option<String>, filled: &TemplateResolver<'_>, word: &str| {
+                if !there {
+                    return Value::Null;
+                }
+                let asked = filled.resource(&change.logical);
+                let (object, whole) = merge_with_template(&resource, text.as_deref(), asked);
+                if !whole {
+                    told.unresolved
+                        .insert(format!("{}: what it is {word} is cut off", resource.id()));
+                }
+                object
+            };
         let mut before = side(!comes, &change.before, &old, "before");
         let mut after = side(!goes, &change.after, &new, "after");
         let templates = stack.deployed.as_ref().map(|deployed| &deployed.template);
         let secret = mask.secrets.parameters();
-        Readable { logical: &change.logical, new: stack.deployed.is_none(), stack, secret }
-            .make((&mut before, templates, &old), (&mut after, Some(&stack.template), &new));
+        ResourceNormalizer {
+            logical: &change.logical,
+            new: stack.deployed.is_none(),
+            stack,
+            secret,
+        }
+        .normalize((&mut before, templates, &old), (&mut after, Some(&stack.template), &new));
         let mut unknown = BTreeSet::new();
-        without_later(&mut after, &Pointer::default(), &mut unknown);
+        remove_unknown_values(&mut after, &Pointer::default(), &mut unknown);
         let mut guard = BTreeMap::new();
         if !before.is_null() && !change.physical.is_empty() {
             guard.insert("physicalId".to_owned(), change.physical.clone());
@@ -79,11 +86,11 @@ pub(super) fn told(
         let preview =
             Preview { state: PreviewState::Server, because: Because::Evaluated, by: String::new() };
         let sides = (mask.resource(&resource, before)?, mask.resource(&resource, after)?);
-        let seen = ObservedChange::plain(&mask.operation.id, resource.clone(), sides, preview);
+        let seen = ObservedChange::new(&mask.operation.id, resource.clone(), sides, preview);
         let unknown = unknown.into_iter().collect();
         told.changes.push(ObservedChange { unknown, guard, ..seen });
-        told.inner.extend(Inner::of(&resource, &change));
-        told.said.push(said(resource, change));
+        told.inner.extend(NestedStack::from_change(&resource, &change));
+        told.said.push(convert_change(resource, change));
     }
     told.said.sort_by(|a, b| a.resource.cmp(&b.resource));
     Ok(told)
@@ -91,7 +98,11 @@ pub(super) fn told(
 
 /// Returns the change set's view of a resource, with omitted attributes filled in from the
 /// template. The flag is `false` if CloudFormation truncated the resource.
-fn object(resource: &ResourceRef, text: Option<&str>, asked: Option<Value>) -> (Value, bool) {
+fn merge_with_template(
+    resource: &ResourceRef,
+    text: Option<&str>,
+    asked: Option<Value>,
+) -> (Value, bool) {
     let asked = match asked {
         Some(Value::Object(asked)) => asked,
         Some(_) | None => Map::new(),
@@ -109,14 +120,14 @@ fn object(resource: &ResourceRef, text: Option<&str>, asked: Option<Value>) -> (
 
 /// Removes values that are known only at deploy time and adds their paths to `unknown`. A list with
 /// an unknown item is removed whole, because the other items' indices would shift.
-fn without_later(value: &mut Value, at: &Pointer, unknown: &mut BTreeSet<Pointer>) -> bool {
+fn remove_unknown_values(value: &mut Value, at: &Pointer, unknown: &mut BTreeSet<Pointer>) -> bool {
     match value {
-        Value::String(text) => text.contains(LATER),
+        Value::String(text) => text.contains(KNOWN_AFTER_APPLY),
         Value::Array(items) => {
             let mut inner = BTreeSet::new();
             let mut later = false;
             for (index, item) in items.iter_mut().enumerate() {
-                later |= without_later(item, &at.join(&index.to_string()), &mut inner);
+                later |= remove_unknown_values(item, &at.join(&index.to_string()), &mut inner);
             }
             if !later {
                 unknown.append(&mut inner);
@@ -126,7 +137,7 @@ fn without_later(value: &mut Value, at: &Pointer, unknown: &mut BTreeSet<Pointer
         Value::Object(members) => {
             members.retain(|name, value| {
                 let at = at.join(name);
-                let later = without_later(value, &at, unknown);
+                let later = remove_unknown_values(value, &at, unknown);
                 if later {
                     unknown.insert(at);
                 }
@@ -138,8 +149,8 @@ fn without_later(value: &mut Value, at: &Pointer, unknown: &mut BTreeSet<Pointer
     }
 }
 
-fn said(resource: ResourceRef, change: ResourceChange) -> Said {
-    let details: BTreeSet<Detail> = change.details.into_iter().map(detail).collect();
+fn convert_change(resource: ResourceRef, change: ResourceChange) -> Said {
+    let details: BTreeSet<Detail> = change.details.into_iter().map(convert_detail).collect();
     Said {
         resource: resource.id(),
         action: change.action,
@@ -150,8 +161,9 @@ fn said(resource: ResourceRef, change: ResourceChange) -> Said {
     }
 }
 
-fn detail(reason: Reason) -> Detail {
-    let Reason { attribute, name, path, recreation, evaluation, source, entity, after } = reason;
+fn convert_detail(reason: ChangeDetail) -> Detail {
+    let ChangeDetail { attribute, name, path, recreation, evaluation, source, entity, after } =
+        reason;
     let built = [attribute, name]
         .iter()
         .filter(|part| !part.is_empty())
@@ -163,6 +175,6 @@ fn detail(reason: Reason) -> Detail {
         evaluation,
         source,
         entity,
-        after_unknown: after.contains(LATER),
+        after_unknown: after.contains(KNOWN_AFTER_APPLY),
     }
 }

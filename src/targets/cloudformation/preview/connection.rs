@@ -5,76 +5,83 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
-use super::change_set::Made;
-use super::error::{ObserveError, OtherAccount};
+use super::change_set::ChangeSetGuard;
+use super::error::{AccountMismatch, ObserveError};
 use crate::clock::Instant;
 use crate::config::CloudformationTarget;
 use crate::custody::vault::Vault;
 use crate::document::ids::Label;
-use crate::targets::cloudformation::client::{Access, Failure, Identity, Service, StackNow};
+use crate::targets::cloudformation::client::{
+    AwsClient, AwsConfig, AwsError, CallerIdentity, LiveStack,
+};
 
 /// The age at which one of Countersign's change sets can no longer be in use.
-const LEFT_OVER: Duration = Duration::from_secs(15 * 60);
+const CLEANUP_AGE: Duration = Duration::from_secs(15 * 60);
 
 /// A lazy connection to a target's stacks, with the vault that redacts their secrets.
 #[derive(Debug)]
-pub struct Reach {
-    access: Access,
+pub struct AwsConnector {
+    config: AwsConfig,
     target: Label,
     vault: Arc<Vault>,
     interrupted: Arc<AtomicBool>,
-    left_over: Duration,
+    cleanup_age: Duration,
     now: Option<Instant>,
-    keeps: bool,
-    here: OnceLock<Here>,
-    kept: Mutex<Option<Made>>,
-    seen: Mutex<String>,
+    keeps_change_set: bool,
+    connection: OnceLock<AccountConnection>,
+    change_set: Mutex<Option<ChangeSetGuard>>,
+    last_updated: Mutex<String>,
 }
 
 /// A connection verified to belong to the pinned account.
 #[derive(Debug)]
-pub struct Here {
+pub struct AccountConnection {
     /// The connection.
-    pub service: Service,
+    pub service: AwsClient,
     /// `aws`, `aws-cn` ...
     pub partition: String,
 }
 
-impl Reach {
+impl AwsConnector {
     /// Creates the connector for `target` without sending anything. Setting `interrupted` cancels
     /// any wait.
-    pub fn new(access: Access, target: Label, vault: Vault, interrupted: Arc<AtomicBool>) -> Self {
+    pub fn new(
+        access: AwsConfig,
+        target: Label,
+        vault: Vault,
+        interrupted: Arc<AtomicBool>,
+    ) -> Self {
         Self {
-            access,
+            config: access,
             target,
             vault: Arc::new(vault),
             interrupted,
-            left_over: LEFT_OVER,
+            cleanup_age: CLEANUP_AGE,
             now: None,
-            keeps: false,
-            here: OnceLock::new(),
-            kept: Mutex::default(),
-            seen: Mutex::default(),
+            keeps_change_set: false,
+            connection: OnceLock::new(),
+            change_set: Mutex::default(),
+            last_updated: Mutex::default(),
         }
     }
 
     /// Sets the age at which Countersign's leftover change sets are deleted (default: 15 minutes).
     #[must_use]
-    pub fn cleaning_after(self, left_over: Duration) -> Self {
-        Self { left_over, ..self }
+    pub fn with_cleanup_age(self, left_over: Duration) -> Self {
+        Self { cleanup_age: left_over, ..self }
     }
 
     /// Sets the current time. A preview that creates no change set needs it to recognize leftover
     /// ones, and otherwise deletes none.
     #[must_use]
-    pub fn at(self, now: Instant) -> Self {
+    pub fn with_time(self, now: Instant) -> Self {
         Self { now: Some(now), ..self }
     }
 
     /// Keeps each observation's change set for execution. An unused one is deleted on drop.
     #[must_use]
-    pub fn keeping(self) -> Self {
-        Self { keeps: true, ..self }
+    pub fn for_apply(self) -> Self {
+        Self { keeps_change_set: true, ..self }
     }
 
     /// Name of the target.
@@ -91,10 +98,13 @@ impl Reach {
     ///
     /// # Errors
     /// [`ObserveError`].
-    pub fn here(&self, target: &CloudformationTarget) -> Result<&Here, ObserveError> {
-        match self.here.get() {
+    pub fn connection(
+        &self,
+        target: &CloudformationTarget,
+    ) -> Result<&AccountConnection, ObserveError> {
+        match self.connection.get() {
             Some(here) => Ok(here),
-            None => self.asked(self.connected()?, target),
+            None => self.verify_account(self.connect()?, target),
         }
     }
 
@@ -104,77 +114,77 @@ impl Reach {
         &self,
         target: &CloudformationTarget,
         name: &str,
-    ) -> Result<(&Here, Option<StackNow>), ObserveError> {
-        let failed = |failure| self.failed(failure);
-        if let Some(here) = self.here.get() {
+    ) -> Result<(&AccountConnection, Option<LiveStack>), ObserveError> {
+        let failed = |failure| self.request_error(failure);
+        if let Some(here) = self.connection.get() {
             return Ok((here, here.service.stack(name).map_err(failed)?));
         }
-        let service = self.connected()?;
+        let service = self.connect()?;
         let found = service.stack(name);
         let arn = found.as_ref().ok().and_then(Option::as_ref).map(|now| now.id.split(':'));
         let here = match arn.map(|mut arn| (arn.nth(1), arn.nth(2))) {
             Some((Some(partition), Some(account))) if account == target.account => {
                 let partition = partition.to_owned();
-                self.here.get_or_init(|| Here { service, partition })
+                self.connection.get_or_init(|| AccountConnection { service, partition })
             }
-            _ => self.asked(service, target)?,
+            _ => self.verify_account(service, target)?,
         };
         Ok((here, found.map_err(failed)?))
     }
 
-    fn connected(&self) -> Result<Service, ObserveError> {
-        let service = Service::connect(&self.access);
+    fn connect(&self) -> Result<AwsClient, ObserveError> {
+        let service = AwsClient::connect(&self.config);
         service.map_err(|error| ObserveError::Connect(Box::new(error)))
     }
 
     /// Checks through STS that the credentials belong to the pinned account.
-    fn asked(
+    fn verify_account(
         &self,
-        service: Service,
+        service: AwsClient,
         target: &CloudformationTarget,
-    ) -> Result<&Here, ObserveError> {
-        let Identity { partition, account, arn } =
-            service.identity().map_err(|failure| self.failed(failure))?;
+    ) -> Result<&AccountConnection, ObserveError> {
+        let CallerIdentity { partition, account, arn } =
+            service.identity().map_err(|failure| self.request_error(failure))?;
         if account != target.account {
-            return Err(ObserveError::OtherAccount(Box::new(OtherAccount {
-                profile: self.access.profile.clone(),
+            return Err(ObserveError::OtherAccount(Box::new(AccountMismatch {
+                profile: self.config.profile.clone(),
                 found: account,
                 arn,
                 target: self.target.clone(),
                 pinned: target.account.clone(),
             })));
         }
-        Ok(self.here.get_or_init(|| Here { service, partition }))
+        Ok(self.connection.get_or_init(|| AccountConnection { service, partition }))
     }
 
     /// Takes the last observation's change set for execution; `None` if none was kept.
-    pub fn take(&self) -> Option<Made> {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner).take()
+    pub fn take_change_set(&self) -> Option<ChangeSetGuard> {
+        self.change_set.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
     /// The stack's update time at the last observation; empty if there was no stack.
-    pub fn seen(&self) -> String {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    pub fn last_updated(&self) -> String {
+        self.last_updated.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Records the stack's update time.
-    pub(super) fn saw(&self, changed: &str) {
-        changed.clone_into(&mut self.seen.lock().unwrap_or_else(PoisonError::into_inner));
+    pub(super) fn set_last_updated(&self, changed: &str) {
+        changed.clone_into(&mut self.last_updated.lock().unwrap_or_else(PoisonError::into_inner));
     }
 
     /// Keeps a change set in place of the previous one, or deletes it if it will not be executed.
-    pub(super) fn keep(&self, made: Made) -> Result<(), ObserveError> {
-        if !self.keeps {
-            return made.delete().map_err(|failure| self.failed(failure));
+    pub(super) fn keep_or_delete(&self, made: ChangeSetGuard) -> Result<(), ObserveError> {
+        if !self.keeps_change_set {
+            return made.delete().map_err(|failure| self.request_error(failure));
         }
-        drop(self.kept.lock().unwrap_or_else(PoisonError::into_inner).replace(made));
+        drop(self.change_set.lock().unwrap_or_else(PoisonError::into_inner).replace(made));
         Ok(())
     }
 
     /// The age at which leftover change sets are deleted; `None` disables cleanup.
-    pub(super) fn left_over(&self) -> Option<Duration> {
+    pub(super) fn cleanup_age(&self) -> Option<Duration> {
         // Planning has already cleaned up, so do not slow down the apply.
-        (!self.keeps).then_some(self.left_over)
+        (!self.keeps_change_set).then_some(self.cleanup_age)
     }
 
     /// The current time, if set.
@@ -187,13 +197,13 @@ impl Reach {
     }
 
     /// Wraps a request error, redacting secrets.
-    pub(super) fn failed(&self, failure: Failure) -> ObserveError {
-        ObserveError::Failure(Box::new(self.filtered(failure)))
+    pub(super) fn request_error(&self, failure: AwsError) -> ObserveError {
+        ObserveError::Failure(Box::new(self.redact(failure)))
     }
 
     /// Redacts secrets from a request error.
-    pub fn filtered(&self, failure: Failure) -> Failure {
-        let message = self.vault.filter(&failure.message);
-        Failure { message, ..failure }
+    pub fn redact(&self, failure: AwsError) -> AwsError {
+        let message = self.vault.redact(&failure.message);
+        AwsError { message, ..failure }
     }
 }

@@ -5,63 +5,64 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use zeroize::Zeroizing;
 
-use super::change_set::Made;
-use super::connection::{Here, Reach};
-use super::deployed::parsed;
-use super::desired::Wanted;
+use super::change_set::ChangeSetGuard;
+use super::connection::{AccountConnection, AwsConnector};
+use super::deployed::parse_template;
+use super::desired::DesiredStack;
 use super::error::ObserveError;
 use crate::custody::random;
 use crate::document::canonical;
 use crate::document::operation::{Operation, StackBody};
 use crate::error_chain;
 use crate::targets::cloudformation::client::{
-    ChangeSet, DESCRIPTION, Failure, Listed, NewChangeSet, Service, StackNow, Why,
+    AwsClient, AwsError, AwsErrorKind, ChangeSet, ChangeSetSummary, DESCRIPTION, LiveStack,
+    NewChangeSet,
 };
 use crate::targets::cloudformation::template::nested;
 
 /// The name prefix of all change sets that Countersign creates.
 pub(super) const PREFIX: &str = "countersign-";
 /// How long to wait for a change set.
-const SLOW: Duration = Duration::from_secs(10 * 60);
+const CREATE_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 /// The initial and maximum polling intervals.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(3));
+const POLL_INTERVALS: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(3));
 /// CloudFormation's size limits for inline templates and for templates in S3.
-const MOST: usize = 51_200;
-const MOST_IN_A_BUCKET: usize = 1 << 20;
+const MAX_INLINE_BYTES: usize = 51_200;
+const MAX_S3_BYTES: usize = 1 << 20;
 /// Messages that mean "no changes". CloudFormation has no error code for this.
-const NOTHING: [&str; 2] = ["didn't contain changes", "No updates are to be performed"];
+const NO_CHANGES: [&str; 2] = ["didn't contain changes", "No updates are to be performed"];
 
 /// The change set; `None` if CloudFormation finds no changes.
-pub(super) type Answer = Option<ChangeSet>;
+pub(super) type ChangeSetPreview = Option<ChangeSet>;
 
 /// Previews an operation. The change set and its nested ones exist until the guard is dropped.
 pub(super) fn preview(
     operation: &Operation,
     body: &StackBody,
-    wanted: &Wanted,
-    now: Option<&StackNow>,
-    (reach, here): (&Reach, &Here),
-) -> Result<(Answer, Option<Made>), ObserveError> {
+    wanted: &DesiredStack,
+    now: Option<&LiveStack>,
+    (reach, here): (&AwsConnector, &AccountConnection),
+) -> Result<(ChangeSetPreview, Option<ChangeSetGuard>), ObserveError> {
     let refuse =
         |message: String| Err(ObserveError::Operation { operation: operation.id.clone(), message });
-    let (made, found) = make(operation, body, wanted, now, (reach, here))?;
+    let (made, found) = create_and_wait(operation, body, wanted, now, (reach, here))?;
     if found.status == "FAILED" {
-        let reason = reach.vault().filter(&cause(&here.service, &found));
-        made.delete().map_err(|failure| reach.failed(failure))?;
-        return match is_nothing(&found) {
+        let reason = reach.vault().redact(&failure_reason(&here.service, &found));
+        made.delete().map_err(|failure| reach.request_error(failure))?;
+        return match has_no_changes(&found) {
             true => Ok((None, None)),
-            false => refuse(refusal(&reason)),
+            false => refuse(rejection_message(&reason)),
         };
     }
-    if let Some(other) = other(&found, wanted) {
-        made.delete().map_err(|failure| reach.failed(failure))?;
+    if let Some(other) = find_mismatch(&found, wanted) {
+        made.delete().map_err(|failure| reach.request_error(failure))?;
         return refuse(other);
     }
     Ok((Some(found), Some(made)))
 }
 
 /// Returns why a change set failed, following references to failed nested change sets.
-fn cause(service: &Service, failed: &ChangeSet) -> String {
+fn failure_reason(service: &AwsClient, failed: &ChangeSet) -> String {
     let (mut reason, mut seen) = (failed.reason.clone(), vec![failed.id.clone()]);
     loop {
         let words = reason.split([' ', ',']).map(|word| word.trim_end_matches('.'));
@@ -79,23 +80,23 @@ fn cause(service: &Service, failed: &ChangeSet) -> String {
 pub(super) fn expand(
     operation: &Operation,
     body: &StackBody,
-    wanted: &Wanted,
-    now: Option<&StackNow>,
-    (reach, here): (&Reach, &Here),
+    wanted: &DesiredStack,
+    now: Option<&LiveStack>,
+    (reach, here): (&AwsConnector, &AccountConnection),
 ) -> Result<Value, ObserveError> {
     let refuse =
         |message: String| Err(ObserveError::Operation { operation: operation.id.clone(), message });
-    let (made, found) = make(operation, body, wanted, now, (reach, here))?;
-    if found.status == "FAILED" && !is_nothing(&found) {
-        let reason = reach.vault().filter(&found.reason);
-        made.delete().map_err(|failure| reach.failed(failure))?;
-        return refuse(refusal(&reason));
+    let (made, found) = create_and_wait(operation, body, wanted, now, (reach, here))?;
+    if found.status == "FAILED" && !has_no_changes(&found) {
+        let reason = reach.vault().redact(&found.reason);
+        made.delete().map_err(|failure| reach.request_error(failure))?;
+        return refuse(rejection_message(&reason));
     }
-    let text = here.service.processed(made.id());
-    made.delete().map_err(|failure| reach.failed(failure))?;
+    let text = here.service.processed_template(made.id());
+    made.delete().map_err(|failure| reach.request_error(failure))?;
     match text {
-        Ok(text) => parsed(&text),
-        Err(failure) if failure.why == Why::Denied => Err(reach.failed(failure)),
+        Ok(text) => parse_template(&text),
+        Err(failure) if failure.why == AwsErrorKind::Denied => Err(reach.request_error(failure)),
         Err(_) => refuse(
             "CloudFormation did not return the expanded template; declare the resources directly, without `Transform`"
                 .to_owned(),
@@ -104,7 +105,7 @@ pub(super) fn expand(
 }
 
 /// Formats a rejection by CloudFormation, adding a hint if its message lacks one.
-pub(super) fn refusal(reason: &str) -> String {
+pub(super) fn rejection_message(reason: &str) -> String {
     let first = if reason.contains("No export named") {
         "; apply the stack that exports it first"
     } else if reason.contains("is not a valid S3 Uri") {
@@ -116,18 +117,18 @@ pub(super) fn refusal(reason: &str) -> String {
 }
 
 /// Whether a change set failed because there is nothing to do.
-pub(super) fn is_nothing(found: &ChangeSet) -> bool {
-    found.status == "FAILED" && NOTHING.iter().any(|text| found.reason.contains(text))
+pub(super) fn has_no_changes(found: &ChangeSet) -> bool {
+    found.status == "FAILED" && NO_CHANGES.iter().any(|text| found.reason.contains(text))
 }
 
 /// Creates a change set and waits until it is ready.
-fn make(
+fn create_and_wait(
     operation: &Operation,
     body: &StackBody,
-    wanted: &Wanted,
-    now: Option<&StackNow>,
-    (reach, here): (&Reach, &Here),
-) -> Result<(Made, ChangeSet), ObserveError> {
+    wanted: &DesiredStack,
+    now: Option<&LiveStack>,
+    (reach, here): (&AwsConnector, &AccountConnection),
+) -> Result<(ChangeSetGuard, ChangeSet), ObserveError> {
     let refuse =
         |message: String| Err(ObserveError::Operation { operation: operation.id.clone(), message });
     let template = canonical::to_jcs(&body.template).ok().map(String::from_utf8);
@@ -135,28 +136,30 @@ fn make(
         return refuse("the template cannot be encoded as canonical JSON".to_owned());
     };
     let (size, mut url) = (template.len(), String::new());
-    if size > MOST {
+    if size > MAX_INLINE_BYTES {
         let said = format!("the template has {size} bytes as compact JSON");
-        if size > MOST_IN_A_BUCKET {
-            return refuse(format!("{said}, but CloudFormation accepts at most {MOST_IN_A_BUCKET}; split it"));
+        if size > MAX_S3_BYTES {
+            return refuse(format!(
+                "{said}, but CloudFormation accepts at most {MAX_S3_BYTES}; split it"
+            ));
         }
         let Some(bucket) = &wanted.bucket else {
             return refuse(format!(
-                "{said}, but the inline limit is {MOST}; name a `bucket` for it in countersign.toml"
+                "{said}, but the inline limit is {MAX_INLINE_BYTES}; name a `bucket` for it in countersign.toml"
             ));
         };
         let uploaded = here.service.preview().upload(bucket, &template);
-        url = uploaded.map_err(|failure| reach.failed(failure))?;
+        url = uploaded.map_err(|failure| reach.request_error(failure))?;
     }
     let name = match random::bytes::<16>() {
         Ok(bytes) => {
             let digits: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
             format!("{PREFIX}{digits}")
         }
-        Err(error) => return refuse(error_chain::line(&error)),
+        Err(error) => return refuse(error_chain::to_line(&error)),
     };
-    let express = express(wanted);
-    let nests = nested::declared(&body.template).next().is_some();
+    let express = express_disables_rollback(wanted);
+    let nests = nested::logical_ids(&body.template).next().is_some();
     let new = NewChangeSet {
         name: name.clone(),
         stack: now.map_or_else(|| body.name.clone(), |now| now.id.clone()),
@@ -181,34 +184,37 @@ fn make(
     let created = match created {
         Ok(created) => created,
         Err(failure) => {
-            if now.is_none() || failure.why == Why::Unanswered {
+            if now.is_none() || failure.why == AwsErrorKind::NoResponse {
                 // It may have been created anyway. The original error matters more than cleanup.
-                let _left = clear(&here.service, &body.name, &name);
+                let _left = delete_unconfirmed(&here.service, &body.name, &name);
             }
-            return refused(failure, reach, refuse);
+            return creation_error(failure, reach, refuse);
         }
     };
-    let made = Made::new(&here.service, created, now.is_none(), nests);
+    let made = ChangeSetGuard::new(&here.service, created, now.is_none(), nests);
     let (service, own) = (&here.service, (made.stack_id(), name.as_str()));
     let found = std::thread::scope(|scope| {
-        if let Some(age) = reach.left_over() {
-            scope.spawn(move || clean(service, own, age));
+        if let Some(age) = reach.cleanup_age() {
+            scope.spawn(move || delete_leftovers(service, own, age));
         }
-        wait(service, made.id(), reach)
+        wait_for_change_set(service, made.id(), reach)
     })?;
     Ok((made, found))
 }
 
 /// For an express deployment, whether rollback is disabled.
-fn express(wanted: &Wanted) -> Option<bool> {
+fn express_disables_rollback(wanted: &DesiredStack) -> Option<bool> {
     (wanted.deployment_mode == "EXPRESS").then_some(wanted.on_failure == "DO_NOTHING")
 }
 
 /// Explains how a change set differs from the request or cannot be represented in a plan.
-fn other(found: &ChangeSet, wanted: &Wanted) -> Option<String> {
-    let express = express(wanted);
-    if found.mode != wanted.deployment_mode || express.is_some_and(|keeps| found.keeps != keeps) {
-        let (mode, keeps) = (&found.mode, if found.keeps { "without a" } else { "with" });
+fn find_mismatch(found: &ChangeSet, wanted: &DesiredStack) -> Option<String> {
+    let express = express_disables_rollback(wanted);
+    if found.mode != wanted.deployment_mode
+        || express.is_some_and(|keeps| found.disable_rollback != keeps)
+    {
+        let (mode, keeps) =
+            (&found.mode, if found.disable_rollback { "without a" } else { "with" });
         return Some(format!(
             "the service would deploy in mode {mode}, {keeps} rollback, which is not what was requested"
         ));
@@ -216,11 +222,11 @@ fn other(found: &ChangeSet, wanted: &Wanted) -> Option<String> {
     if found.imports {
         return Some("the service would import resources, and was not asked to".to_owned());
     }
-    unsupported(found)
+    find_unsupported_action(found)
 }
 
 /// Describes the first action in a change set that a plan cannot represent.
-pub(super) fn unsupported(found: &ChangeSet) -> Option<String> {
+pub(super) fn find_unsupported_action(found: &ChangeSet) -> Option<String> {
     let what = |action: &str| match action {
         "Import" => Some("import it into the stack"),
         "SyncWithActual" => Some("revert its drift"),
@@ -233,46 +239,52 @@ pub(super) fn unsupported(found: &ChangeSet) -> Option<String> {
 }
 
 /// Converts a failed `CreateChangeSet` request to an error.
-fn refused(
-    failure: Failure,
-    reach: &Reach,
-    refuse: impl Fn(String) -> Result<(Made, ChangeSet), ObserveError>,
-) -> Result<(Made, ChangeSet), ObserveError> {
+fn creation_error(
+    failure: AwsError,
+    reach: &AwsConnector,
+    refuse: impl Fn(String) -> Result<(ChangeSetGuard, ChangeSet), ObserveError>,
+) -> Result<(ChangeSetGuard, ChangeSet), ObserveError> {
     match failure.why {
-        Why::Capabilities => {
-            let message = reach.filtered(failure).message;
+        AwsErrorKind::Capabilities => {
+            let message = reach.redact(failure).message;
             refuse(format!(
                 "{}; acknowledge that with `--capabilities CAPABILITY_IAM`, or the one that it names",
-                refusal(&message)
+                rejection_message(&message)
             ))
         }
-        Why::Invalid | Why::Absent => refuse(refusal(&reach.filtered(failure).message)),
-        Why::Denied
-        | Why::Credentials
-        | Why::Throttled
-        | Why::Outdated
-        | Why::Begun
-        | Why::Unanswered
-        | Why::Other => Err(reach.failed(failure)),
+        AwsErrorKind::Invalid | AwsErrorKind::NotFound => {
+            refuse(rejection_message(&reach.redact(failure).message))
+        }
+        AwsErrorKind::Denied
+        | AwsErrorKind::Credentials
+        | AwsErrorKind::Throttled
+        | AwsErrorKind::Outdated
+        | AwsErrorKind::AlreadyStarted
+        | AwsErrorKind::NoResponse
+        | AwsErrorKind::Other => Err(reach.request_error(failure)),
     }
 }
 
 /// Deletes a change set whose creation was never confirmed, and its empty stack.
-fn clear(service: &Service, stack: &str, name: &str) -> Result<(), Failure> {
+fn delete_unconfirmed(service: &AwsClient, stack: &str, name: &str) -> Result<(), AwsError> {
     let Some(stack) = service.stack(stack)? else { return Ok(()) };
     for one in service.change_sets(&stack.id)? {
         if one.name == name {
             service.preview().delete(&one.id)?;
         }
     }
-    service.preview().delete_empty(&stack.id).map(|_| ())
+    service.preview().delete_empty_stack(&stack.id).map(|_| ())
 }
 
 /// Polls until the change set is ready or has failed.
-pub(super) fn wait(service: &Service, id: &str, reach: &Reach) -> Result<ChangeSet, ObserveError> {
-    let (since, (mut pause, longest)) = (Instant::now(), PAUSES);
+pub(super) fn wait_for_change_set(
+    service: &AwsClient,
+    id: &str,
+    reach: &AwsConnector,
+) -> Result<ChangeSet, ObserveError> {
+    let (since, (mut pause, longest)) = (Instant::now(), POLL_INTERVALS);
     loop {
-        let found = service.change_set(id).map_err(|failure| reach.failed(failure))?;
+        let found = service.change_set(id).map_err(|failure| reach.request_error(failure))?;
         let found = found.ok_or(ObserveError::Vanished)?;
         if !["CREATE_PENDING", "CREATE_IN_PROGRESS"].contains(&&*found.status) {
             return Ok(found);
@@ -280,8 +292,8 @@ pub(super) fn wait(service: &Service, id: &str, reach: &Reach) -> Result<ChangeS
         if reach.is_interrupted() {
             return Err(ObserveError::Interrupted);
         }
-        if since.elapsed() >= SLOW {
-            return Err(ObserveError::Slow(SLOW));
+        if since.elapsed() >= CREATE_TIMEOUT {
+            return Err(ObserveError::Timeout(CREATE_TIMEOUT));
         }
         std::thread::sleep(pause);
         pause = (pause * 3 / 2).min(longest);
@@ -289,7 +301,7 @@ pub(super) fn wait(service: &Service, id: &str, reach: &Reach) -> Result<ChangeS
 }
 
 /// Deletes change sets left by runs that were killed. Age is measured by CloudFormation's clock.
-fn clean(service: &Service, (stack, own): (&str, &str), left_over: Duration) {
+fn delete_leftovers(service: &AwsClient, (stack, own): (&str, &str), left_over: Duration) {
     let Ok(mut listed) = service.change_sets(stack) else { return };
     let Some(now) = listed.iter().find(|one| one.name == own).map(|one| one.created) else {
         return;
@@ -300,18 +312,23 @@ fn clean(service: &Service, (stack, own): (&str, &str), left_over: Duration) {
 
 /// Deletes leftover change sets, and their empty stack, when the preview creates no change set.
 /// The local clock is accurate enough, because AWS rejects requests that are off by minutes.
-pub(super) fn clean_before_deletion(service: &Service, stack: &StackNow, reach: &Reach) {
-    let (Some(now), Some(left_over)) = (reach.now(), reach.left_over()) else { return };
+pub(super) fn clean_before_deletion(service: &AwsClient, stack: &LiveStack, reach: &AwsConnector) {
+    let (Some(now), Some(left_over)) = (reach.now(), reach.cleanup_age()) else { return };
     let Ok(listed) = service.change_sets(&stack.id) else { return };
     if delete_old(service, &listed, now.unix_seconds(), left_over) {
-        let _deleted = service.preview().delete_empty(&stack.id);
+        let _deleted = service.preview().delete_empty_stack(&stack.id);
     }
 }
 
 /// Deletes Countersign's old change sets and returns whether there were any.
-fn delete_old(service: &Service, listed: &[Listed], now: i64, left_over: Duration) -> bool {
+fn delete_old(
+    service: &AwsClient,
+    listed: &[ChangeSetSummary],
+    now: i64,
+    left_over: Duration,
+) -> bool {
     let most = i64::try_from(left_over.as_secs()).unwrap_or(i64::MAX);
-    let old = |one: &&Listed| is_ours(one) && now.saturating_sub(one.created) >= most;
+    let old = |one: &&ChangeSetSummary| is_ours(one) && now.saturating_sub(one.created) >= most;
     let mut found = false;
     for one in listed.iter().filter(old) {
         // Another process may be deleting it too.
@@ -322,7 +339,7 @@ fn delete_old(service: &Service, listed: &[Listed], now: i64, left_over: Duratio
 }
 
 /// Whether Countersign created a change set, based on its name and, if listed, its description.
-fn is_ours(one: &Listed) -> bool {
+fn is_ours(one: &ChangeSetSummary) -> bool {
     let digit = |letter| matches!(letter, b'0'..=b'9' | b'a'..=b'f');
     let digits = one.name.strip_prefix(PREFIX).unwrap_or_default();
     digits.len() == 32
@@ -346,7 +363,7 @@ mod tests {
             (digits.to_owned(), DESCRIPTION, false),
         ] {
             let description = description.to_owned();
-            let one = Listed { id: String::new(), name, description, created: 0 };
+            let one = ChangeSetSummary { id: String::new(), name, description, created: 0 };
             assert_eq!(is_ours(&one), ours, "{one:?}");
         }
     }

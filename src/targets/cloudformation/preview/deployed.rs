@@ -4,67 +4,71 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::connection::{Here, Reach};
-use super::desired::{self, STARS, STUCK};
+use super::connection::{AccountConnection, AwsConnector};
+use super::desired::{self, NO_ECHO_PLACEHOLDER, STUCK_STATUSES};
 use super::error::ObserveError;
-use super::joined;
-use super::mask::Mask;
+use super::join_thread;
+use super::mask::StackMasker;
 use crate::document::ids::ResourceId;
 use crate::document::stack::{Deployed, Export, Stack};
 use crate::manifest::cloudformation_tags::Dialect;
 use crate::manifest::{Limits, read};
 use crate::objects::observed::ObservedChange;
-use crate::targets::cloudformation::client::StackNow;
+use crate::targets::cloudformation::client::LiveStack;
 use crate::targets::cloudformation::template::secrets::Secrets;
 use crate::targets::cloudformation::template::unpinned;
 
 /// Stack data that `DescribeStacks` does not return.
-pub(super) struct Read {
+pub(super) struct StackDetails {
     /// The template, unmasked.
     pub(super) template: Value,
     /// For a stack in a failed state, the resources that still exist.
-    left: Option<BTreeMap<String, String>>,
+    remaining: Option<BTreeMap<String, String>>,
     /// Exports that others import.
     pub(super) exports: Vec<Export>,
 }
 
 /// Reads the template, the importers and a stuck stack's remaining resources concurrently.
-pub(super) fn read(now: &StackNow, reach: &Reach, here: &Here) -> Result<Read, ObserveError> {
+pub(super) fn read(
+    now: &LiveStack,
+    reach: &AwsConnector,
+    here: &AccountConnection,
+) -> Result<StackDetails, ObserveError> {
     let service = &here.service;
     let (template, importers, left) = std::thread::scope(|scope| {
         let exported = now.outputs.iter().filter(|output| !output.export.is_empty());
         let asked: Vec<_> = exported
             .map(|output| (&output.export, scope.spawn(|| service.importers(&output.export))))
             .collect();
-        let stuck = STUCK.contains(&&*now.status);
+        let stuck = STUCK_STATUSES.contains(&&*now.status);
         let left = stuck.then(|| scope.spawn(|| service.resources(&now.id)));
-        let template = service.template(&now.id).and_then(|text| match parsed(&text) {
+        let template = service.template(&now.id).and_then(|text| match parse_template(&text) {
             Ok(template) if unpinned::has_macros(&template) => {
-                Ok(parsed(&service.processed(&now.id)?))
+                Ok(parse_template(&service.processed_template(&now.id)?))
             }
             template => Ok(template),
         });
-        let told: Vec<_> = asked.into_iter().map(|(name, one)| (name, joined(one))).collect();
-        (template, told, left.map(joined).transpose())
+        let told: Vec<_> = asked.into_iter().map(|(name, one)| (name, join_thread(one))).collect();
+        (template, told, left.map(join_thread).transpose())
     });
-    let template = template.map_err(|failure| reach.failed(failure))?;
-    let left = left.map_err(|failure| reach.failed(failure))?;
+    let template = template.map_err(|failure| reach.request_error(failure))?;
+    let left = left.map_err(|failure| reach.request_error(failure))?;
     let mut exports = Vec::new();
     for (name, importers) in importers {
-        let importers = importers.map_err(|failure| reach.failed(failure))?;
+        let importers = importers.map_err(|failure| reach.request_error(failure))?;
         let importers: BTreeSet<String> = importers.into_iter().collect();
         if !importers.is_empty() {
             exports.push(Export { name: name.clone(), importers });
         }
     }
     exports.sort();
-    Ok(Read { template: template?, left, exports })
+    Ok(StackDetails { template: template?, remaining: left, exports })
 }
 
 /// Parses a deployed template, which any tool may have written: JSON, or YAML with short forms.
-pub(super) fn parsed(text: &str) -> Result<Value, ObserveError> {
-    let read::Reading { documents, problems } =
-        read::reading_as(text, &Limits::default(), Dialect::Deployed);
+pub(super) fn parse_template(text: &str) -> Result<Value, ObserveError> {
+    let read::ParseOutput { documents, problems } =
+        read::parse_as(text, &Limits::default(), Dialect::Deployed);
     match (documents.into_iter().next(), problems.first()) {
         (Some(document), None) => Ok(document.value),
         (_, Some(problem)) => Err(ObserveError::Deployed(problem.to_string())),
@@ -72,18 +76,18 @@ pub(super) fn parsed(text: &str) -> Result<Value, ObserveError> {
     }
 }
 
-impl Read {
+impl StackDetails {
     /// Returns the deployed stack with secrets masked.
-    pub(super) fn deployed(
+    pub(super) fn to_deployed(
         &self,
-        now: &StackNow,
-        mask: &Mask<'_>,
+        now: &LiveStack,
+        mask: &StackMasker<'_>,
         stack: &ResourceId,
     ) -> Result<Deployed, ObserveError> {
         let mut parameters = BTreeMap::new();
         for (name, parameter) in &now.parameters {
             let secret = mask.secrets.parameters().contains(name);
-            let value = match secret && parameter.value == STARS {
+            let value = match secret && parameter.value == NO_ECHO_PLACEHOLDER {
                 // CloudFormation never reveals the value.
                 true => Value::from(""),
                 false => mask.parameter(stack, name, &parameter.value)?,
@@ -91,11 +95,11 @@ impl Read {
             parameters.insert(name.clone(), value);
         }
         Ok(Deployed {
-            template: self.there(now, mask.template(stack, self.template.clone())?),
+            template: self.retain_existing(now, mask.template(stack, self.template.clone())?),
             parameters,
             role: now.role.clone(),
             notifications: now.notifications.clone(),
-            rollback: desired::rollback(&now.rollback),
+            rollback: desired::rollback_to_json(&now.rollback),
             tags: now.tags.clone(),
             capabilities: now.capabilities.clone(),
             protected: now.protected,
@@ -104,11 +108,11 @@ impl Read {
 
     /// Removes resources and outputs that do not exist. Masking must run first, on the full
     /// template.
-    fn there(&self, now: &StackNow, mut template: Value) -> Value {
+    fn retain_existing(&self, now: &LiveStack, mut template: Value) -> Value {
         let declared = template.get("Resources").and_then(Value::as_object);
         let known = |name: &String| declared.is_some_and(|all| all.contains_key(name));
         // If a macro or module generated other resources, there is no way to match them up.
-        let Some(left) = self.left.as_ref().filter(|left| left.keys().all(known)) else {
+        let Some(left) = self.remaining.as_ref().filter(|left| left.keys().all(known)) else {
             return template;
         };
         let outputs = now.outputs.iter().map(|output| &output.key).collect();
@@ -124,7 +128,7 @@ impl Read {
 
 /// Sets unreadable secret parameters to null if they keep their value or the stack is being
 /// deleted.
-pub(super) fn keep_secrets(stack: &mut Stack, secrets: &Secrets<'_>) {
+pub(super) fn clear_unreadable_secrets(stack: &mut Stack, secrets: &Secrets<'_>) {
     let Some(deployed) = &mut stack.deployed else { return };
     if stack.template.is_null() {
         for (name, value) in &mut deployed.parameters {
@@ -140,7 +144,7 @@ pub(super) fn keep_secrets(stack: &mut Stack, secrets: &Secrets<'_>) {
 
 /// Treats a secret parameter, which cannot be read back, as unchanged if it causes nothing in the
 /// change set. If CloudFormation finds no changes at all, capabilities count as unchanged too.
-pub(super) fn settle_secrets(
+pub(super) fn infer_unchanged_secrets(
     stack: &mut Stack,
     secrets: &Secrets<'_>,
     changes: &[ObservedChange],

@@ -7,19 +7,19 @@ use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
 use super::error::ObserveError;
-use super::mask::Mask;
+use super::mask::StackMasker;
 use crate::config::{CloudformationTarget, DeploymentMode, OnFailure};
 use crate::custody::vault::{self, Vault};
 use crate::document::ids::ResourceId;
 use crate::document::operation::{Operation, StackBody};
 use crate::document::stack::{Deployed, Export, Stack};
 use crate::error_chain;
-use crate::targets::cloudformation::client::{Parameter, Rollback, StackNow, Trigger};
+use crate::targets::cloudformation::client::{LiveStack, Parameter, Rollback, Trigger};
 use crate::targets::cloudformation::template::diff;
 use crate::targets::cloudformation::template::secrets::Secrets;
 
 /// Statuses of a stack that can only be deleted, or has to be fixed by hand.
-pub const STUCK: [&str; 7] = [
+pub const STUCK_STATUSES: [&str; 7] = [
     "CREATE_FAILED",
     "UPDATE_FAILED",
     "ROLLBACK_COMPLETE",
@@ -29,9 +29,9 @@ pub const STUCK: [&str; 7] = [
     "IMPORT_ROLLBACK_FAILED",
 ];
 /// What CloudFormation returns for a `NoEcho` value.
-pub(super) const STARS: &str = "****";
+pub(super) const NO_ECHO_PLACEHOLDER: &str = "****";
 /// The type prefix of parameters whose value is a Parameter Store name.
-const BY_NAME: &str = "AWS::SSM::Parameter::Value<";
+const SSM_TYPE_PREFIX: &str = "AWS::SSM::Parameter::Value<";
 
 /// Whether an operation is in progress. A stack that has only a change set counts as absent, not
 /// busy.
@@ -40,12 +40,12 @@ pub fn is_busy(status: &str) -> bool {
 }
 
 /// Checks that the stack's state allows the operation. Returns `None` if it does not exist.
-pub(super) fn usable(
-    now: Option<StackNow>,
+pub(super) fn check_usable(
+    now: Option<LiveStack>,
     body: &StackBody,
-) -> Result<Option<StackNow>, ObserveError> {
+) -> Result<Option<LiveStack>, ObserveError> {
     let (stack, deletes) = (body.name.clone(), body.template.is_null());
-    let gone = |now: &StackNow| ["REVIEW_IN_PROGRESS", "DELETE_COMPLETE"].contains(&&*now.status);
+    let gone = |now: &LiveStack| ["REVIEW_IN_PROGRESS", "DELETE_COMPLETE"].contains(&&*now.status);
     let Some(now) = now.filter(|now| !gone(now)) else {
         return if deletes { Err(ObserveError::Absent(stack)) } else { Ok(None) };
     };
@@ -59,14 +59,14 @@ pub(super) fn usable(
     if is_busy(&status) {
         return Err(ObserveError::Busy { stack, status });
     }
-    if STUCK.contains(&&*status) && !deletes {
+    if STUCK_STATUSES.contains(&&*status) && !deletes {
         return Err(ObserveError::Stuck { stack, status });
     }
     Ok(Some(now))
 }
 
 /// The settings sent to CloudFormation. Contains secrets and must not be displayed.
-pub(super) struct Wanted {
+pub(super) struct DesiredStack {
     /// Parameters by name, as sent; `None` keeps the previous value.
     pub(super) parameters: BTreeMap<String, Option<Zeroizing<String>>>,
     /// Parameters as given in the operation; null for previous and default values.
@@ -83,9 +83,9 @@ pub(super) struct Wanted {
     pub(super) not_secret: BTreeSet<String>,
 }
 
-impl Wanted {
+impl DesiredStack {
     /// The settings for deleting a stack.
-    pub(super) fn nothing(target: &CloudformationTarget, now: Option<&StackNow>) -> Self {
+    pub(super) fn for_deletion(target: &CloudformationTarget, now: Option<&LiveStack>) -> Self {
         let role = target.role.clone().or_else(|| now.map(|now| now.role.clone()));
         Self {
             parameters: BTreeMap::new(),
@@ -101,22 +101,22 @@ impl Wanted {
         }
     }
 
-    pub(super) fn of(
+    pub(super) fn new(
         operation: &Operation,
         body: &StackBody,
         target: &CloudformationTarget,
-        now: Option<&StackNow>,
+        now: Option<&LiveStack>,
         vault: &Vault,
     ) -> Result<Self, ObserveError> {
         let refuse = |message: String| {
             Err(ObserveError::Operation { operation: operation.id.clone(), message })
         };
         let none = Value::Null;
-        let secrets = Secrets::of(&none, &body.template, &target.not_secret);
+        let secrets = Secrets::new(&none, &body.template, &target.not_secret);
         let declared = body.template.get("Parameters").and_then(Value::as_object);
         let declared = declared.into_iter().flatten();
         let (mut parameters, mut given) = (BTreeMap::new(), BTreeMap::new());
-        let id = diff::stack(&body.name).id();
+        let id = diff::stack_ref(&body.name).id();
         for (name, about) in declared {
             let kept = body.parameters.get(name) == Some(&Value::Null);
             let asked = body.parameters.get(name).filter(|value| !value.is_null());
@@ -125,10 +125,10 @@ impl Wanted {
             let value = match (asked, before) {
                 (Some(value), _) => match vault::reference(value) {
                     Some(Ok(entry)) => {
-                        let value = vault.value(&entry, &id, &vault::parameter(name));
+                        let value = vault.value(&entry, &id, &vault::parameter_pointer(name));
                         let value = match value {
                             Ok(value) => std::str::from_utf8(value).map_err(|e| e.to_string()),
-                            Err(error) => Err(error_chain::line(&error)),
+                            Err(error) => Err(error_chain::to_line(&error)),
                         };
                         match value {
                             Ok(value) => Some(Zeroizing::new(value.to_owned())),
@@ -141,15 +141,15 @@ impl Wanted {
                             "parameter {name} is secret: give it as `{{\"$secret\": \"name\"}}`, an entry of countersign.toml"
                         ));
                     }
-                    None => Some(Zeroizing::new(text(value))),
+                    None => Some(Zeroizing::new(parameter_text(value))),
                 },
-                (None, Some(before)) if before.value == STARS || secret => None,
+                (None, Some(before)) if before.value == NO_ECHO_PLACEHOLDER || secret => None,
                 (None, Some(before)) => Some(Zeroizing::new(before.value.clone())),
                 (None, None) if kept => {
                     return refuse(format!("parameter {name} has no previous value to keep"));
                 }
                 (None, None) => match about.get("Default") {
-                    Some(default) => Some(Zeroizing::new(text(default))),
+                    Some(default) => Some(Zeroizing::new(parameter_text(default))),
                     None => {
                         return refuse(format!("parameter {name} has no value, and no default"));
                     }
@@ -161,7 +161,7 @@ impl Wanted {
         if let Some(name) = body.parameters.keys().find(|name| !parameters.contains_key(*name)) {
             return refuse(format!("the template has no parameter {name}"));
         }
-        let stuck = |own: &Option<Vec<String>>, of: fn(&StackNow) -> &Vec<String>| {
+        let stuck = |own: &Option<Vec<String>>, of: fn(&LiveStack) -> &Vec<String>| {
             own.clone().or_else(|| now.map(of).cloned()).unwrap_or_default()
         };
         let rollback = match &target.rollback {
@@ -202,9 +202,9 @@ impl Wanted {
     }
 
     /// Returns the parameters with secrets masked.
-    pub(super) fn shown(
+    pub(super) fn masked_parameters(
         &self,
-        mask: &Mask<'_>,
+        mask: &StackMasker<'_>,
         stack: &ResourceId,
     ) -> Result<BTreeMap<String, Value>, ObserveError> {
         let mut shown = BTreeMap::new();
@@ -214,17 +214,20 @@ impl Wanted {
                 shown.insert(name.clone(), Value::Null);
                 continue;
             };
-            let exposed = mask.secrets.is_exposed(name, value);
+            let exposed = mask.secrets.looks_secret(name, value);
             let entry = given.and_then(vault::reference).and_then(Result::ok);
             let plain = || given.cloned().unwrap_or_else(|| Value::from(value.as_str()));
             let value = match (entry, mask.secrets.parameters().contains(name)) {
                 (Some(entry), _) => {
-                    let masked =
-                        mask.of(stack, &vault::parameter(name), &Value::from(value.as_str()))?;
+                    let masked = mask.value(
+                        stack,
+                        &vault::parameter_pointer(name),
+                        &Value::from(value.as_str()),
+                    )?;
                     json!({"$secret": {"name": entry, "value": masked}})
                 }
                 (None, secret) if (secret && !value.is_empty()) || exposed => {
-                    mask.of(stack, &vault::parameter(name), &plain())?
+                    mask.value(stack, &vault::parameter_pointer(name), &plain())?
                 }
                 (None, _) => plain(),
             };
@@ -234,7 +237,7 @@ impl Wanted {
     }
 
     /// The stack as it will be sent.
-    pub(super) fn stack(
+    pub(super) fn into_stack(
         self,
         body: &StackBody,
         parameters: BTreeMap<String, Value>,
@@ -248,7 +251,7 @@ impl Wanted {
             resolved,
             role: self.role,
             notifications: self.notifications,
-            rollback: rollback(&self.rollback),
+            rollback: rollback_to_json(&self.rollback),
             on_failure: self.on_failure.to_owned(),
             deployment_mode: self.deployment_mode.to_owned(),
             import_existing: false,
@@ -272,16 +275,16 @@ fn mode(target: &CloudformationTarget) -> &'static str {
 }
 
 /// Formats a parameter value for the API.
-fn text(value: &Value) -> String {
+fn parameter_text(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
-        Value::Array(items) => items.iter().map(text).collect::<Vec<_>>().join(","),
+        Value::Array(items) => items.iter().map(parameter_text).collect::<Vec<_>>().join(","),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::Object(_) => value.to_string(),
     }
 }
 
 /// A rollback configuration in API format; empty if there is none.
-pub(super) fn rollback(rollback: &Rollback) -> Value {
+pub(super) fn rollback_to_json(rollback: &Rollback) -> Value {
     let Rollback { triggers, minutes } = rollback;
     if triggers.is_empty() && *minutes == 0 {
         return json!({});
@@ -292,15 +295,15 @@ pub(super) fn rollback(rollback: &Rollback) -> Value {
 }
 
 /// The resolved values of Parameter Store parameters.
-pub(super) fn resolved(
+pub(super) fn resolved_parameters(
     template: &Value,
     parameters: &BTreeMap<String, Parameter>,
-    mask: &Mask<'_>,
+    mask: &StackMasker<'_>,
     stack: &ResourceId,
 ) -> Result<BTreeMap<String, Value>, ObserveError> {
     let by_name = |name: &str| {
         let kind = template.get("Parameters").and_then(|all| all.get(name)?.get("Type"));
-        kind.and_then(Value::as_str).is_some_and(|kind| kind.starts_with(BY_NAME))
+        kind.and_then(Value::as_str).is_some_and(|kind| kind.starts_with(SSM_TYPE_PREFIX))
     };
     let mut found = BTreeMap::new();
     for (name, parameter) in parameters.iter().filter(|(name, _)| by_name(name)) {

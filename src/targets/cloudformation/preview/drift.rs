@@ -5,48 +5,52 @@ use std::thread;
 
 use serde_json::{Value, json};
 
-use super::{Reach, joined};
+use super::{AwsConnector, join_thread};
 use crate::config::CloudformationTarget;
 use crate::document::effect::{Change, Effect, TargetIdentity};
 use crate::document::ids::Pointer;
-use crate::targets::cloudformation::client::{Drift, Why};
+use crate::targets::cloudformation::client::{AwsErrorKind, Drift};
 use crate::targets::cloudformation::template::secrets::Secrets;
 
 /// How many resources are checked in total, and how many concurrently.
-const MOST: usize = 40;
-const AT_ONCE: usize = 8;
+const MAX_RESOURCES: usize = 40;
+const CONCURRENCY: usize = 8;
 
 /// Describes drift in the resources that a plan changes, or notes that drift detection was denied.
-pub fn drifted(effect: &Effect, target: &CloudformationTarget, reach: &Reach) -> Vec<String> {
+pub fn drift_notes(
+    effect: &Effect,
+    target: &CloudformationTarget,
+    reach: &AwsConnector,
+) -> Vec<String> {
     let (Some(stack), TargetIdentity::Cloudformation { stack: name, stack_id, .. }) =
         (&effect.stack, &effect.target)
     else {
         return Vec::new();
     };
-    let Ok(here) = reach.here(target) else { return Vec::new() };
+    let Ok(here) = reach.connection(target) else { return Vec::new() };
     let there = |change: &&Change| {
         change.resource.namespace == *name && !change.before.is_null() && !change.after.is_null()
     };
     let changes: Vec<&Change> = effect.changes.iter().filter(there).collect();
     let deployed = stack.deployed.as_ref().map_or(&Value::Null, |deployed| &deployed.template);
-    let secrets = Secrets::of(deployed, &stack.template, &stack.not_secret);
+    let secrets = Secrets::new(deployed, &stack.template, &stack.not_secret);
     let (mut notes, mut denied) = (Vec::new(), false);
-    for some in changes.chunks(AT_ONCE).take(MOST / AT_ONCE) {
+    for some in changes.chunks(CONCURRENCY).take(MAX_RESOURCES / CONCURRENCY) {
         let found: Vec<_> = thread::scope(|scope| {
             let ask = |change: &&Change| {
                 let logical = change.resource.name.clone();
-                scope.spawn(move || here.service.drift(stack_id, &logical))
+                scope.spawn(move || here.service.detect_drift(stack_id, &logical))
             };
             let asked: Vec<_> = some.iter().map(ask).collect();
-            asked.into_iter().map(joined).collect()
+            asked.into_iter().map(join_thread).collect()
         });
         for (change, found) in some.iter().zip(found) {
             match found {
                 Ok(Some(drift)) => {
-                    notes.push(reach.vault().filter(&told(change, &drift, &secrets)))
+                    notes.push(reach.vault().redact(&describe_drift(change, &drift, &secrets)))
                 }
                 Ok(None) => {}
-                Err(failure) => denied |= failure.why == Why::Denied,
+                Err(failure) => denied |= failure.why == AwsErrorKind::Denied,
             }
         }
         if denied {
@@ -60,7 +64,7 @@ pub fn drifted(effect: &Effect, target: &CloudformationTarget, reach: &Reach) ->
     notes
 }
 
-fn told(change: &Change, drift: &Drift, secrets: &Secrets<'_>) -> String {
+fn describe_drift(change: &Change, drift: &Drift, secrets: &Secrets<'_>) -> String {
     let resource = &change.resource;
     let name = format!("{} {}/{}", resource.kind, resource.namespace, resource.name);
     let (properties, paths) = match drift {

@@ -8,7 +8,7 @@ use crate::error_chain;
 use crate::target::TargetError;
 
 use crate::document::ids::Label;
-use crate::targets::cloudformation::client::{ConnectError, Failure, Why};
+use crate::targets::cloudformation::client::{AwsError, AwsErrorKind, ConnectError};
 
 /// Why a stack could not be observed.
 #[derive(Debug, Error)]
@@ -18,13 +18,13 @@ pub enum ObserveError {
     Connect(#[source] Box<ConnectError>),
     /// The credentials do not belong to the pinned account.
     #[error(transparent)]
-    OtherAccount(Box<OtherAccount>),
+    OtherAccount(Box<AccountMismatch>),
     /// A request failed.
     #[error("the stack cannot be observed")]
-    Failure(#[source] Box<Failure>),
+    Failure(#[source] Box<AwsError>),
     /// The proposal is empty.
     #[error("the proposal has no operation")]
-    Nothing,
+    NoOperation,
     /// The operation cannot be applied to the current state.
     #[error("operation {operation}: {message}")]
     Operation {
@@ -77,11 +77,13 @@ pub enum ObserveError {
     #[error("the deployed template cannot be read: {0}")]
     Deployed(String),
     /// The change set vanished.
-    #[error("the change set was deleted before it could be read: someone else is changing this stack")]
+    #[error(
+        "the change set was deleted before it could be read: someone else is changing this stack"
+    )]
     Vanished,
     /// Creating the change set timed out.
     #[error("the change set is not ready after {} seconds", .0.as_secs())]
-    Slow(Duration),
+    Timeout(Duration),
     /// The run was interrupted.
     #[error("interrupted")]
     Interrupted,
@@ -93,7 +95,7 @@ pub enum ObserveError {
     "the credentials{} are of account {found} ({arn}), and target {target} is pinned to {pinned}",
     .profile.as_ref().map(|name| format!(" of profile {name:?}")).unwrap_or_default()
 )]
-pub struct OtherAccount {
+pub struct AccountMismatch {
     /// The profile that is configured.
     pub profile: Option<String>,
     /// Account of the credentials.
@@ -108,14 +110,14 @@ pub struct OtherAccount {
 
 impl TargetError for ObserveError {
     fn lines(&self) -> Vec<String> {
-        vec![error_chain::line(self)]
+        vec![error_chain::to_line(self)]
     }
 
-    fn is_of_another_target(&self) -> bool {
+    fn is_target_mismatch(&self) -> bool {
         matches!(self, Self::OtherAccount(_))
     }
 
-    fn is_of_the_state(&self) -> bool {
+    fn is_state_conflict(&self) -> bool {
         match self {
             Self::Operation { .. }
             | Self::Busy { .. }
@@ -127,15 +129,15 @@ impl TargetError for ObserveError {
             Self::Connect(_)
             | Self::OtherAccount(_)
             | Self::Failure(_)
-            | Self::Nothing
+            | Self::NoOperation
             | Self::Scope { .. }
             | Self::Deployed(_)
-            | Self::Slow(_)
+            | Self::Timeout(_)
             | Self::Interrupted => false,
         }
     }
 
-    fn is_of_an_operation(&self) -> bool {
+    fn is_operation_error(&self) -> bool {
         matches!(self, Self::Operation { .. } | Self::Scope { .. })
     }
 
@@ -148,13 +150,17 @@ impl TargetError for ObserveError {
                 "use credentials of the pinned account, or change `account` on the trusted side"
             }
             Self::Failure(failure) => match failure.why {
-                Why::Denied => {
+                AwsErrorKind::Denied => {
                     "docs/cloudformation.md#iam-actions lists what planning and applying need"
                 }
-                Why::Credentials => "sign in again as you would for the AWS CLI",
-                Why::Throttled | Why::Unanswered => "try again",
-                Why::Capabilities => "acknowledge them: `--capabilities CAPABILITY_IAM`",
-                Why::Absent | Why::Outdated | Why::Begun | Why::Invalid | Why::Other => "",
+                AwsErrorKind::Credentials => "sign in again as you would for the AWS CLI",
+                AwsErrorKind::Throttled | AwsErrorKind::NoResponse => "try again",
+                AwsErrorKind::Capabilities => "acknowledge them: `--capabilities CAPABILITY_IAM`",
+                AwsErrorKind::NotFound
+                | AwsErrorKind::Outdated
+                | AwsErrorKind::AlreadyStarted
+                | AwsErrorKind::Invalid
+                | AwsErrorKind::Other => "",
             },
             Self::Busy { .. } => "wait until it has ended, then plan again",
             Self::Stuck { status, .. } => match status.as_str() {
@@ -168,12 +174,12 @@ impl TargetError for ObserveError {
                     "it can only be deleted: `countersign plan --stack NAME --delete`, then plan again"
                 }
             },
-            Self::Vanished | Self::Slow(_) => "try again",
+            Self::Vanished | Self::Timeout(_) => "try again",
             Self::Protected(_) => {
                 "turn off termination protection first: `aws cloudformation update-termination-protection`"
             }
             Self::Nested { .. } => "change the template of that stack instead",
-            Self::Nothing
+            Self::NoOperation
             | Self::Operation { .. }
             | Self::Scope { .. }
             | Self::Absent(_)

@@ -1,39 +1,39 @@
 //! Gathers evidence about a target's stacks: status, failures, alarms and cost.
 
-use super::Reach;
+use super::AwsConnector;
 use super::error::ObserveError;
 use crate::clock::Instant;
 use crate::config::CloudformationTarget;
-use crate::evidence::{Fact, Gathered, Question, Source, Topic};
-use crate::targets::cloudformation::client::{Event, Service, StackNow};
+use crate::evidence::{Fact, FactSet, Question, Source, Topic};
+use crate::targets::cloudformation::client::{AwsClient, LiveStack, StackEvent};
 
 /// How many events are reported per stack.
-const EVENTS: usize = 30;
+const MAX_EVENTS: usize = 30;
 /// How many stacks' events are read: those in the question first, then failed, then most recent.
-const STACKS: usize = 20;
+const MAX_STACKS: usize = 20;
 /// How many services the cost report lists.
-const SERVICES: usize = 20;
+const MAX_SERVICES: usize = 20;
 
 /// Gathers facts within the scope of the target.
 pub(super) fn gather(
     question: &Question,
     target: &CloudformationTarget,
-    reach: &Reach,
-) -> Result<Gathered, ObserveError> {
-    let service = &reach.here(target)?.service;
-    let stacks = service.stacks().map_err(|failure| reach.failed(failure))?;
-    let mut stacks: Vec<StackNow> =
+    reach: &AwsConnector,
+) -> Result<FactSet, ObserveError> {
+    let service = &reach.connection(target)?.service;
+    let stacks = service.stacks().map_err(|failure| reach.request_error(failure))?;
+    let mut stacks: Vec<LiveStack> =
         stacks.into_iter().filter(|stack| target.covers_stack(&stack.name)).collect();
     let has_failed =
-        |stack: &StackNow| stack.status.contains("FAILED") || stack.status.contains("ROLLBACK");
-    let is_named = |stack: &StackNow| question.names("Stack", "", &stack.name);
+        |stack: &LiveStack| stack.status.contains("FAILED") || stack.status.contains("ROLLBACK");
+    let is_named = |stack: &LiveStack| question.is_about("Stack", "", &stack.name);
     stacks.sort_by(|a, b| {
-        let key = |stack: &StackNow| (!is_named(stack), !has_failed(stack));
-        key(a).cmp(&key(b)).then_with(|| b.changed.cmp(&a.changed))
+        let key = |stack: &LiveStack| (!is_named(stack), !has_failed(stack));
+        key(a).cmp(&key(b)).then_with(|| b.last_updated.cmp(&a.last_updated))
     });
-    let mut gathered = Gathered::default();
+    let mut gathered = FactSet::default();
     for (at, stack) in stacks.iter().enumerate() {
-        let StackNow { name, status, reason, changed, .. } = stack;
+        let LiveStack { name, status, reason, last_updated: changed, .. } = stack;
         let topic = if has_failed(stack) { Topic::Broken } else { Topic::Changed };
         let line = format!("{status} since {changed}");
         let mut fact = Fact::new(topic, Source::Objects, format!("stack/{name}"), line);
@@ -42,44 +42,45 @@ pub(super) fn gather(
         fact.weight = if has_failed(stack) { 7 } else { 1 };
         fact.is_asked_for = is_named(stack);
         gathered.facts.push(fact);
-        if at < STACKS {
-            events(stack, service, &mut gathered);
+        if at < MAX_STACKS {
+            gather_events(stack, service, &mut gathered);
         }
     }
     match service.alarms() {
         Ok(alarms) => gathered.facts.extend(alarms.into_iter().map(|alarm| {
             let id = format!("alarm/{}", alarm.name);
-            let line = format!("in alarm: {}", alarm.watches);
+            let line = format!("in alarm: {}", alarm.metric);
             let fact = Fact::new(Topic::Slow, Source::Metrics, id, line);
             Fact { weight: 7, details: vec![alarm.reason], is_quoted: true, ..fact }
         })),
-        Err(failure) => gathered.lacks("alarms", failure.to_string()),
+        Err(failure) => gathered.record_failure("alarms", failure.to_string()),
     }
     if question.with_cost {
-        cost(service, &mut gathered);
+        gather_cost(service, &mut gathered);
     }
     Ok(gathered)
 }
 
 /// Adds a stack's latest failures, or its latest events if nothing failed.
-fn events(stack: &StackNow, service: &Service, gathered: &mut Gathered) {
+fn gather_events(stack: &LiveStack, service: &AwsClient, gathered: &mut FactSet) {
     let events = match service.events(&stack.id, "") {
         Ok(events) => events,
         Err(failure) => {
-            return gathered.lacks(format!("events of {}", stack.name), failure.to_string());
+            return gathered
+                .record_failure(format!("events of {}", stack.name), failure.to_string());
         }
     };
-    let failed: Vec<&Event> =
-        events.iter().filter(|event| event.status.contains("FAILED")).take(EVENTS).collect();
+    let failed: Vec<&StackEvent> =
+        events.iter().filter(|event| event.status.contains("FAILED")).take(MAX_EVENTS).collect();
     let (topic, weight, told) = match failed.is_empty() {
         false => (Topic::Broken, 6, failed),
-        true => (Topic::Changed, 1, events.iter().take(EVENTS).collect()),
+        true => (Topic::Changed, 1, events.iter().take(MAX_EVENTS).collect()),
     };
     if told.is_empty() {
         return;
     }
-    let line = |event: &Event| {
-        let Event { logical, kind, status, reason, .. } = event;
+    let line = |event: &StackEvent| {
+        let StackEvent { logical, kind, status, reason, .. } = event;
         format!("{logical} ({kind}) {status} {reason}").trim().to_owned()
     };
     let which = if topic == Topic::Broken { "what failed last:" } else { "the last ones:" };
@@ -90,10 +91,10 @@ fn events(stack: &StackNow, service: &Service, gathered: &mut Gathered) {
     gathered.facts.push(fact);
 }
 
-fn cost(service: &Service, gathered: &mut Gathered) {
-    let mut spent = match service.spent(Instant::now()) {
+fn gather_cost(service: &AwsClient, gathered: &mut FactSet) {
+    let mut spent = match service.cost_by_service(Instant::now()) {
         Ok(spent) => spent,
-        Err(failure) => return gathered.lacks("cost", failure.to_string()),
+        Err(failure) => return gathered.record_failure("cost", failure.to_string()),
     };
     let amount = |text: &str| text.split(' ').next().and_then(|text| text.parse::<f64>().ok());
     spent.sort_by(|a, b| amount(&b.1).unwrap_or(0.0).total_cmp(&amount(&a.1).unwrap_or(0.0)));
@@ -106,7 +107,7 @@ fn cost(service: &Service, gathered: &mut Gathered) {
     fact.weight = 2;
     fact.details = spent
         .into_iter()
-        .take(SERVICES)
+        .take(MAX_SERVICES)
         .map(|(service, spent)| format!("{service}: {spent}"))
         .collect();
     gathered.facts.push(fact);

@@ -20,8 +20,8 @@ mod desired;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::client::StackNow;
-use super::template::diff::{TemplateChange, unsaid};
+use super::client::LiveStack;
+use super::template::diff::{TemplateChange, unreported_changes};
 use super::template::secrets::Secrets;
 use super::template::unpinned;
 use crate::config::CloudformationTarget;
@@ -29,24 +29,24 @@ use crate::document::effect::{Because, Preview, PreviewState, TargetIdentity};
 use crate::document::operation::{Action, Operation, StackBody};
 use crate::document::proposal::Proposal;
 use crate::document::stack::Stack;
-use crate::objects::observed::{ObservedChange, Surroundings};
+use crate::objects::observed::{ObservedChange, RelatedObjects};
 use crate::target::Observed;
 
-pub use change_set::Made;
-pub use connection::{Here, Reach};
-pub use desired::{STUCK, is_busy};
-pub use drift::drifted;
-pub use error::{ObserveError, OtherAccount};
+pub use change_set::ChangeSetGuard;
+pub use connection::{AccountConnection, AwsConnector};
+pub use desired::{STUCK_STATUSES, is_busy};
+pub use drift::drift_notes;
+pub use error::{AccountMismatch, ObserveError};
 pub use target::StackTarget;
 
-use changes::Told;
-use create::Answer;
-use deployed::Read;
-use desired::Wanted;
-use mask::Mask;
+use changes::ChangeSetContents;
+use create::ChangeSetPreview;
+use deployed::StackDetails;
+use desired::DesiredStack;
+use mask::StackMasker;
 
 /// Why a change that no change set reports cannot be made.
-const UNSEEN: &str = "the service sees no difference, and will not make it";
+const NO_DIFFERENCE_REASON: &str = "the service sees no difference, and will not make it";
 
 /// Observes the one stack of a proposal.
 ///
@@ -55,10 +55,10 @@ const UNSEEN: &str = "the service sees no difference, and will not make it";
 pub fn observe(
     proposal: Proposal,
     target: &CloudformationTarget,
-    reach: &Reach,
+    reach: &AwsConnector,
 ) -> Result<Observed, ObserveError> {
-    let proposal = expanded(proposal, target, reach)?;
-    let (operation, body) = only(&proposal)?;
+    let proposal = expand_macros(proposal, target, reach)?;
+    let (operation, body) = single_operation(&proposal)?;
     if !target.covers_stack(&body.name) {
         let (operation, target) = (operation.id.clone(), reach.target().clone());
         return Err(ObserveError::Scope { operation, stack: body.name.clone(), target });
@@ -67,28 +67,35 @@ pub fn observe(
     if let (true, Some(now)) = (body.template.is_null(), &now) {
         create::clean_before_deletion(&here.service, now, reach);
     }
-    let now = desired::usable(now, body)?;
-    reach.saw(now.as_ref().map_or("", |now| &now.changed));
+    let now = desired::check_usable(now, body)?;
+    reach.set_last_updated(now.as_ref().map_or("", |now| &now.last_updated));
     let identity = identity(here, target, body, now.as_ref());
     let (known, asked) = std::thread::scope(|scope| {
         let read = |now| scope.spawn(move || deployed::read(now, reach, here));
         let known = now.as_ref().map(read);
-        let asked = ask(operation, body, target, now.as_ref(), (reach, here));
-        (known.map(joined), asked)
+        let asked = preview_stack(operation, body, target, now.as_ref(), (reach, here));
+        (known.map(join_thread), asked)
     });
     let (wanted, answer, made) = asked?;
     let known = known.transpose()?;
-    let of = Seen { operation, body, identity: &identity, now: now.as_ref(), reach, here };
-    let (stack, changes, unresolved) = of.all(known, wanted, answer)?;
-    made.map_or(Ok(()), |made| reach.keep(made))?;
+    let of = StackObserver {
+        operation,
+        body,
+        identity: &identity,
+        live: now.as_ref(),
+        connector: reach,
+        connection: here,
+    };
+    let (stack, changes, unresolved) = of.observe_stack(known, wanted, answer)?;
+    made.map_or(Ok(()), |made| reach.keep_or_delete(made))?;
     if reach.is_interrupted() {
         return Err(ObserveError::Interrupted);
     }
-    let masking = match masks(&stack, &changes) {
+    let masking = match has_masks(&stack, &changes) {
         true => reach.vault().key_id().to_owned(),
         false => String::new(),
     };
-    let surroundings = Surroundings { unresolved, ..Surroundings::default() };
+    let surroundings = RelatedObjects { unresolved, ..RelatedObjects::default() };
     let (files, stack) = (BTreeMap::new(), Some(stack));
     Ok(Observed {
         proposal,
@@ -99,26 +106,26 @@ pub fn observe(
         stack,
         module: None,
         masking,
-        surroundings,
+        other_objects: surroundings,
         related: None,
     })
 }
 
 /// Expands the template's macros if the proposal allows it. Macros run once, during planning; the
 /// template that is planned and deployed contains none.
-fn expanded(
+fn expand_macros(
     mut proposal: Proposal,
     target: &CloudformationTarget,
-    reach: &Reach,
+    reach: &AwsConnector,
 ) -> Result<Proposal, ObserveError> {
-    let (operation, body) = only(&proposal)?;
-    let runs = body.capabilities.iter().any(|one| one == unpinned::EXPANDS);
+    let (operation, body) = single_operation(&proposal)?;
+    let runs = body.capabilities.iter().any(|one| one == unpinned::AUTO_EXPAND);
     if !runs || !target.covers_stack(&body.name) || !unpinned::has_macros(&body.template) {
         return Ok(proposal);
     }
     let (here, now) = reach.stack(target, &body.name)?;
-    let now = desired::usable(now, body)?;
-    let wanted = Wanted::of(operation, body, target, now.as_ref(), reach.vault())?;
+    let now = desired::check_usable(now, body)?;
+    let wanted = DesiredStack::new(operation, body, target, now.as_ref(), reach.vault())?;
     let made = create::expand(operation, body, &wanted, now.as_ref(), (reach, here))?;
     for operation in &mut proposal.operations {
         if let Action::Stack(body) = &mut operation.action {
@@ -129,34 +136,34 @@ fn expanded(
 }
 
 /// Computes the desired stack and previews it. A deletion has no change set.
-fn ask(
+fn preview_stack(
     operation: &Operation,
     body: &StackBody,
     target: &CloudformationTarget,
-    now: Option<&StackNow>,
-    (reach, here): (&Reach, &Here),
-) -> Result<(Wanted, Option<Answer>, Option<Made>), ObserveError> {
+    now: Option<&LiveStack>,
+    (reach, here): (&AwsConnector, &AccountConnection),
+) -> Result<(DesiredStack, Option<ChangeSetPreview>, Option<ChangeSetGuard>), ObserveError> {
     if body.template.is_null() {
-        return Ok((Wanted::nothing(target, now), None, None));
+        return Ok((DesiredStack::for_deletion(target, now), None, None));
     }
-    let wanted = Wanted::of(operation, body, target, now, reach.vault())?;
+    let wanted = DesiredStack::new(operation, body, target, now, reach.vault())?;
     let (answer, made) = create::preview(operation, body, &wanted, now, (reach, here))?;
     Ok((wanted, Some(answer), made))
 }
 
 /// Joins a thread, propagating any panic.
-fn joined<T>(thread: std::thread::ScopedJoinHandle<'_, T>) -> T {
+fn join_thread<T>(thread: std::thread::ScopedJoinHandle<'_, T>) -> T {
     thread.join().unwrap_or_else(|fault| std::panic::resume_unwind(fault))
 }
 
 /// Returns the proposal's only operation. A plan covers one stack, which changes as a unit.
-fn only(proposal: &Proposal) -> Result<(&Operation, &StackBody), ObserveError> {
+fn single_operation(proposal: &Proposal) -> Result<(&Operation, &StackBody), ObserveError> {
     let refuse = |operation: &Operation, message: &str| {
         let (operation, message) = (operation.id.clone(), message.to_owned());
         Err(ObserveError::Operation { operation, message })
     };
     match proposal.operations.as_slice() {
-        [] => Err(ObserveError::Nothing),
+        [] => Err(ObserveError::NoOperation),
         [operation] => match &operation.action {
             Action::Stack(body) => Ok((operation, body)),
             Action::Apply(_)
@@ -167,17 +174,18 @@ fn only(proposal: &Proposal) -> Result<(&Operation, &StackBody), ObserveError> {
                 refuse(operation, "a CloudFormation target accepts only `stack` operations")
             }
         },
-        [_, second, ..] => {
-            refuse(second, "a plan has one stack, which changes as a whole: plan each stack separately")
-        }
+        [_, second, ..] => refuse(
+            second,
+            "a plan has one stack, which changes as a whole: plan each stack separately",
+        ),
     }
 }
 
 fn identity(
-    here: &Here,
+    here: &AccountConnection,
     target: &CloudformationTarget,
     body: &StackBody,
-    now: Option<&StackNow>,
+    now: Option<&LiveStack>,
 ) -> TargetIdentity {
     TargetIdentity::Cloudformation {
         partition: here.partition.clone(),
@@ -189,73 +197,81 @@ fn identity(
 }
 
 /// Whether anything in an observation is masked, so that the key matters.
-fn masks(stack: &Stack, changes: &[ObservedChange]) -> bool {
-    let in_stack = serde_json::to_string(stack).is_ok_and(|text| text.contains(mask::MARK));
-    let held = |value: &serde_json::Value| value.to_string().contains(mask::MARK);
+fn has_masks(stack: &Stack, changes: &[ObservedChange]) -> bool {
+    let in_stack = serde_json::to_string(stack).is_ok_and(|text| text.contains(mask::MASK_PREFIX));
+    let held = |value: &serde_json::Value| value.to_string().contains(mask::MASK_PREFIX);
     in_stack || changes.iter().any(|change| held(&change.before) || held(&change.after))
 }
 
 /// The context of one observation.
-struct Seen<'o> {
+struct StackObserver<'o> {
     operation: &'o Operation,
     body: &'o StackBody,
     identity: &'o TargetIdentity,
-    now: Option<&'o StackNow>,
-    reach: &'o Reach,
-    here: &'o Here,
+    live: Option<&'o LiveStack>,
+    connector: &'o AwsConnector,
+    connection: &'o AccountConnection,
 }
 
-type All = (Stack, Vec<ObservedChange>, BTreeSet<String>);
+type StackObservation = (Stack, Vec<ObservedChange>, BTreeSet<String>);
 
-impl Seen<'_> {
+impl StackObserver<'_> {
     /// Returns the stack and its changes with secrets masked.
-    fn all(
+    fn observe_stack(
         &self,
-        known: Option<Read>,
-        wanted: Wanted,
-        answer: Option<Answer>,
-    ) -> Result<All, ObserveError> {
+        known: Option<StackDetails>,
+        wanted: DesiredStack,
+        answer: Option<ChangeSetPreview>,
+    ) -> Result<StackObservation, ObserveError> {
         let none = serde_json::Value::Null;
         let template = known.as_ref().map_or(&none, |known| &known.template);
         let plain = wanted.not_secret.clone();
-        let secrets = Secrets::of(template, &self.body.template, &plain);
-        let mask = Mask { secrets: &secrets, vault: self.reach.vault(), operation: self.operation };
-        let stack_id = super::template::diff::stack(&self.body.name).id();
-        let parameters = wanted.shown(&mask, &stack_id)?;
+        let secrets = Secrets::new(template, &self.body.template, &plain);
+        let mask = StackMasker {
+            secrets: &secrets,
+            vault: self.connector.vault(),
+            operation: self.operation,
+        };
+        let stack_id = super::template::diff::stack_ref(&self.body.name).id();
+        let parameters = wanted.masked_parameters(&mask, &stack_id)?;
         let said = answer.as_ref().and_then(Option::as_ref).map(|said| &said.parameters);
-        let said = said.or(self.now.map(|now| &now.parameters));
+        let said = said.or(self.live.map(|now| &now.parameters));
         let resolved = match said {
-            Some(said) => desired::resolved(&self.body.template, said, &mask, &stack_id)?,
+            Some(said) => {
+                desired::resolved_parameters(&self.body.template, said, &mask, &stack_id)?
+            }
             None => BTreeMap::new(),
         };
         let exports = known.as_ref().map(|known| known.exports.clone()).unwrap_or_default();
-        let deployed = match (self.now, &known) {
-            (Some(now), Some(known)) => Some(known.deployed(now, &mask, &stack_id)?),
+        let deployed = match (self.live, &known) {
+            (Some(now), Some(known)) => Some(known.to_deployed(now, &mask, &stack_id)?),
             _ => None,
         };
-        let mut stack = wanted.stack(self.body, parameters, resolved, deployed, exports);
-        deployed::keep_secrets(&mut stack, mask.secrets);
-        let (changes, unresolved) = self.changes(self.identity, &mask, &mut stack, answer)?;
+        let mut stack = wanted.into_stack(self.body, parameters, resolved, deployed, exports);
+        deployed::clear_unreadable_secrets(&mut stack, mask.secrets);
+        let (changes, unresolved) =
+            self.collect_changes(self.identity, &mask, &mut stack, answer)?;
         Ok((stack, changes, unresolved))
     }
 
     /// Returns a stack's changes and what could not be resolved. `answer` is its change set, if
     /// any.
-    fn changes(
+    fn collect_changes(
         &self,
         identity: &TargetIdentity,
-        mask: &Mask<'_>,
+        mask: &StackMasker<'_>,
         stack: &mut Stack,
-        answer: Option<Answer>,
+        answer: Option<ChangeSetPreview>,
     ) -> Result<(Vec<ObservedChange>, BTreeSet<String>), ObserveError> {
         let unseen = answer.as_ref().is_some_and(|answer| answer.is_none());
-        let Told { mut said, mut changes, mut unresolved, mut inner } =
-            changes::told(identity, mask, stack, answer.flatten())?;
+        let ChangeSetContents { mut said, mut changes, mut unresolved, mut inner } =
+            changes::convert_change_set(identity, mask, stack, answer.flatten())?;
         if stack.template.is_null() {
-            inner = self.goes_along(identity, stack)?;
+            inner = self.deleted_nested_stacks(identity, stack)?;
         }
         for one in inner {
-            let (nested, more, open) = self.nested((identity, stack, mask.secrets), &one)?;
+            let (nested, more, open) =
+                self.observe_nested((identity, stack, mask.secrets), &one)?;
             if one.stays && more.is_empty() {
                 // The change set lists every existing nested stack, even an unchanged one.
                 let own = |seen: &ObservedChange| seen.resource == one.resource;
@@ -270,22 +286,22 @@ impl Seen<'_> {
             unresolved.extend(open);
         }
         stack.said = said;
-        self.can_be_kept(stack)?;
-        deployed::settle_secrets(stack, mask.secrets, &changes, unseen);
-        let rest = unsaid(identity, stack);
+        self.check_rollback_setting(stack)?;
+        deployed::infer_unchanged_secrets(stack, mask.secrets, &changes, unseen);
+        let rest = unreported_changes(identity, stack);
         let goes = stack.template.is_null();
         // A nested change set is executed with the others, even if it is empty.
         let unseen = unseen && identity == self.identity;
-        changes.extend(rest.into_iter().map(|one| self.unsaid(one, goes, unseen)));
+        changes.extend(rest.into_iter().map(|one| self.unreported_change(one, goes, unseen)));
         Ok((changes, unresolved))
     }
 
     /// Rejects replacements when rollback is disabled, which CloudFormation does not support
     /// (AWS CloudFormation User Guide, "Choose how to handle failures").
-    fn can_be_kept(&self, stack: &Stack) -> Result<(), ObserveError> {
+    fn check_rollback_setting(&self, stack: &Stack) -> Result<(), ObserveError> {
         let replaced = stack.said.iter().find(|said| said.replacement == "True");
         match (replaced, &stack.deployed) {
-            (Some(said), Some(_)) if stack.keeps() => Err(ObserveError::Operation {
+            (Some(said), Some(_)) if stack.is_rollback_disabled() => Err(ObserveError::Operation {
                 operation: self.operation.id.clone(),
                 message: format!(
                     "{} is replaced, which the service refuses with `on-failure = \"do-nothing\"`: set it to \"rollback\" in countersign.toml",
@@ -297,14 +313,14 @@ impl Seen<'_> {
     }
 
     /// Converts a template difference that the change set omits.
-    fn unsaid(&self, one: TemplateChange, goes: bool, unseen: bool) -> ObservedChange {
+    fn unreported_change(&self, one: TemplateChange, goes: bool, unseen: bool) -> ObservedChange {
         let TemplateChange { resource, before, after } = one;
         let (state, because) = match (goes, unseen) {
             (true, _) => (PreviewState::Local, Because::NoChangeSet),
-            (false, true) => (PreviewState::Blocked, UNSEEN.into()),
+            (false, true) => (PreviewState::Blocked, NO_DIFFERENCE_REASON.into()),
             (false, false) => (PreviewState::Local, Because::AbsentFromChangeSet),
         };
         let preview = Preview { state, because, by: String::new() };
-        ObservedChange::plain(&self.operation.id, resource, (before, after), preview)
+        ObservedChange::new(&self.operation.id, resource, (before, after), preview)
     }
 }

@@ -5,14 +5,16 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::changes::LATER;
-use super::create::{is_nothing, refusal, unsupported, wait};
-use super::deployed::{self, parsed};
-use super::desired::{self, STARS};
+use super::changes::KNOWN_AFTER_APPLY;
+use super::create::{
+    find_unsupported_action, has_no_changes, rejection_message, wait_for_change_set,
+};
+use super::deployed::{self, parse_template};
+use super::desired::{self, NO_ECHO_PLACEHOLDER};
 use super::error::ObserveError;
-use super::mask::Mask;
-use super::readable::OWN;
-use super::{All, Seen};
+use super::mask::StackMasker;
+use super::readable::GENERATED_PARAMETERS;
+use super::{StackObservation, StackObserver};
 use crate::document::effect::TargetIdentity;
 use crate::document::ids::ResourceId;
 use crate::document::operation::ResourceRef;
@@ -25,7 +27,7 @@ use crate::targets::cloudformation::template::references::references;
 use crate::targets::cloudformation::template::secrets::Secrets;
 
 /// A nested stack as listed in its parent's change set.
-pub(super) struct Inner {
+pub(super) struct NestedStack {
     /// Its resource in the parent stack.
     pub(super) resource: ResourceRef,
     /// Its ARN; empty if there is none yet.
@@ -36,9 +38,9 @@ pub(super) struct Inner {
     pub(super) stays: bool,
 }
 
-impl Inner {
+impl NestedStack {
     /// Returns `None` for other resource types and for a stack that is removed but retained.
-    pub(super) fn of(resource: &ResourceRef, change: &ResourceChange) -> Option<Self> {
+    pub(super) fn from_change(resource: &ResourceRef, change: &ResourceChange) -> Option<Self> {
         let goes = change.action == "Remove";
         let kept = goes && change.policy.starts_with("Retain");
         (change.kind == STACK_TYPE && !kept).then(|| Self {
@@ -49,21 +51,21 @@ impl Inner {
         })
     }
 
-    fn goes(&self) -> bool {
+    fn is_deleted(&self) -> bool {
         !self.stays && !self.physical.is_empty()
     }
 }
 
 /// The parent stack's identity, contents and secrets.
-pub(super) type Around<'a> = (&'a TargetIdentity, &'a Stack, &'a Secrets<'a>);
+pub(super) type ParentStack<'a> = (&'a TargetIdentity, &'a Stack, &'a Secrets<'a>);
 
-impl Seen<'_> {
+impl StackObserver<'_> {
     /// The nested stacks that are deleted with their parent: all except retained ones.
-    pub(super) fn goes_along(
+    pub(super) fn deleted_nested_stacks(
         &self,
         identity: &TargetIdentity,
         stack: &Stack,
-    ) -> Result<Vec<Inner>, ObserveError> {
+    ) -> Result<Vec<NestedStack>, ObserveError> {
         let (Some(deployed), TargetIdentity::Cloudformation { stack: name, stack_id, .. }) =
             (&stack.deployed, identity)
         else {
@@ -73,24 +75,34 @@ impl Seen<'_> {
             let policy = deployed.template.pointer(&format!("/Resources/{logical}/DeletionPolicy"));
             policy.and_then(Value::as_str).is_some_and(|policy| policy.starts_with("Retain"))
         };
-        let declared = nested::declared(&deployed.template).filter(|logical| !retained(logical));
+        let declared = nested::logical_ids(&deployed.template).filter(|logical| !retained(logical));
         let declared: Vec<&String> = declared.collect();
         if declared.is_empty() {
             return Ok(Vec::new());
         }
-        let own = self.here.service.resources(stack_id);
-        let own = own.map_err(|failure| self.reach.failed(failure))?;
+        let own = self.connection.service.resources(stack_id);
+        let own = own.map_err(|failure| self.connector.request_error(failure))?;
         let inner = |logical: &String| {
-            let (resource, change_set) = (diff::resource(name, STACK_TYPE, logical), String::new());
-            Some(Inner { resource, physical: own.get(logical)?.clone(), change_set, stays: false })
+            let (resource, change_set) =
+                (diff::resource_ref(name, STACK_TYPE, logical), String::new());
+            Some(NestedStack {
+                resource,
+                physical: own.get(logical)?.clone(),
+                change_set,
+                stays: false,
+            })
         };
         Ok(declared.into_iter().filter_map(inner).collect())
     }
 
     /// Observes a nested stack and its changes, recursively.
-    pub(super) fn nested(&self, around: Around<'_>, inner: &Inner) -> Result<All, ObserveError> {
-        let service = &self.here.service;
-        let failed = |failure| self.reach.failed(failure);
+    pub(super) fn observe_nested(
+        &self,
+        around: ParentStack<'_>,
+        inner: &NestedStack,
+    ) -> Result<StackObservation, ObserveError> {
+        let service = &self.connection.service;
+        let failed = |failure| self.connector.request_error(failure);
         let logical = inner.resource.name.as_str();
         let refuse = |message: String| {
             let operation = self.operation.id.clone();
@@ -101,53 +113,59 @@ impl Seen<'_> {
             "" => None,
             own => service.stack(own).map_err(failed)?,
         };
-        let known =
-            now.as_ref().map(|now| deployed::read(now, self.reach, self.here)).transpose()?;
+        let known = now
+            .as_ref()
+            .map(|now| deployed::read(now, self.connector, self.connection))
+            .transpose()?;
         let found = match inner.change_set.as_str() {
             "" => None,
-            own => Some(wait(service, own, self.reach)?),
+            own => Some(wait_for_change_set(service, own, self.connector)?),
         };
-        let unchanged = found.as_ref().is_some_and(is_nothing);
+        let unchanged = found.as_ref().is_some_and(has_no_changes);
         let template = match (&found, &known) {
             (Some(_), Some(known)) if unchanged => known.template.clone(),
             (Some(found), _) if found.status != "CREATE_COMPLETE" => {
-                return refuse(refusal(&self.reach.vault().filter(&found.reason)));
+                return refuse(rejection_message(&self.connector.vault().redact(&found.reason)));
             }
-            (Some(found), _) => match unsupported(found) {
+            (Some(found), _) => match find_unsupported_action(found) {
                 Some(other) => return refuse(other),
-                None => parsed(&service.processed(&found.id).map_err(failed)?)?,
+                None => parse_template(&service.processed_template(&found.id).map_err(failed)?)?,
             },
-            (None, _) if inner.goes() => Value::Null,
+            (None, _) if inner.is_deleted() => Value::Null,
             (None, _) => {
                 let message = "the service does not say what it would do; make it a stack with a plan of its own";
                 return refuse(message.to_owned());
             }
         };
-        let mut identity = nested::inside(around.0, logical);
+        let mut identity = nested::child_identity(around.0, logical);
         if let TargetIdentity::Cloudformation { stack_id, .. } = &mut identity {
             stack_id.clone_from(&inner.physical);
         }
         let TargetIdentity::Cloudformation { stack: name, .. } = &identity else {
             return refuse("its target is of another kind".to_owned());
         };
-        let id = diff::stack(name).id();
+        let id = diff::stack_ref(name).id();
         let none = Value::Null;
         let before = known.as_ref().map_or(&none, |known| &known.template);
-        let secrets = Secrets::of(before, &template, &around.1.not_secret);
-        if let Some(crossing) = crossing(around, logical, &secrets, &template) {
+        let secrets = Secrets::new(before, &template, &around.1.not_secret);
+        if let Some(crossing) = find_secret_leak(around, logical, &secrets, &template) {
             return refuse(crossing);
         }
-        let secrets = secrets.and(&around.2.handed_to(logical));
-        let mask = Mask { secrets: &secrets, vault: self.reach.vault(), operation: self.operation };
+        let secrets = secrets.with_parameters(&around.2.passed_to(logical));
+        let mask = StackMasker {
+            secrets: &secrets,
+            vault: self.connector.vault(),
+            operation: self.operation,
+        };
         let given = found.as_ref().map(|found| found.parameters.clone()).unwrap_or_default();
         let deployed = match (&now, &known) {
-            (Some(now), Some(known)) => Some(known.deployed(now, &mask, &id)?),
+            (Some(now), Some(known)) => Some(known.to_deployed(now, &mask, &id)?),
             _ => None,
         };
         let mut stack = Stack {
             template: mask.template(&id, template.clone())?,
-            parameters: parameters(&given, around.1, logical, &mask, &id)?,
-            resolved: desired::resolved(&template, &given, &mask, &id)?,
+            parameters: masked_parameters(&given, around.1, logical, &mask, &id)?,
+            resolved: desired::resolved_parameters(&template, &given, &mask, &id)?,
             // These settings are inherited from the parent.
             role: String::new(),
             notifications: Vec::new(),
@@ -170,22 +188,22 @@ impl Seen<'_> {
             exports: known.as_ref().map(|known| known.exports.clone()).unwrap_or_default(),
             nested: BTreeMap::new(),
         };
-        deployed::keep_secrets(&mut stack, mask.secrets);
+        deployed::clear_unreadable_secrets(&mut stack, mask.secrets);
         let answer = found.map(|found| (!unchanged).then_some(found));
-        let (changes, unresolved) = self.changes(&identity, &mask, &mut stack, answer)?;
+        let (changes, unresolved) = self.collect_changes(&identity, &mask, &mut stack, answer)?;
         Ok((stack, changes, unresolved))
     }
 }
 
 /// The value that a template passes to a nested stack's parameter.
-fn given<'t>(template: &'t Value, logical: &str, parameter: &str) -> Option<&'t Value> {
+fn passed_value<'t>(template: &'t Value, logical: &str, parameter: &str) -> Option<&'t Value> {
     let at = ["Resources", logical, "Properties", "Parameters", parameter];
     at.iter().try_fold(template, |value, name| value.get(name))
 }
 
 /// Finds a value passed between parent and nested stack that is secret in only one of them.
-fn crossing(
-    (_, around, marks): Around<'_>,
+fn find_secret_leak(
+    (_, around, marks): ParentStack<'_>,
     logical: &str,
     secrets: &Secrets<'_>,
     template: &Value,
@@ -198,8 +216,8 @@ fn crossing(
         text || named.any(|one| declared.is_some_and(|all| all.get(&one.name).is_some()))
     };
     let clear = secrets.parameters().iter().find(|name| {
-        given(&around.template, logical, name)
-            .is_some_and(|value| plain(value) && !marks.is_in(value))
+        passed_value(&around.template, logical, name)
+            .is_some_and(|value| plain(value) && !marks.is_referenced_in(value))
     });
     if let Some(name) = clear {
         return Some(format!(
@@ -207,7 +225,8 @@ fn crossing(
         ));
     }
     let outputs = template.get("Outputs").and_then(Value::as_object).into_iter().flatten();
-    let mut hidden = outputs.filter(|(_, output)| secrets.is_in(output)).map(|(name, _)| name);
+    let mut hidden =
+        outputs.filter(|(_, output)| secrets.is_referenced_in(output)).map(|(name, _)| name);
     let uses = references(&around.template);
     let used = |name: &&String| {
         let attribute = format!("Outputs.{name}");
@@ -220,26 +239,34 @@ fn crossing(
 }
 
 /// The parameters passed by the parent. Null means hidden, or unknown until deploy time.
-fn parameters(
+fn masked_parameters(
     all: &BTreeMap<String, Parameter>,
     around: &Stack,
     logical: &str,
-    mask: &Mask<'_>,
+    mask: &StackMasker<'_>,
     stack: &ResourceId,
 ) -> Result<BTreeMap<String, Value>, ObserveError> {
     // A new stack gets a different ID in every preview.
     let is_new = |name: &str| {
-        let words = given(&around.template, logical, name).map(references).unwrap_or_default();
+        let words =
+            passed_value(&around.template, logical, name).map(references).unwrap_or_default();
         around.deployed.is_none()
             && words.iter().any(|one| {
                 let above = around.parameters.get(&one.name);
-                OWN.contains(&one.name.as_str()) || above.is_some_and(Value::is_null)
+                GENERATED_PARAMETERS.contains(&one.name.as_str())
+                    || above.is_some_and(Value::is_null)
             })
     };
     let mut shown = BTreeMap::new();
     for (name, parameter) in all {
         let value = match parameter.value.as_str() {
-            hidden if hidden == STARS || hidden.contains(LATER) || is_new(name) => Value::Null,
+            hidden
+                if hidden == NO_ECHO_PLACEHOLDER
+                    || hidden.contains(KNOWN_AFTER_APPLY)
+                    || is_new(name) =>
+            {
+                Value::Null
+            }
             text => mask.parameter(stack, name, text)?,
         };
         shown.insert(name.clone(), value);

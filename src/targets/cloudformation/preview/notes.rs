@@ -4,29 +4,33 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{Reach, drift};
+use super::{AwsConnector, drift_notes};
 use crate::config::CloudformationTarget;
 use crate::document::effect::{Change, Effect};
 use crate::targets::cloudformation::model::lost_exports;
-use crate::targets::cloudformation::template::nested::Place;
+use crate::targets::cloudformation::template::nested::StackNode;
 
-pub(super) fn notes(effect: &Effect, target: &CloudformationTarget, reach: &Reach) -> Vec<String> {
-    let told = told_by_outputs(effect).into_iter().chain(importers(effect));
-    told.chain(drifted(effect, target, reach)).collect()
+pub(super) fn notes(
+    effect: &Effect,
+    target: &CloudformationTarget,
+    reach: &AwsConnector,
+) -> Vec<String> {
+    let told = secret_output_notes(effect).into_iter().chain(importers_note(effect));
+    told.chain(drift_notes(effect, target, reach)).collect()
 }
 
 /// Warns about new or changed outputs that reveal a secret.
-fn told_by_outputs(effect: &Effect) -> Vec<String> {
+fn secret_output_notes(effect: &Effect) -> Vec<String> {
     let Some(stack) = &effect.stack else { return Vec::new() };
     let mut notes = Vec::new();
-    for place in Place::all(&effect.target, stack) {
+    for place in StackNode::all(&effect.target, stack) {
         let outputs =
             |template: &Value| template.get("Outputs").and_then(Value::as_object).cloned();
         let deployed = place.stack.deployed.as_ref();
         let known = deployed.and_then(|deployed| outputs(&deployed.template)).unwrap_or_default();
         let secrets = place.secrets();
         for (name, output) in outputs(&place.stack.template).unwrap_or_default() {
-            let tells = output.get("Value").is_some_and(|value| secrets.is_in(value));
+            let tells = output.get("Value").is_some_and(|value| secrets.is_referenced_in(value));
             if tells && known.get(&name) != Some(&output) {
                 notes.push(format!(
                     "Output {name} reveals a secret value to anyone who can describe the stack."
@@ -38,9 +42,9 @@ fn told_by_outputs(effect: &Effect) -> Vec<String> {
 }
 
 /// Names the stacks that must be applied first because they import an export that is being removed.
-fn importers(effect: &Effect) -> Option<String> {
+fn importers_note(effect: &Effect) -> Option<String> {
     let stack = effect.stack.as_ref()?;
-    let places = Place::all(&effect.target, stack);
+    let places = StackNode::all(&effect.target, stack);
     let importers: BTreeSet<&str> = places
         .iter()
         .flat_map(|place| {

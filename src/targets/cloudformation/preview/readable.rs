@@ -7,21 +7,21 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
 
-use super::changes::LATER;
+use super::changes::KNOWN_AFTER_APPLY;
 use crate::custody::vault;
 use crate::document::ids::Pointer;
 use crate::document::stack::Stack;
-use crate::targets::cloudformation::template::Filled;
-use crate::targets::cloudformation::template::pointers::{landed, settled};
-use crate::targets::cloudformation::template::references::{function, references};
+use crate::targets::cloudformation::template::TemplateResolver;
+use crate::targets::cloudformation::template::pointers::{enclosing_expression, locate_in_object};
+use crate::targets::cloudformation::template::references::{as_intrinsic, references};
 
 /// Pseudo parameters that CloudFormation generates: the stack ID, and a nested stack's name.
-pub(super) const OWN: [&str; 2] = ["AWS::StackId", "AWS::StackName"];
+pub(super) const GENERATED_PARAMETERS: [&str; 2] = ["AWS::StackId", "AWS::StackName"];
 /// The name prefix of base64-encoded properties.
-const ENCODED: &str = "UserData";
+const BASE64_PROPERTY: &str = "UserData";
 
 /// Normalizes one resource of a change set.
-pub(super) struct Readable<'s> {
+pub(super) struct ResourceNormalizer<'s> {
     pub(super) logical: &'s str,
     /// Whether the change set creates the stack.
     pub(super) new: bool,
@@ -31,10 +31,10 @@ pub(super) struct Readable<'s> {
 }
 
 /// The resource from the change set, its raw template, and its resolved template.
-type Side<'a> = (&'a mut Value, Option<&'a Value>, &'a Filled<'a>);
+type Side<'a> = (&'a mut Value, Option<&'a Value>, &'a TemplateResolver<'a>);
 
-impl Readable<'_> {
-    pub(super) fn make(&self, before: Side<'_>, after: Side<'_>) {
+impl ResourceNormalizer<'_> {
+    pub(super) fn normalize(&self, before: Side<'_>, after: Side<'_>) {
         decode(before.0);
         decode(after.0);
         let (object, Some(template), filled) = after else { return };
@@ -47,26 +47,31 @@ impl Readable<'_> {
         // The paths to rewrite, each with the masks of the supplied secrets that it uses.
         let mut places: BTreeMap<Pointer, Map<String, Value>> = BTreeMap::new();
         for one in references(declared) {
-            let Some(at) = landed(object, &settled(declared, &one.at)) else { continue };
-            let script = at.segments().any(|name| name.starts_with(ENCODED));
+            let Some(at) = locate_in_object(object, &enclosing_expression(declared, &one.at))
+            else {
+                continue;
+            };
+            let script = at.segments().any(|name| name.starts_with(BASE64_PROPERTY));
             // An unchanged secret is represented by its name alone, any other by its mask.
             let kept = self
                 .stack
                 .parameters
                 .get(&one.name)
                 .is_some_and(|value| value.is_null() || (self.new && !value.is_string()));
-            let later =
-                object.pointer(at.as_str()).is_some_and(|value| value.to_string().contains(LATER));
+            let later = object
+                .pointer(at.as_str())
+                .is_some_and(|value| value.to_string().contains(KNOWN_AFTER_APPLY));
             // A stack nested in a new one can also receive such an ID as a parameter.
             let unknown = self.stack.parameters.get(&one.name).is_some_and(Value::is_null);
-            let own = self.new && (unknown || OWN.contains(&one.name.as_str()));
+            let own = self.new && (unknown || GENERATED_PARAMETERS.contains(&one.name.as_str()));
             // Masking the whole string would also hide the text around the secret, such as code.
             let text = self.secret.contains(&one.name)
                 && asked
                     .pointer(at.as_str())
-                    .and_then(function)
+                    .and_then(as_intrinsic)
                     .is_some_and(|(name, _)| matches!(name, "Fn::Sub" | "Fn::Join"));
-            let given = self.stack.parameters.get(&one.name).filter(|_| !kept).and_then(mask);
+            let given =
+                self.stack.parameters.get(&one.name).filter(|_| !kept).and_then(parameter_mask);
             if own || ((script || text) && (kept || later || given.is_some())) {
                 let masks = places.entry(at).or_default();
                 masks.extend(given.map(|mask| (one.name, mask)));
@@ -80,13 +85,13 @@ impl Readable<'_> {
                 continue;
             }
             if let Some(value) = object.pointer_mut(at.as_str()) {
-                *value = with(joined(words), masks);
+                *value = with_masks(join_to_sub(words), masks);
             }
             let then = old.as_ref().and_then(|old| old.pointer(at.as_str()));
             if let (Some(value), Some(then)) = (before.0.pointer_mut(at.as_str()), then)
                 && !references(then).is_empty()
             {
-                *value = joined(then);
+                *value = join_to_sub(then);
             }
         }
     }
@@ -99,7 +104,11 @@ fn decode(value: &mut Value) {
         Value::Array(items) => items.iter_mut().for_each(decode),
         Value::Object(members) => {
             for (name, inner) in members {
-                match inner.as_str().filter(|_| name.starts_with(ENCODED)).and_then(text_of) {
+                match inner
+                    .as_str()
+                    .filter(|_| name.starts_with(BASE64_PROPERTY))
+                    .and_then(decode_text)
+                {
                     Some(text) => *inner = json!({"Fn::Base64": text}),
                     None => decode(inner),
                 }
@@ -109,37 +118,37 @@ fn decode(value: &mut Value) {
 }
 
 /// Decodes base64 text; `None` if it is binary or not canonically encoded.
-fn text_of(encoded: &str) -> Option<String> {
+fn decode_text(encoded: &str) -> Option<String> {
     let text = String::from_utf8(STANDARD.decode(encoded).ok()?).ok()?;
     let odd = |c: char| c.is_control() && !matches!(c, '\n' | '\r' | '\t');
     (!text.is_empty() && !text.contains(odd)).then_some(text)
 }
 
 /// The mask of a supplied secret parameter.
-fn mask(value: &Value) -> Option<Value> {
+fn parameter_mask(value: &Value) -> Option<Value> {
     let mask = value.pointer("/$secret/value").unwrap_or(value);
     vault::is_masked(mask).then(|| mask.clone())
 }
 
 /// Adds masks as the variables of an `Fn::Sub`.
-fn with(text: Value, masks: Map<String, Value>) -> Value {
-    match function(&text) {
+fn with_masks(text: Value, masks: Map<String, Value>) -> Value {
+    match as_intrinsic(&text) {
         _ if masks.is_empty() => text,
-        Some(("Fn::Base64", inner)) => json!({"Fn::Base64": with(inner.clone(), masks)}),
+        Some(("Fn::Base64", inner)) => json!({"Fn::Base64": with_masks(inner.clone(), masks)}),
         Some(("Fn::Sub", Value::String(words))) => json!({"Fn::Sub": [words, masks]}),
         Some(_) | None => text,
     }
 }
 
 /// Rewrites an `Fn::Join` as an equivalent `Fn::Sub` with `${Name}` placeholders.
-fn joined(value: &Value) -> Value {
-    let Some((name, argument)) = function(value) else {
+fn join_to_sub(value: &Value) -> Value {
+    let Some((name, argument)) = as_intrinsic(value) else {
         return value.clone();
     };
     let parts = match (name, argument.as_array().map(Vec::as_slice)) {
-        ("Fn::Base64", _) => return json!({"Fn::Base64": joined(argument)}),
+        ("Fn::Base64", _) => return json!({"Fn::Base64": join_to_sub(argument)}),
         ("Fn::Join", Some([Value::String(between), Value::Array(parts)])) => {
-            let texts: Option<Vec<String>> = parts.iter().map(part).collect();
+            let texts: Option<Vec<String>> = parts.iter().map(sub_fragment).collect();
             texts.map(|texts| texts.join(&between.replace("${", "${!")))
         }
         _ => None,
@@ -147,8 +156,8 @@ fn joined(value: &Value) -> Value {
     parts.map_or_else(|| value.clone(), |text| json!({"Fn::Sub": text}))
 }
 
-fn part(value: &Value) -> Option<String> {
-    match (value, function(value)) {
+fn sub_fragment(value: &Value) -> Option<String> {
+    match (value, as_intrinsic(value)) {
         (Value::String(text), _) => Some(text.replace("${", "${!")),
         (_, Some(("Ref", Value::String(name)))) => Some(format!("${{{name}}}")),
         (_, Some(("Fn::GetAtt", Value::Array(names)))) => {
@@ -179,9 +188,12 @@ mod tests {
         let masks = || Map::from_iter([("Pw".to_owned(), json!("hmac-sha256:1"))]);
         let text = || json!({"Fn::Sub": "run ${Pw}"});
         let wanted = json!({"Fn::Sub": ["run ${Pw}", {"Pw": "hmac-sha256:1"}]});
-        assert_eq!(with(text(), masks()), wanted);
-        assert_eq!(with(json!({"Fn::Base64": text()}), masks()), json!({"Fn::Base64": wanted}));
-        assert_eq!(with(text(), Map::new()), text());
+        assert_eq!(with_masks(text(), masks()), wanted);
+        assert_eq!(
+            with_masks(json!({"Fn::Base64": text()}), masks()),
+            json!({"Fn::Base64": wanted})
+        );
+        assert_eq!(with_masks(text(), Map::new()), text());
     }
 
     #[test]
@@ -189,6 +201,6 @@ mod tests {
         let value = json!({"Fn::Base64": {"Fn::Join": ["\n",
             ["#!/bin/sh", "echo ${HOME}", {"Ref": "Queue"}, {"Fn::GetAtt": ["Queue", "Arn"]}]]}});
         let text = "#!/bin/sh\necho ${!HOME}\n${Queue}\n${Queue.Arn}";
-        assert_eq!(joined(&value), json!({"Fn::Base64": {"Fn::Sub": text}}));
+        assert_eq!(join_to_sub(&value), json!({"Fn::Base64": {"Fn::Sub": text}}));
     }
 }

@@ -1,10 +1,10 @@
 //! Implements `Preview` for CloudFormation.
 
-use super::{Reach, evidence, notes, observe};
+use super::{AwsConnector, evidence, notes, observe};
 use crate::config::CloudformationTarget;
 use crate::document::effect::Effect;
 use crate::document::proposal::Proposal;
-use crate::evidence::{Gathered, Question};
+use crate::evidence::{FactSet, Question};
 use crate::target::{ObserveError, Observed, Preview};
 
 /// A set of stacks in one account and region.
@@ -13,24 +13,24 @@ pub struct StackTarget<'a> {
     /// The target's trusted configuration.
     pub target: &'a CloudformationTarget,
     /// The connection to its account.
-    pub reach: Reach,
+    pub connector: AwsConnector,
 }
 
 impl Preview for StackTarget<'_> {
     fn identify(&self) -> Result<(), ObserveError> {
-        self.reach.here(self.target)?;
+        self.connector.connection(self.target)?;
         Ok(())
     }
 
     fn observe(&self, proposal: Proposal) -> Result<Observed, ObserveError> {
-        Ok(observe(proposal, self.target, &self.reach)?)
+        Ok(observe(proposal, self.target, &self.connector)?)
     }
 
-    fn evidence(&self, question: &Question) -> Result<Gathered, ObserveError> {
-        Ok(evidence::gather(question, self.target, &self.reach)?)
+    fn evidence(&self, question: &Question) -> Result<FactSet, ObserveError> {
+        Ok(evidence::gather(question, self.target, &self.connector)?)
     }
 
     fn notes(&self, effect: &Effect) -> Vec<String> {
-        notes::notes(effect, self.target, &self.reach)
+        notes::notes(effect, self.target, &self.connector)
     }
 }

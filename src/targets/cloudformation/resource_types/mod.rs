@@ -5,9 +5,11 @@ pub(crate) mod tables;
 
 use serde_json::Value;
 
-use crate::document::json::{is_on, list, text, yes};
+use crate::document::json::{is_on, is_true_at, list, text};
 use crate::document::stack::Said;
-use crate::targets::cloudformation::resource_types::tables::{Names, PROPERTIES, TYPES, has};
+use crate::targets::cloudformation::resource_types::tables::{
+    NameTable, PROPERTIES, TYPES, lists_property,
+};
 
 /// What deleting a resource puts at risk. A type can have several; the most severe wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,7 +19,7 @@ pub(crate) enum DataRetention {
     /// Stores data, and AWS refuses to delete it unless it is empty.
     Guarded,
     /// May store data in attached storage.
-    Maybe,
+    AttachedStorage,
     /// Clients use a name or address that a replacement would not have.
     Endpoint,
     /// Others depend on it, but a replacement works just as well.
@@ -32,7 +34,7 @@ pub(crate) enum DataRetention {
 
 /// Returns all categories of a type. They can depend on the resource, `object`: an instance in a
 /// database cluster stores no data of its own.
-pub(crate) fn sorts(kind: &str, object: &Value) -> Vec<DataRetention> {
+pub(crate) fn categories(kind: &str, object: &Value) -> Vec<DataRetention> {
     let Some(name) = kind.strip_prefix("AWS::") else { return vec![DataRetention::Custom] };
     let Some((service, name)) = name.split_once("::") else { return vec![DataRetention::Unknown] };
     if kind == "AWS::CloudFormation::CustomResource" {
@@ -50,11 +52,11 @@ pub(crate) fn sorts(kind: &str, object: &Value) -> Vec<DataRetention> {
         }
         _ => {}
     }
-    let among = |table: &Names| is_among(table, service, name);
+    let among = |table: &NameTable| lists_name(table, service, name);
     let tables = [
         (DataRetention::Data, among(&TYPES.data)),
         (DataRetention::Guarded, among(&TYPES.guarded)),
-        (DataRetention::Maybe, among(&TYPES.maybe)),
+        (DataRetention::AttachedStorage, among(&TYPES.maybe)),
         (DataRetention::Endpoint, among(&TYPES.endpoint)),
         (DataRetention::Needed, among(&TYPES.needed)),
     ];
@@ -67,31 +69,31 @@ pub(crate) fn sorts(kind: &str, object: &Value) -> Vec<DataRetention> {
     }
 }
 
-fn is_among(table: &Names, service: &str, name: &str) -> bool {
-    let rows = table.iter().filter(|(known, _)| fits(known, service));
-    rows.flat_map(|(_, names)| names).any(|known| fits(known, name))
+fn lists_name(table: &NameTable, service: &str, name: &str) -> bool {
+    let rows = table.iter().filter(|(known, _)| matches_pattern(known, service));
+    rows.flat_map(|(_, names)| names).any(|known| matches_pattern(known, name))
 }
 
 /// Whether a table lists a fully qualified type.
-fn is_in(table: &Names, kind: &str) -> bool {
+fn lists_type(table: &NameTable, kind: &str) -> bool {
     let parts = kind.strip_prefix("AWS::").and_then(|name| name.split_once("::"));
-    parts.is_some_and(|(service, name)| is_among(table, service, name))
+    parts.is_some_and(|(service, name)| lists_name(table, service, name))
 }
 
 /// Whether AWS deletes a resource only if nothing uses it.
-pub(crate) fn is_unused(kind: &str, object: &Value) -> bool {
+pub(crate) fn is_deleted_only_if_unused(kind: &str, object: &Value) -> bool {
     // A deployment that created its own stage may delete the stage too.
-    is_in(&TYPES.unused, kind) && object.pointer("/Properties/StageName").is_none()
+    lists_type(&TYPES.unused, kind) && object.pointer("/Properties/StageName").is_none()
 }
 
 /// Whether a replacement adds a revision while users of the old one keep running.
 pub(crate) fn is_revision(kind: &str) -> bool {
-    is_in(&TYPES.revisions, kind)
+    lists_type(&TYPES.revisions, kind)
 }
 
 /// Whether a resource is updated in place although the change set reports a conditional
 /// replacement, as it does for some properties that never cause one.
-pub(crate) fn stays(said: &Said, after: &Value) -> bool {
+pub(crate) fn is_updated_in_place(said: &Said, after: &Value) -> bool {
     let replaces = after.pointer("/UpdatePolicy/AutoScalingReplacingUpdate/WillReplace");
     // An unresolved value may turn out to be true.
     if replaces.is_some_and(|value| *value != Value::Bool(false) && *value != "false") {
@@ -99,7 +101,8 @@ pub(crate) fn stays(said: &Said, after: &Value) -> bool {
     }
     let mut open =
         said.details.iter().filter(|detail| !["", "Never"].contains(&&*detail.recreation));
-    let in_place = |property: &str| has(&PROPERTIES.in_place, &said.resource.kind, property);
+    let in_place =
+        |property: &str| lists_property(&PROPERTIES.in_place, &said.resource.kind, property);
     said.details.iter().any(|detail| detail.recreation == "Conditionally")
         && open.all(|detail| {
             detail.recreation == "Conditionally"
@@ -110,7 +113,7 @@ pub(crate) fn stays(said: &Said, after: &Value) -> bool {
 /// Whether replacing this type loses no data and interrupts nothing else.
 pub(crate) fn is_stateless(kind: &str) -> bool {
     matches!(
-        sorts(kind, &Value::Null).as_slice(),
+        categories(kind, &Value::Null).as_slice(),
         [DataRetention::Stateless | DataRetention::Needed]
     )
 }
@@ -119,7 +122,7 @@ pub(crate) fn is_stateless(kind: &str) -> bool {
 /// they are unaffected.
 ///
 /// Source: AWS CloudFormation Template Reference, the properties below.
-pub(crate) fn is_held(object: &Value) -> bool {
+pub(crate) fn is_deletion_protected(object: &Value) -> bool {
     let on = |name: &str| {
         let at = format!("/Properties/{name}");
         let word = text(object, &at);
@@ -168,13 +171,13 @@ pub(crate) fn is_protected_balancer(object: &Value) -> bool {
 
 /// Whether a resource stores or may store data.
 pub(crate) fn is_stateful(kind: &str, object: &Value) -> bool {
-    let held = [DataRetention::Data, DataRetention::Guarded, DataRetention::Maybe];
-    sorts(kind, object).iter().any(|sort| held.contains(sort))
+    let held = [DataRetention::Data, DataRetention::Guarded, DataRetention::AttachedStorage];
+    categories(kind, object).iter().any(|sort| held.contains(sort))
 }
 
 /// Whether a guarded resource is configured to be deleted along with its contents.
-pub(crate) fn is_emptied(kind: &str, object: &Value) -> bool {
-    kind == "AWS::ECR::Repository" && yes(object, "/Properties/EmptyOnDelete")
+pub(crate) fn is_emptied_on_delete(kind: &str, object: &Value) -> bool {
+    kind == "AWS::ECR::Repository" && is_true_at(object, "/Properties/EmptyOnDelete")
 }
 
 /// Whether deleting a type can leave a snapshot. For others that policy means deletion.
@@ -195,7 +198,7 @@ pub(crate) fn can_snapshot(kind: &str) -> bool {
 }
 
 /// Whether a resource has no redundancy, so that interrupting it causes an outage.
-pub(crate) fn is_single(kind: &str, after: &Value) -> bool {
+pub(crate) fn is_single_instance(kind: &str, after: &Value) -> bool {
     match kind {
         "AWS::EC2::Instance" | "AWS::Redshift::Cluster" => true,
         "AWS::RDS::DBInstance" => !is_on(after, "/Properties/MultiAZ"),
@@ -205,7 +208,7 @@ pub(crate) fn is_single(kind: &str, after: &Value) -> bool {
 }
 
 /// Whether a name matches a pattern with at most one `*` wildcard.
-pub(crate) fn fits(pattern: &str, name: &str) -> bool {
+pub(crate) fn matches_pattern(pattern: &str, name: &str) -> bool {
     match pattern.split_once('*') {
         None => pattern == name,
         Some((start, end)) => {
@@ -232,7 +235,11 @@ mod tests {
             ("AWS::RDS::DBInstance", &null, &[DataRetention::Data]),
             ("AWS::RDS::DBInstance", &member, &[DataRetention::Endpoint]),
             ("AWS::S3::Bucket", &null, &[DataRetention::Guarded]),
-            ("AWS::EC2::Instance", &null, &[DataRetention::Maybe, DataRetention::Endpoint]),
+            (
+                "AWS::EC2::Instance",
+                &null,
+                &[DataRetention::AttachedStorage, DataRetention::Endpoint],
+            ),
             ("AWS::EC2::TransitGatewayRoute", &null, &[DataRetention::Endpoint]),
             ("AWS::S3::BucketPolicy", &null, &[DataRetention::Needed]),
             ("AWS::IAM::ManagedPolicy", &null, &[DataRetention::Needed]),
@@ -250,7 +257,7 @@ mod tests {
             ("Custom::Thing", &null, &[DataRetention::Custom]),
             ("Datadog::Monitors::Monitor", &null, &[DataRetention::Custom]),
         ] {
-            assert_eq!(sorts(kind, object), wanted, "{kind}");
+            assert_eq!(categories(kind, object), wanted, "{kind}");
         }
         assert!(is_stateless("AWS::CDK::Metadata") && !is_stateless("AWS::S3::Bucket"));
     }

@@ -6,31 +6,31 @@ use std::sync::LazyLock;
 use serde::Deserialize;
 
 /// Names by service, or properties by type.
-pub(crate) type Names = BTreeMap<String, Vec<String>>;
+pub(crate) type NameTable = BTreeMap<String, Vec<String>>;
 
 /// The contents of `types.toml`, which documents each table.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Types {
-    pub(crate) data: Names,
-    pub(crate) guarded: Names,
-    pub(crate) maybe: Names,
-    pub(crate) endpoint: Names,
-    pub(crate) needed: Names,
-    pub(crate) unused: Names,
-    pub(crate) revisions: Names,
-    pub(crate) stateless: Names,
+pub(crate) struct TypeTables {
+    pub(crate) data: NameTable,
+    pub(crate) guarded: NameTable,
+    pub(crate) maybe: NameTable,
+    pub(crate) endpoint: NameTable,
+    pub(crate) needed: NameTable,
+    pub(crate) unused: NameTable,
+    pub(crate) revisions: NameTable,
+    pub(crate) stateless: NameTable,
 }
 
 /// The contents of `properties.toml`, which documents each table.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
-pub(crate) struct Properties {
+pub(crate) struct PropertyTables {
     pub(crate) off: Vec<Switch>,
-    pub(crate) replaces: Vec<Replaces>,
+    pub(crate) replaces: Vec<ReplacementRule>,
     pub(crate) routes: Vec<String>,
-    pub(crate) interrupts: Names,
-    pub(crate) in_place: Names,
+    pub(crate) interrupts: NameTable,
+    pub(crate) in_place: NameTable,
 }
 
 /// A count or setting that can turn a resource off.
@@ -44,13 +44,13 @@ pub(crate) struct Switch {
     /// The value that means "off", in addition to 0 and false.
     #[serde(default)]
     pub(crate) value: String,
-    pub(crate) effect: Off,
+    pub(crate) effect: OffEffect,
 }
 
 /// What a switch does when it is turned off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Off {
+pub(crate) enum OffEffect {
     /// It stops.
     Stops,
     /// It can stop.
@@ -62,7 +62,7 @@ pub(crate) enum Off {
 /// A property whose change replaces the data store, unless the update policy enables `unless`.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Replaces {
+pub(crate) struct ReplacementRule {
     #[serde(rename = "type")]
     pub(crate) kind: String,
     pub(crate) property: String,
@@ -70,13 +70,13 @@ pub(crate) struct Replaces {
 }
 
 // Unlisted types count as unknown, so a file that fails to parse permits nothing.
-pub(crate) static TYPES: LazyLock<Types> =
+pub(crate) static TYPES: LazyLock<TypeTables> =
     LazyLock::new(|| toml::from_str(include_str!("types.toml")).unwrap_or_default());
-pub(crate) static PROPERTIES: LazyLock<Properties> =
+pub(crate) static PROPERTIES: LazyLock<PropertyTables> =
     LazyLock::new(|| toml::from_str(include_str!("properties.toml")).unwrap_or_default());
 
 /// Whether a table lists a property for a type.
-pub(crate) fn has(table: &Names, kind: &str, property: &str) -> bool {
+pub(crate) fn lists_property(table: &NameTable, kind: &str, property: &str) -> bool {
     table.get(kind).is_some_and(|names| names.iter().any(|name| name == property || name == "*"))
 }
 
@@ -88,12 +88,13 @@ mod tests {
 
     #[test]
     fn the_tables_are_read_and_name_each_type_once() {
-        let types: Types = toml::from_str(include_str!("types.toml")).unwrap();
-        let properties: Properties = toml::from_str(include_str!("properties.toml")).unwrap();
+        let types: TypeTables = toml::from_str(include_str!("types.toml")).unwrap();
+        let properties: PropertyTables = toml::from_str(include_str!("properties.toml")).unwrap();
         let word = |name: &str| {
             !name.is_empty() && name.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'*')
         };
-        let Types { data, guarded, maybe, endpoint, needed, unused, revisions, stateless } = types;
+        let TypeTables { data, guarded, maybe, endpoint, needed, unused, revisions, stateless } =
+            types;
         for table in [data, guarded, maybe, endpoint, needed, unused, revisions, stateless] {
             assert!(!table.is_empty());
             for (service, names) in table {
@@ -102,7 +103,7 @@ mod tests {
                 assert_eq!(once.len(), names.len(), "{service}");
             }
         }
-        let Properties { off, replaces, routes, interrupts, in_place } = properties;
+        let PropertyTables { off, replaces, routes, interrupts, in_place } = properties;
         let kinds = off.iter().map(|one| &one.kind).chain(replaces.iter().map(|one| &one.kind));
         for kind in kinds.chain(&routes).chain(interrupts.keys()).chain(in_place.keys()) {
             let parts: Vec<&str> = kind.split("::").collect();

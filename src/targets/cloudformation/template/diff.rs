@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value, json};
 
-use super::resolve::{Filled, same};
+use super::resolve::{TemplateResolver, is_equivalent};
 use crate::document::effect::TargetIdentity;
 use crate::document::operation::ResourceRef;
 use crate::document::stack::{Deployed, STACK_API, Stack};
@@ -25,7 +25,7 @@ pub struct TemplateChange {
 }
 
 /// The reference that identifies a stack's resource in a plan.
-pub fn resource(stack: &str, kind: &str, logical: &str) -> ResourceRef {
+pub fn resource_ref(stack: &str, kind: &str, logical: &str) -> ResourceRef {
     ResourceRef {
         api_version: STACK_API.to_owned(),
         kind: kind.to_owned(),
@@ -35,33 +35,33 @@ pub fn resource(stack: &str, kind: &str, logical: &str) -> ResourceRef {
 }
 
 /// The reference that identifies a stack in a plan.
-pub fn stack(name: &str) -> ResourceRef {
-    resource("", STACK_TYPE, name)
+pub fn stack_ref(name: &str) -> ResourceRef {
+    resource_ref("", STACK_TYPE, name)
 }
 
 /// Returns every difference that the change set omits, sorted by ID. This includes the stack's own
 /// settings, which change sets never report, and every resource of a stack that is being deleted.
-pub fn unsaid(target: &TargetIdentity, stack: &Stack) -> Vec<TemplateChange> {
+pub fn unreported_changes(target: &TargetIdentity, stack: &Stack) -> Vec<TemplateChange> {
     let TargetIdentity::Cloudformation { stack: name, .. } = target else { return Vec::new() };
     let nothing = BTreeMap::new();
     let deployed = stack.deployed.as_ref();
     let old = match deployed {
-        Some(deployed) => Filled::new(&deployed.template, &deployed.parameters, target),
-        None => Filled::new(&Value::Null, &nothing, target),
+        Some(deployed) => TemplateResolver::new(&deployed.template, &deployed.parameters, target),
+        None => TemplateResolver::new(&Value::Null, &nothing, target),
     };
-    let new = Filled::new(&stack.template, &stack.parameters, target);
+    let new = TemplateResolver::new(&stack.template, &stack.parameters, target);
     let said: BTreeSet<&str> = stack.said.iter().map(|said| said.resource.name.as_str()).collect();
     let goes = stack.template.is_null();
     let mut found = Vec::new();
-    for logical in old.declared().filter(|logical| !said.contains(logical.as_str())) {
+    for logical in old.logical_ids().filter(|logical| !said.contains(logical.as_str())) {
         // Creations and deletions are always reported, unless the whole stack is deleted.
         let (before, after) = match (old.resource(logical), new.resource(logical)) {
-            (Some(before), Some(after)) if !same(&before, &after) => (before, after),
+            (Some(before), Some(after)) if !is_equivalent(&before, &after) => (before, after),
             (Some(before), _) if goes => (before, Value::Null),
             _ => continue,
         };
         let kind = before.get("Type").and_then(Value::as_str).unwrap_or_default();
-        found.push(TemplateChange { resource: resource(name, kind, logical), before, after });
+        found.push(TemplateChange { resource: resource_ref(name, kind, logical), before, after });
     }
     let before = deployed.map_or(Value::Null, |deployed| {
         let Deployed {
@@ -74,7 +74,7 @@ pub fn unsaid(target: &TargetIdentity, stack: &Stack) -> Vec<TemplateChange> {
             capabilities,
             protected: _,
         } = deployed;
-        itself(
+        stack_as_resource(
             &old,
             parameters,
             [
@@ -88,7 +88,7 @@ pub fn unsaid(target: &TargetIdentity, stack: &Stack) -> Vec<TemplateChange> {
     });
     let after = match goes {
         true => Value::Null,
-        false => itself(
+        false => stack_as_resource(
             &new,
             &stack.parameters,
             [
@@ -100,24 +100,24 @@ pub fn unsaid(target: &TargetIdentity, stack: &Stack) -> Vec<TemplateChange> {
             ],
         ),
     };
-    if !same(&before, &after) {
-        found.push(TemplateChange { resource: self::stack(name), before, after });
+    if !is_equivalent(&before, &after) {
+        found.push(TemplateChange { resource: self::stack_ref(name), before, after });
     }
     found.sort_by_cached_key(|one| one.resource.id());
     found
 }
 
 /// Represents the stack's own non-empty settings as a resource.
-fn itself(
-    filled: &Filled<'_>,
+fn stack_as_resource(
+    filled: &TemplateResolver<'_>,
     parameters: &BTreeMap<String, Value>,
     rest: [(&str, Value); 5],
 ) -> Value {
     let own = [
-        ("Hooks", filled.part("Hooks")),
+        ("Hooks", filled.section("Hooks")),
         ("Outputs", json!(filled.outputs())),
         ("Parameters", json!(parameters)),
-        ("Rules", filled.part("Rules")),
+        ("Rules", filled.section("Rules")),
     ];
     let empty = |value: &Value| match value {
         Value::Null => true,

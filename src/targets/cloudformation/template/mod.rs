@@ -12,6 +12,6 @@ pub(crate) mod secret_text;
 pub mod secrets;
 pub mod diff;
 
-pub use references::function;
-pub use resolve::Filled;
+pub use references::as_intrinsic;
+pub use resolve::TemplateResolver;
 pub use secrets::Secrets;

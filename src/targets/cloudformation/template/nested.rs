@@ -12,24 +12,25 @@ use crate::document::operation::ResourceRef;
 use crate::document::stack::Stack;
 
 /// Separates a parent's name from a nested stack's. Real stack names cannot contain it.
-const WITHIN: char = '.';
+const SEPARATOR: char = '.';
 
 /// A root or nested stack.
 #[derive(Debug)]
-pub struct Place<'s> {
+pub struct StackNode<'s> {
     /// Its identity.
     pub target: TargetIdentity,
     /// Its contents.
     pub stack: &'s Stack,
     /// The parameters that receive secret values from the parent.
-    pub handed: BTreeSet<String>,
+    pub inherited_secrets: BTreeSet<String>,
 }
 
-impl<'s> Place<'s> {
+impl<'s> StackNode<'s> {
     /// Returns a stack and all its nested stacks, parents first.
     pub fn all(target: &TargetIdentity, stack: &'s Stack) -> Vec<Self> {
         let mut found = Vec::new();
-        Self { target: target.clone(), stack, handed: BTreeSet::new() }.collect(&mut found);
+        Self { target: target.clone(), stack, inherited_secrets: BTreeSet::new() }
+            .collect(&mut found);
         found
     }
 
@@ -37,9 +38,9 @@ impl<'s> Place<'s> {
         let (target, stack) = (self.target.clone(), self.stack);
         let secrets = self.secrets();
         let inner = stack.nested.iter().map(|(logical, inner)| Self {
-            target: inside(&target, logical),
+            target: child_identity(&target, logical),
             stack: inner,
-            handed: secrets.handed_to(logical),
+            inherited_secrets: secrets.passed_to(logical),
         });
         let inner: Vec<Self> = inner.collect();
         found.push(self);
@@ -60,20 +61,21 @@ impl<'s> Place<'s> {
     pub fn secrets(&self) -> Secrets<'s> {
         let deployed = self.stack.deployed.as_ref();
         let deployed = deployed.map_or(&Value::Null, |deployed| &deployed.template);
-        Secrets::of(deployed, &self.stack.template, &self.stack.not_secret).and(&self.handed)
+        Secrets::new(deployed, &self.stack.template, &self.stack.not_secret)
+            .with_parameters(&self.inherited_secrets)
     }
 }
 
 /// The name of the stack that contains a resource; for a stack itself, its own name.
-pub fn home(resource: &ResourceRef) -> &str {
+pub fn stack_name(resource: &ResourceRef) -> &str {
     if resource.namespace.is_empty() { &resource.name } else { &resource.namespace }
 }
 
 /// The identity of a stack nested in `target`.
-pub fn inside(target: &TargetIdentity, logical: &str) -> TargetIdentity {
+pub fn child_identity(target: &TargetIdentity, logical: &str) -> TargetIdentity {
     let mut inner = target.clone();
     if let TargetIdentity::Cloudformation { stack, stack_id, .. } = &mut inner {
-        stack.push(WITHIN);
+        stack.push(SEPARATOR);
         stack.push_str(logical);
         stack_id.clear();
     }
@@ -81,17 +83,17 @@ pub fn inside(target: &TargetIdentity, logical: &str) -> TargetIdentity {
 }
 
 /// Whether a name in a plan denotes a nested stack. CloudFormation generates its real name.
-pub fn is_within(stack: &str) -> bool {
-    stack.contains(WITHIN)
+pub fn is_nested(stack: &str) -> bool {
+    stack.contains(SEPARATOR)
 }
 
 /// The logical ID of the root stack's resource that contains this stack; `None` for the root.
-pub fn outermost(stack: &str) -> Option<&str> {
-    stack.split(WITHIN).nth(1)
+pub fn root_logical_id(stack: &str) -> Option<&str> {
+    stack.split(SEPARATOR).nth(1)
 }
 
 /// Logical IDs of a template's nested stacks.
-pub fn declared(template: &Value) -> impl Iterator<Item = &String> {
+pub fn logical_ids(template: &Value) -> impl Iterator<Item = &String> {
     let resources = template.get("Resources").and_then(Value::as_object).into_iter().flatten();
     let nested = |resource: &Value| resource.get("Type").is_some_and(|kind| kind == STACK_TYPE);
     resources.filter(move |(_, resource)| nested(resource)).map(|(logical, _)| logical)

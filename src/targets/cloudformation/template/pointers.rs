@@ -2,16 +2,17 @@
 
 use serde_json::Value;
 
-use super::references::function;
+use super::references::as_intrinsic;
 use crate::document::ids::Pointer;
 
 /// Returns the outermost function around a reference, whose result contains the referenced value.
 /// If a condition may remove items from a list, indices can shift, so the whole list is returned.
-pub fn settled(resource: &Value, at: &Pointer) -> Pointer {
+pub fn enclosing_expression(resource: &Value, at: &Pointer) -> Pointer {
     let (mut value, mut place) = (resource, Pointer::default());
     for segment in at.segments() {
-        let moves = |item: &Value| matches!(function(item), Some(("Fn::If", _)));
-        if function(value).is_some() || value.as_array().is_some_and(|list| list.iter().any(moves))
+        let moves = |item: &Value| matches!(as_intrinsic(item), Some(("Fn::If", _)));
+        if as_intrinsic(value).is_some()
+            || value.as_array().is_some_and(|list| list.iter().any(moves))
         {
             break;
         }
@@ -28,7 +29,7 @@ pub fn settled(resource: &Value, at: &Pointer) -> Pointer {
 
 /// Follows a template pointer into a resolved object, stopping at the string or list that absorbed
 /// the value. Returns `None` if the value is absent.
-pub fn landed(object: &Value, place: &Pointer) -> Option<Pointer> {
+pub fn locate_in_object(object: &Value, place: &Pointer) -> Option<Pointer> {
     let (mut value, mut at) = (object, Pointer::default());
     for segment in place.segments() {
         value = match value {

@@ -20,7 +20,7 @@ pub struct Reference {
 }
 
 /// If a value calls an intrinsic function such as `Ref`, returns its name and argument.
-pub fn function(value: &Value) -> Option<(&str, &Value)> {
+pub fn as_intrinsic(value: &Value) -> Option<(&str, &Value)> {
     let map = value.as_object().filter(|map| map.len() == 1)?;
     let (name, argument) = map.iter().next()?;
     (name == "Ref" || name.starts_with("Fn::")).then_some((name.as_str(), argument))
@@ -34,7 +34,7 @@ pub fn references(value: &Value) -> Vec<Reference> {
 }
 
 fn visit(value: &Value, at: &Pointer, found: &mut Vec<Reference>) {
-    if let Some((name, argument)) = function(value) {
+    if let Some((name, argument)) = as_intrinsic(value) {
         let mut add = |by, text: &str| {
             let (name, attribute) = match by {
                 "Ref" => (text, ""),

@@ -5,23 +5,23 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
-use super::references::function;
+use super::references::as_intrinsic;
 use super::{nested, partition};
 use crate::document::effect::TargetIdentity;
 
 /// The maximum nesting depth of conditions.
-const DEEP: usize = 32;
+const MAX_CONDITION_DEPTH: usize = 32;
 
 /// A template with values for its parameters.
 #[derive(Clone, Debug)]
-pub struct Filled<'t> {
+pub struct TemplateResolver<'t> {
     template: &'t Value,
     parameters: &'t BTreeMap<String, Value>,
     /// Pseudo parameters such as `AWS::Region`.
     pseudo: BTreeMap<&'static str, Value>,
 }
 
-impl<'t> Filled<'t> {
+impl<'t> TemplateResolver<'t> {
     /// `parameters` are effective values, defaults included.
     pub fn new(
         template: &'t Value,
@@ -39,7 +39,7 @@ impl<'t> Filled<'t> {
             ] {
                 pseudo.insert(name, Value::from(value));
             }
-            if nested::is_within(stack) {
+            if nested::is_nested(stack) {
                 pseudo.remove("AWS::StackName");
             }
         }
@@ -47,25 +47,25 @@ impl<'t> Filled<'t> {
     }
 
     /// Logical ids of the resources that the template declares.
-    pub fn declared(&self) -> impl Iterator<Item = &'t String> + use<'t> {
+    pub fn logical_ids(&self) -> impl Iterator<Item = &'t String> + use<'t> {
         self.template.get("Resources").and_then(Value::as_object).into_iter().flat_map(Map::keys)
     }
 
     /// Whether a resource's condition is known to be false.
-    pub fn is_left_out(&self, resource: &Value) -> bool {
+    pub fn is_excluded(&self, resource: &Value) -> bool {
         let condition = resource.get("Condition").and_then(Value::as_str);
-        condition.is_some_and(|name| self.holds(name, 0) == Some(false))
+        condition.is_some_and(|name| self.evaluate_named_condition(name, 0) == Some(false))
     }
 
     /// Resolves a resource to `{"Type", "Properties", "DeletionPolicy", ...}`. Returns `None` if it
     /// is not declared or its condition is false.
     pub fn resource(&self, logical: &str) -> Option<Value> {
         let declared = self.template.get("Resources")?.get(logical)?;
-        if self.is_left_out(declared) {
+        if self.is_excluded(declared) {
             return None;
         }
         let members = declared.as_object()?.iter().filter(|(name, _)| *name != "Condition");
-        let filled = members.filter_map(|(name, value)| Some((name.clone(), self.value(value)?)));
+        let filled = members.filter_map(|(name, value)| Some((name.clone(), self.resolve(value)?)));
         Some(Value::Object(filled.collect()))
     }
 
@@ -74,72 +74,76 @@ impl<'t> Filled<'t> {
         let declared = self.template.get("Outputs").and_then(Value::as_object);
         let stand = declared.into_iter().flatten().filter(|(_, output)| {
             let condition = output.get("Condition").and_then(Value::as_str);
-            condition.is_none_or(|name| self.holds(name, 0) != Some(false))
+            condition.is_none_or(|name| self.evaluate_named_condition(name, 0) != Some(false))
         });
-        stand.filter_map(|(name, output)| Some((name, self.value(output)?))).collect()
+        stand.filter_map(|(name, output)| Some((name, self.resolve(output)?))).collect()
     }
 
     /// A top-level section of the template, unresolved; null if absent.
-    pub fn part(&self, name: &str) -> Value {
+    pub fn section(&self, name: &str) -> Value {
         self.template.get(name).cloned().unwrap_or_default()
     }
 
     /// Resolves a value as far as possible; `None` for `AWS::NoValue`.
-    pub fn value(&self, value: &Value) -> Option<Value> {
-        if let Some((name, argument)) = function(value) {
-            return self.called(name, argument, value);
+    pub fn resolve(&self, value: &Value) -> Option<Value> {
+        if let Some((name, argument)) = as_intrinsic(value) {
+            return self.resolve_function(name, argument, value);
         }
         Some(match value {
-            Value::Array(items) => items.iter().filter_map(|item| self.value(item)).collect(),
+            Value::Array(items) => items.iter().filter_map(|item| self.resolve(item)).collect(),
             Value::Object(map) => {
                 let members = map.iter();
-                let filled = members.filter_map(|(k, v)| Some((k.clone(), self.value(v)?)));
+                let filled = members.filter_map(|(k, v)| Some((k.clone(), self.resolve(v)?)));
                 Value::Object(filled.collect())
             }
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => value.clone(),
         })
     }
 
-    fn called(&self, name: &str, argument: &Value, whole: &Value) -> Option<Value> {
+    fn resolve_function(&self, name: &str, argument: &Value, whole: &Value) -> Option<Value> {
         match (name, argument) {
             ("Ref", Value::String(to)) if to == "AWS::NoValue" => return None,
-            ("Ref", Value::String(to)) => return Some(self.named(to).unwrap_or(whole.clone())),
+            ("Ref", Value::String(to)) => {
+                return Some(self.resolve_name(to).unwrap_or(whole.clone()));
+            }
             ("Fn::If", Value::Array(parts)) => {
                 let condition = parts.first().and_then(Value::as_str).unwrap_or_default();
-                let branch = match self.holds(condition, 0) {
+                let branch = match self.evaluate_named_condition(condition, 0) {
                     Some(true) => parts.get(1),
                     Some(false) => parts.get(2),
                     None => None,
                 };
                 if let Some(branch) = branch {
-                    return self.value(branch);
+                    return self.resolve(branch);
                 }
             }
             _ => {}
         }
         // The argument is a format string, not a value to resolve.
         if let ("Fn::Sub", Value::String(text)) = (name, argument) {
-            return Some(self.substituted(text, &Map::new()));
+            return Some(self.substitute(text, &Map::new()));
         }
-        let argument = self.value(argument).unwrap_or_default();
+        let argument = self.resolve(argument).unwrap_or_default();
         let said = match (name, argument.as_array().map(Vec::as_slice)) {
             ("Fn::Sub", Some([Value::String(text), Value::Object(own)])) => {
-                return Some(self.substituted(text, own));
+                return Some(self.substitute(text, own));
             }
             ("Fn::Join", Some([Value::String(between), Value::Array(parts)])) => {
-                let texts: Option<Vec<String>> = parts.iter().map(text_of).collect();
+                let texts: Option<Vec<String>> = parts.iter().map(scalar_to_string).collect();
                 texts.map(|texts| Value::from(texts.join(between)))
             }
             ("Fn::Split", Some([Value::String(at), Value::String(text)])) if !at.is_empty() => {
                 Some(text.split(at.as_str()).collect())
             }
             ("Fn::Select", Some([index, Value::Array(items)])) => {
-                let index = text_of(index).and_then(|index| index.parse::<usize>().ok());
+                let index = scalar_to_string(index).and_then(|index| index.parse::<usize>().ok());
                 index.and_then(|index| items.get(index)).cloned()
             }
             ("Fn::FindInMap", Some([map, first, second, ..])) => {
-                let place =
-                    [map, first, second].into_iter().map(text_of).collect::<Option<Vec<_>>>();
+                let place = [map, first, second]
+                    .into_iter()
+                    .map(scalar_to_string)
+                    .collect::<Option<Vec<_>>>();
                 let mappings = self.template.get("Mappings");
                 place.and_then(|place| {
                     place.iter().try_fold(mappings?, |value, name| value.get(name)).cloned()
@@ -152,7 +156,7 @@ impl<'t> Filled<'t> {
     }
 
     /// Resolves a parameter name; `None` for resources and values that only CloudFormation knows.
-    fn named(&self, name: &str) -> Option<Value> {
+    fn resolve_name(&self, name: &str) -> Option<Value> {
         if let Some(value) = self.pseudo.get(name) {
             return Some(value.clone());
         }
@@ -169,7 +173,7 @@ impl<'t> Filled<'t> {
     }
 
     /// Substitutes the known `${Name}` placeholders. If any remain, the result is an `Fn::Sub`.
-    fn substituted(&self, text: &str, own: &Map<String, Value>) -> Value {
+    fn substitute(&self, text: &str, own: &Map<String, Value>) -> Value {
         let (mut out, mut rest, mut open) = (String::new(), text, false);
         while let Some((before, after)) = rest.split_once("${") {
             out.push_str(before);
@@ -178,8 +182,8 @@ impl<'t> Filled<'t> {
                 rest = after;
                 break;
             };
-            let known = own.get(name.trim()).cloned().or_else(|| self.named(name.trim()));
-            match known.as_ref().filter(|value| !is_hidden(value)).and_then(text_of) {
+            let known = own.get(name.trim()).cloned().or_else(|| self.resolve_name(name.trim()));
+            match known.as_ref().filter(|value| !is_hidden(value)).and_then(scalar_to_string) {
                 Some(text) => out.push_str(&text),
                 None => {
                     open = true;
@@ -197,23 +201,23 @@ impl<'t> Filled<'t> {
     }
 
     /// Evaluates a named condition; `None` if its value is unknown.
-    fn holds(&self, name: &str, depth: usize) -> Option<bool> {
+    fn evaluate_named_condition(&self, name: &str, depth: usize) -> Option<bool> {
         let condition = self.template.get("Conditions")?.get(name)?;
-        self.true_of(condition, depth)
+        self.evaluate_condition(condition, depth)
     }
 
-    fn true_of(&self, condition: &Value, depth: usize) -> Option<bool> {
-        if depth > DEEP {
+    fn evaluate_condition(&self, condition: &Value, depth: usize) -> Option<bool> {
+        if depth > MAX_CONDITION_DEPTH {
             return None;
         }
         let map = condition.as_object().filter(|map| map.len() == 1)?;
         let (name, argument) = map.iter().next()?;
         let each = || {
             let parts = argument.as_array().into_iter().flatten();
-            parts.map(|part| self.true_of(part, depth + 1)).collect::<Vec<_>>()
+            parts.map(|part| self.evaluate_condition(part, depth + 1)).collect::<Vec<_>>()
         };
         match name.as_str() {
-            "Condition" => self.holds(argument.as_str()?, depth + 1),
+            "Condition" => self.evaluate_named_condition(argument.as_str()?, depth + 1),
             "Fn::Not" => each().first().copied()?.map(|holds| !holds),
             "Fn::And" if each().contains(&Some(false)) => Some(false),
             "Fn::And" => each().into_iter().collect::<Option<Vec<_>>>().map(|_| true),
@@ -221,10 +225,11 @@ impl<'t> Filled<'t> {
             "Fn::Or" => each().into_iter().collect::<Option<Vec<_>>>().map(|_| false),
             "Fn::Equals" => {
                 let sides = argument.as_array()?;
-                let side = |at: usize| sides.get(at).and_then(|side| self.value(side));
+                let side = |at: usize| sides.get(at).and_then(|side| self.resolve(side));
                 let (left, right) = (side(0)?, side(1)?);
                 let masked = is_hidden(&left) != is_hidden(&right);
-                let plain = text_of(&left).zip(text_of(&right)).filter(|_| !masked);
+                let plain =
+                    scalar_to_string(&left).zip(scalar_to_string(&right)).filter(|_| !masked);
                 plain.map(|(left, right)| left == right)
             }
             _ => None,
@@ -233,7 +238,7 @@ impl<'t> Filled<'t> {
 }
 
 /// Converts a scalar to a string, as CloudFormation does; `None` for other or unresolved values.
-fn text_of(value: &Value) -> Option<String> {
+fn scalar_to_string(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(text.clone()),
         Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
@@ -252,14 +257,15 @@ pub(super) fn is_mask(value: &Value) -> bool {
 }
 
 /// Whether two values are equal to CloudFormation, which treats every scalar as a string.
-pub fn same(a: &Value, b: &Value) -> bool {
+pub fn is_equivalent(a: &Value, b: &Value) -> bool {
     match (a, b) {
         (Value::Array(a), Value::Array(b)) => {
-            a.len() == b.len() && a.iter().zip(b).all(|(a, b)| same(a, b))
+            a.len() == b.len() && a.iter().zip(b).all(|(a, b)| is_equivalent(a, b))
         }
         (Value::Object(a), Value::Object(b)) => {
-            a.len() == b.len() && a.iter().all(|(name, a)| b.get(name).is_some_and(|b| same(a, b)))
+            a.len() == b.len()
+                && a.iter().all(|(name, a)| b.get(name).is_some_and(|b| is_equivalent(a, b)))
         }
-        (a, b) => a == b || text_of(a).is_some_and(|a| text_of(b) == Some(a)),
+        (a, b) => a == b || scalar_to_string(a).is_some_and(|a| scalar_to_string(b) == Some(a)),
     }
 }

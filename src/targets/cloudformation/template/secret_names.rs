@@ -5,7 +5,7 @@
 use serde_json::Value;
 
 /// Suffixes, in lowercase without separators, that indicate a secret regardless of the value.
-const ENDS: [&str; 18] = [
+const SECRET_SUFFIXES: [&str; 18] = [
     "password",
     "passwords",
     "passwd",
@@ -27,15 +27,16 @@ const ENDS: [&str; 18] = [
 ];
 
 /// Suffixes that indicate either a secret or a numeric or keyword setting.
-const GUESSES: [&str; 6] = ["token", "tokens", "credential", "credentials", "secret", "secrets"];
+const LIKELY_SUFFIXES: [&str; 6] =
+    ["token", "tokens", "credential", "credentials", "secret", "secrets"];
 
 /// Suffixes that are secret in environment variables (`SIGNING_KEY`). In properties they name a
 /// key.
-const VARIABLES: [&str; 6] =
+const VARIABLE_SUFFIXES: [&str; 6] =
     ["accountkey", "authkey", "encryptionkey", "hmackey", "licensekey", "signingkey"];
 
 /// Words that end in "pass" but are not passwords.
-const NO_PASS: [&str; 7] =
+const NOT_PASSWORDS: [&str; 7] =
     ["bypass", "compass", "encompass", "overpass", "surpass", "trespass", "underpass"];
 
 /// Names that only look like secrets: object names, flags and idempotency tokens.
@@ -69,14 +70,14 @@ const SWITCHES: [&str; 16] = [
 ];
 
 /// Common keyword values of settings.
-const WORDS: [&str; 17] = [
+const KEYWORDS: [&str; 17] = [
     "always", "days", "disabled", "enabled", "false", "hours", "minutes", "never", "no", "none",
     "off", "on", "optional", "required", "seconds", "true", "yes",
 ];
 
 /// What a name implies about its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Says {
+enum NameSensitivity {
     /// It is secret.
     Secret,
     /// It is secret unless it is a keyword or a number.
@@ -90,46 +91,46 @@ enum Says {
 /// Whether a value is secret, given its name.
 pub(crate) fn is_secret(name: &str, value: &Value) -> bool {
     let text = value.as_str();
-    let word = matches!(value, Value::Bool(_)) || text.is_some_and(is_word);
+    let word = matches!(value, Value::Bool(_)) || text.is_some_and(is_keyword);
     let number = value.is_number() || text.is_some_and(|text| text.parse::<f64>().is_ok());
-    match says(name) {
-        Says::Secret => !text.is_some_and(|text| ["true", "false"].contains(&text)),
-        Says::Likely => !word && !number,
-        Says::Switch => text.is_some() && !word && !number,
-        Says::Plain => false,
+    match classify_name(name) {
+        NameSensitivity::Secret => !text.is_some_and(|text| ["true", "false"].contains(&text)),
+        NameSensitivity::Likely => !word && !number,
+        NameSensitivity::Switch => text.is_some() && !word && !number,
+        NameSensitivity::Plain => false,
     }
 }
 
 /// Whether the name of an attribute or variable alone indicates a secret.
-pub(super) fn is_name(name: &str) -> bool {
-    matches!(says(name), Says::Secret | Says::Likely)
+pub(super) fn is_secret_name(name: &str) -> bool {
+    matches!(classify_name(name), NameSensitivity::Secret | NameSensitivity::Likely)
 }
 
-fn is_word(text: &str) -> bool {
-    WORDS.iter().any(|word| text.eq_ignore_ascii_case(word))
+fn is_keyword(text: &str) -> bool {
+    KEYWORDS.iter().any(|word| text.eq_ignore_ascii_case(word))
 }
 
-fn says(name: &str) -> Says {
-    let words = words(name);
+fn classify_name(name: &str) -> NameSensitivity {
+    let words = split_words(name);
     let whole = words.concat();
     let ends = |all: &[&str]| all.iter().any(|end| whole.ends_with(end));
     let last = words.last().map(String::as_str).unwrap_or_default();
-    let pass = last.ends_with("pass") && !NO_PASS.contains(&last);
-    let variable = !name.contains(|c: char| c.is_ascii_lowercase()) && ends(&VARIABLES);
-    let secret = pass || variable || last == "pw" || ends(&ENDS);
-    if ends(&SETTINGS) || !(secret || ends(&GUESSES)) {
-        return Says::Plain;
+    let pass = last.ends_with("pass") && !NOT_PASSWORDS.contains(&last);
+    let variable = !name.contains(|c: char| c.is_ascii_lowercase()) && ends(&VARIABLE_SUFFIXES);
+    let secret = pass || variable || last == "pw" || ends(&SECRET_SUFFIXES);
+    if ends(&SETTINGS) || !(secret || ends(&LIKELY_SUFFIXES)) {
+        return NameSensitivity::Plain;
     }
     let before = words.split_last().map(|(_, before)| before).unwrap_or_default();
     match before.iter().any(|word| SWITCHES.contains(&word.as_str())) {
-        true => Says::Switch,
-        false if secret => Says::Secret,
-        false => Says::Likely,
+        true => NameSensitivity::Switch,
+        false if secret => NameSensitivity::Secret,
+        false => NameSensitivity::Likely,
     }
 }
 
 /// Splits a name such as `HttpTokens` or `MAX_TOKENS` into lowercase words.
-fn words(name: &str) -> Vec<String> {
+fn split_words(name: &str) -> Vec<String> {
     let mut found: Vec<String> = Vec::new();
     let (mut open, mut small) = (false, false);
     for letter in name.chars() {

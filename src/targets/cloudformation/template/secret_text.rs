@@ -4,7 +4,7 @@
 use super::secret_names::is_secret;
 
 /// Prefixes of well-known access tokens.
-const TOKENS: [&str; 14] = [
+const TOKEN_PREFIXES: [&str; 14] = [
     "AIza",
     "ghp_",
     "gho_",
@@ -21,30 +21,30 @@ const TOKENS: [&str; 14] = [
     "xoxp-",
 ];
 /// The minimum length of a token.
-const TOKEN: usize = 20;
+const MIN_TOKEN_LENGTH: usize = 20;
 
 /// Whether a string contains a secret.
-pub(crate) fn is_in(text: &str) -> bool {
+pub(crate) fn contains_secret(text: &str) -> bool {
     let key = text.contains("-----BEGIN ") && text.contains("PRIVATE KEY-----");
-    key || has_token(text) || passwords(text).any(is_literal) || assigns(text)
+    key || has_token(text) || url_passwords(text).any(is_literal) || assigns_password(text)
 }
 
 /// The names of `${...}` placeholders used as the password of a URL.
-pub(super) fn placed_passwords(text: &str) -> impl Iterator<Item = &str> {
-    passwords(text).filter_map(|part| part.strip_prefix("${")?.strip_suffix('}'))
+pub(super) fn password_placeholders(text: &str) -> impl Iterator<Item = &str> {
+    url_passwords(text).filter_map(|part| part.strip_prefix("${")?.strip_suffix('}'))
 }
 
 fn has_token(text: &str) -> bool {
     let part = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
     text.split(|c| !part(c)).any(|word| {
-        word.len() >= TOKEN
-            && TOKENS.iter().any(|start| word.starts_with(start))
+        word.len() >= MIN_TOKEN_LENGTH
+            && TOKEN_PREFIXES.iter().any(|start| word.starts_with(start))
             && word.contains(|c: char| c.is_ascii_digit())
     })
 }
 
 /// The password of each URL: `scheme://user:password@host`.
-fn passwords(text: &str) -> impl Iterator<Item = &str> {
+fn url_passwords(text: &str) -> impl Iterator<Item = &str> {
     text.split("://").skip(1).filter_map(|rest| {
         let end = |c: char| c.is_whitespace() || matches!(c, '/' | '?' | '#' | '"' | '\'' | '`');
         let host = rest.split(end).next().unwrap_or_default();
@@ -66,7 +66,7 @@ fn is_literal(value: &str) -> bool {
 }
 
 /// Whether a password is set: `;Password=a;`, `?password=a`, `export DB_PASS=a`, `password = "a"`.
-fn assigns(text: &str) -> bool {
+fn assigns_password(text: &str) -> bool {
     text.match_indices('=').any(|(at, _)| {
         let (before, after) = (text.get(..at).unwrap_or_default(), text.get(at + 1..));
         let after = after.unwrap_or_default();
@@ -131,9 +131,9 @@ mod tests {
             ("if password == 'x' or MAX_TOKENS=4096", false),
             ("--password=\"$PASSWORD\"", false),
         ] {
-            assert_eq!(is_in(text), wanted, "{text}");
+            assert_eq!(contains_secret(text), wanted, "{text}");
         }
-        let found: Vec<&str> = placed_passwords("postgres://${User}:${Word}@db").collect();
+        let found: Vec<&str> = password_placeholders("postgres://${User}:${Word}@db").collect();
         assert_eq!(found, ["Word"]);
     }
 }

@@ -8,13 +8,13 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
-use super::pointers::{landed, settled};
-use super::references::{Reference, function, references};
+use super::pointers::{enclosing_expression, locate_in_object};
+use super::references::{Reference, as_intrinsic, references};
 use super::resolve::is_mask;
-use super::secret_names::{is_name, is_secret};
+use super::secret_names::{is_secret, is_secret_name};
 use super::secret_text;
 use crate::document::ids::Pointer;
-use crate::document::operation::{MEMBER, ResourceRef};
+use crate::document::operation::{ResourceRef, SECRET_REF_KEY};
 
 /// Properties whose fields are never secret, regardless of their names.
 const SETTINGS: [&str; 1] = ["TokenValidityUnits"];
@@ -25,32 +25,32 @@ pub struct Secrets<'t> {
     templates: [&'t Value; 2],
     parameters: BTreeSet<String>,
     /// Names that the trusted configuration declares not secret.
-    plain: &'t BTreeSet<String>,
+    not_secret: &'t BTreeSet<String>,
 }
 
 impl<'t> Secrets<'t> {
     /// Reads the deployed and the new template, either of which may be null. Properties and
     /// variables named in `plain` are not treated as secrets.
-    pub fn of(deployed: &'t Value, template: &'t Value, plain: &'t BTreeSet<String>) -> Self {
+    pub fn new(deployed: &'t Value, template: &'t Value, plain: &'t BTreeSet<String>) -> Self {
         let templates = [deployed, template];
         let parameters = templates.into_iter().flat_map(|one| secret_parameters(one, plain));
-        Self { templates, parameters: parameters.collect(), plain }
+        Self { templates, parameters: parameters.collect(), not_secret: plain }
     }
 
     /// Also treats these parameters as secret, because a parent stack passes secrets to them.
     #[must_use]
-    pub fn and(mut self, parameters: &BTreeSet<String>) -> Self {
+    pub fn with_parameters(mut self, parameters: &BTreeSet<String>) -> Self {
         self.parameters.extend(parameters.iter().cloned());
         self
     }
 
     /// The parameters of a nested stack that receive secret values from this one.
-    pub fn handed_to(&self, logical: &str) -> BTreeSet<String> {
+    pub fn passed_to(&self, logical: &str) -> BTreeSet<String> {
         let at = ["Resources", logical, "Properties", "Parameters"];
         let given =
             |template: &'t Value| at.iter().try_fold(template, |value, name| value.get(name));
         let given = self.templates.into_iter().filter_map(given).filter_map(Value::as_object);
-        let secret = given.flatten().filter(|(_, value)| self.is_in(value));
+        let secret = given.flatten().filter(|(_, value)| self.is_referenced_in(value));
         secret.map(|(name, _)| name.clone()).collect()
     }
 
@@ -63,16 +63,16 @@ impl<'t> Secrets<'t> {
     /// like secrets, and values derived from secret parameters. Each must be masked in full.
     pub fn in_resource(&self, logical: &str, object: &Value) -> BTreeSet<Pointer> {
         let mut found: BTreeSet<Pointer> = BTreeSet::new();
-        for (at, value) in named(object, self.plain) {
-            literals(value, &at, &mut |at| {
+        for (at, value) in find_by_name(object, self.not_secret) {
+            collect_literals(value, &at, &mut |at| {
                 found.insert(at);
             });
         }
-        self.exposed(object, &mut found);
+        self.collect_by_content(object, &mut found);
         let asked = self.templates.into_iter().filter_map(|one| one.get("Resources")?.get(logical));
-        for place in asked.flat_map(|asked| self.marked(asked)) {
-            if let Some(at) = landed(object, &place)
-                && object.pointer(at.as_str()).is_some_and(is_value)
+        for place in asked.flat_map(|asked| self.derived_paths(asked)) {
+            if let Some(at) = locate_in_object(object, &place)
+                && object.pointer(at.as_str()).is_some_and(could_be_secret)
             {
                 found.insert(at);
             }
@@ -88,41 +88,41 @@ impl<'t> Secrets<'t> {
         let at = Pointer::default().join("Properties").join("Parameters");
         let places = self.parameters.iter().map(|name| at.join(name));
         let mut found: BTreeSet<Pointer> =
-            places.filter(|at| object.pointer(at.as_str()).is_some_and(is_value)).collect();
-        self.exposed(object, &mut found);
+            places.filter(|at| object.pointer(at.as_str()).is_some_and(could_be_secret)).collect();
+        self.collect_by_content(object, &mut found);
         outermost(found)
     }
 
     /// Whether the content of field `name` looks like a secret.
-    pub fn is_exposed(&self, name: &str, text: &str) -> bool {
-        !self.plain.contains(name) && secret_text::is_in(text)
+    pub fn looks_secret(&self, name: &str, text: &str) -> bool {
+        !self.not_secret.contains(name) && secret_text::contains_secret(text)
     }
 
     /// Collects the paths of strings whose content looks like a secret.
-    fn exposed(&self, object: &Value, found: &mut BTreeSet<Pointer>) {
+    fn collect_by_content(&self, object: &Value, found: &mut BTreeSet<Pointer>) {
         let mut add = |at: &Pointer, name: &str, text: &str| {
-            if self.is_exposed(name, text) {
+            if self.looks_secret(name, text) {
                 found.insert(at.clone());
             }
         };
-        texts(object, &Pointer::default(), "", &mut add);
+        for_each_string(object, &Pointer::default(), "", &mut add);
     }
 
     /// Returns the paths of secrets in a template: literals in secret properties, and defaults of
     /// secret parameters.
     pub fn in_template(&self, template: &Value) -> BTreeSet<Pointer> {
         let mut found = BTreeSet::new();
-        self.exposed(template, &mut found);
+        self.collect_by_content(template, &mut found);
         let mut add = |at| {
             found.insert(at);
         };
         let root = Pointer::default();
         for (logical, resource) in resources(template) {
             let base = root.join("Resources").join(logical);
-            for (at, value) in named(resource, self.plain) {
+            for (at, value) in find_by_name(resource, self.not_secret) {
                 let at = at.segments().fold(base.clone(), |at, segment| at.join(&segment));
-                literals(value, &at, &mut add);
-                if let Some(("Fn::FindInMap", argument)) = function(value) {
+                collect_literals(value, &at, &mut add);
+                if let Some(("Fn::FindInMap", argument)) = as_intrinsic(value) {
                     let map = argument.get(0).and_then(Value::as_str).unwrap_or_default();
                     let at = root.join("Mappings").join(map);
                     if template.pointer(at.as_str()).is_some() {
@@ -133,7 +133,7 @@ impl<'t> Secrets<'t> {
         }
         for name in &self.parameters {
             let at = root.join("Parameters").join(name).join("Default");
-            if template.pointer(at.as_str()).is_some_and(is_value) {
+            if template.pointer(at.as_str()).is_some_and(could_be_secret) {
                 add(at);
             }
         }
@@ -141,20 +141,20 @@ impl<'t> Secrets<'t> {
     }
 
     /// Whether a template value, such as an output, is derived from a secret.
-    pub fn is_in(&self, value: &Value) -> bool {
+    pub fn is_referenced_in(&self, value: &Value) -> bool {
         references(value).iter().any(|one| self.is_secret(one))
     }
 
     /// Whether it refers to a secret parameter or an attribute such as `SecretAccessKey`.
     fn is_secret(&self, one: &Reference) -> bool {
-        self.parameters.contains(&one.name) || is_name(&one.attribute)
+        self.parameters.contains(&one.name) || is_secret_name(&one.attribute)
     }
 
     /// The paths in a resource whose values are derived from a secret.
-    fn marked(&self, resource: &Value) -> Vec<Pointer> {
+    fn derived_paths(&self, resource: &Value) -> Vec<Pointer> {
         let uses = references(resource).into_iter();
         let secret = uses.filter(|one| self.is_secret(one));
-        secret.map(|one| settled(resource, &one.at)).collect()
+        secret.map(|one| enclosing_expression(resource, &one.at)).collect()
     }
 }
 
@@ -166,7 +166,7 @@ fn secret_parameters(template: &Value, plain: &BTreeSet<String>) -> BTreeSet<Str
     // A parameter used as a password is secret even without `NoEcho`.
     let is_parameter = |name: &String| declared.is_some_and(|known| known.contains_key(name));
     for (_, resource) in resources(template) {
-        for (_, value) in named(resource, plain) {
+        for (_, value) in find_by_name(resource, plain) {
             let used = references(value).into_iter().map(|one| one.name);
             let used: Vec<String> = used.filter(is_parameter).collect();
             // If one of them is `NoEcho`, the others are assumed to be a user name or an address.
@@ -174,8 +174,8 @@ fn secret_parameters(template: &Value, plain: &BTreeSet<String>) -> BTreeSet<Str
                 found.extend(used.into_iter().filter(|name| !plain.contains(name)));
             }
         }
-        texts(resource, &Pointer::default(), "", &mut |_, name, text| {
-            let placed = secret_text::placed_passwords(text).map(str::to_owned);
+        for_each_string(resource, &Pointer::default(), "", &mut |_, name, text| {
+            let placed = secret_text::password_placeholders(text).map(str::to_owned);
             found.extend(placed.filter(|one| is_parameter(one) && !plain.contains(name)));
         });
     }
@@ -197,7 +197,7 @@ fn resources(template: &Value) -> impl Iterator<Item = (&String, &Value)> {
 
 /// Visits every string in a value with its path and name. The name is the field's, or `DB_URL` in
 /// `{Name: DB_URL, Value: ...}`.
-fn texts<'v>(
+fn for_each_string<'v>(
     value: &'v Value,
     at: &Pointer,
     name: &'v str,
@@ -208,31 +208,31 @@ fn texts<'v>(
         Value::String(text) => each(at, name, text),
         Value::Array(items) => {
             for (index, item) in items.iter().enumerate() {
-                texts(item, &at.join(&index.to_string()), name, each);
+                for_each_string(item, &at.join(&index.to_string()), name, each);
             }
         }
         Value::Object(map) => {
             for (member, inner) in map {
                 let own = match member.as_str() {
-                    "Value" | "value" => label(map).unwrap_or(member),
+                    "Value" | "value" => pair_name(map).unwrap_or(member),
                     // A function's argument inherits the name of the enclosing field.
-                    _ if function(value).is_some() => name,
+                    _ if as_intrinsic(value).is_some() => name,
                     _ => member,
                 };
-                texts(inner, &at.join(member), own, each);
+                for_each_string(inner, &at.join(member), own, each);
             }
         }
     }
 }
 
 /// The name of a pair such as `{Name: DB_PASSWORD, Value: ...}`.
-fn label(map: &Map<String, Value>) -> Option<&str> {
+fn pair_name(map: &Map<String, Value>) -> Option<&str> {
     ["Name", "Key", "OptionName", "name", "key"].iter().find_map(|key| map.get(*key)?.as_str())
 }
 
 /// Returns the path and value of everything named like a secret: fields with such a name, and the
 /// values of pairs such as `{Name: DB_PASSWORD, Value: ...}`.
-fn named<'v>(object: &'v Value, plain: &BTreeSet<String>) -> Vec<(Pointer, &'v Value)> {
+fn find_by_name<'v>(object: &'v Value, plain: &BTreeSet<String>) -> Vec<(Pointer, &'v Value)> {
     fn walk<'v>(
         value: &'v Value,
         at: &Pointer,
@@ -240,7 +240,7 @@ fn named<'v>(object: &'v Value, plain: &BTreeSet<String>) -> Vec<(Pointer, &'v V
         found: &mut Vec<(Pointer, &'v Value)>,
     ) {
         if let Some(map) = value.as_object() {
-            let label = label(map);
+            let label = pair_name(map);
             // Other variable types hold only the name of a secret, which AWS looks up.
             let read = map.get("Type").is_none_or(|kind| kind == "PLAINTEXT");
             for (name, inner) in map.iter().filter(|(name, _)| !SETTINGS.contains(&name.as_str())) {
@@ -254,7 +254,9 @@ fn named<'v>(object: &'v Value, plain: &BTreeSet<String>) -> Vec<(Pointer, &'v V
                     && label.is_some_and(secret);
                 let one = |value: &Value| match value {
                     Value::Array(_) => false,
-                    Value::Object(map) => map.contains_key(MEMBER) || function(value).is_some(),
+                    Value::Object(map) => {
+                        map.contains_key(SECRET_REF_KEY) || as_intrinsic(value).is_some()
+                    }
                     Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => true,
                 };
                 let taken = one(inner) || inner.as_array().is_some_and(|list| list.iter().all(one));
@@ -280,11 +282,11 @@ fn named<'v>(object: &'v Value, plain: &BTreeSet<String>) -> Vec<(Pointer, &'v V
 
 /// Collects the literals in a value that is named like a secret. Functions that refer to something
 /// else are skipped.
-fn literals(value: &Value, at: &Pointer, add: &mut impl FnMut(Pointer)) {
-    match (function(value), value) {
+fn collect_literals(value: &Value, at: &Pointer, add: &mut impl FnMut(Pointer)) {
+    match (as_intrinsic(value), value) {
         (Some(("Fn::If", branches)), _) => {
             for (index, branch) in branches.as_array().into_iter().flatten().enumerate().skip(1) {
-                literals(branch, &at.join("Fn::If").join(&index.to_string()), add);
+                collect_literals(branch, &at.join("Fn::If").join(&index.to_string()), add);
             }
         }
         // This is how a plan represents a string with masked secrets in it.
@@ -297,16 +299,16 @@ fn literals(value: &Value, at: &Pointer, add: &mut impl FnMut(Pointer)) {
         }
         (None, Value::Array(items)) => {
             for (index, item) in items.iter().enumerate() {
-                literals(item, &at.join(&index.to_string()), add);
+                collect_literals(item, &at.join(&index.to_string()), add);
             }
         }
-        (None, Value::Object(map)) if !map.contains_key(MEMBER) => {
+        (None, Value::Object(map)) if !map.contains_key(SECRET_REF_KEY) => {
             for (name, inner) in map {
-                literals(inner, &at.join(name), add);
+                collect_literals(inner, &at.join(name), add);
             }
         }
         (None, value) => {
-            if is_value(value) {
+            if could_be_secret(value) {
                 add(at.clone());
             }
         }
@@ -321,7 +323,7 @@ fn has_masks(values: &Value) -> bool {
 
 /// Whether a value could be a secret: it is not empty, a function, or a reference to a secret
 /// stored elsewhere.
-fn is_value(value: &Value) -> bool {
+fn could_be_secret(value: &Value) -> bool {
     match value {
         Value::Null | Value::Bool(_) => false,
         Value::String(text) => {
@@ -331,7 +333,7 @@ fn is_value(value: &Value) -> bool {
             !text.is_empty() && !elsewhere
         }
         Value::Number(_) | Value::Array(_) => true,
-        Value::Object(_) => match function(value) {
+        Value::Object(_) => match as_intrinsic(value) {
             // This is how a plan represents decoded base64 text.
             Some(("Fn::Base64", inner)) => inner.is_string(),
             function => function.is_none(),

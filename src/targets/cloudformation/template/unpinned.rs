@@ -12,9 +12,9 @@ use serde_json::Value;
 use crate::document::ids::Pointer;
 
 /// The capability that lets a macro run while a stack is planned.
-pub const EXPANDS: &str = "CAPABILITY_AUTO_EXPAND";
+pub const AUTO_EXPAND: &str = "CAPABILITY_AUTO_EXPAND";
 /// The hint for a template that uses a macro.
-const EXPANDED: &str = "acknowledge CAPABILITY_AUTO_EXPAND (`--capabilities`): the macro runs while planning, and the plan contains its output";
+const MACRO_HINT: &str = "acknowledge CAPABILITY_AUTO_EXPAND (`--capabilities`): the macro runs while planning, and the plan contains its output";
 
 /// A template part that resolves only at deploy time.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub struct Unpinned {
 impl Unpinned {
     /// Whether CloudFormation can expand it during planning.
     pub fn is_macro(&self) -> bool {
-        self.instead == EXPANDED
+        self.instead == MACRO_HINT
     }
 }
 
@@ -41,14 +41,14 @@ impl fmt::Display for Unpinned {
 }
 
 /// Returns all parts of a template that resolve only at deploy time, in traversal order.
-pub fn floating(template: &Value) -> Vec<Unpinned> {
+pub fn find_unpinned(template: &Value) -> Vec<Unpinned> {
     let mut found = Vec::new();
     let root = Pointer::default();
     if template.get("Transform").is_some_and(|value| !value.is_null()) {
         found.push(Unpinned {
             at: root.join("Transform"),
             what: "a macro rewrites the template when it is applied".to_owned(),
-            instead: EXPANDED,
+            instead: MACRO_HINT,
         });
     }
     visit(template, &root, &mut found);
@@ -57,14 +57,14 @@ pub fn floating(template: &Value) -> Vec<Unpinned> {
 
 /// Whether macros rewrite a template.
 pub fn has_macros(template: &Value) -> bool {
-    floating(template).iter().any(Unpinned::is_macro)
+    find_unpinned(template).iter().any(Unpinned::is_macro)
 }
 
 /// Returns the dynamic references without a version, such as `ssm:/shop/size`, which resolve to
 /// whatever is current at deploy time.
-pub fn unversioned(value: &Value) -> BTreeSet<&str> {
+pub fn unversioned_references(value: &Value) -> BTreeSet<&str> {
     let mut found = BTreeSet::new();
-    look_up(value, &mut found);
+    collect_unversioned(value, &mut found);
     found
 }
 
@@ -73,14 +73,14 @@ pub fn dynamic_references(text: &str) -> impl Iterator<Item = &str> {
     text.split("{{resolve:").skip(1).filter_map(|rest| rest.split("}}").next())
 }
 
-fn look_up<'v>(value: &'v Value, found: &mut BTreeSet<&'v str>) {
+fn collect_unversioned<'v>(value: &'v Value, found: &mut BTreeSet<&'v str>) {
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
         Value::String(text) => {
             found.extend(dynamic_references(text).filter(|name| !is_pinned(name)));
         }
-        Value::Array(items) => items.iter().for_each(|item| look_up(item, found)),
-        Value::Object(map) => map.values().for_each(|inner| look_up(inner, found)),
+        Value::Array(items) => items.iter().for_each(|item| collect_unversioned(item, found)),
+        Value::Object(map) => map.values().for_each(|inner| collect_unversioned(inner, found)),
     }
 }
 
@@ -95,7 +95,7 @@ fn visit(value: &Value, at: &Pointer, found: &mut Vec<Unpinned>) {
         Value::Object(map) => {
             for (name, inner) in map {
                 let at = at.join(name);
-                if let Some((what, instead)) = named(name, inner) {
+                if let Some((what, instead)) = describe_unpinned(name, inner) {
                     found.push(Unpinned { at: at.clone(), what, instead });
                 }
                 visit(inner, &at, found);
@@ -105,14 +105,14 @@ fn visit(value: &Value, at: &Pointer, found: &mut Vec<Unpinned>) {
 }
 
 /// Returns a description and a hint if a field's name or type makes it unpinned.
-fn named(name: &str, value: &Value) -> Option<(String, &'static str)> {
+fn describe_unpinned(name: &str, value: &Value) -> Option<(String, &'static str)> {
     if name == "Fn::Transform" {
         let what = "a macro rewrites this part when it is applied".to_owned();
-        return Some((what, EXPANDED));
+        return Some((what, MACRO_HINT));
     }
     if name.starts_with("Fn::ForEach") {
         let what = "a loop, which a macro of the service unrolls when it is applied".to_owned();
-        return Some((what, EXPANDED));
+        return Some((what, MACRO_HINT));
     }
     let kind = value.get("Type").and_then(Value::as_str)?;
     let elsewhere = value.pointer("/Properties/TemplateURL").is_some();
@@ -174,8 +174,8 @@ mod tests {
         ] {
             assert_eq!(is_pinned(reference), pinned, "{reference}");
             let template = json!({"Resources": {"A": {"Properties": {"B": format!("x-{{{{resolve:{reference}}}}}")}}}});
-            assert_eq!(unversioned(&template).is_empty(), pinned, "{reference}");
-            assert_eq!(floating(&template), [], "{reference}");
+            assert_eq!(unversioned_references(&template).is_empty(), pinned, "{reference}");
+            assert_eq!(find_unpinned(&template), [], "{reference}");
         }
     }
 
@@ -198,10 +198,10 @@ mod tests {
                 "/Resources/S",
             ),
         ] {
-            let found = floating(&template);
+            let found = find_unpinned(&template);
             assert_eq!(found.first().map(|one| one.at.as_str()), Some(at), "{template}");
         }
         let plain = json!({"Resources": {"Q": {"Type": "AWS::SQS::Queue"}}, "Outputs": {}});
-        assert_eq!(floating(&plain), []);
+        assert_eq!(find_unpinned(&plain), []);
     }
 }

@@ -12,8 +12,8 @@ mod write;
 use std::collections::BTreeSet;
 
 use super::preview::Directory;
-use crate::apply::report::{Report, Stop};
-use crate::apply::{Execute, Run};
+use crate::apply::report::{Report, StopReason};
+use crate::apply::{Execute, ExecuteContext};
 use crate::document::effect::FileChange;
 use crate::document::ids::Digest;
 use crate::document::statement::{ApprovalId, Fate};
@@ -25,196 +25,204 @@ use crate::plan::Plan;
 pub use write::{WriteError, write};
 
 impl Execute for Directory<'_> {
-    fn execute(&self, plan: &Plan, run: &Run<'_>) -> Report {
-        let files = files(plan);
-        match self.folder(&files) {
+    fn execute(&self, plan: &Plan, run: &ExecuteContext<'_>) -> Report {
+        let files = planned_files(plan);
+        match self.open_root(&files) {
             Ok(folder) if plan.document().proposal.edit().is_some() => {
                 execute_edits(&files, &folder, run)
             }
             Ok(folder) => execute(&files, &folder, run),
             Err(error) => {
-                let mut report = unopened(&files, error);
-                unseen(run, &mut report);
+                let mut report = report_open_failure(&files, error);
+                mark_unchecked(run, &mut report);
                 report
             }
         }
     }
 
-    fn abandoned(&self, plan: &Plan, attempts: &[ApprovalId], _ledger: &Ledger) -> Report {
-        let files = files(plan);
-        match self.folder(&files) {
-            Ok(folder) => given_up(&files, &folder, attempts),
-            Err(error) => unopened(&files, error),
+    fn report_abandoned(&self, plan: &Plan, attempts: &[ApprovalId], _ledger: &Ledger) -> Report {
+        let files = planned_files(plan);
+        match self.open_root(&files) {
+            Ok(folder) => report_abandoned(&files, &folder, attempts),
+            Err(error) => report_open_failure(&files, error),
         }
     }
 }
 
 impl Directory<'_> {
-    fn folder(&self, files: &[FileChange]) -> Result<Folder, FileError> {
+    fn open_root(&self, files: &[FileChange]) -> Result<Folder, FileError> {
         let path = self.target.path.as_str();
         let deletes_all = !files.is_empty() && files.iter().all(|file| file.after.is_none());
         let project = files::open_folder(self.project)?;
         match project.folder(path) {
             // Git removes a folder along with its last file.
-            Err(error) if error.is_absent() && deletes_all => project.folder_made(path),
+            Err(error) if error.is_absent() && deletes_all => project.ensure_folder(path),
             folder => folder,
         }
     }
 }
 
-fn files(plan: &Plan) -> Vec<FileChange> {
+fn planned_files(plan: &Plan) -> Vec<FileChange> {
     plan.files_in_order().into_iter().cloned().collect()
 }
 
 /// Files recorded per durable ledger write.
-const TOGETHER: usize = 64;
+const RECORD_BATCH_SIZE: usize = 64;
 
 /// Writes `files` under `folder`, the target's root. `run` determines whether this resumes.
-pub fn execute(files: &[FileChange], folder: &Folder, run: &Run<'_>) -> Report {
-    wrote(files, folder, (run, run.resumes()))
+pub fn execute(files: &[FileChange], folder: &Folder, run: &ExecuteContext<'_>) -> Report {
+    write_and_report(files, folder, (run, run.resumes()))
 }
 
 /// Like [`execute`], for edited files that merging their pull request may already have written.
-pub fn execute_edits(files: &[FileChange], folder: &Folder, run: &Run<'_>) -> Report {
-    wrote(files, folder, (run, true))
+pub fn execute_edits(files: &[FileChange], folder: &Folder, run: &ExecuteContext<'_>) -> Report {
+    write_and_report(files, folder, (run, true))
 }
 
 /// `written` allows files to have their new contents already.
-fn wrote(files: &[FileChange], folder: &Folder, (run, written): (&Run<'_>, bool)) -> Report {
-    let mut report = report(files);
-    if let Err(stop) = go(files, folder, (run, written), &mut report) {
-        report.stopped(stop);
+fn write_and_report(
+    files: &[FileChange],
+    folder: &Folder,
+    (run, written): (&ExecuteContext<'_>, bool),
+) -> Report {
+    let mut report = new_report(files);
+    if let Err(stop) = write_files(files, folder, (run, written), &mut report) {
+        report.set_stop(stop);
     }
     report
 }
 
 /// The report for a target folder that cannot be opened. Nothing was written.
-pub fn unopened(files: &[FileChange], error: FileError) -> Report {
-    let mut report = report(files);
-    report.stopped(at(".", error));
+pub fn report_open_failure(files: &[FileChange], error: FileError) -> Report {
+    let mut report = new_report(files);
+    report.set_stop(file_stop(".", error));
     report
 }
 
 /// Reports which files abandoned attempts wrote, which they did not, and which match neither state.
 /// Removes their temporary files and changes nothing else.
-pub fn given_up(files: &[FileChange], folder: &Folder, rounds: &[ApprovalId]) -> Report {
-    let mut report = report(files);
+pub fn report_abandoned(files: &[FileChange], folder: &Folder, rounds: &[ApprovalId]) -> Report {
+    let mut report = new_report(files);
     for (at, change) in files.iter().enumerate() {
-        let live = write::live(folder, change);
+        let live = write::read_live(folder, change);
         let (before, after) = (digest(&change.before), digest(&change.after));
-        if live.is(after) {
-            report.already_written(at, after);
-        } else if !live.is(before) {
-            report.refused(at, live.unexpected(change));
+        if live.has_digest(after) {
+            report.mark_already_written(at, after);
+        } else if !live.has_digest(before) {
+            report.mark_refused(at, live.into_stop(change));
         }
     }
-    if let Err(stop) = tidy(files, folder, rounds) {
-        report.stopped(stop);
+    if let Err(stop) = clean_up(files, folder, rounds) {
+        report.set_stop(stop);
     }
     report
 }
 
-fn go(
+fn write_files(
     files: &[FileChange],
     folder: &Folder,
-    (run, written): (&Run<'_>, bool),
+    (run, written): (&ExecuteContext<'_>, bool),
     report: &mut Report,
-) -> Result<(), Stop> {
-    let root = tagged(files, folder, run).inspect_err(|_| unseen(run, report))?;
-    survey(files, &root, (run, written), report)?;
+) -> Result<(), StopReason> {
+    let root = prepare_root(files, folder, run).inspect_err(|_| mark_unchecked(run, report))?;
+    preflight(files, &root, (run, written), report)?;
     if run.resumes() {
-        tidy(files, &root, run.spent.resumes())?;
+        clean_up(files, &root, run.spent.resumes())?;
     }
     let open = |(at, _): &(usize, &FileChange)| report.fate(*at) != Some(Fate::AlreadyWritten);
     let open: Vec<(usize, &FileChange)> = files.iter().enumerate().filter(open).collect();
-    open.chunks(TOGETHER).try_for_each(|some| write_some(some, &root, run, report))
+    open.chunks(RECORD_BATCH_SIZE).try_for_each(|some| write_batch(some, &root, run, report))
 }
 
 /// Validates all paths, then returns the folder with temporary files tagged for this attempt.
-fn tagged(files: &[FileChange], folder: &Folder, run: &Run<'_>) -> Result<Folder, Stop> {
+fn prepare_root(
+    files: &[FileChange],
+    folder: &Folder,
+    run: &ExecuteContext<'_>,
+) -> Result<Folder, StopReason> {
     for change in files {
         write::check_path(folder, &change.path)?;
     }
-    folder.tagged(run.spent.apply_id().as_str()).map_err(|source| at(".", source))
+    folder.tagged(run.spent.apply_id().as_str()).map_err(|source| file_stop(".", source))
 }
 
 /// Marks the outcome as unknown if earlier attempts started writes that could not be checked.
-pub(super) fn unseen(run: &Run<'_>, report: &mut Report) {
+pub(super) fn mark_unchecked(run: &ExecuteContext<'_>, report: &mut Report) {
     if !run.spent.begun_before().is_empty() {
-        report.lost_sight();
+        report.mark_indeterminate();
     }
 }
 
 /// Records a batch of files, then writes them one by one.
-fn write_some(
+fn write_batch(
     some: &[(usize, &FileChange)],
     root: &Folder,
-    run: &Run<'_>,
+    run: &ExecuteContext<'_>,
     report: &mut Report,
-) -> Result<(), Stop> {
-    run.wanted()?;
-    run.in_time()?;
+) -> Result<(), StopReason> {
+    run.ensure_not_interrupted()?;
+    run.ensure_not_expired()?;
     for (at, change) in some {
-        still_as_planned(*at, change, root, report)?;
+        ensure_unchanged(*at, change, root, report)?;
     }
     let items = some
         .iter()
         .map(|(_, change)| (change.path.as_str(), digest(&change.before), digest(&change.after)));
     let begun = run.ledger.begin_all(run.spent, items);
-    let begun = begun.map_err(|error| Stop::Ledger(Box::new(error)))?;
+    let begun = begun.map_err(|error| StopReason::Ledger(Box::new(error)))?;
     for (index, (recorded, (at, change))) in begun.into_iter().zip(some).enumerate() {
         if index > 0 {
-            run.wanted()?;
+            run.ensure_not_interrupted()?;
         }
         // Syncing the records and writing the earlier files may have taken a long time.
-        run.in_time()?;
-        still_as_planned(*at, change, root, report)?;
+        run.ensure_not_expired()?;
+        ensure_unchanged(*at, change, root, report)?;
         let written = write(recorded, change, root).map_err(|error| {
-            wrote_badly(report, *at, &error);
-            Stop::Write { path: change.path.clone(), source: Box::new(error) }
+            report_write_error(report, *at, &error);
+            StopReason::Write { path: change.path.clone(), source: Box::new(error) }
         })?;
-        report.wrote(*at, digest(&change.after));
-        let noted = run.ledger.done(run.spent, written);
-        noted.map_err(|error| Stop::Ledger(Box::new(error)))?;
+        report.mark_written(*at, digest(&change.after));
+        let noted = run.ledger.record_done(run.spent, written);
+        noted.map_err(|error| StopReason::Ledger(Box::new(error)))?;
     }
     Ok(())
 }
 
-fn still_as_planned(
+fn ensure_unchanged(
     at: usize,
     change: &FileChange,
     root: &Folder,
     report: &mut Report,
-) -> Result<(), Stop> {
-    let found = write::live(root, change);
-    match found.is(digest(&change.before)) {
+) -> Result<(), StopReason> {
+    let found = write::read_live(root, change);
+    match found.has_digest(digest(&change.before)) {
         true => Ok(()),
-        false => Err(report.refused(at, found.unexpected(change))),
+        false => Err(report.mark_refused(at, found.into_stop(change))),
     }
 }
 
 /// Checks every file before the first write, to find most problems while nothing has changed.
-fn survey(
+fn preflight(
     files: &[FileChange],
     root: &Folder,
-    (run, written): (&Run<'_>, bool),
+    (run, written): (&ExecuteContext<'_>, bool),
     report: &mut Report,
-) -> Result<(), Stop> {
+) -> Result<(), StopReason> {
     let mut stop = None;
     for (at, change) in files.iter().enumerate() {
-        let live = write::live(root, change);
+        let live = write::read_live(root, change);
         let (before, after) = (digest(&change.before), digest(&change.after));
-        if live.is(before) {
+        if live.has_digest(before) {
             continue;
         }
-        if written && live.is(after) {
-            report.already_written(at, after);
+        if written && live.has_digest(after) {
+            report.mark_already_written(at, after);
             continue;
         }
-        let unexpected = report.refused(at, live.unexpected(change));
+        let unexpected = report.mark_refused(at, live.into_stop(change));
         if run.spent.begun_before().contains(&change.path) {
             // This apply may have written it before another writer changed it.
-            report.took_effect();
+            report.mark_changed();
         }
         stop.get_or_insert(unexpected);
     }
@@ -222,7 +230,7 @@ fn survey(
 }
 
 /// Removes the temporary files of killed attempts and syncs the folders that they changed.
-fn tidy(files: &[FileChange], root: &Folder, rounds: &[ApprovalId]) -> Result<(), Stop> {
+fn clean_up(files: &[FileChange], root: &Folder, rounds: &[ApprovalId]) -> Result<(), StopReason> {
     let mut folders = BTreeSet::new();
     for change in files {
         let mut path = change.path.as_str();
@@ -235,35 +243,35 @@ fn tidy(files: &[FileChange], root: &Folder, rounds: &[ApprovalId]) -> Result<()
         let tidied = match root.folder(path) {
             Err(error) if error.is_absent() => Ok(()),
             Err(error) => Err(error),
-            Ok(folder) => tidy_folder(&folder, rounds),
+            Ok(folder) => clean_up_folder(&folder, rounds),
         };
-        tidied.map_err(|source| at(path, source))?;
+        tidied.map_err(|source| file_stop(path, source))?;
     }
     Ok(())
 }
 
-fn tidy_folder(folder: &Folder, rounds: &[ApprovalId]) -> Result<(), FileError> {
+fn clean_up_folder(folder: &Folder, rounds: &[ApprovalId]) -> Result<(), FileError> {
     for earlier in rounds {
         folder.remove_temporary(earlier.as_str())?;
     }
-    folder.settle()
+    folder.sync_entries()
 }
 
-fn report(files: &[FileChange]) -> Report {
+fn new_report(files: &[FileChange]) -> Report {
     Report::new(files.iter().map(|change| change.path.clone()))
 }
 
-fn wrote_badly(report: &mut Report, index: usize, error: &WriteError) {
+fn report_write_error(report: &mut Report, index: usize, error: &WriteError) {
     match error {
         WriteError::Unrecorded | WriteError::Untouched(_) | WriteError::Secrets(_) => {}
-        WriteError::Unknown(_) => report.lost_sight(),
-        WriteError::Differs => report.took_effect(),
+        WriteError::Unknown(_) => report.mark_indeterminate(),
+        WriteError::Differs => report.mark_changed(),
     }
-    report.failed(index, None, error_chain::line(error));
+    report.mark_failed(index, None, error_chain::to_line(error));
 }
 
-fn at(path: &str, source: FileError) -> Stop {
-    Stop::File { path: path.to_owned(), source }
+fn file_stop(path: &str, source: FileError) -> StopReason {
+    StopReason::File { path: path.to_owned(), source }
 }
 
 fn digest(text: &Option<String>) -> Option<Digest> {

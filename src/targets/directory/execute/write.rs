@@ -2,8 +2,8 @@
 
 use thiserror::Error;
 
-use super::{at, digest};
-use crate::apply::report::Stop;
+use super::{digest, file_stop};
+use crate::apply::report::StopReason;
 use crate::document::effect::FileChange;
 use crate::document::ids::Digest;
 use crate::files::{FileError, Folder, Mode};
@@ -33,51 +33,51 @@ pub enum WriteError {
 
 /// The current state of a path.
 #[derive(Debug)]
-pub(super) enum Live {
+pub(super) enum LiveFile {
     /// A regular file.
     Present(Digest),
     /// Nothing.
     Absent,
     /// Larger than both the old and the new contents.
-    Large,
+    TooLarge,
     /// A symlink, a folder, or something that cannot be read.
     Unreadable(FileError),
 }
 
-impl Live {
-    pub(super) fn is(&self, wanted: Option<Digest>) -> bool {
+impl LiveFile {
+    pub(super) fn has_digest(&self, wanted: Option<Digest>) -> bool {
         match self {
             Self::Present(found) => wanted == Some(*found),
             Self::Absent => wanted.is_none(),
-            Self::Large | Self::Unreadable(_) => false,
+            Self::TooLarge | Self::Unreadable(_) => false,
         }
     }
 
     /// The error for finding this state unexpectedly.
-    pub(super) fn unexpected(self, change: &FileChange) -> Stop {
+    pub(super) fn into_stop(self, change: &FileChange) -> StopReason {
         let found = match (self, &change.before) {
-            (Self::Unreadable(source), _) => return at(&change.path, source),
+            (Self::Unreadable(source), _) => return file_stop(&change.path, source),
             (Self::Absent, _) => "it is gone",
-            (Self::Present(_) | Self::Large, None) => "it exists, and was to be created",
-            (Self::Present(_) | Self::Large, Some(_)) => "it is not what it was when planned",
+            (Self::Present(_) | Self::TooLarge, None) => "it exists, and was to be created",
+            (Self::Present(_) | Self::TooLarge, Some(_)) => "it is not what it was when planned",
         };
-        Stop::Stale { item: change.path.clone(), found: found.to_owned() }
+        StopReason::Stale { item: change.path.clone(), found: found.to_owned() }
     }
 }
 
 /// Reads the current state of a change's file.
-pub(super) fn live(root: &Folder, change: &FileChange) -> Live {
+pub(super) fn read_live(root: &Folder, change: &FileChange) -> LiveFile {
     let (above, name) = split(&change.path);
     let found = match root.folder(above) {
-        Ok(folder) => folder.read_if_there(name, most(change)),
+        Ok(folder) => folder.read_if_exists(name, size_limit(change)),
         Err(error) => Err(error),
     };
     match found {
-        Ok(Some(bytes)) => Live::Present(Digest::of(&secret_files::as_planned(change, &bytes))),
-        Ok(None) => Live::Absent,
-        Err(FileError::TooLarge { .. }) => Live::Large,
-        Err(error) if error.is_absent() => Live::Absent,
-        Err(error) => Live::Unreadable(error),
+        Ok(Some(bytes)) => LiveFile::Present(Digest::of(&secret_files::as_planned(change, &bytes))),
+        Ok(None) => LiveFile::Absent,
+        Err(FileError::TooLarge { .. }) => LiveFile::TooLarge,
+        Err(error) if error.is_absent() => LiveFile::Absent,
+        Err(error) => LiveFile::Unreadable(error),
     }
 }
 
@@ -120,7 +120,7 @@ pub fn write(
     let (above, name) = split(&change.path);
     let made = match (&change.before, &change.after) {
         (None, Some(text)) => {
-            let folder = root.folder_made(above).map_err(WriteError::Untouched)?;
+            let folder = root.ensure_folder(above).map_err(WriteError::Untouched)?;
             folder.create(name, text.as_bytes(), Mode::Open)
         }
         (Some(old), new) => {
@@ -129,32 +129,34 @@ pub fn write(
                 |found: &[u8]| *secret_files::as_planned(change, found) == *old.as_bytes();
             match new {
                 Some(new) if secret_files::has_placeholders(change) => {
-                    let live = folder.read(name, most(change)).map_err(WriteError::Untouched)?;
-                    let text = secret_files::to_write(new, &live).map_err(WriteError::Secrets)?;
+                    let live =
+                        folder.read(name, size_limit(change)).map_err(WriteError::Untouched)?;
+                    let text =
+                        secret_files::restore_secrets(new, &live).map_err(WriteError::Secrets)?;
                     let same = |found: &[u8]| found == live && expected(found);
-                    folder.replace_if(name, text.as_bytes(), most(change), &same)
+                    folder.replace_if(name, text.as_bytes(), size_limit(change), &same)
                 }
-                Some(new) => folder.replace_if(name, new.as_bytes(), most(change), &expected),
-                None => folder.remove_if(name, most(change), &expected),
+                Some(new) => folder.replace_if(name, new.as_bytes(), size_limit(change), &expected),
+                None => folder.remove_if(name, size_limit(change), &expected),
             }
         }
         (None, None) => Ok(()),
     };
     if let Err(error) = made {
-        return Err(sort(error, live(root, change).is(before)));
+        return Err(classify_error(error, read_live(root, change).has_digest(before)));
     }
-    match live(root, change) {
-        found if found.is(after) => Ok(recorded.written()),
-        Live::Unreadable(error) => Err(WriteError::Unknown(error)),
-        Live::Present(_) | Live::Absent | Live::Large => Err(WriteError::Differs),
+    match read_live(root, change) {
+        found if found.has_digest(after) => Ok(recorded.written()),
+        LiveFile::Unreadable(error) => Err(WriteError::Unknown(error)),
+        LiveFile::Present(_) | LiveFile::Absent | LiveFile::TooLarge => Err(WriteError::Differs),
     }
 }
 
 /// Classifies a failed write. `as_before` is whether the file still has its old contents.
-fn sort(error: FileError, as_before: bool) -> WriteError {
+fn classify_error(error: FileError, as_before: bool) -> WriteError {
     match error {
         // These are detected before anything is replaced.
-        FileError::Surprise { .. }
+        FileError::Unsupported { .. }
         | FileError::TooLarge { .. }
         | FileError::Exposed { .. }
         | FileError::Exists { .. }
@@ -165,14 +167,14 @@ fn sort(error: FileError, as_before: bool) -> WriteError {
 }
 
 /// Rejects a path with a NUL byte or an empty, `.` or `..` component.
-pub(super) fn check_path(root: &Folder, path: &str) -> Result<(), Stop> {
+pub(super) fn check_path(root: &Folder, path: &str) -> Result<(), StopReason> {
     let plain = |part: &str| !matches!(part, "" | "." | "..") && !part.contains('\0');
     if path.split('/').all(plain) {
         return Ok(());
     }
     let shown = root.path().join(path.escape_debug().to_string().trim_start_matches('/'));
-    let source = FileError::Surprise { path: shown, what: "not a plain path" };
-    Err(at(path, source))
+    let source = FileError::Unsupported { path: shown, what: "not a plain path" };
+    Err(file_stop(path, source))
 }
 
 /// The folder of a path (empty for the root) and the name in it.
@@ -181,8 +183,8 @@ pub(super) fn split(path: &str) -> (&str, &str) {
 }
 
 /// A larger file can have neither the old nor the new contents.
-fn most(change: &FileChange) -> u64 {
-    secret_files::most_bytes(change)
+fn size_limit(change: &FileChange) -> u64 {
+    secret_files::max_file_size(change)
 }
 
 #[cfg(test)]
@@ -205,7 +207,7 @@ mod tests {
             (FileError::Exists { path: path() }, false, false),
         ] {
             let shown = format!("{error:?}, {as_before}");
-            let sorted = sort(error, as_before);
+            let sorted = classify_error(error, as_before);
             assert_eq!(matches!(sorted, WriteError::Unknown(_)), unknown, "{shown}");
         }
     }

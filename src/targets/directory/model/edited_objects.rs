@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::is_read;
+use super::is_manifest_or_kustomization;
 use crate::document::edited_file::{self, FileKind};
 use crate::document::effect::FileChange;
 use crate::document::ids::{Digest, ResourceId};
@@ -30,14 +30,14 @@ pub struct EditedObject {
 
 /// The old or new version of a file, parsed.
 #[derive(Debug, Default)]
-struct Side {
+struct FileVersion {
     objects: Vec<(ResourceRef, Value)>,
     /// Documents that are not objects, or the file's digest if it cannot be parsed.
     rest: Vec<Value>,
 }
 
 /// The occurrences of an object: file index, reference and value.
-type Places = Vec<(usize, ResourceRef, Value)>;
+type Occurrences = Vec<(usize, ResourceRef, Value)>;
 
 /// Returns all changed objects and other changed file content, sorted by id. `place` resolves the
 /// reference in a manifest, for example by adding the default namespace.
@@ -48,15 +48,15 @@ pub fn edited_objects(
     files: &[FileChange],
     place: &(dyn Fn(&ResourceRef) -> ResourceRef + Sync),
 ) -> Result<Vec<EditedObject>, String> {
-    let read = parallel::each(files, |file| {
+    let read = parallel::map(files, |file| {
         let side = |text: &Option<String>| {
-            text.as_deref().map(|text| Side::of(&file.path, text, place)).transpose()
+            text.as_deref().map(|text| FileVersion::parse(&file.path, text, place)).transpose()
         };
-        readable(file)?;
+        check_parses(file)?;
         Ok::<_, String>((side(&file.before)?, side(&file.after)?))
     });
     let mut sides = read.into_iter().collect::<Result<Vec<_>, _>>()?;
-    let mut objects: BTreeMap<ResourceId, (Places, Places)> = BTreeMap::new();
+    let mut objects: BTreeMap<ResourceId, (Occurrences, Occurrences)> = BTreeMap::new();
     for (index, (before, after)) in sides.iter_mut().enumerate() {
         for (resource, value) in before.iter_mut().flat_map(|side| side.objects.drain(..)) {
             objects.entry(resource.id()).or_default().0.push((index, resource, value));
@@ -67,18 +67,18 @@ pub fn edited_objects(
     }
     let mut found = Vec::new();
     for (before, after) in objects.into_values() {
-        found.extend(one(files, before, after, &mut sides));
+        found.extend(object_change(files, before, after, &mut sides));
     }
-    found.extend(others(files, sides));
+    found.extend(other_content_changes(files, sides));
     found.sort_by_cached_key(|one| one.resource.id());
     Ok(found)
 }
 
 /// Checks that an edited manifest parses and has no duplicate keys; otherwise Kustomize cannot
 /// build its folder. Templates need not be valid YAML, unless they were before.
-fn readable(file: &FileChange) -> Result<(), String> {
+fn check_parses(file: &FileChange) -> Result<(), String> {
     let (path, Some(after)) = (&file.path, &file.after) else { return Ok(()) };
-    if !is_read(split(path).1) {
+    if !is_manifest_or_kustomization(split(path).1) {
         return Ok(());
     }
     let limits = Limits::default();
@@ -92,7 +92,7 @@ fn readable(file: &FileChange) -> Result<(), String> {
             Some(_) | None => Ok(()),
         };
     }
-    let twice = |text: &str| read::member_that_stands_twice(text, &limits);
+    let twice = |text: &str| read::find_duplicate_key(text, &limits);
     match twice(after) {
         Some(problem) if file.before.as_deref().and_then(twice).is_none() => refuse(&problem),
         Some(_) | None => Ok(()),
@@ -101,14 +101,14 @@ fn readable(file: &FileChange) -> Result<(), String> {
 
 /// The change to one object. If it occurs in several files, as with overlays, the first file in
 /// which it differs is used. The other occurrences count as non-object content.
-fn one(
+fn object_change(
     files: &[FileChange],
-    mut before: Places,
-    mut after: Places,
-    sides: &mut [(Option<Side>, Option<Side>)],
+    mut before: Occurrences,
+    mut after: Occurrences,
+    sides: &mut [(Option<FileVersion>, Option<FileVersion>)],
 ) -> Option<EditedObject> {
     if before.len() > 1 || after.len() > 1 {
-        let of = |places: &Places, file: usize| -> Vec<Value> {
+        let of = |places: &Occurrences, file: usize| -> Vec<Value> {
             places.iter().filter(|one| one.0 == file).map(|one| one.2.clone()).collect()
         };
         let differs = |file: &usize| {
@@ -140,7 +140,10 @@ fn one(
 
 /// Changes to non-object content. Ignores Kustomization entries that merely track added and removed
 /// files.
-fn others(files: &[FileChange], sides: Vec<(Option<Side>, Option<Side>)>) -> Vec<EditedObject> {
+fn other_content_changes(
+    files: &[FileChange],
+    sides: Vec<(Option<FileVersion>, Option<FileVersion>)>,
+) -> Vec<EditedObject> {
     let of = |is: fn(&FileChange) -> bool| -> BTreeSet<&str> {
         files.iter().filter(|file| is(file)).map(|file| file.path.as_str()).collect()
     };
@@ -165,18 +168,19 @@ fn others(files: &[FileChange], sides: Vec<(Option<Side>, Option<Side>)>) -> Vec
         }
         let path = file.path.as_str();
         let (folder, name) = split(path);
-        let rest = |side: Option<Side>| side.map(|side| side.rest);
+        let rest = |side: Option<FileVersion>| side.map(|side| side.rest);
         let (before, mut after) = (rest(before), rest(after));
         if object::is_kustomization_name(name)
             && let (Some([before]), Some([after])) = (before.as_deref(), after.as_deref_mut())
         {
             let both = (before, &*after);
-            *after = kustomization::without_followed(folder, both, &added, &removed);
+            *after = kustomization::revert_file_entries(folder, both, &added, &removed);
         }
         if before.as_ref().unwrap_or(&Vec::new()) == after.as_ref().unwrap_or(&Vec::new()) {
             continue;
         }
-        let kind = if is_read(name) { FileKind::Manifest } else { FileKind::Plain };
+        let kind =
+            if is_manifest_or_kustomization(name) { FileKind::Manifest } else { FileKind::Plain };
         let resource = edited_file::resource(path, kind);
         let content = |rest: Option<Vec<Value>>| match rest {
             None => Value::Null,
@@ -195,8 +199,8 @@ fn others(files: &[FileChange], sides: Vec<(Option<Side>, Option<Side>)>) -> Vec
     found
 }
 
-impl Side {
-    fn of(
+impl FileVersion {
+    fn parse(
         path: &str,
         text: &str,
         place: &(dyn Fn(&ResourceRef) -> ResourceRef + Sync),
@@ -205,7 +209,7 @@ impl Side {
             let rest = vec![json!({"sha256": Digest::of(text.as_bytes())})];
             Self { objects: Vec::new(), rest }
         };
-        if !is_read(split(path).1) {
+        if !is_manifest_or_kustomization(split(path).1) {
             return Ok(whole());
         }
         let Ok(documents) = read::documents(text, &Limits::default()) else { return Ok(whole()) };
@@ -235,7 +239,7 @@ impl Side {
         let named = match object::identity(&value) {
             _ if object::is_inert(&value) || object::is_kustomization_name(split(path).1) => None,
             Ok(named) => Some(named),
-            Err(ObjectError::NoNamespace { .. }) => ResourceRef::of(&value),
+            Err(ObjectError::NoNamespace { .. }) => ResourceRef::from_object(&value),
             Err(_) => None,
         };
         match named {

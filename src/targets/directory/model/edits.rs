@@ -11,9 +11,9 @@ use crate::document::ids::{Digest, Label, ResourceId};
 use crate::document::operation::{EditBody, Operation, ResourceRef};
 use crate::document::proposal::Proposal;
 use crate::manifest::{object, parallel};
-use crate::objects::class::Difference;
+use crate::objects::class::ObjectDiff;
 use crate::objects::observed::ObservedChange;
-use crate::objects::validate::{DeriveError, ValidatedChange, wrong};
+use crate::objects::validate::{DeriveError, ValidatedChange, mismatch_error};
 use crate::target::WrittenFile;
 
 /// Checks the contents against the operation, and the changes against the contents.
@@ -28,11 +28,11 @@ pub(super) fn validate<'s>(
 ) -> Result<Vec<ValidatedChange<'s>>, DeriveError> {
     let (operation, body) = proposal.edit().ok_or(DeriveError::Target)?;
     if proposal.operations.len() != 1 {
-        return Err(wrong(operation, "edited files are a plan of their own"));
+        return Err(mismatch_error(operation, "edited files are a plan of their own"));
     }
-    texts(operation, body, edits)?;
-    let found = objects(edits, default, changes);
-    let found = found.map_err(|message| wrong(operation, &message))?;
+    check_texts(operation, body, edits)?;
+    let found = changed_objects(edits, default, changes);
+    let found = found.map_err(|message| mismatch_error(operation, &message))?;
     let same = |(one, seen): (&EditedObject, &ObservedChange)| {
         let ObservedChange {
             operation: by,
@@ -55,20 +55,23 @@ pub(super) fn validate<'s>(
             && guard.is_empty()
     };
     if found.len() != changes.len() || !found.iter().zip(changes).all(same) {
-        return Err(wrong(operation, "the changes are not those of the edited files"));
+        return Err(mismatch_error(operation, "the changes are not those of the edited files"));
     }
-    let differences = parallel::each(changes, |seen| {
-        Difference::between(&seen.resource, &seen.before, &seen.after)
+    let differences = parallel::map(changes, |seen| {
+        ObjectDiff::between(&seen.resource, &seen.before, &seen.after)
     });
     let changes = changes.iter().zip(differences).zip(found).map(|((seen, difference), edited)| {
-        let one = directory::of_difference(operation, seen, Arc::new(difference));
+        let one = directory::from_difference(operation, seen, Arc::new(difference));
         ValidatedChange { files: edited.paths.into_iter().collect(), ..one }
     });
     Ok(changes.collect())
 }
 
 /// The files with the objects that change in each.
-pub(super) fn written(edits: Vec<FileChange>, changes: &[ValidatedChange<'_>]) -> Vec<WrittenFile> {
+pub(super) fn written_files(
+    edits: Vec<FileChange>,
+    changes: &[ValidatedChange<'_>],
+) -> Vec<WrittenFile> {
     let mut ids: BTreeMap<&String, Vec<ResourceId>> = BTreeMap::new();
     for one in changes {
         for path in &one.files {
@@ -83,10 +86,14 @@ pub(super) fn written(edits: Vec<FileChange>, changes: &[ValidatedChange<'_>]) -
 }
 
 /// Checks that the files match the operation's paths and digests, and that each one changes.
-fn texts(operation: &Operation, body: &EditBody, edits: &[FileChange]) -> Result<(), DeriveError> {
+fn check_texts(
+    operation: &Operation,
+    body: &EditBody,
+    edits: &[FileChange],
+) -> Result<(), DeriveError> {
     let sorted = edits.iter().map(|file| &file.path).eq(body.files.keys());
     if !sorted || edits.is_empty() {
-        return Err(wrong(operation, "the files are not those that the operation names"));
+        return Err(mismatch_error(operation, "the files are not those that the operation names"));
     }
     for FileChange { path, before, after } in edits {
         let digest = after.as_ref().map(|text| Digest::of(text.as_bytes()));
@@ -97,10 +104,10 @@ fn texts(operation: &Operation, body: &EditBody, edits: &[FileChange]) -> Result
         };
         if body.files.get(path) != Some(&digest) || before == after {
             let message = format!("{path} does not get the text that the operation names");
-            return Err(wrong(operation, &message));
+            return Err(mismatch_error(operation, &message));
         }
         if !path.split('/').all(plain) {
-            return Err(wrong(operation, &format!("{path:?} is not a valid file path")));
+            return Err(mismatch_error(operation, &format!("{path:?} is not a valid file path")));
         }
     }
     Ok(())
@@ -108,14 +115,14 @@ fn texts(operation: &Operation, body: &EditBody, edits: &[FileChange]) -> Result
 
 /// The objects that the edits change. Whether the default namespace applies depends on the rest of
 /// the folder, so that is taken from `changes`.
-fn objects(
+fn changed_objects(
     edits: &[FileChange],
     default: Option<&Label>,
     changes: &[ObservedChange],
 ) -> Result<Vec<EditedObject>, String> {
     let known: BTreeSet<ResourceId> = changes.iter().map(|seen| seen.resource.id()).collect();
     let place = |named: &ResourceRef| {
-        let placed = object::in_default(named, default);
+        let placed = object::with_default_namespace(named, default);
         placed.filter(|placed| known.contains(&placed.id())).unwrap_or_else(|| named.clone())
     };
     edited_objects(edits, &place)

@@ -10,18 +10,18 @@ use thiserror::Error;
 use crate::document::effect::FileChange;
 use crate::document::ids::{Label, ResourceId};
 use crate::document::operation::ResourceRef;
-use crate::manifest::edit::{Edit, EditError, Edited, edit_documents};
+use crate::manifest::edit::{Edit, EditError, EditOutcome, edit_documents};
 use crate::manifest::object::ObjectError;
 use crate::manifest::secret_values::{self, SecretError};
 use crate::manifest::{Limits, kustomization, object, parallel, read};
-use crate::objects::assessment::Case;
+use crate::objects::assessment::ChangeView;
 use crate::target::WrittenFile;
 
 /// Why a file's new contents cannot be derived.
 #[derive(Debug, Error)]
 pub enum FilesError {
     /// An object in the files does not match the plan.
-    #[error("{} in the files does not match `before`", object::words(.id))]
+    #[error("{} in the files does not match `before`", object::display_id(.id))]
     Before {
         /// The object.
         id: Box<ResourceId>,
@@ -64,11 +64,11 @@ pub enum FilesError {
 type Edits<'c> = BTreeMap<ResourceId, Edit<'c>>;
 
 /// The changes that have actions, by object id.
-type Acting<'c, 'v> = BTreeMap<&'c ResourceId, &'c Case<'v>>;
+type ActiveChanges<'c, 'v> = BTreeMap<&'c ResourceId, &'c ChangeView<'v>>;
 
 /// Applies the changes to individual files.
-struct Reading<'c, 'v> {
-    acting: Acting<'c, 'v>,
+struct FileEditor<'c, 'v> {
+    acting: ActiveChanges<'c, 'v>,
     /// Default namespace for objects.
     default: Option<&'c Label>,
 }
@@ -78,39 +78,41 @@ struct Reading<'c, 'v> {
 ///
 /// # Errors
 /// [`FilesError`], if the texts and the changes contradict each other.
-pub(super) fn written(
-    cases: &[Case<'_>],
+pub(super) fn derive_files(
+    cases: &[ChangeView<'_>],
     before: BTreeMap<String, Option<String>>,
     homes: &BTreeMap<ResourceId, String>,
     default: Option<&Label>,
 ) -> Result<Vec<WrittenFile>, FilesError> {
-    let acts = |case: &&Case<'_>| !case.actions.is_empty();
-    let acting: Acting<'_, '_> = cases.iter().filter(acts).map(|case| (&case.id, case)).collect();
-    let reading = Reading { acting, default };
-    let mut created: BTreeMap<String, Vec<&Case<'_>>> = BTreeMap::new();
+    let acts = |case: &&ChangeView<'_>| !case.actions.is_empty();
+    let acting: ActiveChanges<'_, '_> =
+        cases.iter().filter(acts).map(|case| (&case.id, case)).collect();
+    let reading = FileEditor { acting, default };
+    let mut created: BTreeMap<String, Vec<&ChangeView<'_>>> = BTreeMap::new();
     for case in reading.acting.values().filter(|case| case.before.is_null()) {
         let home = homes.get(&case.id).cloned();
         let home = home.unwrap_or_else(|| object::default_path(case.resource));
         created.entry(home).or_default().push(case);
     }
-    let (lists, before): (Vec<_>, Vec<_>) = before.into_iter().partition(|(path, _)| is_list(path));
+    let (lists, before): (Vec<_>, Vec<_>) =
+        before.into_iter().partition(|(path, _)| is_kustomization_path(path));
     let most = Limits::default().max_bytes;
     let look = |path: &str, text: &Option<String>, expanded: usize| {
         let created = created.get(path).map(Vec::as_slice).unwrap_or_default();
         let text = text.as_deref();
         let max_bytes = text.map_or(0, str::len).max(expanded).min(most);
-        reading.one(path, text, created, Limits { max_bytes, ..Limits::default() })
+        reading.edit_file(path, text, created, Limits { max_bytes, ..Limits::default() })
     };
     // All files share one budget for alias expansion, so the parallel pass limits each file to its
     // own size.
-    let results = parallel::each(&before, |(path, text)| look(path, text, 0));
+    let results = parallel::map(&before, |(path, text)| look(path, text, 0));
     let mut left = most;
     let (mut used, mut stray) = (BTreeSet::new(), None);
     let mut seen = BTreeSet::new();
     let mut found = Vec::with_capacity(before.len());
     for ((path, before), result) in before.into_iter().zip(results) {
         let result = result.or_else(|_| look(&path, &before, left));
-        let One { ids, edited, changed, expanded } = result?;
+        let FileEditResult { ids, edited, changed, expanded } = result?;
         left = left.saturating_sub(expanded);
         for id in changed {
             if let Some(twice) = seen.replace(id) {
@@ -125,21 +127,21 @@ pub(super) fn written(
         let change = FileChange { path, before, after: edited.text };
         found.push(WrittenFile { change, ids });
     }
-    let homeless = |case: &&&Case<'_>| !case.before.is_null() && !seen.contains(&case.id);
+    let homeless = |case: &&&ChangeView<'_>| !case.before.is_null() && !seen.contains(&case.id);
     if let Some(case) = reading.acting.values().find(homeless) {
         return Err(FilesError::Before { id: Box::new(case.id.clone()) });
     }
     if let Some(path) = stray.or_else(|| created.into_keys().find(|path| !used.contains(path))) {
         return Err(FilesError::Stray { path });
     }
-    let lists = followed(lists, &found)?;
+    let lists = update_kustomizations(lists, &found)?;
     found.extend(lists);
     found.sort_by(|a, b| a.change.path.cmp(&b.change.path));
     Ok(found)
 }
 
 /// Updates Kustomizations for added and removed files. Returns only those that change.
-fn followed(
+fn update_kustomizations(
     lists: Vec<(String, Option<String>)>,
     files: &[WrittenFile],
 ) -> Result<Vec<WrittenFile>, FilesError> {
@@ -155,7 +157,7 @@ fn followed(
         if !is_plain(&path) {
             return Err(FilesError::Stray { path });
         }
-        let after = kustomization::follow(&path, text, &added, &removed)
+        let after = kustomization::update_file_lists(&path, text, &added, &removed)
             .map_err(|error| FilesError::Edit { path: path.clone(), source: Box::new(error) })?;
         if after.is_some() {
             found.push(WrittenFile { change: FileChange { path, before, after }, ids: Vec::new() });
@@ -165,25 +167,25 @@ fn followed(
 }
 
 /// The result of editing one file.
-struct One {
+struct FileEditResult {
     /// Its changed objects. A file without any does not belong in the plan.
     ids: Vec<ResourceId>,
-    edited: Edited,
+    edited: EditOutcome,
     /// The subset of `ids` that was already in the file.
     changed: Vec<ResourceId>,
     /// Bytes that aliases expanded to.
     expanded: usize,
 }
 
-impl Reading<'_, '_> {
-    fn one(
+impl FileEditor<'_, '_> {
+    fn edit_file(
         &self,
         path: &str,
         text: Option<&str>,
-        created: &[&Case<'_>],
+        created: &[&ChangeView<'_>],
         limits: Limits,
-    ) -> Result<One, FilesError> {
-        if text.is_some() && !of_a_tree(path) {
+    ) -> Result<FileEditResult, FilesError> {
+        if text.is_some() && !is_manifest_path(path) {
             return Err(FilesError::Stray { path: path.to_owned() });
         }
         let wrong = |error| FilesError::Edit { path: path.to_owned(), source: Box::new(error) };
@@ -192,17 +194,18 @@ impl Reading<'_, '_> {
         let documents = documents.map_err(|problems| wrong(EditError::Read(problems)))?;
         let mut objects = Vec::new();
         for document in &documents {
-            place(&document.value, path, document.line, &mut objects)?;
+            collect_objects(&document.value, path, document.line, &mut objects)?;
         }
         let mut edits: Edits<'_> = BTreeMap::new();
         let mut ids: Vec<ResourceId> = created.iter().map(|case| case.id.clone()).collect();
         for case in created {
-            let named = ResourceRef::of(case.after).map_or_else(|| case.id.clone(), |one| one.id());
-            edits.insert(named, wanted(case));
+            let named = ResourceRef::from_object(case.after)
+                .map_or_else(|| case.id.clone(), |one| one.id());
+            edits.insert(named, edit_for(case));
         }
         let mut changed = Vec::new();
         for (named, value) in &objects {
-            let Some(case) = self.case(named) else { continue };
+            let Some(case) = self.find_change(named) else { continue };
             let twice = || FilesError::Before { id: Box::new(case.id.clone()) };
             // A Kustomize patch has the same name as the object that it patches.
             if case.before != *value {
@@ -211,7 +214,7 @@ impl Reading<'_, '_> {
                 }
                 continue;
             }
-            if edits.insert(named.id(), wanted(case)).is_some() {
+            if edits.insert(named.id(), edit_for(case)).is_some() {
                 return Err(twice());
             }
             changed.push(case.id.clone());
@@ -219,7 +222,7 @@ impl Reading<'_, '_> {
         ids.extend(changed.iter().cloned());
         let edited = match edits.is_empty() {
             // No change belongs to this file. The caller reports that after checking all files.
-            true => Edited { text: None, comments_lost: 0 },
+            true => EditOutcome { text: None, comments_lost: 0 },
             false => {
                 edit_documents(text, &documents, &edits, path.ends_with(".json")).map_err(wrong)?
             }
@@ -228,25 +231,25 @@ impl Reading<'_, '_> {
             let wrong = |source| FilesError::Secrets { path: path.to_owned(), source };
             let after = read::documents(after, &Limits::default());
             let after = after.map_err(|_| wrong(SecretError::Unreadable))?;
-            secret_values::kept(&documents, &after).map_err(wrong)?;
+            secret_values::ensure_none_added(&documents, &after).map_err(wrong)?;
         }
         let expanded =
             documents.iter().fold(0, |sum: usize, document| sum.saturating_add(document.expanded));
-        Ok(One { ids, edited, changed, expanded })
+        Ok(FileEditResult { ids, edited, changed, expanded })
     }
 
     /// Finds the change for an object, given its reference as written in the file.
-    fn case(&self, named: &ResourceRef) -> Option<&Case<'_>> {
+    fn find_change(&self, named: &ResourceRef) -> Option<&ChangeView<'_>> {
         let own = self.acting.get(&named.id()).copied();
         own.or_else(|| {
-            let placed = object::in_default(named, self.default)?;
+            let placed = object::with_default_namespace(named, self.default)?;
             self.acting.get(&placed.id()).copied()
         })
     }
 }
 
 /// Whether a manifest could have been read from this path under the target's folder.
-pub(super) fn of_a_tree(path: &str) -> bool {
+pub(super) fn is_manifest_path(path: &str) -> bool {
     is_plain(path) && path.rsplit('/').next().is_some_and(object::is_manifest_name)
 }
 
@@ -256,24 +259,24 @@ fn is_plain(path: &str) -> bool {
 }
 
 /// Whether a file is a Kustomization.
-fn is_list(path: &str) -> bool {
+fn is_kustomization_path(path: &str) -> bool {
     path.rsplit('/').next().is_some_and(object::is_kustomization_name)
 }
 
-fn wanted<'c>(case: &Case<'c>) -> Edit<'c> {
+fn edit_for<'c>(case: &ChangeView<'c>) -> Edit<'c> {
     if case.after.is_null() { Edit::Remove } else { Edit::Put(case.after) }
 }
 
 /// Collects a document's objects with their references as written. Skips non-objects, and rejects
 /// documents that other tools would read as different objects.
-fn place<'d>(
+fn collect_objects<'d>(
     value: &'d Value,
     path: &str,
     line: u32,
     objects: &mut Vec<(ResourceRef, &'d Value)>,
 ) -> Result<(), FilesError> {
     if let Some(items) = object::list_items(value) {
-        return items.iter().try_for_each(|item| place(item, path, line, objects));
+        return items.iter().try_for_each(|item| collect_objects(item, path, line, objects));
     }
     if object::is_inert(value) {
         return Ok(());
@@ -284,7 +287,7 @@ fn place<'d>(
     match object::identity(value) {
         Ok(named) => objects.push((named, value)),
         Err(ObjectError::NoNamespace { .. }) => {
-            objects.extend(ResourceRef::of(value).map(|named| (named, value)));
+            objects.extend(ResourceRef::from_object(value).map(|named| (named, value)));
         }
         Err(
             ObjectError::Missing(_) | ObjectError::Name { .. } | ObjectError::Namespaced { .. },

@@ -6,15 +6,15 @@ use json_patch::jsonptr::Pointer;
 use json_patch::{PatchOperation, patch_unsafe};
 use serde_json::Value;
 
-use crate::manifest::limits::{BODY_DEPTH, depth, weight};
+use crate::manifest::limits::{MAX_BODY_DEPTH, depth, estimate_size};
 
 /// The bytes that the patches of one plan may still copy, move and shift in memory.
 #[derive(Debug)]
-pub struct Budget {
+pub struct PatchBudget {
     left: usize,
 }
 
-impl Budget {
+impl PatchBudget {
     /// Bytes for all patches of one plan.
     pub const BYTES: usize = 32 << 20;
 
@@ -28,34 +28,39 @@ impl Budget {
     }
 
     /// Charges for an operation before it is applied.
-    fn admit(&mut self, value: &Value, operation: &PatchOperation) -> Result<(), String> {
+    fn charge(&mut self, value: &Value, operation: &PatchOperation) -> Result<(), String> {
         match operation {
             PatchOperation::Add(add) => {
-                fits(&add.path, &add.value)?;
-                self.spend(Some(shifted(value, &add.path)))
+                check_depth(&add.path, &add.value)?;
+                self.spend(Some(shifted_bytes(value, &add.path)))
             }
-            PatchOperation::Replace(replace) => fits(&replace.path, &replace.value),
-            PatchOperation::Remove(remove) => self.spend(Some(shifted(value, &remove.path))),
+            PatchOperation::Replace(replace) => check_depth(&replace.path, &replace.value),
+            PatchOperation::Remove(remove) => self.spend(Some(shifted_bytes(value, &remove.path))),
             PatchOperation::Move(moved) => {
-                self.spend(Some(shifted(value, &moved.from)))?;
-                self.carry(value, &moved.from, &moved.path)
+                self.spend(Some(shifted_bytes(value, &moved.from)))?;
+                self.charge_transfer(value, &moved.from, &moved.path)
             }
-            PatchOperation::Copy(copied) => self.carry(value, &copied.from, &copied.path),
+            PatchOperation::Copy(copied) => self.charge_transfer(value, &copied.from, &copied.path),
             PatchOperation::Test(_) => Ok(()),
         }
     }
 
     /// Charges for a copy or a move. A move costs as much, because its depth has to be measured.
-    fn carry(&mut self, value: &Value, from: &Pointer, to: &Pointer) -> Result<(), String> {
+    fn charge_transfer(
+        &mut self,
+        value: &Value,
+        from: &Pointer,
+        to: &Pointer,
+    ) -> Result<(), String> {
         // The operation itself rejects a missing source.
         let Some(part) = value.pointer(from.as_str()) else { return Ok(()) };
-        self.spend(weight(part, self.left))?;
-        fits(to, part)?;
-        self.spend(Some(shifted(value, to)))
+        self.spend(estimate_size(part, self.left))?;
+        check_depth(to, part)?;
+        self.spend(Some(shifted_bytes(value, to)))
     }
 }
 
-impl Default for Budget {
+impl Default for PatchBudget {
     fn default() -> Self {
         Self { left: Self::BYTES }
     }
@@ -65,17 +70,17 @@ impl Default for Budget {
 ///
 /// # Errors
 /// A message if it does not apply. The value is then partly modified and must be discarded.
-pub(super) fn patch(
+pub(super) fn apply_patch(
     value: &mut Value,
     operations: &Value,
-    budget: &mut Budget,
+    budget: &mut PatchBudget,
 ) -> Result<(), String> {
     let patch: json_patch::Patch = serde_json::from_value(operations.clone())
         .map_err(|error| format!("the patch is not RFC 6902: {error}"))?;
     for (index, operation) in patch.iter().enumerate() {
         let failed =
             |why: String| format!("the patch does not apply: its operation {index}: {why}");
-        budget.admit(value, operation).map_err(failed)?;
+        budget.charge(value, operation).map_err(failed)?;
         patch_unsafe(value, std::slice::from_ref(operation))
             .map_err(|error| failed(format!("{}: {}", error.path, error.kind)))?;
     }
@@ -83,16 +88,16 @@ pub(super) fn patch(
 }
 
 /// Checks that a value at this path stays within the nesting limit.
-fn fits(path: &Pointer, value: &Value) -> Result<(), String> {
-    if path.count() + depth(value) <= BODY_DEPTH {
+fn check_depth(path: &Pointer, value: &Value) -> Result<(), String> {
+    if path.count() + depth(value) <= MAX_BODY_DEPTH {
         return Ok(());
     }
-    Err(format!("it would nest deeper than {BODY_DEPTH} levels"))
+    Err(format!("it would nest deeper than {MAX_BODY_DEPTH} levels"))
 }
 
 /// The bytes shifted by inserting or removing a list item at this path. The index is parsed as the
 /// patch parses it. An invalid index costs nothing, because the operation fails.
-fn shifted(value: &Value, path: &Pointer) -> usize {
+fn shifted_bytes(value: &Value, path: &Pointer) -> usize {
     let Some((parent, last)) = path.split_back() else { return 0 };
     let items = value.pointer(parent.as_str()).and_then(Value::as_array).map_or(0, Vec::len);
     let index = last.encoded().parse::<usize>().unwrap_or(items);

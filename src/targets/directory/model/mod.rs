@@ -10,21 +10,21 @@ mod validate;
 
 use crate::document::effect::TargetIdentity;
 use crate::manifest::object;
-use crate::objects::assessment::Case;
+use crate::objects::assessment::ChangeView;
 use crate::objects::observed::ObservedChange;
-use crate::objects::validate::{DeriveError, ValidatedChange, pairs};
-use crate::target::{self, Basis, FileTexts, Part, WrittenFile};
+use crate::objects::validate::{DeriveError, ValidatedChange, validate_pairs};
+use crate::target::{self, DescriptionPart, FileTexts, ModelInput, WrittenFile};
 
 pub use edited_objects::{EditedObject, edited_objects};
 pub use files::FilesError;
-pub use json_patch::Budget;
-pub use result::result_of;
+pub use json_patch::PatchBudget;
+pub use result::evaluate_action;
 
 /// The guard key for the path of a new object's file, if that is not the default path.
-pub const FILE: &str = "file";
+pub const FILE_GUARD: &str = "file";
 
 /// Whether this is the file name of a manifest or a Kustomization.
-pub(crate) fn is_read(name: &str) -> bool {
+pub(crate) fn is_manifest_or_kustomization(name: &str) -> bool {
     object::is_manifest_name(name) || object::is_kustomization_name(name)
 }
 
@@ -35,10 +35,10 @@ pub struct Model;
 impl target::Model for Model {
     fn validate<'s>(
         &self,
-        basis: Basis<'_>,
+        basis: ModelInput<'_>,
         changes: &'s [ObservedChange],
     ) -> Result<Vec<ValidatedChange<'s>>, DeriveError> {
-        let Basis { proposal, target, stack, module: _, files } = basis;
+        let ModelInput { proposal, target, stack, module: _, files } = basis;
         let TargetIdentity::Directory { namespace, .. } = target else {
             return Err(DeriveError::Target);
         };
@@ -48,9 +48,9 @@ impl target::Model for Model {
         if let FileTexts::Edited(edits) = files {
             return edits::validate(proposal, namespace.as_ref(), edits, changes);
         }
-        let mut budget = Budget::default();
-        pairs(proposal, changes, namespace.as_ref(), |operation, seen, difference| {
-            validate::change(operation, seen, difference, namespace.as_ref(), &mut budget)
+        let mut budget = PatchBudget::default();
+        validate_pairs(proposal, changes, namespace.as_ref(), |operation, seen, difference| {
+            validate::validate_change(operation, seen, difference, namespace.as_ref(), &mut budget)
         })
     }
 
@@ -66,38 +66,38 @@ impl target::Model for Model {
             | TargetIdentity::Cloudformation { .. }
             | TargetIdentity::Opentofu { .. } => None,
         };
-        let cases: Vec<Case<'_>> = changes.iter().map(ValidatedChange::case).collect();
+        let cases: Vec<ChangeView<'_>> = changes.iter().map(ValidatedChange::view).collect();
         let written = match files {
             FileTexts::Before(before) => {
                 let named = |one: &ValidatedChange<'_>| {
-                    Some((one.seen.resource.id(), one.seen.guard.get(FILE)?.clone()))
+                    Some((one.observed.resource.id(), one.observed.guard.get(FILE_GUARD)?.clone()))
                 };
                 let homes = changes.iter().filter_map(named).collect();
-                files::written(&cases, before, &homes, default)
+                files::derive_files(&cases, before, &homes, default)
             }
             FileTexts::Signed(files) => signed_files::check(&cases, files),
-            FileTexts::Edited(files) => Ok(edits::written(files, changes)),
+            FileTexts::Edited(files) => Ok(edits::written_files(files, changes)),
         };
         written.map_err(|error| DeriveError::Files(Box::new(error)))
     }
 
-    fn describe(&self, target: &TargetIdentity) -> Vec<Part> {
+    fn describe(&self, target: &TargetIdentity) -> Vec<DescriptionPart> {
         let TargetIdentity::Directory { project, path, namespace, render } = target else {
             return Vec::new();
         };
         let mut parts = vec![
-            Part::words("directory, "),
-            Part::name(format!("{path}/")),
-            Part::words(format!(" in project {project}")),
+            DescriptionPart::text("directory, "),
+            DescriptionPart::name(format!("{path}/")),
+            DescriptionPart::text(format!(" in project {project}")),
         ];
-        parts.extend(render.map(|by| Part::words(format!(", built by {}", by.name()))));
+        parts.extend(render.map(|by| DescriptionPart::text(format!(", built by {}", by.name()))));
         parts.extend(namespace.iter().map(|namespace| {
-            Part::words(format!("; manifests without a namespace are in {namespace}"))
+            DescriptionPart::text(format!("; manifests without a namespace are in {namespace}"))
         }));
         parts
     }
 
-    fn item(&self) -> &'static str {
+    fn item_noun(&self) -> &'static str {
         "file"
     }
 }

@@ -3,10 +3,10 @@
 
 use serde_json::Value;
 
-use super::json_patch::{self, Budget};
+use super::json_patch::{self, PatchBudget};
 use crate::document::ids::Label;
 use crate::document::operation::{Action, Patch, Propagation, ResourceRef};
-use crate::manifest::limits::{BODY_DEPTH, depth};
+use crate::manifest::limits::{MAX_BODY_DEPTH, depth};
 use crate::manifest::object::{self, ObjectError};
 
 /// Returns the object after an operation, given its value before (null if absent). `default` is the
@@ -14,41 +14,47 @@ use crate::manifest::object::{self, ObjectError};
 ///
 /// # Errors
 /// A message if the operation is not possible.
-pub fn result_of(
+pub fn evaluate_action(
     action: &Action,
     before: &Value,
     default: Option<&Label>,
-    budget: &mut Budget,
+    budget: &mut PatchBudget,
 ) -> Result<Value, String> {
     let after = match action {
         Action::Apply(body) => body.clone(),
         Action::Delete(_) if before.is_null() => return Err("the object is not there".to_owned()),
-        Action::Delete(body) => return deleted(body.propagation),
+        Action::Delete(body) => return evaluate_deletion(body.propagation),
         Action::Patch(_) if before.is_null() => return Err("the object is not there".to_owned()),
         Action::Patch(body) => {
             let mut after = before.clone();
             match &body.patch {
                 Patch::Merge(patch) => ::json_patch::merge(&mut after, patch),
-                Patch::Operations(operations) => json_patch::patch(&mut after, operations, budget)?,
+                Patch::Operations(operations) => {
+                    json_patch::apply_patch(&mut after, operations, budget)?
+                }
             }
             after
         }
         Action::Stack(_) => return Err("a folder of manifests has no stacks".to_owned()),
         Action::Module(_) => return Err("a folder of manifests has no modules".to_owned()),
-        Action::Edit(_) => return Err("file edits and object operations need separate plans".to_owned()),
+        Action::Edit(_) => {
+            return Err("file edits and object operations need separate plans".to_owned());
+        }
     };
     let wanted = action.resource().ok_or("the body names no object")?;
     let found = match object::identity(&after) {
-        Err(ObjectError::NoNamespace { .. }) if default.is_some() => ResourceRef::of(&after),
+        Err(ObjectError::NoNamespace { .. }) if default.is_some() => {
+            ResourceRef::from_object(&after)
+        }
         found => Some(found.map_err(|error| error.to_string())?),
     };
     let found = found.ok_or("it would name no object")?;
     if !object::is_same(&found, &wanted, default) {
-        let (from, to) = (object::words(&wanted.id()), object::words(&found.id()));
+        let (from, to) = (object::display_id(&wanted.id()), object::display_id(&found.id()));
         return Err(format!("it would turn {from} into {to}"));
     }
-    if depth(&after) > BODY_DEPTH {
-        return Err(format!("it would nest deeper than {BODY_DEPTH} levels"));
+    if depth(&after) > MAX_BODY_DEPTH {
+        return Err(format!("it would nest deeper than {MAX_BODY_DEPTH} levels"));
     }
     if object::is_kustomization(&after) {
         return Err(
@@ -65,7 +71,7 @@ pub fn result_of(
 
 /// The result of a deletion. The tool that syncs the folder prunes missing objects, and manifests
 /// cannot tell it to orphan their dependents.
-fn deleted(propagation: Propagation) -> Result<Value, String> {
+fn evaluate_deletion(propagation: Propagation) -> Result<Value, String> {
     match propagation {
         Propagation::Background | Propagation::Foreground => Ok(Value::Null),
         Propagation::Orphan => Err("a folder of manifests cannot say that the dependents of an \

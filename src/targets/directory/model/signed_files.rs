@@ -6,17 +6,17 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::files::{FilesError, of_a_tree};
+use super::files::{FilesError, is_manifest_path};
 use crate::document::canonical;
 use crate::document::effect::FileChange;
 use crate::document::ids::ResourceId;
 use crate::manifest::{Limits, object, parallel, read};
-use crate::objects::assessment::Case;
+use crate::objects::assessment::ChangeView;
 use crate::target::WrittenFile;
 
 /// A file's objects by id, and its other documents.
 #[derive(Default)]
-struct Content {
+struct FileObjects {
     objects: BTreeMap<ResourceId, Value>,
     others: Vec<Value>,
 }
@@ -26,13 +26,13 @@ struct Content {
 /// # Errors
 /// [`FilesError`], if the texts and the changes contradict each other.
 pub(super) fn check(
-    cases: &[Case<'_>],
+    cases: &[ChangeView<'_>],
     files: Vec<FileChange>,
 ) -> Result<Vec<WrittenFile>, FilesError> {
-    let contents = parallel::each(&files, |file| {
-        Ok((content(&file.path, &file.before)?, content(&file.path, &file.after)?))
+    let contents = parallel::map(&files, |file| {
+        Ok((parse_file(&file.path, &file.before)?, parse_file(&file.path, &file.after)?))
     });
-    let mut acting: BTreeMap<&ResourceId, &Case<'_>> =
+    let mut acting: BTreeMap<&ResourceId, &ChangeView<'_>> =
         cases.iter().filter(|case| !case.actions.is_empty()).map(|case| (&case.id, case)).collect();
     let mut written = Vec::with_capacity(files.len());
     for (change, contents) in files.into_iter().zip(contents) {
@@ -47,8 +47,9 @@ pub(super) fn check(
                 (case.before, before.objects.remove(&id)),
                 (case.after, after.objects.remove(&id)),
             ];
-            if sides.iter().any(|(said, found)| !same(said, found.as_ref().unwrap_or(&Value::Null)))
-            {
+            if sides.iter().any(|(said, found)| {
+                !canonically_equal(said, found.as_ref().unwrap_or(&Value::Null))
+            }) {
                 return Err(differ(&id));
             }
             acting.remove(&id);
@@ -56,9 +57,13 @@ pub(super) fn check(
         }
         // Everything else in the file must be unchanged.
         let others = before.others.len() == after.others.len()
-            && before.others.iter().zip(&after.others).all(|(a, b)| same(a, b));
+            && before.others.iter().zip(&after.others).all(|(a, b)| canonically_equal(a, b));
         let rest = before.objects.len() == after.objects.len()
-            && before.objects.iter().zip(&after.objects).all(|(a, b)| a.0 == b.0 && same(a.1, b.1));
+            && before
+                .objects
+                .iter()
+                .zip(&after.objects)
+                .all(|(a, b)| a.0 == b.0 && canonically_equal(a.1, b.1));
         if ids.is_empty() || !others || !rest {
             return Err(FilesError::Stray { path: change.path });
         }
@@ -70,10 +75,10 @@ pub(super) fn check(
     }
 }
 
-fn content(path: &str, text: &Option<String>) -> Result<Content, FilesError> {
-    let mut content = Content::default();
+fn parse_file(path: &str, text: &Option<String>) -> Result<FileObjects, FilesError> {
+    let mut content = FileObjects::default();
     let Some(text) = text else { return Ok(content) };
-    if !of_a_tree(path) {
+    if !is_manifest_path(path) {
         return Err(FilesError::Stray { path: path.to_owned() });
     }
     let documents = read::documents(text, &Limits::default()).map_err(|problems| {
@@ -86,7 +91,7 @@ fn content(path: &str, text: &Option<String>) -> Result<Content, FilesError> {
     Ok(content)
 }
 
-impl Content {
+impl FileObjects {
     fn add(&mut self, value: Value, path: &str, line: u32) -> Result<(), FilesError> {
         let value = match object::into_list_items(value) {
             Ok(items) => return items.into_iter().try_for_each(|item| self.add(item, path, line)),
@@ -112,6 +117,6 @@ impl Content {
 }
 
 /// Whether two values have the same canonical JSON, in which `1.0` is written as `1`.
-fn same(a: &Value, b: &Value) -> bool {
+fn canonically_equal(a: &Value, b: &Value) -> bool {
     a == b || matches!((canonical::to_jcs(a), canonical::to_jcs(b)), (Ok(a), Ok(b)) if a == b)
 }

@@ -2,45 +2,48 @@
 
 use std::sync::Arc;
 
-use super::{Budget, FILE, result_of};
+use super::{FILE_GUARD, PatchBudget, evaluate_action};
 use crate::document::effect::{Because, Preview, PreviewState};
 use crate::document::ids::Label;
 use crate::document::operation::{Action, Consent, Operation};
 use crate::objects::class;
-use crate::objects::class::Difference;
+use crate::objects::class::ObjectDiff;
 use crate::objects::observed::ObservedChange;
-use crate::objects::validate::{DeriveError, ValidatedChange, steps, wrong};
+use crate::objects::validate::{DeriveError, ValidatedChange, derive_steps, mismatch_error};
 
-pub(super) fn change<'s>(
+pub(super) fn validate_change<'s>(
     operation: &Operation,
     seen: &'s ObservedChange,
-    difference: Arc<Difference<'s>>,
+    difference: Arc<ObjectDiff<'s>>,
     default: Option<&Label>,
-    budget: &mut Budget,
+    budget: &mut PatchBudget,
 ) -> Result<ValidatedChange<'s>, DeriveError> {
-    let after = result_of(&operation.action, &seen.before, default, budget)
-        .map_err(|message| wrong(operation, &message))?;
+    let after = evaluate_action(&operation.action, &seen.before, default, budget)
+        .map_err(|message| mismatch_error(operation, &message))?;
     if after != *seen.after {
-        return Err(wrong(operation, "`after` is not what the operation makes of `before`"));
+        return Err(mismatch_error(
+            operation,
+            "`after` is not what the operation makes of `before`",
+        ));
     }
     let observed_nothing = seen.unknown.is_empty()
         && seen.force.is_empty()
         && seen.warnings.is_empty()
-        && seen.guard.keys().all(|name| name == FILE && seen.before.is_null());
+        && seen.guard.keys().all(|name| name == FILE_GUARD && seen.before.is_null());
     if !observed_nothing {
         let message = "a folder of manifests has no unknown, force, warnings or fields without effect, and only a new object has a guard: its file";
-        return Err(wrong(operation, message));
+        return Err(mismatch_error(operation, message));
     }
-    Ok(of_difference(operation, seen, difference))
+    Ok(from_difference(operation, seen, difference))
 }
 
 /// Derives a change from an object's difference, for both operations and edited files.
-pub(super) fn of_difference<'s>(
+pub(super) fn from_difference<'s>(
     operation: &Operation,
     seen: &'s ObservedChange,
-    difference: Arc<Difference<'s>>,
+    difference: Arc<ObjectDiff<'s>>,
 ) -> ValidatedChange<'s> {
-    let replace_paths = difference.fixed().to_vec();
+    let replace_paths = difference.immutable_paths().to_vec();
     let blocked = !replace_paths.is_empty() && operation.replace == Consent::Refused;
     let because = match replace_paths.first() {
         Some(path) if blocked && matches!(operation.action, Action::Edit(_)) => {
@@ -52,10 +55,10 @@ pub(super) fn of_difference<'s>(
         Some(_) | None => Because::Evaluated,
     };
     let state = if blocked { PreviewState::Blocked } else { PreviewState::Local };
-    let actions = steps(&seen.before, &seen.after, !replace_paths.is_empty());
+    let actions = derive_steps(&seen.before, &seen.after, !replace_paths.is_empty());
     let preview = Preview { state, because, by: String::new() };
-    let sensitive = class::sensitive(&seen.resource, &seen.before, &seen.after);
+    let sensitive = class::sensitive_paths(&seen.resource, &seen.before, &seen.after);
     // No propagation policy: the tool that syncs the folder decides how dependents are deleted.
-    let plain = ValidatedChange::plain(operation, seen, difference, actions);
+    let plain = ValidatedChange::new(operation, seen, difference, actions);
     ValidatedChange { preview, replace_paths, sensitive, ..plain }
 }

@@ -4,12 +4,12 @@ use std::borrow::Cow;
 use std::path::Path;
 
 use super::evidence::gather;
-use super::{Tree, observe_edits, observe_tree, unexpected_texts};
+use super::{Tree, drifted_files, observe_edits, observe_tree};
 use crate::config::{DirectoryTarget, Limits};
 use crate::document::effect::FileChange;
 use crate::document::proposal::Proposal;
-use crate::evidence::{Gathered, Question};
-use crate::target::{Begun, ObserveError, Observed, Preview};
+use crate::evidence::{FactSet, Question};
+use crate::target::{ObserveError, Observed, PendingObservation, Preview};
 
 /// A folder of manifests in the project.
 #[derive(Clone, Debug)]
@@ -32,7 +32,7 @@ impl Preview for Directory<'_> {
         self.observe_again(&[], false)(proposal)
     }
 
-    fn observe_again<'a>(&'a self, files: &[FileChange], resumes: bool) -> Begun<'a> {
+    fn observe_again<'a>(&'a self, files: &[FileChange], resumes: bool) -> PendingObservation<'a> {
         let tree = Tree::read_before(self.project, &self.target, self.limits, (files, resumes));
         Box::new(|proposal| Ok(observe_tree(proposal, &self.target, tree?)?))
     }
@@ -42,7 +42,7 @@ impl Preview for Directory<'_> {
         proposal: Proposal,
         edits: Vec<FileChange>,
     ) -> Result<Observed, ObserveError> {
-        let tree = Tree::read_without(self.project, &self.target, self.limits, &edits)?;
+        let tree = Tree::read_without_edits(self.project, &self.target, self.limits, &edits)?;
         Ok(observe_edits(proposal, edits, &self.target, tree)?)
     }
 
@@ -51,10 +51,10 @@ impl Preview for Directory<'_> {
         files: &[FileChange],
         may_be_changed: bool,
     ) -> Result<Vec<String>, ObserveError> {
-        Ok(unexpected_texts(self.project, &self.target, (files, may_be_changed))?)
+        Ok(drifted_files(self.project, &self.target, (files, may_be_changed))?)
     }
 
-    fn evidence(&self, question: &Question) -> Result<Gathered, ObserveError> {
+    fn evidence(&self, question: &Question) -> Result<FactSet, ObserveError> {
         let tree = Tree::read(self.project, &self.target, self.limits)?;
         Ok(gather(question, tree)?)
     }

@@ -8,29 +8,29 @@ use crate::document::operation::ResourceRef;
 use crate::manifest::diagnostic::Problem;
 use crate::manifest::object::{self, ObjectError};
 use crate::manifest::secret_files;
-use crate::manifest::secret_locations::has_generated;
+use crate::manifest::secret_locations::has_generator_literals;
 use crate::manifest::secret_values::{self, SecretError};
 use crate::manifest::{self, read, text};
 
 /// The parsed contents of a file.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Content {
-    pub(super) objects: Vec<Object>,
+pub(super) struct ParsedManifest {
+    pub(super) objects: Vec<ManifestObject>,
     /// Parts that are not identifiable objects.
-    pub(super) others: Vec<Other>,
+    pub(super) others: Vec<UnrecognizedPart>,
     /// Whether it contains a Secret with values.
     secrets: bool,
     /// The text with placeholders for those values, as it appears in a plan.
     pub(super) masked: Option<Vec<u8>>,
     /// Why masking failed. No plan can change such a file.
-    pub(super) closed: Option<SecretError>,
+    pub(super) masking_error: Option<SecretError>,
     /// Bytes that its aliases expanded to.
     pub(super) expanded: usize,
 }
 
 /// One object.
 #[derive(Clone, Debug)]
-pub(super) struct Object {
+pub(super) struct ManifestObject {
     /// The reference as written, possibly without a required namespace.
     pub(super) named: ResourceRef,
     pub(super) value: Value,
@@ -40,25 +40,26 @@ pub(super) struct Object {
 
 /// A part of a file that is not an object.
 #[derive(Clone, Debug)]
-pub(super) struct Other {
+pub(super) struct UnrecognizedPart {
     /// The reason, with its position.
     pub(super) cause: Problem,
     /// Its byte range.
     pub(super) span: Range<usize>,
 }
 
-impl Content {
+impl ParsedManifest {
     /// Parses a file, expanding aliases to at most `most` bytes. A file that cannot be parsed
     /// becomes a single unrecognized part.
-    pub(super) fn of(bytes: &[u8], most: usize, max_depth: usize) -> Self {
-        let content = Self::parsed(bytes, most, max_depth);
+    pub(super) fn parse(bytes: &[u8], most: usize, max_depth: usize) -> Self {
+        let content = Self::parse_unmasked(bytes, most, max_depth);
         if !content.secrets {
             return content;
         }
-        let masked = secret_files::masked(bytes).map(|text| text.unwrap_or_default().into_bytes());
+        let masked =
+            secret_files::mask_file(bytes).map(|text| text.unwrap_or_default().into_bytes());
         let closed = match masked {
             Ok(masked) => {
-                let seen = Self::parsed(&masked, most.max(masked.len()), max_depth);
+                let seen = Self::parse_unmasked(&masked, most.max(masked.len()), max_depth);
                 if !seen.secrets {
                     return Self { masked: Some(masked), ..seen };
                 }
@@ -66,15 +67,18 @@ impl Content {
             }
             Err(error) => error,
         };
-        let mut content = Self { closed: Some(closed), ..content };
-        content.objects.iter_mut().for_each(|one| secret_values::hide(&mut one.value));
+        let mut content = Self { masking_error: Some(closed), ..content };
+        content.objects.iter_mut().for_each(|one| secret_values::redact(&mut one.value));
         content
     }
 
-    fn parsed(bytes: &[u8], most: usize, max_depth: usize) -> Self {
+    fn parse_unmasked(bytes: &[u8], most: usize, max_depth: usize) -> Self {
         let unreadable = |cause: Problem| {
-            let cause = if is_template(bytes) { template(&cause) } else { cause };
-            Self { others: vec![Other { cause, span: 0..bytes.len() }], ..Self::default() }
+            let cause = if is_template(bytes) { template_problem(&cause) } else { cause };
+            Self {
+                others: vec![UnrecognizedPart { cause, span: 0..bytes.len() }],
+                ..Self::default()
+            }
         };
         let text = match text::utf8(bytes) {
             Ok(text) => text,
@@ -101,16 +105,16 @@ impl Content {
             Ok(items) => return items.into_iter().for_each(|item| self.add(item, line, span)),
             Err(value) => value,
         };
-        self.secrets |= object::holds_secret_values(&value) || has_generated(&value);
-        if object::is_inert(&value) || is_of_countersign(&value) {
+        self.secrets |= object::holds_secret_values(&value) || has_generator_literals(&value);
+        if object::is_inert(&value) || is_countersign_document(&value) {
             return;
         }
         let named = match object::identity(&value) {
-            Err(ObjectError::NoNamespace { .. }) => ResourceRef::of(&value).ok_or(None),
+            Err(ObjectError::NoNamespace { .. }) => ResourceRef::from_object(&value).ok_or(None),
             named => named.map_err(Some),
         };
         match named {
-            Ok(named) => self.objects.push(Object { named, value, line }),
+            Ok(named) => self.objects.push(ManifestObject { named, value, line }),
             Err(error) => {
                 let cause = match (&error, value.pointer("/metadata/generateName")) {
                     (_, Some(_)) => "its name is generated each time".to_owned(),
@@ -118,14 +122,14 @@ impl Content {
                     (None, None) => "it names no object".to_owned(),
                 };
                 let cause = Problem::new(cause).at(line, 1);
-                self.others.push(Other { cause, span: span.clone() });
+                self.others.push(UnrecognizedPart { cause, span: span.clone() });
             }
         }
     }
 }
 
 /// Countersign's own documents are not cluster objects.
-fn is_of_countersign(value: &Value) -> bool {
+fn is_countersign_document(value: &Value) -> bool {
     let version = value.get("apiVersion").and_then(Value::as_str).unwrap_or_default();
     version.starts_with("countersign/")
 }
@@ -134,7 +138,7 @@ fn is_template(bytes: &[u8]) -> bool {
     bytes.windows(2).any(|pair| pair == b"{{")
 }
 
-fn template(problem: &Problem) -> Problem {
+fn template_problem(problem: &Problem) -> Problem {
     let plain = Problem::new("a template with `{{ }}`, and no manifest yet");
     plain.at(problem.line, problem.column)
 }

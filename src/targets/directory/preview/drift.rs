@@ -13,7 +13,7 @@ use crate::manifest::secret_files;
 ///
 /// # Errors
 /// [`ObserveError::Files`].
-pub fn unexpected_texts(
+pub fn drifted_files(
     project: &Path,
     target: &DirectoryTarget,
     (planned, written): (&[FileChange], bool),
@@ -29,8 +29,8 @@ pub fn unexpected_texts(
     let mut found = Vec::new();
     for file in planned {
         let (above, name) = file.path.rsplit_once('/').unwrap_or(("", &file.path));
-        let most = secret_files::most_bytes(file);
-        let live = match root.folder(above).and_then(|folder| folder.read_if_there(name, most)) {
+        let most = secret_files::max_file_size(file);
+        let live = match root.folder(above).and_then(|folder| folder.read_if_exists(name, most)) {
             Ok(live) => live,
             Err(FileError::TooLarge { .. }) => {
                 found.push(file.path.clone());

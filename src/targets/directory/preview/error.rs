@@ -5,7 +5,7 @@ use thiserror::Error;
 use crate::error_chain;
 use crate::target::TargetError;
 
-use super::Place;
+use super::ObjectLocation;
 use crate::document::ids::{Label, ResourceId};
 use crate::files::FileError;
 use crate::manifest::diagnostic::Problem;
@@ -37,7 +37,7 @@ pub enum ObserveError {
         most: usize,
     },
     /// A file that the plan changes and that cannot be read.
-    #[error("{}", .0.with_hint())]
+    #[error("{}", .0.to_string_with_hint())]
     Manifest(Problem),
     /// A proposal of edited files without an operation.
     #[error("the proposal names no edited files")]
@@ -68,15 +68,17 @@ pub enum ObserveError {
 impl ObserveError {
     /// An object outside the target's scope.
     pub(super) fn out_of_scope(operation: &Label, id: &ResourceId, target: &Label) -> Self {
-        let message = format!("{} is outside the scope of target {target}", object::words(id));
+        let message = format!("{} is outside the scope of target {target}", object::display_id(id));
         Self::Operation { operation: operation.clone(), message }
     }
 }
 
 /// Formats locations as "a, b and c".
-pub(super) fn listed(places: &[Place]) -> String {
-    let mut words: Vec<String> =
-        places.iter().map(|Place { path, line }| format!("{path} (line {line})")).collect();
+pub(super) fn format_locations(places: &[ObjectLocation]) -> String {
+    let mut words: Vec<String> = places
+        .iter()
+        .map(|ObjectLocation { path, line }| format!("{path} (line {line})"))
+        .collect();
     match words.pop() {
         Some(last) if !words.is_empty() => format!("{} and {last}", words.join(", ")),
         last => last.unwrap_or_default(),
@@ -85,14 +87,16 @@ pub(super) fn listed(places: &[Place]) -> String {
 
 impl TargetError for ObserveError {
     fn lines(&self) -> Vec<String> {
-        let Self::Several(errors) = self else { return vec![error_chain::line(self)] };
-        errors.iter().map(|error| error_chain::line(error)).collect()
+        let Self::Several(errors) = self else { return vec![error_chain::to_line(self)] };
+        errors.iter().map(|error| error_chain::to_line(error)).collect()
     }
 
-    fn is_of_the_state(&self) -> bool {
+    fn is_state_conflict(&self) -> bool {
         match self {
             // A regular file or folder was removed or replaced after planning.
-            Self::Files(error) => error.is_absent() || matches!(error, FileError::Surprise { .. }),
+            Self::Files(error) => {
+                error.is_absent() || matches!(error, FileError::Unsupported { .. })
+            }
             Self::Depth { .. } | Self::TooLarge { .. } => false,
             Self::Manifest(_)
             | Self::NoEdits
@@ -102,7 +106,7 @@ impl TargetError for ObserveError {
         }
     }
 
-    fn is_of_an_operation(&self) -> bool {
+    fn is_operation_error(&self) -> bool {
         match self {
             Self::Files(_) | Self::Depth { .. } | Self::TooLarge { .. } | Self::Manifest(_) => {
                 false

@@ -6,30 +6,30 @@ use serde_json::Value;
 
 use super::{ObserveError, Tree};
 use crate::document::ids::IdParts;
-use crate::evidence::object::{containers, list, number, pairs, plain_members, text};
-use crate::evidence::{Fact, Gathered, Question, Source, Topic};
+use crate::evidence::object::{describe_containers, format_pairs, list, number, safe_fields, text};
+use crate::evidence::{Fact, FactSet, Question, Source, Topic};
 
 /// Returns one fact per object.
-pub(super) fn gather(question: &Question, mut tree: Tree) -> Result<Gathered, ObserveError> {
+pub(super) fn gather(question: &Question, mut tree: Tree) -> Result<FactSet, ObserveError> {
     tree.parse(|_| true);
-    let mut gathered = Gathered::default();
+    let mut gathered = FactSet::default();
     let mut kinds: BTreeMap<String, usize> = BTreeMap::new();
     for (file, object) in tree.objects() {
-        let resource = tree.placed(&object.named);
+        let resource = tree.with_default_namespace(&object.named);
         let IdParts { group, kind, namespace, name } = &*resource.id();
         let slash = if namespace.is_empty() { "" } else { "/" };
         let id = format!("{}/{namespace}{slash}{name}", kind.to_ascii_lowercase());
         let api = &resource.api_version;
         let line =
-            format!("{kind} ({api}) in {}: {}", file.path, declared(group, kind, &object.value));
+            format!("{kind} ({api}) in {}: {}", file.path, summarize(group, kind, &object.value));
         let topic = topic(group, kind, &object.value);
         let mut fact = Fact::new(topic, Source::Objects, id, line);
-        fact.is_asked_for = question.names(kind, namespace, name);
+        fact.is_asked_for = question.is_about(kind, namespace, name);
         // Workloads rank above supporting objects.
-        fact.details = containers(&object.value);
+        fact.details = describe_containers(&object.value);
         fact.weight = u8::from(!fact.details.is_empty());
         if fact.details.is_empty() {
-            fact.details = plain_members(&object.value);
+            fact.details = safe_fields(&object.value);
         }
         *kinds.entry(kind.clone()).or_default() += 1;
         gathered.facts.push(fact);
@@ -49,7 +49,7 @@ fn topic(group: &str, kind: &str, object: &Value) -> Topic {
 }
 
 /// Summarizes an object's most relevant fields, without secrets.
-fn declared(group: &str, kind: &str, object: &Value) -> String {
+fn summarize(group: &str, kind: &str, object: &Value) -> String {
     let names = |at: &str| {
         let members = object.pointer(at).and_then(Value::as_object).into_iter().flatten();
         members.map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(" ")
@@ -73,7 +73,7 @@ fn declared(group: &str, kind: &str, object: &Value) -> String {
             format!(
                 "{kind}, ports {}, selects {}",
                 ports.join(" "),
-                pairs(object, "/spec/selector")
+                format_pairs(object, "/spec/selector")
             )
         }
         // Only the keys, never the values.

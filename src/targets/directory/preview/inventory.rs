@@ -3,23 +3,23 @@
 use std::path::Path;
 
 use super::ObserveError;
-use super::tree::{File, Tree};
+use super::tree::{ManifestFile, Tree};
 use crate::config::{DirectoryTarget, Limits, TargetPath};
 use crate::document::operation::ResourceRef;
 use crate::manifest::kustomization;
 
 /// The manifests of a project.
 #[derive(Clone, Debug, Default)]
-pub struct Survey {
+pub struct ManifestInventory {
     /// Objects in file order, without Kustomize patches.
-    pub objects: Vec<Standing>,
+    pub objects: Vec<InventoryObject>,
     /// Folders that Kustomize builds, in the order of their paths.
-    pub builds: Vec<Build>,
+    pub builds: Vec<KustomizeFolder>,
 }
 
 /// An object and its file.
 #[derive(Clone, Debug)]
-pub struct Standing {
+pub struct InventoryObject {
     /// Path beneath the project.
     pub path: String,
     /// The object, as its file names it.
@@ -28,7 +28,7 @@ pub struct Standing {
 
 /// A folder with a Kustomization.
 #[derive(Clone, Debug)]
-pub struct Build {
+pub struct KustomizeFolder {
     /// Path beneath the project; empty for the project itself.
     pub folder: String,
     /// The namespace that it sets on all objects; empty if none.
@@ -41,12 +41,12 @@ pub struct Build {
 ///
 /// # Errors
 /// [`ObserveError`] if the project exceeds the limits.
-pub fn survey(project: &Path, limits: &Limits) -> Result<Survey, ObserveError> {
-    let mut tree = Tree::read(project, &DirectoryTarget::at(TargetPath::project()), limits)?;
+pub fn scan_project(project: &Path, limits: &Limits) -> Result<ManifestInventory, ObserveError> {
+    let mut tree = Tree::read(project, &DirectoryTarget::new(TargetPath::project()), limits)?;
     tree.parse(|_| true);
-    let standing = |(file, object): (&File, &super::content::Object)| {
+    let standing = |(file, object): (&ManifestFile, &super::content::ManifestObject)| {
         let whole = file.patch_of.is_none();
-        whole.then(|| Standing { path: file.path.clone(), resource: object.named.clone() })
+        whole.then(|| InventoryObject { path: file.path.clone(), resource: object.named.clone() })
     };
     let objects = tree.objects().filter_map(standing).collect();
     let folders: Vec<&str> =
@@ -62,12 +62,12 @@ pub fn survey(project: &Path, limits: &Limits) -> Result<Survey, ObserveError> {
             None => entry.starts_with("../"),
         };
         let namespace = value.get("namespace").and_then(|name| name.as_str()).unwrap_or_default();
-        Some(Build {
+        Some(KustomizeFolder {
             folder: folder.to_owned(),
             namespace: namespace.to_owned(),
             is_overlay: kustomization::resources(&value).any(outside),
         })
     };
     let builds = tree.kustomizations.iter().filter_map(build).collect();
-    Ok(Survey { objects, builds })
+    Ok(ManifestInventory { objects, builds })
 }

@@ -11,7 +11,7 @@ use crate::document::operation::ResourceRef;
 use crate::manifest::object::{self, is_cluster_scoped};
 
 /// Group and kind.
-type Kind = (String, String);
+type GroupKind = (String, String);
 
 /// Whether a kind is namespaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,17 +38,17 @@ impl fmt::Display for Scope {
 /// The scopes that CRDs declare, each with the first CRD that declares it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct KindScopes {
-    defined: BTreeMap<Kind, BTreeMap<Scope, ResourceId>>,
+    defined: BTreeMap<GroupKind, BTreeMap<Scope, ResourceId>>,
 }
 
-fn kind_of(id: &ResourceId) -> Kind {
+fn kind_of(id: &ResourceId) -> GroupKind {
     (id.group.clone(), id.kind.clone())
 }
 
 impl KindScopes {
     /// Records the declared scope if the object is a CustomResourceDefinition.
-    pub(super) fn note(&mut self, id: &ResourceId, value: &Value) {
-        if let Some((kind, scope)) = definition(id, value) {
+    pub(super) fn record_crd(&mut self, id: &ResourceId, value: &Value) {
+        if let Some((kind, scope)) = parse_crd(id, value) {
             let scopes = self.defined.entry(kind).or_default();
             scopes.entry(scope).or_insert_with(|| id.clone());
         }
@@ -61,7 +61,11 @@ impl KindScopes {
 
     /// Adds the default namespace to a reference that has none, if its kind is known to be
     /// namespaced.
-    pub(super) fn placed(&self, named: &ResourceRef, default: Option<&Label>) -> ResourceRef {
+    pub(super) fn with_default_namespace(
+        &self,
+        named: &ResourceRef,
+        default: Option<&Label>,
+    ) -> ResourceRef {
         let mut placed = named.clone();
         let Some(default) = default.filter(|_| named.namespace.is_empty()) else { return placed };
         let builtin = is_cluster_scoped(named.group(), &named.kind).map(|cluster| !cluster);
@@ -76,26 +80,26 @@ impl KindScopes {
     }
 
     /// Describes a conflict between an object's scope and its CRD.
-    pub(super) fn against(&self, id: &ResourceId) -> Option<String> {
+    pub(super) fn object_conflict(&self, id: &ResourceId) -> Option<String> {
         let own = Scope::of(id);
         let (scope, by) =
             self.defined.get(&kind_of(id))?.iter().find(|(scope, _)| **scope != own)?;
-        let (by, id) = (object::words(by), object::words(id));
+        let (by, id) = (object::display_id(by), object::display_id(id));
         Some(format!("{id} is {own}, and {by} says that its kind is {scope}"))
     }
 
     /// Describes a conflict between this CRD's scope and another CRD for the same kind.
-    pub(super) fn unfit(&self, id: &ResourceId, value: &Value) -> Option<String> {
-        let (kind, scope) = definition(id, value)?;
+    pub(super) fn crd_conflict(&self, id: &ResourceId, value: &Value) -> Option<String> {
+        let (kind, scope) = parse_crd(id, value)?;
         let (other, by) = self.defined.get(&kind)?.iter().find(|(other, _)| **other != scope)?;
-        let (id, by) = (object::words(id), object::words(by));
+        let (id, by) = (object::display_id(id), object::display_id(by));
         Some(format!("{id} says that {} is {scope}, and by {by} it is {other}", kind.1))
     }
 }
 
 /// The kind and scope that a CRD defines. `None` if the API would reject its name or scope, or if
 /// the kind is built in.
-fn definition(id: &ResourceId, value: &Value) -> Option<(Kind, Scope)> {
+fn parse_crd(id: &ResourceId, value: &Value) -> Option<(GroupKind, Scope)> {
     if (id.group.as_str(), id.kind.as_str()) != ("apiextensions.k8s.io", "CustomResourceDefinition")
     {
         return None;

@@ -8,7 +8,7 @@ use crate::manifest::kustomization::{self, split};
 use crate::manifest::{builtin_kinds, object};
 
 /// How many file names are sampled to detect the naming convention.
-const MANY: usize = 200;
+const NAME_SAMPLE_SIZE: usize = 200;
 
 /// How a folder is laid out.
 pub(super) struct Layout {
@@ -17,12 +17,12 @@ pub(super) struct Layout {
     /// Whether the target's root folder contains objects or a Kustomization.
     is_flat: bool,
     /// Kustomizations, by their folders.
-    lists: Vec<(String, serde_json::Value)>,
+    kustomizations: Vec<(String, serde_json::Value)>,
     paths: BTreeSet<String>,
 }
 
 impl Layout {
-    pub(super) fn of(tree: &mut Tree) -> Self {
+    pub(super) fn detect(tree: &mut Tree) -> Self {
         let paths: BTreeSet<String> = tree.files.iter().map(|file| file.path.clone()).collect();
         let all = paths.iter().chain(tree.kustomizations.keys());
         let folders: BTreeSet<(usize, String)> = all
@@ -34,9 +34,9 @@ impl Layout {
         });
         let lists: Vec<_> = lists.collect();
         let is_flat =
-            lists.iter().any(|(folder, _)| folder.is_empty()) || tree.has_objects_on_top();
+            lists.iter().any(|(folder, _)| folder.is_empty()) || tree.has_top_level_objects();
         let folders = folders.into_iter().map(|(_, folder)| folder).collect();
-        Self { folders, is_flat, lists, paths }
+        Self { folders, is_flat, kustomizations: lists, paths }
     }
 
     /// The path of the file for a new object.
@@ -49,7 +49,7 @@ impl Layout {
             None if self.is_flat => "",
             None => space,
         };
-        let folder = self.listed(folder);
+        let folder = self.deployed_folder(folder);
         let name =
             if self.names_kind_last(folder) { kind_last(resource, name) } else { name.to_owned() };
         if folder.is_empty() { name } else { format!("{folder}/{name}") }
@@ -57,16 +57,18 @@ impl Layout {
 
     /// Returns `folder`, or the folder of the nearest Kustomization above it if that lists no files
     /// in `folder`. An unlisted file would not be deployed.
-    fn listed<'f>(&'f self, folder: &'f str) -> &'f str {
-        let above = self.lists.iter().filter(|(of, _)| kustomization::is_within(folder, of));
+    fn deployed_folder<'f>(&'f self, folder: &'f str) -> &'f str {
+        let above =
+            self.kustomizations.iter().filter(|(of, _)| kustomization::is_within(folder, of));
         let Some((of, list)) = above.max_by_key(|(of, _)| of.len()) else { return folder };
         let inside = if folder.is_empty() { "new".to_owned() } else { format!("{folder}/new") };
-        if kustomization::lists_beside(of, list, &inside) { folder } else { of }
+        if kustomization::should_list(of, list, &inside) { folder } else { of }
     }
 
     /// Whether a folder's files are named with the kind last, as in `web-service.yaml`.
     fn names_kind_last(&self, folder: &str) -> bool {
-        let beside = self.paths.iter().filter(|path| split(path).0 == folder).take(MANY);
+        let beside =
+            self.paths.iter().filter(|path| split(path).0 == folder).take(NAME_SAMPLE_SIZE);
         let (mut first, mut last) = (0, 0);
         for path in beside {
             let name = split(path).1.to_lowercase();

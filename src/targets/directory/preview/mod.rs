@@ -22,7 +22,7 @@ mod word_search;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use super::model::{Budget, FILE, edited_objects, is_read};
+use super::model::{FILE_GUARD, PatchBudget, edited_objects, is_manifest_or_kustomization};
 use crate::config::{DirectoryTarget, Limits};
 use crate::document::effect::TargetIdentity;
 use crate::document::ids::{Label, ResourceId};
@@ -32,25 +32,25 @@ use crate::manifest::diagnostic::Problem;
 use crate::manifest::kustomization::{is_within, split};
 use crate::manifest::secret_values::SecretError;
 use crate::manifest::{object, secret_files, text};
-use crate::objects::observed::{ObservedChange, Surroundings};
-use crate::target::{Observed, all_or};
+use crate::objects::observed::{ObservedChange, RelatedObjects};
+use crate::target::{Observed, ok_or_combine};
 
 use layout::Layout;
-use locator::Located;
-use snapshot::Closed;
-use word_search::Words;
+use locator::ObjectLocator;
+use snapshot::SkippedEntry;
+use word_search::WordMatcher;
 
-pub use rendered::{BuiltError, BuiltFolder};
 pub use connection::Directory;
+pub use drift::drifted_files;
 pub use error::ObserveError;
-pub use drift::unexpected_texts;
+pub use inventory::{InventoryObject, KustomizeFolder, ManifestInventory, scan_project};
 pub use observe_edits::observe_edits;
-pub use related::Related;
-pub use inventory::{Build, Standing, Survey, survey};
-pub use tree::{Place, Tree};
+pub use related::LazyObjects;
+pub use rendered::{RenderedDirectory, RenderedDirectoryError};
+pub use tree::{ObjectLocation, Tree};
 
 /// Always searched for, because an owner reference may identify an object by uid alone.
-const OWNERS: &str = "ownerReferences";
+const OWNER_REFERENCES: &str = "ownerReferences";
 
 /// Observes the folder of `target` beneath `project`.
 ///
@@ -75,20 +75,20 @@ pub fn observe_tree(
     target: &DirectoryTarget,
     mut tree: Tree,
 ) -> Result<Observed, ObserveError> {
-    let mut found = evaluated(&proposal, target, &mut tree)?;
+    let mut found = evaluate_all(&proposal, target, &mut tree)?;
     check_scopes(&found, &tree, target, &proposal.target)?;
-    let files = files(&mut found, target, &mut tree)?;
+    let files = affected_files(&mut found, target, &mut tree)?;
     let changes: Vec<ObservedChange> = found.into_iter().map(|(change, _)| change).collect();
-    let unread_files = unread::files(&mut tree, &changes);
+    let unread_files = unread::find_files(&mut tree, &changes);
     let identity = TargetIdentity::Directory {
         project: proposal.project.clone(),
         path: target.path.as_str().to_owned(),
         namespace: target.namespace.clone(),
         render: target.render,
     };
-    let mut related = Related::new(tree, files.keys().cloned().collect());
-    let objects = related.objects();
-    let surroundings = Surroundings { objects, unread_files, ..Surroundings::default() };
+    let mut related = LazyObjects::new(tree, files.keys().cloned().collect());
+    let objects = related.take_parsed();
+    let surroundings = RelatedObjects { objects, unread_files, ..RelatedObjects::default() };
     Ok(Observed {
         proposal,
         target: identity,
@@ -98,35 +98,36 @@ pub fn observe_tree(
         stack: None,
         module: None,
         masking: String::new(),
-        surroundings,
+        other_objects: surroundings,
         related: Some(Box::new(related)),
     })
 }
 
 /// A change, and the file that contains its object if it exists.
-type Evaluated = (ObservedChange, Option<String>);
+type ChangeWithPath = (ObservedChange, Option<String>);
 
 /// Evaluates all operations, collecting their errors.
-fn evaluated(
+fn evaluate_all(
     proposal: &Proposal,
     target: &DirectoryTarget,
     tree: &mut Tree,
-) -> Result<Vec<Evaluated>, ObserveError> {
+) -> Result<Vec<ChangeWithPath>, ObserveError> {
     let named: Vec<ResourceRef> =
         proposal.operations.iter().filter_map(|one| one.action.resource()).collect();
-    let words = Words::new(named.iter().map(|one| one.name.as_str()).chain([OWNERS]));
-    tree.parse(|bytes| words.any(bytes));
-    tree.define(named.iter().map(tree::kind_of).collect());
-    let located = Located::of(tree, &named);
+    let words =
+        WordMatcher::new(named.iter().map(|one| one.name.as_str()).chain([OWNER_REFERENCES]));
+    tree.parse(|bytes| words.is_match(bytes));
+    tree.load_crds(named.iter().map(tree::kind_of).collect());
+    let located = ObjectLocator::new(tree, &named);
     let mut found = Vec::with_capacity(proposal.operations.len());
     let mut seen: BTreeMap<ResourceId, Label> = BTreeMap::new();
-    let mut budget = Budget::default();
+    let mut budget = PatchBudget::default();
     let mut wrong = Vec::new();
     for operation in &proposal.operations {
         let name = &proposal.target;
-        let change = evaluate::change(operation, name, tree, &located, &mut budget);
+        let change = evaluate::evaluate_operation(operation, name, tree, &located, &mut budget);
         let change = change.and_then(|(change, path)| {
-            evaluate::in_scope(operation, &change.resource.id(), target, name)?;
+            evaluate::ensure_in_scope(operation, &change.resource.id(), target, name)?;
             Ok((change, path.map(str::to_owned)))
         });
         let (change, path) = match change {
@@ -138,24 +139,24 @@ fn evaluated(
         };
         let id = change.resource.id();
         if let Some(first) = seen.insert(id.clone(), operation.id.clone()) {
-            let id = object::words(&id);
+            let id = object::display_id(&id);
             let message = format!("{id} is already changed by operation {first}; merge the two");
             wrong.push(ObserveError::Operation { operation: operation.id.clone(), message });
             continue;
         }
         found.push((change, path));
     }
-    all_or(wrong, found, ObserveError::Several)
+    ok_or_combine(wrong, found, ObserveError::Several)
 }
 
 /// The contents of all files that the changes touch, and of the Kustomizations that list them.
-fn files(
-    found: &mut [Evaluated],
+fn affected_files(
+    found: &mut [ChangeWithPath],
     target: &DirectoryTarget,
     tree: &mut Tree,
 ) -> Result<BTreeMap<String, Option<String>>, ObserveError> {
-    let creates = |(change, path): &Evaluated| path.is_none() && !change.after.is_null();
-    let layout = found.iter().any(creates).then(|| Layout::of(tree));
+    let creates = |(change, path): &ChangeWithPath| path.is_none() && !change.after.is_null();
+    let layout = found.iter().any(creates).then(|| Layout::detect(tree));
     let mut files = BTreeMap::new();
     let mut wrong = Vec::new();
     for (change, path) in found {
@@ -169,24 +170,25 @@ fn files(
             (None, Some(layout)) => {
                 let path = layout.path_for(&change.resource);
                 if path != object::default_path(&change.resource) {
-                    change.guard.insert(FILE.to_owned(), path.clone());
+                    change.guard.insert(FILE_GUARD.to_owned(), path.clone());
                 }
                 path
             }
         };
-        if !target.holds(&path, false) {
+        if !target.includes(&path, false) {
             let message = format!("{path} would be its file, which is not part of the target");
             wrong.push(ObserveError::Operation { operation: operation.clone(), message });
             continue;
         }
-        if let Some(source) = tree.content(&path).and_then(|content| content.closed.clone()) {
+        if let Some(source) = tree.content(&path).and_then(|content| content.masking_error.clone())
+        {
             wrong.push(ObserveError::Secrets { operation: operation.clone(), path, source });
             continue;
         }
         let comes_or_goes = change.before.is_null() || change.after.is_null();
         match (text_of(tree, &path), comes_or_goes) {
             (Ok(text), false) => _ = files.insert(path, text),
-            (Ok(text), true) => match lists(tree, &path, &files) {
+            (Ok(text), true) => match affected_kustomizations(tree, &path, &files) {
                 Ok(lists) => {
                     files.extend(lists);
                     files.insert(path, text);
@@ -196,14 +198,14 @@ fn files(
             (Err(error), _) => wrong.push(error),
         }
     }
-    all_or(wrong, files, ObserveError::Several)
+    ok_or_combine(wrong, files, ObserveError::Several)
 }
 
 /// The contents of a changed file; `None` if it does not exist.
 fn text_of(tree: &Tree, path: &str) -> Result<Option<String>, ObserveError> {
-    let closed = tree.closed.iter().find(|closed| is_within(path, &closed.path));
-    if let Some(Closed { path, cause, .. }) = closed {
-        return Err(ObserveError::Manifest(Problem::of_line(path, 0, cause)));
+    let closed = tree.skipped.iter().find(|closed| is_within(path, &closed.path));
+    if let Some(SkippedEntry { path, cause, .. }) = closed {
+        return Err(ObserveError::Manifest(Problem::in_file(path, 0, cause)));
     }
     let unreadable = |problem| ObserveError::Manifest(Problem { file: path.to_owned(), ..problem });
     let Some(bytes) = tree.bytes(path) else { return Ok(None) };
@@ -211,21 +213,21 @@ fn text_of(tree: &Tree, path: &str) -> Result<Option<String>, ObserveError> {
 }
 
 /// The Kustomizations that may need updating for an added or removed file, except `known` ones.
-fn lists(
+fn affected_kustomizations(
     tree: &Tree,
     path: &str,
     known: &BTreeMap<String, Option<String>>,
 ) -> Result<Vec<(String, Option<String>)>, ObserveError> {
     let (folder, name) = split(path);
-    let name = Words::new([name]);
+    let name = WordMatcher::new([name]);
     let mut found = Vec::new();
     let follows = |list: &&String| is_within(folder, split(list).0) && !known.contains_key(*list);
     for list in tree.kustomizations.keys().filter(follows) {
-        match text_of(tree, list).and_then(|text| without_secrets(list, text)) {
+        match text_of(tree, list).and_then(|text| mask_kustomization(list, text)) {
             Ok(text) => found.push((list.clone(), text)),
             // An unreadable Kustomization only matters if it concerns this file.
             Err(error) => {
-                let names = tree.bytes(list).is_some_and(|bytes| name.any(bytes));
+                let names = tree.bytes(list).is_some_and(|bytes| name.is_match(bytes));
                 if names || split(list).0 == folder {
                     return Err(error);
                 }
@@ -236,19 +238,19 @@ fn lists(
 }
 
 /// A Kustomization's text, with placeholders for the values of the Secrets that it generates.
-fn without_secrets(path: &str, text: Option<String>) -> Result<Option<String>, ObserveError> {
+fn mask_kustomization(path: &str, text: Option<String>) -> Result<Option<String>, ObserveError> {
     let Some(text) = text else { return Ok(None) };
-    match secret_files::masked(text.as_bytes()) {
+    match secret_files::mask_file(text.as_bytes()) {
         Ok(masked) => Ok(Some(masked.unwrap_or(text))),
         // The parse error is reported when the Kustomization is edited.
         Err(SecretError::Unreadable) => Ok(Some(text)),
-        Err(error) => Err(ObserveError::Manifest(Problem::of_line(path, 0, error.to_string()))),
+        Err(error) => Err(ObserveError::Manifest(Problem::in_file(path, 0, error.to_string()))),
     }
 }
 
 /// Checks each object's scope against the CRDs in the tree and in the plan.
 fn check_scopes(
-    found: &[Evaluated],
+    found: &[ChangeWithPath],
     tree: &Tree,
     target: &DirectoryTarget,
     name: &Label,
@@ -261,14 +263,15 @@ fn check_scopes(
     };
     for (change, _) in found {
         let id = change.resource.id();
-        wrong.extend(scopes.unfit(&id, &change.after).map(|message| refuse(change, message)));
-        scopes.note(&id, &change.after);
+        wrong
+            .extend(scopes.crd_conflict(&id, &change.after).map(|message| refuse(change, message)));
+        scopes.record_crd(&id, &change.after);
     }
     for (change, _) in found {
         let id = change.resource.id();
-        if let Some(message) = scopes.against(&id) {
+        if let Some(message) = scopes.object_conflict(&id) {
             wrong.push(refuse(change, message));
-        } else if !target.takes_everything() && !scopes.knows(&id) {
+        } else if !target.covers_everything() && !scopes.knows(&id) {
             let message = format!(
                 "whether {} has a namespace is not known, and target {name} is limited; put its \
                  CustomResourceDefinition into the tree, or let the target take all namespaces and \
@@ -278,14 +281,14 @@ fn check_scopes(
             wrong.push(refuse(change, message));
         }
     }
-    all_or(wrong, (), ObserveError::Several)
+    ok_or_combine(wrong, (), ObserveError::Several)
 }
 
 /// The contents of every file that a plan for this target may depend on, by path.
 ///
 /// # Errors
 /// [`ObserveError`], as [`Tree::read`].
-pub fn bytes(
+pub fn read_input_files(
     project: &Path,
     target: &DirectoryTarget,
     limits: &Limits,
@@ -298,20 +301,20 @@ pub fn bytes(
 ///
 /// # Errors
 /// [`ObserveError`], as [`Tree::read`].
-pub fn holds_any(
+pub fn contains_any(
     project: &Path,
     target: &DirectoryTarget,
     limits: &Limits,
     objects: &[ResourceRef],
 ) -> Result<bool, ObserveError> {
     let mut tree = Tree::read(project, target, limits)?;
-    let words = Words::new(objects.iter().map(|one| one.name.as_str()));
-    tree.parse(|bytes| words.any(bytes));
-    let located = Located::of(&tree, objects);
-    Ok(objects.iter().any(|one| located.is_whole(&tree.placed(one).id())))
+    let words = WordMatcher::new(objects.iter().map(|one| one.name.as_str()));
+    tree.parse(|bytes| words.is_match(bytes));
+    let located = ObjectLocator::new(&tree, objects);
+    Ok(objects.iter().any(|one| located.has_full_object(&tree.with_default_namespace(one).id())))
 }
 
 /// Whether a plan for this target may depend on the file at this path under its folder.
-pub fn takes(target: &DirectoryTarget, path: &str) -> bool {
-    is_read(split(path).1) && target.holds(path, false)
+pub fn is_input_file(target: &DirectoryTarget, path: &str) -> bool {
+    is_manifest_or_kustomization(split(path).1) && target.includes(path, false)
 }

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use super::tree::{Tree, kind_of};
-use super::word_search::Words;
+use super::word_search::WordMatcher;
 use super::{
-    Evaluated, OWNERS, ObserveError, Observed, ObservedChange, Related, Surroundings, all_or,
-    check_scopes, edited_objects, unread,
+    ChangeWithPath, LazyObjects, OWNER_REFERENCES, ObserveError, Observed, ObservedChange,
+    RelatedObjects, check_scopes, edited_objects, ok_or_combine, unread,
 };
 use crate::config::DirectoryTarget;
 use crate::document::edited_file;
@@ -30,12 +30,14 @@ pub fn observe_edits(
     let operation = operation.ok_or(ObserveError::NoEdits)?;
     let refuse = |message| ObserveError::Operation { operation: operation.clone(), message };
     let named = edited_objects(&edits, &ResourceRef::clone).map_err(refuse)?;
-    let names = named.iter().map(|one| one.resource.name.as_str()).chain([OWNERS]);
-    let words = Words::new(names);
-    tree.parse(|bytes| words.any(bytes));
-    tree.define(named.iter().map(|one| kind_of(&one.resource)).collect());
+    let names = named.iter().map(|one| one.resource.name.as_str()).chain([OWNER_REFERENCES]);
+    let words = WordMatcher::new(names);
+    tree.parse(|bytes| words.is_match(bytes));
+    tree.load_crds(named.iter().map(|one| kind_of(&one.resource)).collect());
     let found = match target.namespace {
-        Some(_) => edited_objects(&edits, &|named| tree.placed(named)).map_err(refuse)?,
+        Some(_) => {
+            edited_objects(&edits, &|named| tree.with_default_namespace(named)).map_err(refuse)?
+        }
         None => named,
     };
     let changes: Vec<ObservedChange> = found
@@ -43,11 +45,11 @@ pub fn observe_edits(
         .map(|one| {
             let (state, because, by) = (PreviewState::Local, Because::Evaluated, String::new());
             let preview = Preview { state, because, by };
-            ObservedChange::plain(&operation, one.resource, (one.before, one.after), preview)
+            ObservedChange::new(&operation, one.resource, (one.before, one.after), preview)
         })
         .collect();
-    in_scope(&changes, &tree, target, (&operation, &proposal.target))?;
-    let mut unread_files = unread::files(&mut tree, &changes);
+    ensure_in_scope(&changes, &tree, target, (&operation, &proposal.target))?;
+    let mut unread_files = unread::find_files(&mut tree, &changes);
     // Edited files appear in the plan in full, so they do not count as unread.
     unread_files.retain(|file| !edits.iter().any(|edit| edit.path == file.path));
     let identity = TargetIdentity::Directory {
@@ -56,8 +58,8 @@ pub fn observe_edits(
         namespace: target.namespace.clone(),
         render: target.render,
     };
-    let mut related = Related::new(tree, edits.iter().map(|file| file.path.clone()).collect());
-    let objects = related.objects();
+    let mut related = LazyObjects::new(tree, edits.iter().map(|file| file.path.clone()).collect());
+    let objects = related.take_parsed();
     Ok(Observed {
         proposal,
         target: identity,
@@ -67,20 +69,20 @@ pub fn observe_edits(
         stack: None,
         module: None,
         masking: String::new(),
-        surroundings: Surroundings { objects, unread_files, ..Surroundings::default() },
+        other_objects: RelatedObjects { objects, unread_files, ..RelatedObjects::default() },
         related: Some(Box::new(related)),
     })
 }
 
 /// Checks that every change is in the target's scope. Non-manifest files always are.
-fn in_scope(
+fn ensure_in_scope(
     changes: &[ObservedChange],
     tree: &Tree,
     target: &DirectoryTarget,
     (operation, name): (&Label, &Label),
 ) -> Result<(), ObserveError> {
     let mut wrong = Vec::new();
-    let mut objects: Vec<Evaluated> = Vec::new();
+    let mut objects: Vec<ChangeWithPath> = Vec::new();
     for change in changes {
         let id = change.resource.id();
         if !edited_file::is_plain(&id) && !target.covers(&id) {
@@ -89,6 +91,6 @@ fn in_scope(
             objects.push((change.clone(), None));
         }
     }
-    all_or(wrong, (), ObserveError::Several)?;
+    ok_or_combine(wrong, (), ObserveError::Several)?;
     check_scopes(&objects, tree, target, name)
 }

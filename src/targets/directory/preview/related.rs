@@ -5,27 +5,27 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::content::Object;
-use super::tree::{File, Tree};
-use super::word_search::Words;
+use super::content::ManifestObject;
+use super::tree::{ManifestFile, Tree};
+use super::word_search::WordMatcher;
 use crate::document::ids::ResourceId;
 use crate::objects::observed::{ResourceList, UnparsedObjects};
 
 /// With at most this many unparsed bytes, everything is parsed at once.
-const FEW: usize = 256 << 10;
+const EAGER_PARSE_BYTES: usize = 256 << 10;
 
 /// A folder's related objects, parsed on demand.
 #[derive(Clone, Debug, Default)]
-pub struct Related {
+pub struct LazyObjects {
     tree: Tree,
     /// Files that the plan changes.
     changed: BTreeSet<String>,
     /// Objects that were already returned.
-    given: BTreeSet<ResourceId>,
+    returned: BTreeSet<ResourceId>,
 }
 
 /// Uses a word search to select the files that may contain objects of the wanted lists.
-struct Filter<'l> {
+struct FileFilter<'l> {
     /// Namespaces by kind; `None` for any.
     kinds: BTreeMap<&'l str, Option<BTreeSet<&'l str>>>,
     /// Namespaces in which all objects are wanted.
@@ -36,31 +36,31 @@ struct Filter<'l> {
     default: Option<&'l str>,
 }
 
-impl Related {
+impl LazyObjects {
     pub(super) fn new(tree: Tree, changed: BTreeSet<String>) -> Self {
-        Self { tree, changed, given: BTreeSet::new() }
+        Self { tree, changed, returned: BTreeSet::new() }
     }
 
     /// Takes the objects parsed since the last call. For duplicates, the file nearest to the
     /// changed files wins.
-    pub fn objects(&mut self) -> BTreeMap<ResourceId, Value> {
+    pub fn take_parsed(&mut self) -> BTreeMap<ResourceId, Value> {
         let mut found: BTreeMap<ResourceId, Value> = BTreeMap::new();
-        let Self { tree, changed, given } = self;
+        let Self { tree, changed, returned: given } = self;
         let mut parsed = Vec::new();
         for file in &mut tree.files {
             let Some(content) = &mut file.content else { continue };
             let objects = std::mem::take(&mut content.objects);
             if file.patch_of.is_none() && !objects.is_empty() {
-                parsed.push((nearness(&file.path, changed), objects));
+                parsed.push((shared_path_depth(&file.path, changed), objects));
             }
         }
         // The sort is stable, so the first file wins a tie.
         parsed.sort_by_key(|(nearness, _)| Reverse(*nearness));
         for (_, objects) in parsed {
-            for Object { named, value, .. } in objects {
-                let placed = tree.placed(&named);
+            for ManifestObject { named, value, .. } in objects {
+                let placed = tree.with_default_namespace(&named);
                 let id = placed.id();
-                if Tree::is_placed(&placed) && !given.contains(&id) {
+                if Tree::has_required_namespace(&placed) && !given.contains(&id) {
                     found.entry(id).or_insert(value);
                 }
             }
@@ -70,31 +70,31 @@ impl Related {
     }
 }
 
-impl UnparsedObjects for Related {
+impl UnparsedObjects for LazyObjects {
     fn is_small(&self) -> bool {
-        let size = |files: &mut dyn Iterator<Item = &File>| -> usize {
+        let size = |files: &mut dyn Iterator<Item = &ManifestFile>| -> usize {
             files.map(|file| file.bytes.len()).sum()
         };
         let open = size(&mut self.tree.files.iter().filter(|file| file.content.is_none()));
-        open <= FEW || open < size(&mut self.tree.files.iter()) / 4
+        open <= EAGER_PARSE_BYTES || open < size(&mut self.tree.files.iter()) / 4
     }
 
-    fn lists(&mut self, wanted: &BTreeSet<ResourceList>) -> BTreeMap<ResourceId, Value> {
+    fn take_lists(&mut self, wanted: &BTreeSet<ResourceList>) -> BTreeMap<ResourceId, Value> {
         let default = self.tree.namespace().cloned();
-        let filter = Filter::new(wanted, default.as_ref().map(|label| label.as_str()));
-        let words = Words::new(filter.words());
-        self.tree.parse(|bytes| filter.takes(&words.of(bytes)));
-        self.objects()
+        let filter = FileFilter::new(wanted, default.as_ref().map(|label| label.as_str()));
+        let words = WordMatcher::new(filter.words());
+        self.tree.parse(|bytes| filter.may_match(&words.find_all(bytes)));
+        self.take_parsed()
     }
 
-    fn everything(&mut self) -> BTreeMap<ResourceId, Value> {
+    fn take_remaining(&mut self) -> BTreeMap<ResourceId, Value> {
         self.tree.parse(|_| true);
-        self.objects()
+        self.take_parsed()
     }
 }
 
 /// The most leading path components that a file shares with any changed file.
-fn nearness(path: &str, changed: &BTreeSet<String>) -> usize {
+fn shared_path_depth(path: &str, changed: &BTreeSet<String>) -> usize {
     let shared = |other: &String| {
         let pairs = path.split('/').zip(other.split('/'));
         pairs.take_while(|(a, b)| a == b).count()
@@ -102,7 +102,7 @@ fn nearness(path: &str, changed: &BTreeSet<String>) -> usize {
     changed.iter().map(shared).max().unwrap_or_default()
 }
 
-impl<'l> Filter<'l> {
+impl<'l> FileFilter<'l> {
     fn new(lists: &'l BTreeSet<ResourceList>, default: Option<&'l str>) -> Self {
         let mut filter = Self {
             kinds: BTreeMap::new(),
@@ -133,7 +133,7 @@ impl<'l> Filter<'l> {
     }
 
     /// Whether a file with these words may contain a wanted object.
-    fn takes(&self, words: &BTreeSet<&str>) -> bool {
+    fn may_match(&self, words: &BTreeSet<&str>) -> bool {
         let is_in = |spaces: &BTreeSet<&str>| {
             self.default.is_some_and(|default| spaces.contains(default))
                 || words.iter().any(|word| spaces.contains(word))

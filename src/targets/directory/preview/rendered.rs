@@ -6,18 +6,18 @@ use std::sync::Arc;
 
 use thiserror::Error;
 
-use super::{Directory, unexpected_texts};
+use super::{Directory, drifted_files};
 use crate::config::{DirectoryTarget, Limits};
 use crate::document::effect::{FileChange, Renderer};
 use crate::document::proposal::Proposal;
 use crate::error_chain;
-use crate::evidence::{Gathered, Question};
+use crate::evidence::{FactSet, Question};
 use crate::files::Scratch;
 use crate::target::{ObserveError, Observed, Preview, TargetError};
 
 /// A directory target whose manifests are rendered from sources.
 #[derive(Debug)]
-pub struct BuiltFolder<'a> {
+pub struct RenderedDirectory<'a> {
     /// The rendered output, at the same relative path as the sources have in the project.
     pub built: Arc<Scratch>,
     /// The target, from the trusted configuration.
@@ -30,7 +30,7 @@ pub struct BuiltFolder<'a> {
 
 /// Why rendered manifests cannot be planned or applied.
 #[derive(Debug, Error)]
-pub enum BuiltError {
+pub enum RenderedDirectoryError {
     /// An operation tries to change a rendered object directly.
     #[error("its manifests are built by {}, so no operation can change them", .0.name())]
     Operation(Renderer),
@@ -39,28 +39,30 @@ pub enum BuiltError {
     NotMerged(String),
 }
 
-impl TargetError for BuiltError {
+impl TargetError for RenderedDirectoryError {
     fn lines(&self) -> Vec<String> {
-        vec![error_chain::line(self)]
+        vec![error_chain::to_line(self)]
     }
 
     fn hint(&self) -> &'static str {
         match self {
             Self::Operation(_) => "edit what they are built from, then run `countersign plan`",
-            Self::NotMerged(_) => "merge the pull request first, and apply from the branch that has it",
+            Self::NotMerged(_) => {
+                "merge the pull request first, and apply from the branch that has it"
+            }
         }
     }
 
-    fn is_of_the_state(&self) -> bool {
+    fn is_state_conflict(&self) -> bool {
         matches!(self, Self::NotMerged(_))
     }
 
-    fn is_of_an_operation(&self) -> bool {
+    fn is_operation_error(&self) -> bool {
         matches!(self, Self::Operation(_))
     }
 }
 
-impl BuiltFolder<'_> {
+impl RenderedDirectory<'_> {
     /// The rendered output as an ordinary directory target.
     pub fn directory(&self) -> Directory<'_> {
         let Self { built, target, limits, executes: _ } = self;
@@ -71,21 +73,22 @@ impl BuiltFolder<'_> {
     ///
     /// # Errors
     /// [`ObserveError`].
-    pub fn not_as_planned(&self, files: &[FileChange]) -> Result<Option<String>, ObserveError> {
+    pub fn first_mismatch(&self, files: &[FileChange]) -> Result<Option<String>, ObserveError> {
         let merged = |file: &FileChange| FileChange { before: file.after.clone(), ..file.clone() };
         let merged: Vec<FileChange> = files.iter().map(merged).collect();
-        let found = unexpected_texts(self.built.path(), self.target, (&merged, false))?;
+        let found = drifted_files(self.built.path(), self.target, (&merged, false))?;
         Ok(found.into_iter().next())
     }
 }
 
-impl Preview for BuiltFolder<'_> {
+impl Preview for RenderedDirectory<'_> {
     fn identify(&self) -> Result<(), ObserveError> {
         Ok(())
     }
 
     fn observe(&self, _: Proposal) -> Result<Observed, ObserveError> {
-        Err(BuiltError::Operation(self.target.render.unwrap_or(Renderer::Kustomize)).into())
+        Err(RenderedDirectoryError::Operation(self.target.render.unwrap_or(Renderer::Kustomize))
+            .into())
     }
 
     fn observe_edits(
@@ -94,9 +97,9 @@ impl Preview for BuiltFolder<'_> {
         edits: Vec<FileChange>,
     ) -> Result<Observed, ObserveError> {
         if self.executes
-            && let Some(path) = self.not_as_planned(&edits)?
+            && let Some(path) = self.first_mismatch(&edits)?
         {
-            return Err(BuiltError::NotMerged(path).into());
+            return Err(RenderedDirectoryError::NotMerged(path).into());
         }
         self.directory().observe_edits(proposal, edits)
     }
@@ -109,7 +112,7 @@ impl Preview for BuiltFolder<'_> {
         self.directory().unexpected_files(files, may_be_changed)
     }
 
-    fn evidence(&self, question: &Question) -> Result<Gathered, ObserveError> {
+    fn evidence(&self, question: &Question) -> Result<FactSet, ObserveError> {
         self.directory().evidence(question)
     }
 

@@ -9,12 +9,12 @@ use super::ObserveError;
 use crate::config::{DirectoryTarget, Limits};
 use crate::document::effect::FileChange;
 use crate::error_chain;
-use crate::files::{self, FileError, Folder, FoundKind};
+use crate::files::{self, FileError, Folder, RawEntryKind};
 use crate::manifest::{object, parallel, secret_files};
-use crate::targets::directory::model::is_read;
+use crate::targets::directory::model::is_manifest_or_kustomization;
 
 /// Files per batch when reading in parallel.
-const TOGETHER: usize = 64;
+const READ_BATCH_SIZE: usize = 64;
 
 /// The relevant files of a folder, by path.
 #[derive(Clone, Debug, Default)]
@@ -24,12 +24,12 @@ pub(super) struct Snapshot {
     /// Files that tell Kustomize how to build the folder.
     pub(super) kustomizations: BTreeMap<String, Vec<u8>>,
     /// Unreadable entries and symlinks.
-    pub(super) closed: Vec<Closed>,
+    pub(super) skipped: Vec<SkippedEntry>,
 }
 
 /// An entry whose contents were not read.
 #[derive(Clone, Debug)]
-pub(super) struct Closed {
+pub(super) struct SkippedEntry {
     pub(super) path: String,
     /// Why.
     pub(super) cause: String,
@@ -38,7 +38,7 @@ pub(super) struct Closed {
 }
 
 /// A batch of file names from one folder.
-struct Names {
+struct FileBatch {
     folder: String,
     names: Vec<String>,
 }
@@ -56,29 +56,29 @@ impl Snapshot {
             // Git removes a folder along with its last file.
             Err(error) if error.is_absent() && planned.iter().any(|file| file.after.is_none()) => {
                 let mut snapshot = Self::default();
-                snapshot.undo(planned, written);
+                snapshot.revert_planned(planned, written);
                 return Ok(snapshot);
             }
             root => root?,
         };
-        let mut walk = Walk { target, limits, groups: Vec::new(), closed: Vec::new() };
-        walk.folder(&root, "", 0)?;
-        let Walk { groups, closed, .. } = walk;
-        let mut snapshot = Self { closed, ..Self::default() };
+        let mut walk = FolderWalker { target, limits, groups: Vec::new(), skipped: Vec::new() };
+        walk.visit(&root, "", 0)?;
+        let FolderWalker { groups, skipped: closed, .. } = walk;
+        let mut snapshot = Self { skipped: closed, ..Self::default() };
         snapshot.read(&root, &groups, limits)?;
-        snapshot.undo(planned, written);
+        snapshot.revert_planned(planned, written);
         Ok(snapshot)
     }
 
     /// Resets edited files to their old contents, regardless of their current ones.
-    pub(super) fn without(mut self, edits: &[FileChange], target: &DirectoryTarget) -> Self {
+    pub(super) fn revert_edits(mut self, edits: &[FileChange], target: &DirectoryTarget) -> Self {
         for FileChange { path, before, .. } in edits {
             self.manifests.remove(path);
             self.kustomizations.remove(path);
             let name = path.rsplit('/').next().unwrap_or_default();
             if let Some(before) = before
-                && is_read(name)
-                && target.holds(path, false)
+                && is_manifest_or_kustomization(name)
+                && target.includes(path, false)
             {
                 self.put(path.clone(), before.clone().into_bytes());
             }
@@ -89,16 +89,16 @@ impl Snapshot {
     fn read(
         &mut self,
         root: &Folder,
-        groups: &[Names],
+        groups: &[FileBatch],
         limits: &Limits,
     ) -> Result<(), ObserveError> {
         let most = limits.max_tree_bytes;
         let total = AtomicUsize::new(0);
-        let read = parallel::each(groups, |Names { folder, names }| {
+        let read = parallel::map(groups, |FileBatch { folder, names }| {
             let opened = root.folder(folder);
             let one = |name: &String| {
                 let left = most.saturating_sub(total.load(Ordering::Relaxed));
-                let opened = opened.as_ref().map_err(causes_of)?;
+                let opened = opened.as_ref().map_err(root_cause)?;
                 let bytes = match opened.read(name, u64::try_from(left).unwrap_or(u64::MAX)) {
                     Ok(bytes) => bytes,
                     Err(FileError::TooLarge { .. }) => {
@@ -106,7 +106,7 @@ impl Snapshot {
                         Vec::new()
                     }
                     Err(error) if error.is_absent() => return Ok(None),
-                    Err(error) => return Err(causes_of(&error)),
+                    Err(error) => return Err(root_cause(&error)),
                 };
                 let sum = |total: usize| Some(total.saturating_add(bytes.len()));
                 _ = total.fetch_update(Ordering::Relaxed, Ordering::Relaxed, sum);
@@ -117,13 +117,13 @@ impl Snapshot {
         if total.into_inner() > most {
             return Err(ObserveError::TooLarge { most });
         }
-        for (Names { folder, names }, results) in groups.iter().zip(read) {
+        for (FileBatch { folder, names }, results) in groups.iter().zip(read) {
             for (name, result) in names.iter().zip(results) {
-                let path = joined(folder, name);
+                let path = join_path(folder, name);
                 match result {
                     Ok(None) => {}
                     Ok(Some(bytes)) => self.put(path, bytes),
-                    Err(cause) => self.closed.push(Closed { path, cause, known: None }),
+                    Err(cause) => self.skipped.push(SkippedEntry { path, cause, known: None }),
                 }
             }
         }
@@ -139,7 +139,7 @@ impl Snapshot {
         files.insert(path, bytes);
     }
 
-    fn undo(&mut self, planned: &[FileChange], written: bool) {
+    fn revert_planned(&mut self, planned: &[FileChange], written: bool) {
         for change @ FileChange { path, before, after: _ } in planned {
             let live = self.manifests.get(path).or_else(|| self.kustomizations.get(path));
             if !secret_files::is_expected(change, live.map(Vec::as_slice), written) {
@@ -154,72 +154,74 @@ impl Snapshot {
     }
 }
 
-fn causes_of(error: &FileError) -> String {
+fn root_cause(error: &FileError) -> String {
     // The path is reported separately.
-    let of = error_chain::of(error);
+    let of = error_chain::causes(error);
     of.into_iter().next_back().unwrap_or_else(|| error.to_string())
 }
 
-fn joined(folder: &str, name: &str) -> String {
+fn join_path(folder: &str, name: &str) -> String {
     if folder.is_empty() { name.to_owned() } else { format!("{folder}/{name}") }
 }
 
 /// Finds the files without reading them.
-struct Walk<'w> {
+struct FolderWalker<'w> {
     target: &'w DirectoryTarget,
     limits: &'w Limits,
-    groups: Vec<Names>,
-    closed: Vec<Closed>,
+    groups: Vec<FileBatch>,
+    skipped: Vec<SkippedEntry>,
 }
 
-impl Walk<'_> {
-    fn folder(&mut self, folder: &Folder, path: &str, depth: usize) -> Result<(), ObserveError> {
+impl FolderWalker<'_> {
+    fn visit(&mut self, folder: &Folder, path: &str, depth: usize) -> Result<(), ObserveError> {
         if depth > self.limits.max_depth {
             return Err(ObserveError::Depth { path: path.to_owned(), most: self.limits.max_depth });
         }
-        let found = match folder.everything() {
+        let found = match folder.raw_entries() {
             Ok(found) => found,
             Err(error) if depth == 0 => return Err(error.into()),
             Err(error) => {
-                self.closed(path.to_owned(), &error);
+                self.skip(path.to_owned(), &error);
                 return Ok(());
             }
         };
         let mut names = Vec::new();
         for entry in found {
-            let inner = joined(path, &entry.name);
-            if !self.target.holds(&inner, entry.kind == FoundKind::Folder) {
+            let inner = join_path(path, &entry.name);
+            if !self.target.includes(&inner, entry.kind == RawEntryKind::Folder) {
                 continue;
             }
             match entry.kind {
-                FoundKind::File if is_read(&entry.name) => names.push(entry.name),
-                FoundKind::File => {}
-                FoundKind::Folder => match folder.folder(&entry.name) {
-                    Ok(opened) => self.folder(&opened, &inner, depth + 1)?,
-                    Err(error) => self.closed(inner, &error),
+                RawEntryKind::File if is_manifest_or_kustomization(&entry.name) => {
+                    names.push(entry.name)
+                }
+                RawEntryKind::File => {}
+                RawEntryKind::Folder => match folder.folder(&entry.name) {
+                    Ok(opened) => self.visit(&opened, &inner, depth + 1)?,
+                    Err(error) => self.skip(inner, &error),
                 },
-                FoundKind::Symlink => {
-                    let to = folder.link_text(&entry.name).unwrap_or_default();
+                RawEntryKind::Symlink => {
+                    let to = folder.read_link(&entry.name).unwrap_or_default();
                     let cause = "a symlink, which is not followed".to_owned();
                     let known = Some(format!("{} {to}", entry.name));
-                    self.closed.push(Closed { path: inner, cause, known });
+                    self.skipped.push(SkippedEntry { path: inner, cause, known });
                 }
-                FoundKind::Other if is_read(&entry.name) => {
+                RawEntryKind::Other if is_manifest_or_kustomization(&entry.name) => {
                     let cause = "no plain file".to_owned();
-                    self.closed.push(Closed { path: inner, cause, known: Some(entry.name) });
+                    self.skipped.push(SkippedEntry { path: inner, cause, known: Some(entry.name) });
                 }
-                FoundKind::Other => {}
+                RawEntryKind::Other => {}
             }
         }
-        let groups = names.chunks(TOGETHER);
-        let group = |names: &[String]| Names { folder: path.to_owned(), names: names.to_vec() };
+        let groups = names.chunks(READ_BATCH_SIZE);
+        let group = |names: &[String]| FileBatch { folder: path.to_owned(), names: names.to_vec() };
         self.groups.extend(groups.map(group));
         Ok(())
     }
 
-    fn closed(&mut self, path: String, error: &FileError) {
+    fn skip(&mut self, path: String, error: &FileError) {
         if !error.is_absent() {
-            self.closed.push(Closed { path, cause: causes_of(error), known: None });
+            self.skipped.push(SkippedEntry { path, cause: root_cause(error), known: None });
         }
     }
 }

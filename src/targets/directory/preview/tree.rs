@@ -7,10 +7,10 @@ use std::path::Path;
 use serde_json::Value;
 
 use super::ObserveError;
-use super::content::{Content, Object};
+use super::content::{ManifestObject, ParsedManifest};
 use super::kind_scope::KindScopes;
-use super::snapshot::{Closed, Snapshot};
-use super::word_search::Words;
+use super::snapshot::{SkippedEntry, Snapshot};
+use super::word_search::WordMatcher;
 use crate::config::{DirectoryTarget, Limits};
 use crate::document::effect::FileChange;
 use crate::document::ids::{Label, ResourceId};
@@ -19,7 +19,7 @@ use crate::manifest::{self, kustomization, object, parallel};
 
 /// The file and line of an object.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
+pub struct ObjectLocation {
     /// Path beneath the target's folder, `/`-separated.
     pub path: String,
     /// Line of its document.
@@ -30,27 +30,27 @@ pub struct Place {
 #[derive(Clone, Debug, Default)]
 pub struct Tree {
     /// Sorted by path.
-    pub(super) files: Vec<File>,
+    pub(super) files: Vec<ManifestFile>,
     /// Files that tell Kustomize how to build the folder, by path.
     pub(super) kustomizations: BTreeMap<String, Vec<u8>>,
-    pub(super) closed: Vec<Closed>,
+    pub(super) skipped: Vec<SkippedEntry>,
     /// Default namespace for objects.
     namespace: Option<Label>,
     scopes: KindScopes,
     /// Kinds whose CRD was already searched for.
-    defined: BTreeSet<(String, String)>,
+    searched_kinds: BTreeSet<(String, String)>,
     /// Bytes that aliases may still expand to, in all files together.
-    left: usize,
+    alias_budget: usize,
     max_depth: usize,
 }
 
 /// One file.
 #[derive(Clone, Debug)]
-pub(super) struct File {
+pub(super) struct ManifestFile {
     pub(super) path: String,
     pub(super) bytes: Vec<u8>,
     /// `None` until the file is parsed.
-    pub(super) content: Option<Content>,
+    pub(super) content: Option<ParsedManifest>,
     /// The Kustomization that uses it as a patch, in which case its objects are defined elsewhere.
     pub(super) patch_of: Option<String>,
 }
@@ -80,38 +80,38 @@ impl Tree {
         limits: &Limits,
         planned: (&[FileChange], bool),
     ) -> Result<Self, ObserveError> {
-        Ok(Self::of(Snapshot::take(project, target, limits, planned)?, target, limits))
+        Ok(Self::from_snapshot(Snapshot::take(project, target, limits, planned)?, target, limits))
     }
 
     /// Reads the tree as it was before these edits, regardless of the files' current contents.
     ///
     /// # Errors
     /// As [`Tree::read`].
-    pub fn read_without(
+    pub fn read_without_edits(
         project: &Path,
         target: &DirectoryTarget,
         limits: &Limits,
         edits: &[FileChange],
     ) -> Result<Self, ObserveError> {
         let snapshot =
-            Snapshot::take(project, target, limits, (edits, false))?.without(edits, target);
-        Ok(Self::of(snapshot, target, limits))
+            Snapshot::take(project, target, limits, (edits, false))?.revert_edits(edits, target);
+        Ok(Self::from_snapshot(snapshot, target, limits))
     }
 
-    fn of(snapshot: Snapshot, target: &DirectoryTarget, limits: &Limits) -> Self {
-        let Snapshot { manifests, kustomizations, closed } = snapshot;
+    fn from_snapshot(snapshot: Snapshot, target: &DirectoryTarget, limits: &Limits) -> Self {
+        let Snapshot { manifests, kustomizations, skipped: closed } = snapshot;
         let bytes = manifests.values().fold(0, |sum: usize, one| sum.saturating_add(one.len()));
-        let mut patches = patches(&kustomizations);
+        let mut patches = patch_files(&kustomizations);
         let file = |(path, bytes): (String, Vec<u8>)| {
             let patch_of = patches.remove(&path);
-            File { path, bytes, content: None, patch_of }
+            ManifestFile { path, bytes, content: None, patch_of }
         };
         Self {
             files: manifests.into_iter().map(file).collect(),
             kustomizations,
-            closed,
+            skipped: closed,
             namespace: target.namespace.clone(),
-            left: limits.max_tree_bytes.saturating_sub(bytes),
+            alias_budget: limits.max_tree_bytes.saturating_sub(bytes),
             max_depth: limits.max_depth,
             ..Self::default()
         }
@@ -129,64 +129,66 @@ impl Tree {
     pub(super) fn parse(&mut self, wanted: impl Fn(&[u8]) -> bool + Sync) {
         let max_depth = self.max_depth;
         let files = self.files.iter().enumerate();
-        let open: Vec<(usize, &File)> = files.filter(|(_, file)| file.content.is_none()).collect();
+        let open: Vec<(usize, &ManifestFile)> =
+            files.filter(|(_, file)| file.content.is_none()).collect();
         // All files share one budget for alias expansion, so the parallel pass limits each file to
         // its own size.
-        let parsed = parallel::each(&open, |(at, file)| {
+        let parsed = parallel::map(&open, |(at, file)| {
             let bytes = &file.bytes;
-            wanted(bytes).then(|| (*at, Content::of(bytes, bytes.len(), max_depth)))
+            wanted(bytes).then(|| (*at, ParsedManifest::parse(bytes, bytes.len(), max_depth)))
         });
         for (at, content) in parsed.into_iter().flatten() {
-            self.keep(at, content);
+            self.store_parsed(at, content);
         }
-        self.define_open_kinds();
+        self.load_crds_for_default_namespace();
     }
 
     /// Stores a parsed file. If aliases may have made parsing fail, retries with the shared budget.
-    fn keep(&mut self, at: usize, mut content: Content) {
+    fn store_parsed(&mut self, at: usize, mut content: ParsedManifest) {
         let Some(file) = self.files.get_mut(at) else { return };
         let expands = || file.bytes.contains(&b'*') && file.bytes.contains(&b'&');
         if content.objects.is_empty() && !content.others.is_empty() && expands() {
-            let most = manifest::Limits::default().max_bytes.min(self.left);
-            content = Content::of(&file.bytes, file.bytes.len().max(most), self.max_depth);
+            let most = manifest::Limits::default().max_bytes.min(self.alias_budget);
+            content =
+                ParsedManifest::parse(&file.bytes, file.bytes.len().max(most), self.max_depth);
         }
-        self.left = self.left.saturating_sub(content.expanded);
+        self.alias_budget = self.alias_budget.saturating_sub(content.expanded);
         file.bytes = content.masked.take().unwrap_or_else(|| std::mem::take(&mut file.bytes));
-        for Object { named, value, .. } in &content.objects {
-            self.scopes.note(&named.id(), value);
+        for ManifestObject { named, value, .. } in &content.objects {
+            self.scopes.record_crd(&named.id(), value);
         }
         file.content = Some(content);
     }
 
     /// Loads the CRDs of objects without a namespace, if the target has a default namespace.
-    fn define_open_kinds(&mut self) {
+    fn load_crds_for_default_namespace(&mut self) {
         if self.namespace.is_none() {
             return;
         }
         let objects = self.objects().filter(|(_, object)| object.named.namespace.is_empty());
         let kinds: Vec<_> = objects.map(|(_, object)| kind_of(&object.named)).collect();
-        self.define(kinds);
+        self.load_crds(kinds);
     }
 
     /// Parses the files that may contain the CRDs of these kinds.
-    pub(super) fn define(&mut self, kinds: Vec<(String, String)>) {
+    pub(super) fn load_crds(&mut self, kinds: Vec<(String, String)>) {
         const DEFINITION: &str = "CustomResourceDefinition";
         let open = |(group, kind): &(String, String)| {
             object::is_cluster_scoped(group, kind).is_none()
-                && !self.defined.contains(&(group.clone(), kind.clone()))
+                && !self.searched_kinds.contains(&(group.clone(), kind.clone()))
         };
         let kinds: BTreeSet<_> = kinds.into_iter().filter(open).collect();
         if kinds.is_empty() {
             return;
         }
-        self.defined.extend(kinds.iter().cloned());
-        let definitions = Words::new([DEFINITION]);
-        let words = Words::new(kinds.iter().map(|(_, kind)| kind.as_str()));
-        self.parse(|bytes| definitions.any(bytes) && words.any(bytes));
+        self.searched_kinds.extend(kinds.iter().cloned());
+        let definitions = WordMatcher::new([DEFINITION]);
+        let words = WordMatcher::new(kinds.iter().map(|(_, kind)| kind.as_str()));
+        self.parse(|bytes| definitions.is_match(bytes) && words.is_match(bytes));
     }
 
     /// Every object that was parsed, with its file.
-    pub(super) fn objects(&self) -> impl Iterator<Item = (&File, &Object)> {
+    pub(super) fn objects(&self) -> impl Iterator<Item = (&ManifestFile, &ManifestObject)> {
         let parsed = self.files.iter().filter_map(|file| Some((file, file.content.as_ref()?)));
         parsed.flat_map(|(file, content)| content.objects.iter().map(move |object| (file, object)))
     }
@@ -197,30 +199,33 @@ impl Tree {
     }
 
     /// The parsed contents of a file; `None` if it does not exist.
-    pub(super) fn content(&mut self, path: &str) -> Option<&Content> {
+    pub(super) fn content(&mut self, path: &str) -> Option<&ParsedManifest> {
         let at = self.files.binary_search_by(|file| file.path.as_str().cmp(path)).ok()?;
         let file = self.files.get(at)?;
         if file.content.is_none() {
-            self.keep(at, Content::of(&file.bytes, file.bytes.len(), self.max_depth));
-            self.define_open_kinds();
+            self.store_parsed(
+                at,
+                ParsedManifest::parse(&file.bytes, file.bytes.len(), self.max_depth),
+            );
+            self.load_crds_for_default_namespace();
         }
         self.files.get(at)?.content.as_ref()
     }
 
     /// Whether a file directly in the target's folder contains an object.
-    pub(super) fn has_objects_on_top(&mut self) -> bool {
+    pub(super) fn has_top_level_objects(&mut self) -> bool {
         let on_top = self.files.iter().map(|file| &file.path).filter(|path| !path.contains('/'));
         let on_top: Vec<String> = on_top.cloned().collect();
         on_top.iter().any(|path| self.content(path).is_some_and(|one| !one.objects.is_empty()))
     }
 
     /// Adds the default namespace to a reference, where it applies.
-    pub(super) fn placed(&self, named: &ResourceRef) -> ResourceRef {
-        self.scopes.placed(named, self.namespace.as_ref())
+    pub(super) fn with_default_namespace(&self, named: &ResourceRef) -> ResourceRef {
+        self.scopes.with_default_namespace(named, self.namespace.as_ref())
     }
 
     /// Whether an object has the namespace that its kind needs.
-    pub(super) fn is_placed(placed: &ResourceRef) -> bool {
+    pub(super) fn has_required_namespace(placed: &ResourceRef) -> bool {
         !placed.namespace.is_empty()
             || object::is_cluster_scoped(placed.group(), &placed.kind) != Some(false)
     }
@@ -233,8 +238,8 @@ impl Tree {
     /// Parses all files and returns every identifiable object, by id.
     pub fn into_objects(mut self) -> BTreeMap<ResourceId, Value> {
         self.parse(|_| true);
-        let mut related = super::related::Related::new(self, BTreeSet::new());
-        related.objects()
+        let mut related = super::related::LazyObjects::new(self, BTreeSet::new());
+        related.take_parsed()
     }
 }
 
@@ -243,9 +248,9 @@ pub(super) fn kind_of(named: &ResourceRef) -> (String, String) {
 }
 
 /// Maps each patch file to the first Kustomization that uses it.
-fn patches(kustomizations: &BTreeMap<String, Vec<u8>>) -> BTreeMap<String, String> {
+fn patch_files(kustomizations: &BTreeMap<String, Vec<u8>>) -> BTreeMap<String, String> {
     let all: Vec<(&String, &Vec<u8>)> = kustomizations.iter().collect();
-    let named = parallel::each(&all, |(path, bytes)| {
+    let named = parallel::map(&all, |(path, bytes)| {
         let (folder, _) = kustomization::split(path);
         let value = kustomization::first_document(bytes).ok().flatten();
         let patches = value.iter().flat_map(kustomization::patches);

@@ -8,12 +8,12 @@ use std::collections::BTreeSet;
 use aho_corasick::{AhoCorasick, BuildError, MatchKind};
 
 /// Searches for several words at once.
-pub(super) struct Words<'w> {
+pub(super) struct WordMatcher<'w> {
     words: Vec<&'w str>,
     automaton: Option<AhoCorasick>,
 }
 
-impl<'w> Words<'w> {
+impl<'w> WordMatcher<'w> {
     /// Builds a matcher. An empty word never matches.
     pub(super) fn new(words: impl IntoIterator<Item = &'w str>) -> Self {
         let words: BTreeSet<&str> = words.into_iter().filter(|word| !word.is_empty()).collect();
@@ -25,9 +25,9 @@ impl<'w> Words<'w> {
     }
 
     /// The words that occur in a text.
-    pub(super) fn of(&self, text: &[u8]) -> BTreeSet<&'w str> {
+    pub(super) fn find_all(&self, text: &[u8]) -> BTreeSet<&'w str> {
         let mut found = BTreeSet::new();
-        self.each(text, &mut |word| {
+        self.for_each_match(text, &mut |word| {
             found.insert(word);
             found.len() == self.words.len()
         });
@@ -35,9 +35,9 @@ impl<'w> Words<'w> {
     }
 
     /// Whether any of the words occurs in a text.
-    pub(super) fn any(&self, text: &[u8]) -> bool {
+    pub(super) fn is_match(&self, text: &[u8]) -> bool {
         let mut any = false;
-        self.each(text, &mut |_| {
+        self.for_each_match(text, &mut |_| {
             any = true;
             true
         });
@@ -45,7 +45,7 @@ impl<'w> Words<'w> {
     }
 
     /// Calls `enough` for each match until it returns true.
-    fn each(&self, text: &[u8], enough: &mut dyn FnMut(&'w str) -> bool) {
+    fn for_each_match(&self, text: &[u8], enough: &mut dyn FnMut(&'w str) -> bool) {
         if self.words.is_empty() {
             return;
         }
@@ -56,12 +56,12 @@ impl<'w> Words<'w> {
         let mut look = |text: &[u8]| {
             automaton.find_overlapping_iter(text).any(|found| {
                 let word = self.words.get(found.pattern().as_usize());
-                let word = word.filter(|_| stands_alone(text, found.start(), found.end()));
+                let word = word.filter(|_| is_whole_word(text, found.start(), found.end()));
                 word.is_some_and(|word| enough(word))
             })
         };
         if !look(text)
-            && let Some(plain) = unescaped(text)
+            && let Some(plain) = unescape(text)
         {
             look(&plain);
         }
@@ -69,8 +69,8 @@ impl<'w> Words<'w> {
 }
 
 /// Whether a match is a whole word, with no adjacent letter, digit, `-` or `_`.
-fn stands_alone(text: &[u8], start: usize, end: usize) -> bool {
-    let part = |at: usize| text.get(at).is_some_and(|c| is_part(*c));
+fn is_whole_word(text: &[u8], start: usize, end: usize) -> bool {
+    let part = |at: usize| text.get(at).is_some_and(|c| is_word_byte(*c));
     let before = start.checked_sub(1);
     let digit = |at: usize| text.get(at).is_some_and(u8::is_ascii_digit);
     // 1.2 does not match inside 1.2.3.
@@ -84,20 +84,20 @@ fn stands_alone(text: &[u8], start: usize, end: usize) -> bool {
     (escape || !before.is_some_and(part)) && !part(end) && !longer
 }
 
-fn is_part(c: u8) -> bool {
+fn is_word_byte(c: u8) -> bool {
     c.is_ascii_alphanumeric() || matches!(c, b'-' | b'_')
 }
 
 /// Decodes the escapes that can hide part of a name: numeric escapes and line continuations.
 /// Returns `None` if there are none.
-fn unescaped(text: &[u8]) -> Option<Vec<u8>> {
+fn unescape(text: &[u8]) -> Option<Vec<u8>> {
     let mut plain: Option<Vec<u8>> = None;
     let (mut done, mut at) = (0, 0);
     while let Some(found) = text.get(at..).and_then(|rest| rest.iter().position(|c| *c == b'\\')) {
         let start = at + found;
         let rest = text.get(start + 1..).unwrap_or_default();
         at = start + 2;
-        let Some((letter, length)) = hidden(rest) else { continue };
+        let Some((letter, length)) = decode_escape(rest) else { continue };
         let plain = plain.get_or_insert_with(|| Vec::with_capacity(text.len()));
         plain.extend_from_slice(text.get(done..start).unwrap_or_default());
         plain.extend(letter);
@@ -110,7 +110,7 @@ fn unescaped(text: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// Decodes the escape after a backslash. Returns its character, if any, and its length.
-fn hidden(rest: &[u8]) -> Option<(Option<u8>, usize)> {
+fn decode_escape(rest: &[u8]) -> Option<(Option<u8>, usize)> {
     let digits = match rest.first()? {
         b'x' => 2,
         b'u' => 4,
@@ -132,7 +132,7 @@ mod tests {
 
     #[test]
     fn a_word_is_found_however_it_is_written() {
-        let words = Words::new(["web", "web-api", "shop", "1.0"]);
+        let words = WordMatcher::new(["web", "web-api", "shop", "1.0"]);
         for (text, found) in [
             ("name: web\n", &["web"][..]),
             ("{\"name\":\"web-api\"}", &["web-api"]),
@@ -150,9 +150,9 @@ mod tests {
             ("", &[]),
         ] {
             let wanted: BTreeSet<&str> = found.iter().copied().collect();
-            assert_eq!(words.of(text.as_bytes()), wanted, "{text}");
-            assert_eq!(words.any(text.as_bytes()), !wanted.is_empty(), "{text}");
+            assert_eq!(words.find_all(text.as_bytes()), wanted, "{text}");
+            assert_eq!(words.is_match(text.as_bytes()), !wanted.is_empty(), "{text}");
         }
-        assert!(!Words::new([""]).any(b"anything"));
+        assert!(!WordMatcher::new([""]).is_match(b"anything"));
     }
 }

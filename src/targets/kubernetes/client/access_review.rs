@@ -5,11 +5,11 @@ use serde_json::{Value, json};
 
 use super::cluster::Cluster;
 use super::discovery::Kind;
-use super::response::Failure;
-use super::transport::{About, Asked, request};
+use super::response::ApiError;
+use super::transport::{PreparedRequest, RequestInfo, build_request};
 
 /// Maximum number of concurrent access reviews.
-const AT_ONCE: usize = 16;
+const MAX_CONCURRENCY: usize = 16;
 
 /// One permission.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,13 +29,16 @@ impl Cluster {
     ///
     /// # Errors
     /// [`ApiError`].
-    pub async fn lacking(&self, wanted: Vec<Permission>) -> Result<Vec<Permission>, Failure> {
+    pub async fn missing_permissions(
+        &self,
+        wanted: Vec<Permission>,
+    ) -> Result<Vec<Permission>, ApiError> {
         let work = |cluster: Self, permission: Permission| async move {
             let allowed = cluster.allows(&permission).await?;
             Ok((!allowed).then_some(permission))
         };
-        let asked: Result<Vec<_>, Failure> =
-            self.side_by_side(wanted, AT_ONCE, work).await.into_iter().collect();
+        let asked: Result<Vec<_>, ApiError> =
+            self.map_concurrently(wanted, MAX_CONCURRENCY, work).await.into_iter().collect();
         Ok(asked?.into_iter().flatten().collect())
     }
 
@@ -43,22 +46,22 @@ impl Cluster {
     ///
     /// # Errors
     /// [`ApiError`].
-    pub async fn user(&self) -> Result<String, Failure> {
+    pub async fn user(&self) -> Result<String, ApiError> {
         let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"});
-        let about = About {
+        let about = RequestInfo {
             verb: "create",
             what: "SelfSubjectReview".to_owned(),
             plural: "selfsubjectreviews".to_owned(),
         };
         let path = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
-        let answer = self.review(path, &review, &about).await?;
+        let answer = self.post_review(path, &review, &about).await?;
         match answer.pointer("/status/userInfo/username").and_then(Value::as_str) {
             Some(user) => Ok(user.to_owned()),
             None => Err(about.unanswered("the answer names no user".to_owned())),
         }
     }
 
-    async fn allows(&self, permission: &Permission) -> Result<bool, Failure> {
+    async fn allows(&self, permission: &Permission) -> Result<bool, ApiError> {
         let Permission { verb, kind, namespace, name } = permission;
         let review = json!({
             "apiVersion": "authorization.k8s.io/v1",
@@ -68,13 +71,13 @@ impl Cluster {
                 "namespace": namespace, "name": name,
             }},
         });
-        let about = About {
+        let about = RequestInfo {
             verb: "create",
             what: "SelfSubjectAccessReview".to_owned(),
             plural: "selfsubjectaccessreviews".to_owned(),
         };
         let path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
-        let answer = self.review(path, &review, &about).await?;
+        let answer = self.post_review(path, &review, &about).await?;
         match answer.pointer("/status/allowed").and_then(Value::as_bool) {
             Some(allowed) => Ok(allowed),
             None => Err(about.unanswered("the answer does not say".to_owned())),
@@ -82,10 +85,17 @@ impl Cluster {
     }
 
     /// Posts a review. The server does not store it.
-    async fn review(&self, path: &str, review: &Value, about: &About) -> Result<Value, Failure> {
+    async fn post_review(
+        &self,
+        path: &str,
+        review: &Value,
+        about: &RequestInfo,
+    ) -> Result<Value, ApiError> {
         let content = ("application/json", review.to_string().into_bytes());
-        match request(Method::POST, path, "application/json", Some(content)) {
-            Some(request) => Ok(self.ask(&Asked { request, about: about.clone() }).await?.object),
+        match build_request(Method::POST, path, "application/json", Some(content)) {
+            Some(request) => {
+                Ok(self.send_read(&PreparedRequest { request, about: about.clone() }).await?.object)
+            }
             None => Err(about.unanswered("no request can be made".to_owned())),
         }
     }

@@ -12,20 +12,20 @@ use crate::document::ids::Digest;
 pub(super) enum PinError {
     /// No authority matches the pin.
     #[error("trusts {found}, and the target is pinned to {pinned}")]
-    Foreign { found: String, pinned: String },
+    Mismatch { found: String, pinned: String },
     /// There are several authorities and no pin.
     #[error(
         "names several certificate authorities ({0}); leave the one that signed the server's \
          certificate"
     )]
-    Several(String),
+    Ambiguous(String),
     /// The certificates are missing or cannot be parsed.
     #[error("its certificate authority is no PEM certificate")]
     Unreadable,
 }
 
 /// The certificates (DER) of the pinned authority, or of the only one, and its digest.
-pub(super) fn narrow(
+pub(super) fn select_authority(
     roots: Vec<Vec<u8>>,
     pinned: Option<&str>,
 ) -> Result<(Vec<Vec<u8>>, String), PinError> {
@@ -40,10 +40,10 @@ pub(super) fn narrow(
         (_, 0) => return Err(PinError::Unreadable),
         (Some(pinned), _) if digests.contains(pinned) => pinned.to_owned(),
         (Some(pinned), _) => {
-            return Err(PinError::Foreign { found: listed(), pinned: pinned.to_owned() });
+            return Err(PinError::Mismatch { found: listed(), pinned: pinned.to_owned() });
         }
         (None, 1) => listed(),
-        (None, _) => return Err(PinError::Several(listed())),
+        (None, _) => return Err(PinError::Ambiguous(listed())),
     };
     all.retain(|(digest, _)| *digest == meant);
     Ok((all.into_iter().map(|(_, root)| root).collect(), meant))

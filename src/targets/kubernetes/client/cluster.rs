@@ -12,16 +12,16 @@ use serde_json::Value;
 use tokio::sync::Mutex;
 
 use super::access_review::Permission;
-use super::discovery::{Kind, Kinds};
-use super::error_text::of_client;
-use super::kubeconfig::{Access, ConnectError, Prepared};
-use super::request::{Call, DryRun, Place};
-use super::response::{Answer, Failure, Reason};
-use crate::remote::runtime::Worker;
+use super::discovery::{Kind, ServedKinds};
+use super::error_text::describe_client_error;
+use super::kubeconfig::{ClusterConfig, ConnectError, PinnedConfig};
+use super::request::{DryRun, ObjectRef, ObjectRequest};
+use super::response::{ApiError, ApiResponse, StatusReason};
+use crate::remote::runtime::RequestRuntime;
 
 /// Identifies a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Identity {
+pub struct ClusterIdentity {
     /// uid of namespace `kube-system`.
     pub uid: String,
     /// `sha256:` digest (hexadecimal) of the public key (SubjectPublicKeyInfo) of the certificate
@@ -32,20 +32,20 @@ pub struct Identity {
 /// A connection to a cluster. Cheap to clone; all requests run on one thread.
 #[derive(Clone)]
 pub struct Cluster {
-    open: Arc<Open>,
+    inner: Arc<ClusterInner>,
     /// How long a request is retried.
-    whole: Duration,
+    retry_timeout: Duration,
 }
 
-struct Open {
+struct ClusterInner {
     client: Client,
     server: String,
     authority: String,
     namespace: Option<String>,
     plugin: Option<String>,
-    patience: Duration,
-    kinds: Mutex<Option<Arc<Kinds>>>,
-    worker: Worker,
+    timeout: Duration,
+    kinds: Mutex<Option<Arc<ServedKinds>>>,
+    runtime: RequestRuntime,
 }
 
 /// Requests that the server only previews: each is sent with `dryRun=All`.
@@ -61,59 +61,70 @@ impl Cluster {
     ///
     /// # Errors
     /// [`ConnectError`].
-    pub fn connect(access: &Access, pinned: Option<&str>) -> Result<Self, ConnectError> {
-        let worker = Worker::start()
+    pub fn connect(access: &ClusterConfig, pinned: Option<&str>) -> Result<Self, ConnectError> {
+        let worker = RequestRuntime::start()
             .map_err(|error| access.unusable(format!("the system gives no thread: {error}")))?;
         let (asked, pin) = (access.clone(), pinned.map(str::to_owned));
         // The client spawns a background task, so it must be built inside the runtime.
         let made = worker.run(async move {
-            let Prepared { config, namespace, authority, plugin } =
+            let PinnedConfig { config, namespace, authority, plugin } =
                 asked.prepare(pin.as_deref())?;
             let server = config.cluster_url.to_string().trim_end_matches('/').to_owned();
             let client = match ClientBuilder::try_from(config) {
                 Ok(builder) => builder.build(),
-                Err(error) => return Err(asked.unusable(of_client(&error, plugin.as_deref()))),
+                Err(error) => {
+                    return Err(asked.unusable(describe_client_error(&error, plugin.as_deref())));
+                }
             };
             Ok((client, server, authority, namespace, plugin))
         });
         let broken = || Err(access.unusable("its client could not be made".to_owned()));
         let (client, server, authority, namespace, plugin) = made.unwrap_or_else(broken)?;
-        let patience = access.patience;
+        let patience = access.timeout;
         let kinds = Mutex::new(None);
-        let open = Open { client, server, authority, namespace, plugin, patience, kinds, worker };
-        Ok(Self { open: Arc::new(open), whole: patience.saturating_mul(4) })
+        let open = ClusterInner {
+            client,
+            server,
+            authority,
+            namespace,
+            plugin,
+            timeout: patience,
+            kinds,
+            runtime: worker,
+        };
+        Ok(Self { inner: Arc::new(open), retry_timeout: patience.saturating_mul(4) })
     }
 
     /// Sets how long requests are retried. The default is four times the response timeout.
     #[must_use]
-    pub fn giving_up_after(self, whole: Duration) -> Self {
-        Self { whole, ..self }
+    pub fn with_retry_timeout(self, whole: Duration) -> Self {
+        Self { retry_timeout: whole, ..self }
     }
 
     /// The server's URL, for display.
     pub fn server(&self) -> &str {
-        &self.open.server
+        &self.inner.server
     }
 
     /// The namespace that the context names, if any.
     pub fn namespace(&self) -> Option<&str> {
-        self.open.namespace.as_deref()
+        self.inner.namespace.as_deref()
     }
 
     pub(super) fn client(&self) -> &Client {
-        &self.open.client
+        &self.inner.client
     }
 
-    pub(super) fn patience(&self) -> Duration {
-        self.open.patience
+    pub(super) fn timeout(&self) -> Duration {
+        self.inner.timeout
     }
 
-    pub(super) fn whole(&self) -> Duration {
-        self.whole
+    pub(super) fn retry_timeout(&self) -> Duration {
+        self.retry_timeout
     }
 
     pub(super) fn plugin(&self) -> Option<&str> {
-        self.open.plugin.as_deref()
+        self.inner.plugin.as_deref()
     }
 
     /// Runs a task on the connection's thread and waits for it; `None` if it panicked. Must not be
@@ -122,16 +133,16 @@ impl Cluster {
         &self,
         task: impl Future<Output = T> + Send + 'static,
     ) -> Option<T> {
-        self.open.worker.run(task)
+        self.inner.runtime.run(task)
     }
 
     /// Starts a task on the connection's thread without waiting. It is dropped if it panics.
-    pub fn begin(&self, task: impl Future<Output = ()> + Send + 'static) {
-        self.open.worker.begin(task);
+    pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.inner.runtime.spawn(task);
     }
 
     /// Runs `work` on all items, at most `width` at once. Returns the results in input order.
-    pub async fn side_by_side<I, T, F, W>(&self, items: Vec<I>, width: usize, work: W) -> Vec<T>
+    pub async fn map_concurrently<I, T, F, W>(&self, items: Vec<I>, width: usize, work: W) -> Vec<T>
     where
         I: Send + 'static,
         T: Send + 'static,
@@ -148,7 +159,7 @@ impl Cluster {
     }
 
     /// The permission that [`Cluster::identity`] requires.
-    pub fn to_identify() -> Permission {
+    pub fn identity_permission() -> Permission {
         let kind = Kind {
             group: String::new(),
             version: "v1".to_owned(),
@@ -165,14 +176,14 @@ impl Cluster {
     ///
     /// # Errors
     /// [`ApiError`].
-    pub async fn identity(&self) -> Result<Identity, Failure> {
-        let Permission { verb: _, kind, namespace, name } = Self::to_identify();
-        let place = Place { kind, namespace, name };
-        let asked = place.read()?;
-        let answer = self.ask(&asked).await?;
+    pub async fn identity(&self) -> Result<ClusterIdentity, ApiError> {
+        let Permission { verb: _, kind, namespace, name } = Self::identity_permission();
+        let place = ObjectRef { kind, namespace, name };
+        let asked = place.get_request()?;
+        let answer = self.send_read(&asked).await?;
         match answer.object.pointer("/metadata/uid").and_then(Value::as_str) {
             Some(uid) if !uid.is_empty() => {
-                Ok(Identity { uid: uid.to_owned(), ca_spki: self.open.authority.clone() })
+                Ok(ClusterIdentity { uid: uid.to_owned(), ca_spki: self.inner.authority.clone() })
             }
             Some(_) | None => Err(asked.about.unanswered("the answer names no uid".to_owned())),
         }
@@ -182,8 +193,8 @@ impl Cluster {
     ///
     /// # Errors
     /// [`ApiError`].
-    pub async fn kinds(&self) -> Result<Arc<Kinds>, Failure> {
-        let mut known = self.open.kinds.lock().await;
+    pub async fn kinds(&self) -> Result<Arc<ServedKinds>, ApiError> {
+        let mut known = self.inner.kinds.lock().await;
         if let Some(kinds) = &*known {
             return Ok(Arc::clone(kinds));
         }
@@ -196,8 +207,8 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Cluster::kinds`].
-    pub async fn kinds_again(&self) -> Result<Arc<Kinds>, Failure> {
-        *self.open.kinds.lock().await = None;
+    pub async fn refresh_kinds(&self) -> Result<Arc<ServedKinds>, ApiError> {
+        *self.inner.kinds.lock().await = None;
         self.kinds().await
     }
 
@@ -205,11 +216,13 @@ impl Cluster {
     ///
     /// # Errors
     /// [`ApiError`]. Transient failures (429, 5xx, no connection) are retried.
-    pub async fn get(&self, place: &Place) -> Result<Option<Value>, Failure> {
-        match self.ask(&place.read()?).await {
+    pub async fn get(&self, place: &ObjectRef) -> Result<Option<Value>, ApiError> {
+        match self.send_read(&place.get_request()?).await {
             Ok(answer) => Ok(Some(answer.object)),
             Err(failure) => match failure.reason() {
-                Some(Reason::Absent | Reason::NamespaceAbsent | Reason::KindAbsent) => Ok(None),
+                Some(
+                    StatusReason::Absent | StatusReason::NamespaceAbsent | StatusReason::KindAbsent,
+                ) => Ok(None),
                 Some(_) | None => Err(failure),
             },
         }
@@ -224,7 +237,7 @@ impl Cluster {
 impl fmt::Debug for Cluster {
     /// Shows only the URL; the client's `Debug` output could leak credentials.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Cluster").field("server", &self.open.server).finish_non_exhaustive()
+        f.debug_struct("Cluster").field("server", &self.inner.server).finish_non_exhaustive()
     }
 }
 
@@ -234,7 +247,7 @@ impl DryRunClient<'_> {
     ///
     /// # Errors
     /// [`ApiError`].
-    pub async fn ask(&self, call: Call) -> Result<Answer, Failure> {
-        self.cluster.ask(&call.asked(DryRun::Yes)?).await
+    pub async fn send(&self, call: ObjectRequest) -> Result<ApiResponse, ApiError> {
+        self.cluster.send_read(&call.prepare(DryRun::Yes)?).await
     }
 }

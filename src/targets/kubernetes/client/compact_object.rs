@@ -4,16 +4,16 @@ use serde_json::Value;
 
 /// A serialized object.
 #[derive(Clone, Debug)]
-pub struct Packed(Box<str>);
+pub struct CompactObject(Box<str>);
 
-impl Packed {
+impl CompactObject {
     /// Serializes an object.
-    pub fn of(object: &Value) -> Self {
+    pub fn new(object: &Value) -> Self {
         Self(object.to_string().into())
     }
 
     /// Parses the object.
-    pub fn open(&self) -> Value {
+    pub fn to_value(&self) -> Value {
         // Cannot fail: the text was serialized from a `Value`.
         serde_json::from_str(&self.0).unwrap_or_default()
     }
@@ -26,9 +26,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_packed_comes_out_again() {
+    fn objects_round_trip() {
         for object in [json!(null), json!({"a": [1, 1.5, -0.1, 1e300, "ü\n\"", {"b": null}]})] {
-            assert_eq!(Packed::of(&object).open(), object);
+            assert_eq!(CompactObject::new(&object).to_value(), object);
         }
     }
 }

@@ -8,8 +8,8 @@ use http::Method;
 use serde_json::Value;
 
 use super::cluster::Cluster;
-use super::response::Failure;
-use super::transport::{About, Asked, request};
+use super::response::ApiError;
+use super::transport::{PreparedRequest, RequestInfo, build_request};
 
 /// The only supported format: all groups in one response, with failed ones marked.
 const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
@@ -33,14 +33,14 @@ pub struct Kind {
 
 /// Every kind that the cluster serves.
 #[derive(Clone, Debug, Default)]
-pub struct Kinds {
+pub struct ServedKinds {
     /// In the order of the cluster's preference within a group.
     all: Vec<Kind>,
     /// Each `group/version` whose API server is unavailable.
     unavailable: BTreeSet<String>,
 }
 
-impl Kinds {
+impl ServedKinds {
     /// The kind at an `apiVersion`.
     pub fn find(&self, api_version: &str, kind: &str) -> Option<&Kind> {
         let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
@@ -65,7 +65,7 @@ impl Kinds {
     }
 
     /// Every kind, once, in its preferred version.
-    pub fn each(&self) -> impl Iterator<Item = &Kind> {
+    pub fn iter_preferred(&self) -> impl Iterator<Item = &Kind> {
         let first = |one: &&Kind| self.preferred(&one.group, &one.kind) == Some(*one);
         self.all.iter().filter(first)
     }
@@ -73,29 +73,30 @@ impl Kinds {
 
 impl Cluster {
     /// Fetches the served kinds.
-    pub(super) async fn discover(&self) -> Result<Kinds, Failure> {
-        let (mut kinds, groups) = try_join(self.served("/api"), self.served("/apis")).await?;
+    pub(super) async fn discover(&self) -> Result<ServedKinds, ApiError> {
+        let (mut kinds, groups) =
+            try_join(self.discover_at("/api"), self.discover_at("/apis")).await?;
         kinds.all.extend(groups.all);
         kinds.unavailable.extend(groups.unavailable);
         Ok(kinds)
     }
 
-    async fn served(&self, address: &str) -> Result<Kinds, Failure> {
-        let about = About {
+    async fn discover_at(&self, address: &str) -> Result<ServedKinds, ApiError> {
+        let about = RequestInfo {
             verb: "get",
             what: format!("the kinds that the cluster serves ({address})"),
             plural: String::new(),
         };
-        let Some(request) = request(Method::GET, address, AGGREGATED, None) else {
+        let Some(request) = build_request(Method::GET, address, AGGREGATED, None) else {
             return Err(about.unanswered("no request can be made".to_owned()));
         };
-        let answer = self.ask(&Asked { request, about: about.clone() }).await?;
-        kinds(&answer.object).map_err(|message| about.unanswered(message))
+        let answer = self.send_read(&PreparedRequest { request, about: about.clone() }).await?;
+        parse_discovery(&answer.object).map_err(|message| about.unanswered(message))
     }
 }
 
 /// Parses a discovery response. Fails if it is incomplete.
-fn kinds(list: &Value) -> Result<Kinds, String> {
+fn parse_discovery(list: &Value) -> Result<ServedKinds, String> {
     let text = |value: &Value, name: &str| {
         value.get(name).and_then(Value::as_str).unwrap_or_default().to_owned()
     };
@@ -140,7 +141,7 @@ fn kinds(list: &Value) -> Result<Kinds, String> {
             }
         }
     }
-    Ok(Kinds { all, unavailable })
+    Ok(ServedKinds { all, unavailable })
 }
 
 #[cfg(test)]
@@ -173,9 +174,9 @@ mod tests {
 
     #[test]
     fn kinds_are_listed_with_plural_scope_and_whether_they_can_be_listed() {
-        let kinds = kinds(&list("Current")).unwrap();
+        let kinds = parse_discovery(&list("Current")).unwrap();
         let shown: Vec<_> = kinds
-            .each()
+            .iter_preferred()
             .map(|one| {
                 let name = format!("{}/{}/{}", one.group, one.version, one.kind);
                 (name, one.plural.clone(), one.namespaced, one.listable)
@@ -193,8 +194,8 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_does_not_answer_leaves_the_kinds_of_others_known() {
-        let kinds = kinds(&list("Stale")).unwrap();
+    fn unavailable_api_does_not_hide_other_kinds() {
+        let kinds = parse_discovery(&list("Stale")).unwrap();
         assert_eq!(kinds.unavailable().collect::<Vec<_>>(), ["metrics.k8s.io/v1"]);
         assert!(kinds.find("metrics.k8s.io/v1", "NodeMetrics").is_none());
         assert!(kinds.find("metrics.k8s.io/v2", "NodeMetrics").is_some());
@@ -203,15 +204,15 @@ mod tests {
     }
 
     #[test]
-    fn a_list_that_is_not_whole_is_an_error_and_no_absence() {
+    fn incomplete_list_is_an_error() {
         let mut odd = list("Current");
         odd["metadata"]["continue"] = json!("more");
-        assert!(kinds(&odd).is_err());
+        assert!(parse_discovery(&odd).is_err());
         for old in [json!({"kind": "APIGroupList", "groups": []}), json!({}), json!(null)] {
-            assert!(kinds(&old).unwrap_err().contains("aggregated discovery"), "{old}");
+            assert!(parse_discovery(&old).unwrap_err().contains("aggregated discovery"), "{old}");
         }
         let mut none = list("Current");
         none["items"] = json!(null);
-        assert!(kinds(&none).is_err());
+        assert!(parse_discovery(&none).is_err());
     }
 }

@@ -6,7 +6,7 @@ use kube::client::AuthError;
 use kube::config::KubeconfigError;
 
 /// Describes a kubeconfig error without quoting the file, which may contain credentials.
-pub(super) fn of_kubeconfig(error: &KubeconfigError) -> String {
+pub(super) fn describe_kubeconfig_error(error: &KubeconfigError) -> String {
     match error {
         KubeconfigError::Parse(error) => match error.location() {
             Some(at) => format!("it is not the YAML of one, line {}", at.line()),
@@ -40,12 +40,12 @@ pub(super) fn of_kubeconfig(error: &KubeconfigError) -> String {
 }
 
 /// Describes a failure to build or authenticate a client, without any plugin output.
-pub(super) fn of_client(error: &KubeError, plugin: Option<&str>) -> String {
+pub(super) fn describe_client_error(error: &KubeError, plugin: Option<&str>) -> String {
     if let KubeError::Auth(error) = error {
-        return of_credentials(error, plugin);
+        return describe_auth_error(error, plugin);
     }
     if let KubeError::InferKubeconfig(error) = error {
-        return of_kubeconfig(error);
+        return describe_kubeconfig_error(error);
     }
     if let KubeError::RustlsTls(_) = error {
         return "the user's certificate and key cannot be used for TLS".to_owned();
@@ -54,7 +54,7 @@ pub(super) fn of_client(error: &KubeError, plugin: Option<&str>) -> String {
 }
 
 /// Describes a failure to get credentials. Plugin output may contain them and is never shown.
-pub(super) fn of_credentials(error: &AuthError, plugin: Option<&str>) -> String {
+pub(super) fn describe_auth_error(error: &AuthError, plugin: Option<&str>) -> String {
     let plugin = match plugin {
         Some(plugin) => format!("credential plugin {plugin:?}"),
         None => "the credentials".to_owned(),

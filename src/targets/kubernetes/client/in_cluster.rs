@@ -9,11 +9,11 @@ use kube::config::{
 };
 
 /// Where a pod's service account is mounted.
-const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+const SERVICE_ACCOUNT_DIR: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /// How a pod reaches its own cluster.
 #[derive(Clone, Debug)]
-pub struct Pod {
+pub struct InClusterConfig {
     /// Host of the API server: a name or an address.
     pub host: String,
     /// Its port.
@@ -22,12 +22,12 @@ pub struct Pod {
     pub account: PathBuf,
 }
 
-impl Pod {
+impl InClusterConfig {
     /// Reads the configuration from the environment; `None` outside a pod.
-    pub fn of(mut variable: impl FnMut(&str) -> Option<String>) -> Option<Self> {
+    pub fn from_env(mut variable: impl FnMut(&str) -> Option<String>) -> Option<Self> {
         let (host, port) =
             (variable("KUBERNETES_SERVICE_HOST")?, variable("KUBERNETES_SERVICE_PORT")?);
-        Some(Self { host, port, account: ACCOUNT.into() })
+        Some(Self { host, port, account: SERVICE_ACCOUNT_DIR.into() })
     }
 
     /// Whether a service account token is mounted, which is optional.

@@ -15,14 +15,14 @@ use rustls_pki_types::pem::PemObject as _;
 use thiserror::Error;
 
 use super::ca_pin;
-use super::error_text::of_kubeconfig;
-use super::in_cluster::Pod;
+use super::error_text::describe_kubeconfig_error;
+use super::in_cluster::InClusterConfig;
 use super::proxy::Proxies;
 
 /// Timeout for establishing a connection.
-const CONNECT: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Our variables that contain or point to secrets. They are hidden from credential plugins.
-const OURS: [&str; 4] = [
+const SECRET_VARIABLES: [&str; 4] = [
     "COUNTERSIGN_APPLIER_KEY",
     "COUNTERSIGN_KEY",
     "COUNTERSIGN_MASKING_KEY",
@@ -31,24 +31,24 @@ const OURS: [&str; 4] = [
 
 /// How to reach a cluster. Credentials stay where the kubeconfig says they are.
 #[derive(Clone, Debug)]
-pub struct Access {
+pub struct ClusterConfig {
     /// Kubeconfig files, merged as in `kubectl`: earlier files win, and missing ones are skipped.
     /// If none exists, a pod falls back to its service account.
     pub kubeconfig: Vec<PathBuf>,
     /// Name of the context.
     pub context: String,
     /// Timeout for a single response.
-    pub patience: Duration,
+    pub timeout: Duration,
     /// Proxies for servers whose kubeconfig names none.
     pub proxies: Proxies,
     /// Set when running in a pod.
-    pub pod: Option<Pod>,
+    pub in_cluster: Option<InClusterConfig>,
 }
 
-impl Access {
+impl ClusterConfig {
     /// Locates the configuration for a context as `kubectl` does: the files in `KUBECONFIG`, else
     /// `~/.kube/config`, else the pod's service account.
-    pub fn of(
+    pub fn from_env(
         context: &str,
         environment: &[(OsString, OsString)],
         directory: &Path,
@@ -58,8 +58,8 @@ impl Access {
             let found = environment.iter().find(|(known, _)| known == name);
             found.map(|(_, value)| value.clone()).filter(|value| !value.is_empty())
         };
-        let proxies = Proxies::of(|name| variable(name)?.into_string().ok());
-        let pod = Pod::of(|name| variable(name)?.into_string().ok());
+        let proxies = Proxies::from_env(|name| variable(name)?.into_string().ok());
+        let pod = InClusterConfig::from_env(|name| variable(name)?.into_string().ok());
         let kubeconfig = match (variable("KUBECONFIG"), variable("HOME")) {
             (Some(list), _) => std::env::split_paths(&list)
                 .filter(|path| !path.as_os_str().is_empty())
@@ -68,7 +68,13 @@ impl Access {
             (None, Some(home)) => vec![PathBuf::from(home).join(".kube/config")],
             (None, None) => Vec::new(),
         };
-        Self { kubeconfig, context: context.to_owned(), patience, proxies, pod }
+        Self {
+            kubeconfig,
+            context: context.to_owned(),
+            timeout: patience,
+            proxies,
+            in_cluster: pod,
+        }
     }
 }
 
@@ -93,7 +99,7 @@ pub enum ConnectError {
     },
     /// There is neither a kubeconfig nor a pod's service account.
     #[error("there is no kubeconfig (looked for {looked}), and this is no pod of a cluster")]
-    Nothing {
+    NoKubeconfig {
         /// The paths that were searched.
         looked: String,
     },
@@ -118,7 +124,7 @@ pub enum ConnectError {
 }
 
 /// Everything needed to build a client.
-pub(super) struct Prepared {
+pub(super) struct PinnedConfig {
     /// The client configuration, with the roots of the selected authority only.
     pub(super) config: Config,
     /// The namespace that the context names.
@@ -129,50 +135,51 @@ pub(super) struct Prepared {
     pub(super) plugin: Option<String>,
 }
 
-impl Access {
+impl ClusterConfig {
     /// Loads the configuration and restricts it to one authority.
-    pub(super) fn prepare(&self, pinned: Option<&str>) -> Result<Prepared, ConnectError> {
-        let kubeconfig = match (self.kubeconfig()?, &self.pod) {
+    pub(super) fn prepare(&self, pinned: Option<&str>) -> Result<PinnedConfig, ConnectError> {
+        let kubeconfig = match (self.load_kubeconfig()?, &self.in_cluster) {
             (Some(kubeconfig), _) => kubeconfig,
             (None, Some(pod)) if pod.has_account() => pod.kubeconfig(&self.context),
-            (None, _) => return Err(self.nothing()),
+            (None, _) => return Err(self.no_kubeconfig_error()),
         };
-        let (mut config, namespace, plugin) = self.of_context(kubeconfig)?;
+        let (mut config, namespace, plugin) = self.resolve_context(kubeconfig)?;
         self.check_addresses(&config)?;
         let roots = config.root_cert.take().unwrap_or_default();
-        let (roots, authority) = ca_pin::narrow(roots, pinned).map_err(|error| match error {
-            ca_pin::PinError::Foreign { found, pinned } => {
-                ConnectError::Authority { context: self.context.clone(), found, pinned }
-            }
-            ca_pin::PinError::Several(_) | ca_pin::PinError::Unreadable => {
-                self.unusable(error.to_string())
-            }
-        })?;
+        let (roots, authority) =
+            ca_pin::select_authority(roots, pinned).map_err(|error| match error {
+                ca_pin::PinError::Mismatch { found, pinned } => {
+                    ConnectError::Authority { context: self.context.clone(), found, pinned }
+                }
+                ca_pin::PinError::Ambiguous(_) | ca_pin::PinError::Unreadable => {
+                    self.unusable(error.to_string())
+                }
+            })?;
         config.root_cert = Some(roots);
         // Prevents a different authority from being loaded from the file later.
         config.root_cert_file = None;
         config.accept_invalid_certs = false;
-        config.connect_timeout = Some(CONNECT.min(self.patience));
+        config.connect_timeout = Some(CONNECT_TIMEOUT.min(self.timeout));
         // `transport.rs` times out first; these only close abandoned connections.
-        config.read_timeout = Some(self.patience * 2);
-        config.write_timeout = Some(self.patience * 2);
+        config.read_timeout = Some(self.timeout * 2);
+        config.write_timeout = Some(self.timeout * 2);
         // Idle time before a request does not count toward the timeout.
         config.reset_reader_on_write = true;
         // `transport.rs` handles retries.
         config.default_retry = false;
-        Ok(Prepared { config, namespace, authority, plugin })
+        Ok(PinnedConfig { config, namespace, authority, plugin })
     }
 
     pub(super) fn unusable(&self, message: String) -> ConnectError {
         ConnectError::Unusable { context: self.context.clone(), message }
     }
 
-    fn kubeconfig(&self) -> Result<Option<Kubeconfig>, ConnectError> {
+    fn load_kubeconfig(&self) -> Result<Option<Kubeconfig>, ConnectError> {
         let mut merged: Option<Kubeconfig> = None;
         for path in &self.kubeconfig {
             let wrong = |error: &KubeconfigError| ConnectError::Kubeconfig {
                 path: path.clone(),
-                message: of_kubeconfig(error),
+                message: describe_kubeconfig_error(error),
             };
             let read = match Kubeconfig::read_from(path) {
                 Ok(read) => read,
@@ -191,7 +198,7 @@ impl Access {
         Ok(merged)
     }
 
-    fn of_context(
+    fn resolve_context(
         &self,
         mut kubeconfig: Kubeconfig,
     ) -> Result<(Config, Option<String>, Option<String>), ConnectError> {
@@ -209,16 +216,16 @@ impl Access {
                 self.unusable(format!("names user {user:?}, which no kubeconfig has"))
             })?;
             auth_info = user;
-            plugin = self.tame(&mut auth_info)?;
+            plugin = self.restrict_plugin(&mut auth_info)?;
         }
-        let config = self.config(&cluster, auth_info)?;
+        let config = self.build_config(&cluster, auth_info)?;
         Ok((config, context.namespace.filter(|name| !name.is_empty()), plugin))
     }
 
     /// Builds the configuration for a cluster and a user. The function in `kube` interprets
     /// `NO_PROXY` differently from the Kubernetes tools, and also applies it to a kubeconfig proxy.
-    fn config(&self, cluster: &Cluster, mut user: AuthInfo) -> Result<Config, ConnectError> {
-        let unusable = |error: KubeconfigError| self.unusable(of_kubeconfig(&error));
+    fn build_config(&self, cluster: &Cluster, mut user: AuthInfo) -> Result<Config, ConnectError> {
+        let unusable = |error: KubeconfigError| self.unusable(describe_kubeconfig_error(&error));
         let known = ExecAuthCluster::try_from(cluster).map_err(unusable)?;
         let pem = known.certificate_authority_data.clone().unwrap_or_default();
         let roots: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&pem).collect();
@@ -285,7 +292,7 @@ impl Access {
 
     /// Hides our secret variables from a credential plugin, and also stdin (which may carry the
     /// proposal) unless the plugin requires a terminal. Returns the plugin's name.
-    fn tame(&self, user: &mut AuthInfo) -> Result<Option<String>, ConnectError> {
+    fn restrict_plugin(&self, user: &mut AuthInfo) -> Result<Option<String>, ConnectError> {
         if let Some(provider) = user.auth_provider.as_ref().filter(|one| one.name != "oidc") {
             return Err(self.unusable(format!(
                 "its user has the auth-provider {:?}, which Kubernetes removed; use a credential \
@@ -299,17 +306,17 @@ impl Access {
         if exec.interactive_mode != Some(ExecInteractiveMode::Always) {
             exec.interactive_mode = Some(ExecInteractiveMode::Never);
         }
-        exec.drop_env = Some(OURS.map(str::to_owned).to_vec());
+        exec.drop_env = Some(SECRET_VARIABLES.map(str::to_owned).to_vec());
         let command = Path::new(exec.command.as_deref().unwrap_or_default());
         let name = command.file_name().unwrap_or_default().to_string_lossy().into_owned();
         Ok(Some(name))
     }
 
-    fn nothing(&self) -> ConnectError {
+    fn no_kubeconfig_error(&self) -> ConnectError {
         let looked: Vec<_> =
             self.kubeconfig.iter().map(|path| path.display().to_string()).collect();
         let looked = if looked.is_empty() { "none".to_owned() } else { looked.join(", ") };
-        ConnectError::Nothing { looked }
+        ConnectError::NoKubeconfig { looked }
     }
 
     /// The proxy from the environment. `kube` can read it too, but matches the exceptions against
@@ -317,7 +324,7 @@ impl Access {
     fn proxy(&self, config: &Config) -> Result<Option<http::Uri>, ConnectError> {
         let server = &config.cluster_url;
         let port = server.port_u16().unwrap_or(443);
-        let proxy = self.proxies.towards(server.host().unwrap_or_default(), port);
+        let proxy = self.proxies.proxy_for(server.host().unwrap_or_default(), port);
         let parsed = proxy.map(|proxy| proxy.parse()).transpose();
         parsed.map_err(|_| self.unusable("the proxy's address is none".to_owned()))
     }

@@ -5,18 +5,18 @@ use serde_json::{Value, json};
 
 use super::cluster::Cluster;
 use super::discovery::Kind;
-use super::response::{Failure, Reason};
-use super::transport::{About, Asked, request};
+use super::response::{ApiError, StatusReason};
+use super::transport::{PreparedRequest, RequestInfo, build_request};
 
 /// Objects per page.
-const PAGE: usize = 500;
+const PAGE_SIZE: usize = 500;
 /// Guards against a server that paginates forever.
-const PAGES: usize = 2_000;
+const MAX_PAGES: usize = 2_000;
 /// `Accept` headers for full objects and for metadata only.
-const WHOLE: &str = "application/json";
-const METADATA: &str = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
+const ACCEPT_OBJECTS: &str = "application/json";
+const ACCEPT_METADATA: &str = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
 /// How many times a list is started before an expired continue token is an error.
-const BEGUN: usize = 4;
+const MAX_ATTEMPTS: usize = 4;
 
 impl Cluster {
     /// Lists all objects of a kind in a namespace (empty for all namespaces or a cluster-scoped
@@ -24,8 +24,8 @@ impl Cluster {
     ///
     /// # Errors
     /// [`ApiError`].
-    pub async fn list(&self, kind: &Kind, namespace: &str) -> Result<Vec<Value>, Failure> {
-        self.list_of(kind, namespace, Some).await
+    pub async fn list(&self, kind: &Kind, namespace: &str) -> Result<Vec<Value>, ApiError> {
+        self.list_filter_map(kind, namespace, Some).await
     }
 
     /// Like [`Cluster::list`], but applies `keep` page by page, so that the full list is never in
@@ -33,17 +33,17 @@ impl Cluster {
     ///
     /// # Errors
     /// [`ApiError`].
-    pub async fn list_of<T: Send>(
+    pub async fn list_filter_map<T: Send>(
         &self,
         kind: &Kind,
         namespace: &str,
         keep: impl Fn(Value) -> Option<T> + Send + Sync,
-    ) -> Result<Vec<T>, Failure> {
+    ) -> Result<Vec<T>, ApiError> {
         let keep = |mut item: Value| {
-            complete(&mut item, kind);
+            add_type_meta(&mut item, kind);
             keep(item)
         };
-        self.listed(kind, namespace, (WHOLE, ""), keep).await
+        self.list_with_restarts(kind, namespace, (ACCEPT_OBJECTS, ""), keep).await
     }
 
     /// Like [`Cluster::list`], but returns the `PartialObjectMetadata` of the objects that match a
@@ -56,25 +56,27 @@ impl Cluster {
         kind: &Kind,
         namespace: &str,
         selector: &str,
-    ) -> Result<Vec<Value>, Failure> {
-        self.listed(kind, namespace, (METADATA, selector), Some).await
+    ) -> Result<Vec<Value>, ApiError> {
+        self.list_with_restarts(kind, namespace, (ACCEPT_METADATA, selector), Some).await
     }
 
-    async fn listed<T: Send>(
+    async fn list_with_restarts<T: Send>(
         &self,
         kind: &Kind,
         namespace: &str,
         wanted: (&'static str, &str),
         keep: impl Fn(Value) -> Option<T> + Send + Sync,
-    ) -> Result<Vec<T>, Failure> {
+    ) -> Result<Vec<T>, ApiError> {
         let place = if namespace.is_empty() { "" } else { " in " };
         let what = format!("{}{place}{namespace}", kind.plural);
-        let about = About { verb: "list", what, plural: kind.plural.clone() };
-        let path = kind.address(namespace, &about)?;
+        let about = RequestInfo { verb: "list", what, plural: kind.plural.clone() };
+        let path = kind.url_path(namespace, &about)?;
         let mut begun = 1;
         loop {
-            match self.pages(&path, wanted, &about, &keep).await {
-                Err(failure) if failure.reason() == Some(&Reason::Expired) && begun < BEGUN => {
+            match self.fetch_pages(&path, wanted, &about, &keep).await {
+                Err(failure)
+                    if failure.reason() == Some(&StatusReason::Expired) && begun < MAX_ATTEMPTS =>
+                {
                     begun += 1;
                 }
                 ended => return ended,
@@ -82,26 +84,27 @@ impl Cluster {
         }
     }
 
-    async fn pages<T: Send>(
+    async fn fetch_pages<T: Send>(
         &self,
         path: &str,
         (form, selector): (&'static str, &str),
-        about: &About,
+        about: &RequestInfo,
         keep: &(impl Fn(Value) -> Option<T> + Send + Sync),
-    ) -> Result<Vec<T>, Failure> {
+    ) -> Result<Vec<T>, ApiError> {
         let mut all = Vec::new();
         let mut next = String::new();
-        for _ in 0..PAGES {
-            let mut address = format!("{path}?limit={PAGE}");
+        for _ in 0..MAX_PAGES {
+            let mut address = format!("{path}?limit={PAGE_SIZE}");
             for (parameter, value) in [("labelSelector", selector), ("continue", &next)] {
                 if !value.is_empty() {
-                    address.push_str(&format!("&{parameter}={}", written(value)));
+                    address.push_str(&format!("&{parameter}={}", encode_query_value(value)));
                 }
             }
-            let Some(request) = request(Method::GET, &address, form, None) else {
+            let Some(request) = build_request(Method::GET, &address, form, None) else {
                 return Err(about.unanswered("the server's place in the list is none".to_owned()));
             };
-            let mut answer = self.ask(&Asked { request, about: about.clone() }).await?;
+            let mut answer =
+                self.send_read(&PreparedRequest { request, about: about.clone() }).await?;
             match answer.object.get_mut("items").map(Value::take) {
                 Some(Value::Array(items)) => all.extend(items.into_iter().filter_map(keep)),
                 // How Go writes an empty list.
@@ -115,12 +118,12 @@ impl Cluster {
                 return Ok(all);
             }
         }
-        Err(about.unanswered(format!("the list has more than {PAGES} pages of {PAGE}")))
+        Err(about.unanswered(format!("the list has more than {MAX_PAGES} pages of {PAGE_SIZE}")))
     }
 }
 
 /// Adds `apiVersion` and `kind`, which the server omits from list items.
-fn complete(item: &mut Value, kind: &Kind) {
+fn add_type_meta(item: &mut Value, kind: &Kind) {
     let Kind { group, version, kind, plural: _, namespaced: _, listable: _ } = kind;
     let slash = if group.is_empty() { "" } else { "/" };
     if let Some(item) = item.as_object_mut() {
@@ -130,7 +133,7 @@ fn complete(item: &mut Value, kind: &Kind) {
 }
 
 /// Percent-encodes a query value.
-fn written(text: &str) -> String {
+fn encode_query_value(text: &str) -> String {
     let mut written = String::with_capacity(text.len());
     for byte in text.bytes() {
         match byte {

@@ -6,16 +6,16 @@ use kube::client::Body;
 use tokio::time::{Instant, timeout_at};
 
 use super::cluster::Cluster;
-use super::response::Failure;
+use super::response::ApiError;
 use super::status_reason;
-use super::transport::{About, Heard, request};
+use super::transport::{RawResponse, RequestInfo, build_request};
 
 /// Size limit for one log. The API server sends all requested lines, however long.
-const MOST: usize = 16 << 20;
+const MAX_LOG_BYTES: usize = 16 << 20;
 
 /// Selects a container log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LogOf {
+pub struct LogRequest {
     /// Namespace of the pod.
     pub namespace: String,
     /// The pod.
@@ -33,10 +33,14 @@ impl Cluster {
     ///
     /// # Errors
     /// [`ApiError`].
-    pub async fn log(&self, of: &LogOf, mut take: impl FnMut(&[u8]) + Send) -> Result<(), Failure> {
-        let LogOf { namespace, pod, container, previous, lines } = of;
+    pub async fn log(
+        &self,
+        of: &LogRequest,
+        mut take: impl FnMut(&[u8]) + Send,
+    ) -> Result<(), ApiError> {
+        let LogRequest { namespace, pod, container, previous, lines } = of;
         let what = format!("log of {namespace}/{pod}/{container}");
-        let about = About { verb: "get", what, plural: "pods/log".to_owned() };
+        let about = RequestInfo { verb: "get", what, plural: "pods/log".to_owned() };
         let plain = |name: &str| {
             !name.is_empty()
                 && name.bytes().all(|c| c.is_ascii_alphanumeric() || matches!(c, b'-' | b'.'))
@@ -48,9 +52,9 @@ impl Cluster {
         let address = format!(
             "/api/v1/namespaces/{namespace}/pods/{pod}/log?container={container}&previous={previous}&tailLines={lines}&timestamps=true"
         );
-        let asked = request(Method::GET, &address, "*/*", None);
+        let asked = build_request(Method::GET, &address, "*/*", None);
         let asked = asked.ok_or_else(|| about.unanswered("its address is none".to_owned()))?;
-        let end = Instant::now() + self.patience();
+        let end = Instant::now() + self.timeout();
         let late = || about.unanswered("nothing came in time".to_owned());
         let sent = timeout_at(end, self.client().send(asked.map(Body::from))).await;
         let response = sent.map_err(|_| late())?;
@@ -61,8 +65,9 @@ impl Cluster {
                 timeout_at(end, http_body_util::Limited::new(body, 1 << 20).collect()).await;
             let bytes = bytes.ok().and_then(Result::ok).map(|all| all.to_bytes());
             let body = bytes.and_then(|bytes| serde_json::from_slice(&bytes).ok());
-            let heard = Heard { status: head.status.as_u16(), body, ..Heard::default() };
-            return Err(status_reason::failure(&about, heard));
+            let heard =
+                RawResponse { status: head.status.as_u16(), body, ..RawResponse::default() };
+            return Err(status_reason::classify_failure(&about, heard));
         }
         let mut read = 0;
         while let Some(frame) = timeout_at(end, body.frame()).await.map_err(|_| late())? {
@@ -71,7 +76,7 @@ impl Cluster {
                 take(piece);
                 read += piece.len();
             }
-            if read > MOST {
+            if read > MAX_LOG_BYTES {
                 break;
             }
         }

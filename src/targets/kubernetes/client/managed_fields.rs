@@ -7,7 +7,7 @@ use crate::document::ids::Pointer;
 
 /// Who owns which fields of one object, from its `metadata.managedFields`.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Managed {
+pub struct ManagedFields {
     /// One per manager, operation and subresource.
     pub entries: Vec<ManagedEntry>,
 }
@@ -25,9 +25,9 @@ pub struct ManagedEntry {
     pub fields: Vec<Pointer>,
 }
 
-impl Managed {
+impl ManagedFields {
     /// Parses an object's `managedFields`. Fields that cannot be resolved are skipped.
-    pub fn of(object: &Value) -> Self {
+    pub fn from_object(object: &Value) -> Self {
         let managed = object.pointer("/metadata/managedFields").and_then(Value::as_array);
         let text = |entry: &Value, name| {
             entry.get(name).and_then(Value::as_str).unwrap_or_default().to_owned()
@@ -35,7 +35,7 @@ impl Managed {
         let entry = |entry: &Value| {
             let mut fields = Vec::new();
             if let Some(Value::Object(owned)) = entry.get("fieldsV1") {
-                leaves(owned, object, &Pointer::default(), &mut fields);
+                collect_leaves(owned, object, &Pointer::default(), &mut fields);
             }
             fields.sort();
             ManagedEntry {
@@ -51,13 +51,13 @@ impl Managed {
     /// Converts a conflict's field path (`.spec.template.spec.containers[name="web"].image`) to a
     /// pointer into `object`. Uses the segments literally if the object lacks the field.
     pub fn pointer(field: &str, object: &Value) -> Pointer {
-        resolve(field, object).unwrap_or_else(|| spelled(field))
+        resolve(field, object).unwrap_or_else(|| parse_field_path(field))
     }
 }
 
 /// Converts a field path from a validation error (`spec.containers[0].image`, `data[key]`) or a
 /// conflict to a pointer, splitting at dots and brackets.
-pub(super) fn spelled(field: &str) -> Pointer {
+pub(super) fn parse_field_path(field: &str) -> Pointer {
     let mut at = Pointer::default();
     let mut rest = field;
     loop {
@@ -66,7 +66,7 @@ pub(super) fn spelled(field: &str) -> Pointer {
             return at;
         }
         let (segment, after) = match rest.strip_prefix('[') {
-            Some(inner) => bracket(inner).unwrap_or((inner, "")),
+            Some(inner) => split_at_bracket(inner).unwrap_or((inner, "")),
             None => rest.split_at(rest.find(['.', '[']).unwrap_or(rest.len())),
         };
         at = at.join(segment);
@@ -75,17 +75,22 @@ pub(super) fn spelled(field: &str) -> Pointer {
 }
 
 /// Collects the owned leaf fields below a value.
-fn leaves(owned: &Map<String, Value>, value: &Value, at: &Pointer, found: &mut Vec<Pointer>) {
+fn collect_leaves(
+    owned: &Map<String, Value>,
+    value: &Value,
+    at: &Pointer,
+    found: &mut Vec<Pointer>,
+) {
     let beneath = owned.iter().filter(|(name, _)| name.as_str() != ".");
     let mut parent = false;
     for (name, inner) in beneath {
         parent = true;
-        let Some((segment, child)) = step(name, value) else {
+        let Some((segment, child)) = resolve_element(name, value) else {
             continue;
         };
         let at = at.join(&segment);
         match inner {
-            Value::Object(inner) => leaves(inner, child, &at, found),
+            Value::Object(inner) => collect_leaves(inner, child, &at, found),
             Value::Null
             | Value::Bool(_)
             | Value::Number(_)
@@ -102,16 +107,20 @@ fn leaves(owned: &Map<String, Value>, value: &Value, at: &Pointer, found: &mut V
 
 /// Removes the fields that `which` selects (by pointer into the object) from a `fieldsV1` set and
 /// returns them as a new set. A list item or map that is left empty moves with them.
-pub fn taken_out(fields: &mut Value, object: &Value, which: &dyn Fn(&Pointer) -> bool) -> Value {
+pub fn extract_fields(
+    fields: &mut Value,
+    object: &Value,
+    which: &dyn Fn(&Pointer) -> bool,
+) -> Value {
     match fields {
-        Value::Object(owned) => part(owned, object, &Pointer::default(), which).into(),
+        Value::Object(owned) => extract_from_map(owned, object, &Pointer::default(), which).into(),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) => {
             Value::Object(Map::new())
         }
     }
 }
 
-fn part(
+fn extract_from_map(
     owned: &mut Map<String, Value>,
     value: &Value,
     at: &Pointer,
@@ -121,14 +130,14 @@ fn part(
     let mut taken = Map::new();
     for name in owned.keys().cloned().collect::<Vec<_>>() {
         let (Some((segment, child)), Some(Value::Object(inner))) =
-            (step(&name, value), owned.get_mut(&name))
+            (resolve_element(&name, value), owned.get_mut(&name))
         else {
             continue;
         };
         let at = at.join(&segment);
         let mut more = Map::new();
         if !is_bare(inner) {
-            more = part(inner, child, &at, which);
+            more = extract_from_map(inner, child, &at, which);
             if more.is_empty() {
                 continue;
             }
@@ -145,7 +154,7 @@ fn part(
 }
 
 /// Resolves one `fieldsV1` path element: a field, or a list item by keys, value or index.
-fn step<'v>(name: &str, value: &'v Value) -> Option<(String, &'v Value)> {
+fn resolve_element<'v>(name: &str, value: &'v Value) -> Option<(String, &'v Value)> {
     let (sort, text) = name.split_once(':')?;
     let (index, child) = match sort {
         "f" => return Some((text.to_owned(), value.as_object()?.get(text)?)),
@@ -170,11 +179,11 @@ fn step<'v>(name: &str, value: &'v Value) -> Option<(String, &'v Value)> {
 /// Resolves a conflict's field path. Names may contain dots, so splitting it requires the object.
 fn resolve(field: &str, value: &Value) -> Option<Pointer> {
     let mut segments = Vec::new();
-    segments_of(field, value, &mut segments)
+    resolve_segments(field, value, &mut segments)
         .then(|| segments.iter().fold(Pointer::default(), |at, segment: &String| at.join(segment)))
 }
 
-fn segments_of(field: &str, value: &Value, segments: &mut Vec<String>) -> bool {
+fn resolve_segments(field: &str, value: &Value, segments: &mut Vec<String>) -> bool {
     if field.is_empty() {
         return true;
     }
@@ -194,22 +203,22 @@ fn segments_of(field: &str, value: &Value, segments: &mut Vec<String>) -> bool {
                 return false;
             };
             segments.push(name.clone());
-            let found = segments_of(after, child, segments);
+            let found = resolve_segments(after, child, segments);
             if !found {
                 segments.pop();
             }
             found
         });
     }
-    let Some((inner, after)) = field.strip_prefix('[').and_then(bracket) else {
+    let Some((inner, after)) = field.strip_prefix('[').and_then(split_at_bracket) else {
         return false;
     };
-    let Some((index, child)) = item(inner, value) else {
+    let Some((index, child)) = find_list_item(inner, value) else {
         return false;
     };
     let before = segments.len();
     segments.push(index.to_string());
-    let found = segments_of(after, child, segments);
+    let found = resolve_segments(after, child, segments);
     if !found {
         segments.truncate(before);
     }
@@ -217,7 +226,7 @@ fn segments_of(field: &str, value: &Value, segments: &mut Vec<String>) -> bool {
 }
 
 /// Splits at the closing bracket, ignoring brackets inside quotes.
-fn bracket(inner: &str) -> Option<(&str, &str)> {
+fn split_at_bracket(inner: &str) -> Option<(&str, &str)> {
     let mut quoted = false;
     let mut escaped = false;
     for (at, letter) in inner.char_indices() {
@@ -233,7 +242,7 @@ fn bracket(inner: &str) -> Option<(&str, &str)> {
 }
 
 /// The item of a list that `name="web",port=80`, `="value"` or `3` names.
-fn item<'v>(inner: &str, list: &'v Value) -> Option<(usize, &'v Value)> {
+fn find_list_item<'v>(inner: &str, list: &'v Value) -> Option<(usize, &'v Value)> {
     let list = list.as_array()?;
     if let Ok(index) = inner.parse::<usize>() {
         return Some((index, list.get(index)?));
@@ -297,7 +306,7 @@ mod tests {
 
     #[test]
     fn every_managers_fields_are_found_in_the_object() {
-        let managed = Managed::of(&deployment());
+        let managed = ManagedFields::from_object(&deployment());
         let shown: Vec<_> = managed
             .entries
             .iter()
@@ -320,11 +329,11 @@ mod tests {
     }
 
     #[test]
-    fn fields_are_taken_out_with_what_holds_nothing_else() {
+    fn extracting_fields_also_moves_emptied_parents() {
         let object = deployment();
         let mut fields = object["metadata"]["managedFields"][0]["fieldsV1"].clone();
         let image = |at: &Pointer| at.as_str().ends_with("/image") || at.as_str().ends_with("/1");
-        let taken = taken_out(&mut fields, &object, &image);
+        let taken = extract_fields(&mut fields, &object, &image);
         let of = |fields: &Value| fields["f:spec"]["f:template"]["f:spec"]["f:containers"].clone();
         assert_eq!(of(&taken), json!({"k:{\"name\":\"web\"}": {"f:image": {}}}));
         assert_eq!(taken["f:metadata"], json!({"f:finalizers": {".": {}, "v:\"z\"": {}}}));
@@ -336,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn a_conflicts_field_is_found_whatever_dots_and_brackets_it_holds() {
+    fn conflict_paths_resolve_despite_dots_and_brackets() {
         let cases = [
             (".spec.replicas", "/spec/replicas"),
             (
@@ -357,12 +366,12 @@ mod tests {
             ("", ""),
         ];
         for (field, pointer) in cases {
-            assert_eq!(Managed::pointer(field, &deployment()).as_str(), pointer, "{field}");
+            assert_eq!(ManagedFields::pointer(field, &deployment()).as_str(), pointer, "{field}");
         }
     }
 
     #[test]
-    fn a_field_of_validation_is_parted_at_dots_and_brackets() {
+    fn validation_paths_split_at_dots_and_brackets() {
         let cases = [
             ("spec.selector", "/spec/selector"),
             ("spec.containers[0].image", "/spec/containers/0/image"),
@@ -371,7 +380,7 @@ mod tests {
             ("", ""),
         ];
         for (field, pointer) in cases {
-            assert_eq!(spelled(field).as_str(), pointer, "{field}");
+            assert_eq!(parse_field_path(field).as_str(), pointer, "{field}");
         }
     }
 }

@@ -23,15 +23,17 @@ mod error_text;
 mod write;
 
 pub use access_review::Permission;
-pub use cluster::{Cluster, DryRunClient, Identity};
-pub use compact_object::Packed;
-pub use discovery::{Kind, Kinds};
-pub use in_cluster::Pod;
-pub use kubeconfig::{Access, ConnectError};
-pub use log::LogOf;
-pub use managed_fields::{Managed, ManagedEntry, taken_out};
+pub use cluster::{Cluster, ClusterIdentity, DryRunClient};
+pub use compact_object::CompactObject;
+pub use discovery::{Kind, ServedKinds};
+pub use in_cluster::InClusterConfig;
+pub use kubeconfig::{ClusterConfig, ConnectError};
+pub use log::LogRequest;
+pub use managed_fields::{ManagedEntry, ManagedFields, extract_fields};
 pub use proxy::Proxies;
-pub use request::{Call, Change, FIELD_MANAGER, Place};
-pub use response::{Answer, Cause, Failure, Reason, Refused, Unanswered};
-pub use transport::LONGEST_ASKED;
+pub use request::{FIELD_MANAGER, Mutation, ObjectRef, ObjectRequest};
+pub use response::{
+    ApiError, ApiResponse, NoResponseError, StatusCause, StatusError, StatusReason,
+};
+pub use transport::MAX_RETRY_AFTER;
 pub use write::Writer;

@@ -14,20 +14,20 @@ pub struct Proxies {
 
 impl Proxies {
     /// Reads `HTTPS_PROXY` and `NO_PROXY`, or their lowercase forms, through `variable`.
-    pub fn of(mut variable: impl FnMut(&str) -> Option<String>) -> Self {
+    pub fn from_env(mut variable: impl FnMut(&str) -> Option<String>) -> Self {
         let mut either = |upper: &str, lower: &str| variable(upper).or_else(|| variable(lower));
         let https = either("HTTPS_PROXY", "https_proxy").filter(|proxy| !proxy.is_empty());
         Self { https, except: either("NO_PROXY", "no_proxy").unwrap_or_default() }
     }
 
     /// The proxy to use for a server, if any.
-    pub(super) fn towards(&self, host: &str, port: u16) -> Option<String> {
+    pub(super) fn proxy_for(&self, host: &str, port: u16) -> Option<String> {
         let proxy = self.https.as_deref()?;
         let host = host.trim_matches(['[', ']']).to_ascii_lowercase();
         let address: Option<IpAddr> = host.parse().ok();
         let near = host == "localhost" || address.is_some_and(|address| address.is_loopback());
         let mut entries = self.except.split(',').map(str::trim).filter(|entry| !entry.is_empty());
-        if near || entries.any(|entry| names(entry, &host, address, port)) {
+        if near || entries.any(|entry| matches_no_proxy(entry, &host, address, port)) {
             return None;
         }
         let scheme = if proxy.contains("://") { "" } else { "http://" };
@@ -44,7 +44,7 @@ impl fmt::Debug for Proxies {
 /// Whether a `NO_PROXY` entry matches a server, by the rules of the Kubernetes tools. An entry is
 /// `*`, an IP address, a CIDR block or a domain. A domain includes its subdomains; with a leading
 /// dot it matches only them. Addresses and domains may have a port.
-fn names(entry: &str, host: &str, address: Option<IpAddr>, port: u16) -> bool {
+fn matches_no_proxy(entry: &str, host: &str, address: Option<IpAddr>, port: u16) -> bool {
     if entry == "*" {
         return true;
     }
@@ -53,7 +53,7 @@ fn names(entry: &str, host: &str, address: Option<IpAddr>, port: u16) -> bool {
         else {
             return false;
         };
-        return within(network, bits, address);
+        return cidr_contains(network, bits, address);
     }
     let (name, only) = match entry.rsplit_once(':') {
         Some((name, only)) if entry.parse::<IpAddr>().is_err() => (name, only.parse().ok()),
@@ -71,7 +71,7 @@ fn names(entry: &str, host: &str, address: Option<IpAddr>, port: u16) -> bool {
     address.is_none() && (beneath || host == name)
 }
 
-fn within(network: IpAddr, bits: u32, address: IpAddr) -> bool {
+fn cidr_contains(network: IpAddr, bits: u32, address: IpAddr) -> bool {
     let same = |one: u128, other: u128, length: u32| {
         let Some(rest) = length.checked_sub(bits) else { return false };
         (one ^ other).checked_shr(rest).unwrap_or(0) == 0
@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     fn proxies(https: &str, except: &str) -> Proxies {
-        Proxies::of(|name| match name {
+        Proxies::from_env(|name| match name {
             "https_proxy" => Some(https.to_owned()),
             "NO_PROXY" => Some(except.to_owned()),
             _ => None,
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn an_exception_names_a_host_its_domain_an_address_or_a_block() {
+    fn no_proxy_matches_hosts_domains_addresses_and_blocks() {
         for (except, host, port, direct) in [
             ("", "k.example.com", 6443, false),
             ("*", "k.example.com", 6443, true),
@@ -126,17 +126,17 @@ mod tests {
             ("", "127.0.0.1", 6443, true),
             ("", "[::1]", 6443, true),
         ] {
-            let found = proxies("http://proxy:3128", except).towards(host, port);
+            let found = proxies("http://proxy:3128", except).proxy_for(host, port);
             assert_eq!(found.is_none(), direct, "{except:?} {host}:{port}");
         }
     }
 
     #[test]
-    fn a_proxy_without_a_scheme_is_one_of_http_and_none_is_shown() {
+    fn proxy_defaults_to_http_and_is_hidden_from_debug() {
         let found = proxies("u:canary@proxy:3128", "a.b");
-        assert_eq!(found.towards("h", 443).unwrap(), "http://u:canary@proxy:3128");
+        assert_eq!(found.proxy_for("h", 443).unwrap(), "http://u:canary@proxy:3128");
         assert!(!format!("{found:?}").contains("canary"));
-        assert_eq!(proxies("", "").towards("h", 443), None);
-        assert_eq!(Proxies::default().towards("h", 443), None);
+        assert_eq!(proxies("", "").proxy_for("h", 443), None);
+        assert_eq!(Proxies::default().proxy_for("h", 443), None);
     }
 }

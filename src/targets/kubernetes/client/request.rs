@@ -6,8 +6,8 @@ use serde_json::ser::PrettyFormatter;
 use serde_json::{Serializer, Value, json};
 
 use super::discovery::Kind;
-use super::response::{Failure, Reason, Refused};
-use super::transport::{About, Asked, request};
+use super::response::{ApiError, StatusError, StatusReason};
+use super::transport::{PreparedRequest, RequestInfo, build_request};
 use crate::document::operation::Propagation;
 
 /// Our field manager name.
@@ -15,7 +15,7 @@ pub const FIELD_MANAGER: &str = "countersign";
 
 /// Identifies an object in the API.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
+pub struct ObjectRef {
     /// Its kind, as the cluster serves it.
     pub kind: Kind,
     /// Namespace; empty for a cluster-scoped kind.
@@ -28,7 +28,7 @@ pub struct Place {
 /// `metadata.resourceVersion` of the object that was read, or `resourceVersion: "1"` without a uid
 /// for one that must not exist yet.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Change {
+pub enum Mutation {
     /// Server-side apply: the fields to own, as this manager.
     Apply {
         /// The body.
@@ -39,7 +39,7 @@ pub enum Change {
     /// JSON Merge Patch (RFC 7396), with the preconditions in `metadata`.
     Merge(Value),
     /// JSON Patch (RFC 6902), starting with a `test` of uid and resourceVersion.
-    Operations(Value),
+    JsonPatch(Value),
     /// POST, for ledger objects and reviews.
     Create(Value),
     /// PUT, for ledger objects.
@@ -57,11 +57,11 @@ pub enum Change {
 
 /// A request to change one object.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Call {
+pub struct ObjectRequest {
     /// The object.
-    pub place: Place,
+    pub place: ObjectRef,
     /// The write.
-    pub change: Change,
+    pub change: Mutation,
 }
 
 /// Whether a request is only previewed.
@@ -73,54 +73,63 @@ pub(super) enum DryRun {
     No,
 }
 
-impl Place {
+impl ObjectRef {
     /// Builds the GET request for this object.
-    pub(super) fn read(&self) -> Result<Asked, Failure> {
-        let about = self.about("get");
-        let address = self.address(&about)?;
-        asked(about, Method::GET, &address, None)
+    pub(super) fn get_request(&self) -> Result<PreparedRequest, ApiError> {
+        let about = self.request_info("get");
+        let address = self.url_path(&about)?;
+        prepare_request(about, Method::GET, &address, None)
     }
 
-    fn about(&self, verb: &'static str) -> About {
+    fn request_info(&self, verb: &'static str) -> RequestInfo {
         let Self { kind, namespace, name } = self;
         let slash = if namespace.is_empty() { "" } else { "/" };
         let what = format!("{} {namespace}{slash}{name}", kind.kind);
-        About { verb, what, plural: kind.plural.clone() }
+        RequestInfo { verb, what, plural: kind.plural.clone() }
     }
 
     /// The object's URL path. A name cannot escape its segment.
-    fn address(&self, about: &About) -> Result<String, Failure> {
-        match segment(&self.name) {
-            Some(name) => Ok(format!("{}/{name}", self.kind.address(&self.namespace, about)?)),
-            None => Err(misplaced(about, "no object can have this name")),
+    fn url_path(&self, about: &RequestInfo) -> Result<String, ApiError> {
+        match encode_segment(&self.name) {
+            Some(name) => Ok(format!("{}/{name}", self.kind.url_path(&self.namespace, about)?)),
+            None => Err(invalid_path_error(about, "no object can have this name")),
         }
     }
 }
 
 impl Kind {
     /// The collection's URL path. `namespace` is empty for all namespaces or cluster scope.
-    pub(super) fn address(&self, namespace: &str, about: &About) -> Result<String, Failure> {
+    pub(super) fn url_path(
+        &self,
+        namespace: &str,
+        about: &RequestInfo,
+    ) -> Result<String, ApiError> {
         let Self { group, version, kind: _, plural, namespaced, listable: _ } = self;
-        let (Some(version), Some(plural)) = (segment(version), segment(plural)) else {
-            return Err(misplaced(about, "the cluster's name for the kind is none"));
+        let (Some(version), Some(plural)) = (encode_segment(version), encode_segment(plural))
+        else {
+            return Err(invalid_path_error(about, "the cluster's name for the kind is none"));
         };
-        let root = match (group.as_str(), segment(group)) {
+        let root = match (group.as_str(), encode_segment(group)) {
             ("", _) => format!("/api/{version}"),
             (_, Some(group)) => format!("/apis/{group}/{version}"),
-            (_, None) => return Err(misplaced(about, "the cluster's name for the kind is none")),
+            (_, None) => {
+                return Err(invalid_path_error(about, "the cluster's name for the kind is none"));
+            }
         };
-        match (namespace, segment(namespace)) {
+        match (namespace, encode_segment(namespace)) {
             ("", _) => Ok(format!("{root}/{plural}")),
             (_, Some(name)) if *namespaced => Ok(format!("{root}/namespaces/{name}/{plural}")),
-            (_, Some(_)) => Err(misplaced(about, "objects of this kind have no namespace")),
-            (_, None) => Err(misplaced(about, "no namespace can have this name")),
+            (_, Some(_)) => {
+                Err(invalid_path_error(about, "objects of this kind have no namespace"))
+            }
+            (_, None) => Err(invalid_path_error(about, "no namespace can have this name")),
         }
     }
 }
 
-impl Call {
+impl ObjectRequest {
     /// Builds the HTTP request. The path identifies the object; the query marks a dry run.
-    pub(super) fn asked(&self, dry_run: DryRun) -> Result<Asked, Failure> {
+    pub(super) fn prepare(&self, dry_run: DryRun) -> Result<PreparedRequest, ApiError> {
         let Self { place, change } = self;
         let dry = match dry_run {
             DryRun::Yes => "dryRun=All&",
@@ -128,26 +137,26 @@ impl Call {
         };
         let strict = format!("{dry}fieldManager={FIELD_MANAGER}&fieldValidation=Strict");
         let (verb, method, kind, body, query) = match change {
-            Change::Apply { body, force } => (
+            Mutation::Apply { body, force } => (
                 "patch",
                 Method::PATCH,
                 "application/apply-patch+yaml",
-                as_yaml(body),
+                to_yaml_safe_json(body),
                 format!("{dry}fieldManager={FIELD_MANAGER}&force={force}&fieldValidation=Strict"),
             ),
-            Change::Merge(body) => {
+            Mutation::Merge(body) => {
                 ("patch", Method::PATCH, "application/merge-patch+json", body.to_string(), strict)
             }
-            Change::Operations(body) => {
+            Mutation::JsonPatch(body) => {
                 ("patch", Method::PATCH, "application/json-patch+json", body.to_string(), strict)
             }
-            Change::Create(body) => {
+            Mutation::Create(body) => {
                 ("create", Method::POST, "application/json", body.to_string(), strict)
             }
-            Change::Replace(body) => {
+            Mutation::Replace(body) => {
                 ("update", Method::PUT, "application/json", body.to_string(), strict)
             }
-            Change::Delete { uid, resource_version, propagation } => {
+            Mutation::Delete { uid, resource_version, propagation } => {
                 let mut options = json!({
                     "apiVersion": "v1",
                     "kind": "DeleteOptions",
@@ -161,24 +170,24 @@ impl Call {
                 ("delete", Method::DELETE, "application/json", options.to_string(), query)
             }
         };
-        let about = place.about(verb);
+        let about = place.request_info(verb);
         if place.kind.namespaced == place.namespace.is_empty() {
-            return Err(misplaced(
+            return Err(invalid_path_error(
                 &about,
                 "it lacks a namespace, or has one that its kind has not",
             ));
         }
         let path = match change {
-            Change::Create(_) => place.kind.address(&place.namespace, &about)?,
-            Change::Apply { .. }
-            | Change::Merge(_)
-            | Change::Operations(_)
-            | Change::Replace(_)
-            | Change::Delete { .. } => place.address(&about)?,
+            Mutation::Create(_) => place.kind.url_path(&place.namespace, &about)?,
+            Mutation::Apply { .. }
+            | Mutation::Merge(_)
+            | Mutation::JsonPatch(_)
+            | Mutation::Replace(_)
+            | Mutation::Delete { .. } => place.url_path(&about)?,
         };
         let mark = if query.is_empty() { "" } else { "?" };
         let address = format!("{path}{mark}{query}");
-        asked(about, method, &address, Some((kind, body.into_bytes())))
+        prepare_request(about, method, &address, Some((kind, body.into_bytes())))
     }
 }
 
@@ -186,7 +195,7 @@ impl Call {
 /// fold, drop or reject, and breaks the line after every comma and bracket. Any bracket may start
 /// a YAML key until its line ends (or for 1,024 characters), so a single line costs the server 50%
 /// more time and three times the memory.
-fn as_yaml(body: &Value) -> String {
+fn to_yaml_safe_json(body: &Value) -> String {
     let mut written = Vec::new();
     let layout = PrettyFormatter::with_indent(b"");
     let serialized = body.serialize(&mut Serializer::with_formatter(&mut written, layout));
@@ -214,25 +223,25 @@ fn as_yaml(body: &Value) -> String {
     })
 }
 
-fn asked(
-    about: About,
+fn prepare_request(
+    about: RequestInfo,
     method: Method,
     address: &str,
     content: Option<(&'static str, Vec<u8>)>,
-) -> Result<Asked, Failure> {
-    match request(method, address, "application/json", content) {
-        Some(request) => Ok(Asked { request, about }),
-        None => Err(misplaced(&about, "its address cannot be written")),
+) -> Result<PreparedRequest, ApiError> {
+    match build_request(method, address, "application/json", content) {
+        Some(request) => Ok(PreparedRequest { request, about }),
+        None => Err(invalid_path_error(&about, "its address cannot be written")),
     }
 }
 
 /// The error for a request that is not sent because it would address the wrong object.
-fn misplaced(about: &About, why: &str) -> Failure {
-    Failure::Refused(Box::new(Refused {
+fn invalid_path_error(about: &RequestInfo, why: &str) -> ApiError {
+    ApiError::Refused(Box::new(StatusError {
         verb: about.verb,
         what: about.what.clone(),
         status: 0,
-        reason: Reason::Malformed,
+        reason: StatusReason::Malformed,
         reason_words: why.to_owned(),
         message: String::new(),
         causes: Vec::new(),
@@ -241,7 +250,7 @@ fn misplaced(about: &About, why: &str) -> Failure {
 }
 
 /// Encodes a name as a path segment (RFC 3986); `None` if it could escape the segment.
-fn segment(name: &str) -> Option<String> {
+fn encode_segment(name: &str) -> Option<String> {
     if matches!(name, "" | "." | "..") || name.contains(['/', '%']) {
         return None;
     }
@@ -272,11 +281,11 @@ mod tests {
         }
     }
 
-    fn place(kind: Kind, namespace: &str, name: &str) -> Place {
-        Place { kind, namespace: namespace.to_owned(), name: name.to_owned() }
+    fn place(kind: Kind, namespace: &str, name: &str) -> ObjectRef {
+        ObjectRef { kind, namespace: namespace.to_owned(), name: name.to_owned() }
     }
 
-    fn sent(asked: &Asked) -> (String, String, String, String) {
+    fn request_parts(asked: &PreparedRequest) -> (String, String, String, String) {
         let (head, body) = asked.request.clone().into_parts();
         let kind = head.headers.get("content-type").map_or("", |kind| kind.to_str().unwrap());
         let body = String::from_utf8(body).unwrap();
@@ -284,13 +293,13 @@ mod tests {
     }
 
     #[test]
-    fn what_is_read_as_yaml_has_one_bracket_in_a_line_and_no_indent() {
+    fn yaml_body_has_one_bracket_per_line_and_no_indent() {
         let body = json!({"a": {"b": [1, {"c": "{ü\n"}], "d": {}}});
         let lines = ["{", r#""a": {"#, r#""b": ["#, "1,", "{", r#""c": "{ü\n""#, "}"];
         let rest = ["],", r#""d": {}"#, "}", "}"];
-        assert_eq!(as_yaml(&body), [&lines[..], &rest].concat().join("\n"));
+        assert_eq!(to_yaml_safe_json(&body), [&lines[..], &rest].concat().join("\n"));
         let odd = json!("a\u{85}b \u{2028} c\u{7f}\u{feff}ü\u{a0}");
-        let text = as_yaml(&odd);
+        let text = to_yaml_safe_json(&odd);
         assert_eq!(text, "\"a\\u0085b \\u2028 c\\u007f\\ufeffü\u{a0}\"");
         assert_eq!(serde_json::from_str::<Value>(&text).unwrap(), odd);
     }
@@ -300,14 +309,14 @@ mod tests {
         let config = "/api/v1/namespaces/shop/configmaps";
         let strict = "fieldManager=countersign&fieldValidation=Strict";
         let body = json!({"a": 1});
-        let delete = Change::Delete {
+        let delete = Mutation::Delete {
             uid: "u".to_owned(),
             resource_version: "7".to_owned(),
             propagation: Propagation::Foreground,
         };
         let cases = [
             (
-                Change::Apply { body: body.clone(), force: false },
+                Mutation::Apply { body: body.clone(), force: false },
                 "PATCH",
                 format!(
                     "{config}/flags?DRYfieldManager=countersign&force=false&fieldValidation=Strict"
@@ -315,7 +324,7 @@ mod tests {
                 "application/apply-patch+yaml",
             ),
             (
-                Change::Apply { body: body.clone(), force: true },
+                Mutation::Apply { body: body.clone(), force: true },
                 "PATCH",
                 format!(
                     "{config}/flags?DRYfieldManager=countersign&force=true&fieldValidation=Strict"
@@ -323,25 +332,25 @@ mod tests {
                 "application/apply-patch+yaml",
             ),
             (
-                Change::Merge(body.clone()),
+                Mutation::Merge(body.clone()),
                 "PATCH",
                 format!("{config}/flags?DRY{strict}"),
                 "application/merge-patch+json",
             ),
             (
-                Change::Operations(body.clone()),
+                Mutation::JsonPatch(body.clone()),
                 "PATCH",
                 format!("{config}/flags?DRY{strict}"),
                 "application/json-patch+json",
             ),
             (
-                Change::Create(body.clone()),
+                Mutation::Create(body.clone()),
                 "POST",
                 format!("{config}?DRY{strict}"),
                 "application/json",
             ),
             (
-                Change::Replace(body),
+                Mutation::Replace(body),
                 "PUT",
                 format!("{config}/flags?DRY{strict}"),
                 "application/json",
@@ -349,18 +358,18 @@ mod tests {
         ];
         for (change, method, address, content) in cases {
             let place = place(kind("", "v1", "configmaps", true), "shop", "flags");
-            let call = Call { place, change };
+            let call = ObjectRequest { place, change };
             for (dry_run, dry) in [(DryRun::Yes, "dryRun=All&"), (DryRun::No, "")] {
                 let expected = (method.to_owned(), address.replace("DRY", dry), content.to_owned());
-                let (method, uri, content, body) = sent(&call.asked(dry_run).unwrap());
+                let (method, uri, content, body) = request_parts(&call.prepare(dry_run).unwrap());
                 assert_eq!((method, uri, content), expected);
                 let body: Value = serde_json::from_str(&body).unwrap();
                 assert_eq!(body, json!({"a": 1}));
             }
         }
         let place = place(kind("apps", "v1", "deployments", true), "shop", "web");
-        let call = Call { place, change: delete };
-        let (method, uri, _, body) = sent(&call.asked(DryRun::No).unwrap());
+        let call = ObjectRequest { place, change: delete };
+        let (method, uri, _, body) = request_parts(&call.prepare(DryRun::No).unwrap());
         assert_eq!(
             (method.as_str(), uri.as_str()),
             ("DELETE", "/apis/apps/v1/namespaces/shop/deployments/web")
@@ -369,31 +378,35 @@ mod tests {
             "preconditions": {"uid": "u", "resourceVersion": "7"},
             "propagationPolicy": "Foreground"});
         assert_eq!(serde_json::from_str::<Value>(&body).unwrap(), options);
-        let (_, uri, _, body) = sent(&call.asked(DryRun::Yes).unwrap());
+        let (_, uri, _, body) = request_parts(&call.prepare(DryRun::Yes).unwrap());
         assert!(uri.ends_with("/web?dryRun=All"), "{uri}");
         options["dryRun"] = json!(["All"]);
         assert_eq!(serde_json::from_str::<Value>(&body).unwrap(), options);
     }
 
     #[test]
-    fn no_name_leaves_its_segment() {
+    fn names_cannot_escape_their_path_segment() {
         let roles = || kind("rbac.authorization.k8s.io", "v1", "clusterroles", false);
-        let read = |name: &str| place(roles(), "", name).read().map(|asked| sent(&asked).1);
+        let read = |name: &str| {
+            place(roles(), "", name).get_request().map(|asked| request_parts(&asked).1)
+        };
         let root = "/apis/rbac.authorization.k8s.io/v1/clusterroles";
         assert_eq!(read("system:node").unwrap(), format!("{root}/system:node"));
         assert_eq!(read("a?b#c d").unwrap(), format!("{root}/a%3Fb%23c%20d"));
         assert_eq!(read("é").unwrap(), format!("{root}/%C3%A9"));
         for bad in ["", ".", "..", "a/b", "a%2fb", "../x"] {
-            assert_eq!(read(bad).unwrap_err().reason(), Some(&Reason::Malformed), "{bad}");
+            assert_eq!(read(bad).unwrap_err().reason(), Some(&StatusReason::Malformed), "{bad}");
         }
         let maps = || kind("", "v1", "configmaps", true);
         for (kind, namespace) in [(maps(), "a/b"), (maps(), ".."), (roles(), "shop")] {
-            assert!(place(kind, namespace, "x").read().is_err(), "{namespace}");
+            assert!(place(kind, namespace, "x").get_request().is_err(), "{namespace}");
         }
         for (kind, namespace) in [(maps(), ""), (roles(), "shop")] {
-            let call =
-                Call { place: place(kind, namespace, "x"), change: Change::Merge(json!({})) };
-            assert!(call.asked(DryRun::No).is_err(), "{namespace}");
+            let call = ObjectRequest {
+                place: place(kind, namespace, "x"),
+                change: Mutation::Merge(json!({})),
+            };
+            assert!(call.prepare(DryRun::No).is_err(), "{namespace}");
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::document::ids::Pointer;
 
 /// A successful response.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Answer {
+pub struct ApiResponse {
     /// The object, or the Status of a deletion.
     pub object: Value,
     /// The `Warning` headers, without code and agent. Untrusted text.
@@ -19,19 +19,19 @@ pub struct Answer {
 
 /// Why a request failed.
 #[derive(Clone, Debug, Error)]
-pub enum Failure {
+pub enum ApiError {
     /// The server rejected the request. Nothing changed.
     #[error(transparent)]
-    Refused(Box<Refused>),
+    Refused(Box<StatusError>),
     /// No conclusive response (timeout, 5xx, truncated). The request may have taken effect.
     #[error(transparent)]
-    Unanswered(Box<Unanswered>),
+    Unanswered(Box<NoResponseError>),
 }
 
 /// A rejection by the server.
 #[derive(Clone, Debug, Error)]
 #[error("{verb} {what}: {reason_words}{}", code(*.status))]
-pub struct Refused {
+pub struct StatusError {
     /// The RBAC verb.
     pub verb: &'static str,
     /// The object or list, for messages.
@@ -39,14 +39,14 @@ pub struct Refused {
     /// HTTP status; 0 if the request was not sent because it has no valid URL.
     pub status: u16,
     /// The classified reason.
-    pub reason: Reason,
+    pub reason: StatusReason,
     /// Our description of the reason.
     pub reason_words: String,
     /// The server's message. It is untrusted and may echo the request, so redact it before display
     /// if a Secret was sent.
     pub message: String,
     /// The causes, as received.
-    pub causes: Vec<Cause>,
+    pub causes: Vec<StatusCause>,
     /// The `Retry-After` delay, if any.
     pub retry_after: Option<Duration>,
 }
@@ -57,7 +57,7 @@ fn code(status: u16) -> String {
 
 /// One cause of a rejection.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Cause {
+pub struct StatusCause {
     /// `FieldValueInvalid`, `FieldManagerConflict` ...
     pub reason: String,
     /// The field, in the server's notation.
@@ -68,7 +68,7 @@ pub struct Cause {
 
 /// Why the server rejected a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Reason {
+pub enum StatusReason {
     /// Other managers own fields (409): pairs of field, in the server's notation, and manager.
     Conflict(Vec<(String, String)>),
     /// The object was changed since it was read (409).
@@ -110,7 +110,7 @@ pub enum Reason {
 /// A request without a conclusive response.
 #[derive(Clone, Debug, Error)]
 #[error("{verb} {what}: {message}")]
-pub struct Unanswered {
+pub struct NoResponseError {
     /// The verb.
     pub verb: &'static str,
     /// The object or list, for messages.
@@ -123,9 +123,9 @@ pub struct Unanswered {
     pub untrusted: bool,
 }
 
-impl Failure {
+impl ApiError {
     /// The reason for a rejection; `None` if there was no conclusive response.
-    pub fn reason(&self) -> Option<&Reason> {
+    pub fn reason(&self) -> Option<&StatusReason> {
         match self {
             Self::Refused(refused) => Some(&refused.reason),
             Self::Unanswered(_) => None,
@@ -133,9 +133,9 @@ impl Failure {
     }
 }
 
-impl Reason {
+impl StatusReason {
     /// A description for error messages.
-    pub(super) fn words(&self) -> &'static str {
+    pub(super) fn description(&self) -> &'static str {
         match self {
             Self::Conflict(_) => "other managers own some of its fields",
             Self::Changed => "it was changed since it was read",

@@ -14,31 +14,31 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::cluster::Cluster;
-use super::error_text::of_credentials;
-use super::response::{Answer, Failure, Reason, Unanswered};
+use super::error_text::describe_auth_error;
+use super::response::{ApiError, ApiResponse, NoResponseError, StatusReason};
 use super::status_reason;
 
 /// Maximum size of a response, after decompression.
-const MOST: usize = 512 << 20;
+const MAX_RESPONSE_BYTES: usize = 512 << 20;
 /// Maximum attempts per request. Does not apply to throttling.
-const TRIES: u32 = 6;
+const MAX_ATTEMPTS: u32 = 6;
 /// Delay before the first retry. It doubles with each attempt.
-const PAUSE: Duration = Duration::from_millis(100);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(100);
 /// Upper limit for the server's `Retry-After`.
-pub const LONGEST_ASKED: Duration = Duration::from_secs(30);
+pub const MAX_RETRY_AFTER: Duration = Duration::from_secs(30);
 
 /// A request that is ready to send.
 #[derive(Clone, Debug)]
-pub(super) struct Asked {
+pub(super) struct PreparedRequest {
     /// Its URI has only a path and a query.
     pub(super) request: Request<Vec<u8>>,
     /// Context for errors.
-    pub(super) about: About,
+    pub(super) about: RequestInfo,
 }
 
 /// Describes a request in errors and logs.
 #[derive(Clone, Debug)]
-pub(super) struct About {
+pub(super) struct RequestInfo {
     /// The RBAC verb.
     pub(super) verb: &'static str,
     /// The object or list, for messages.
@@ -48,14 +48,14 @@ pub(super) struct About {
 }
 
 /// The result of one attempt.
-enum Reply {
-    Heard(Heard),
-    Lost(Lost),
+enum TransportResult {
+    Received(RawResponse),
+    Failed(TransportError),
 }
 
 /// A complete response.
 #[derive(Debug, Default)]
-pub(super) struct Heard {
+pub(super) struct RawResponse {
     pub(super) status: u16,
     pub(super) retry_after: Option<Duration>,
     pub(super) warnings: Vec<String>,
@@ -64,58 +64,69 @@ pub(super) struct Heard {
 }
 
 /// A missing or incomplete response.
-struct Lost {
+struct TransportError {
     unsent: bool,
     untrusted: bool,
     /// Whether retrying cannot help.
-    settled: bool,
+    permanent: bool,
     message: String,
 }
 
 impl Cluster {
     /// Sends a read or a dry run, retrying transient failures.
-    pub(super) async fn ask(&self, asked: &Asked) -> Result<Answer, Failure> {
+    pub(super) async fn send_read(&self, asked: &PreparedRequest) -> Result<ApiResponse, ApiError> {
         self.send(asked, Idempotency::ReadOnly).await
     }
 
     /// Sends a write, retrying only if it certainly had no effect.
-    pub(super) async fn tell(&self, asked: &Asked) -> Result<Answer, Failure> {
+    pub(super) async fn send_write(
+        &self,
+        asked: &PreparedRequest,
+    ) -> Result<ApiResponse, ApiError> {
         self.send(asked, Idempotency::Write).await
     }
 
-    async fn send(&self, asked: &Asked, idempotency: Idempotency) -> Result<Answer, Failure> {
-        let (until, end) = self.limits();
+    async fn send(
+        &self,
+        asked: &PreparedRequest,
+        idempotency: Idempotency,
+    ) -> Result<ApiResponse, ApiError> {
+        let (until, end) = self.deadlines();
         let mut tries = 0;
         loop {
             tries += 1;
             let started = Instant::now();
-            let reply = self.once(&asked.request, end).await;
+            let reply = self.send_once(&asked.request, end).await;
             let status = match &reply {
-                Reply::Heard(heard) => heard.status,
-                Reply::Lost(_) => 0,
+                TransportResult::Received(heard) => heard.status,
+                TransportResult::Failed(_) => 0,
             };
-            let About { verb, what, plural: _ } = &asked.about;
+            let RequestInfo { verb, what, plural: _ } = &asked.about;
             let milliseconds = started.elapsed().as_millis();
             tracing::debug!(status, milliseconds, tries, "{verb} {what}");
             let (failure, again, wait) = match reply {
-                Reply::Heard(heard) if is_success(&heard) => return Ok(answer(heard)),
-                Reply::Heard(heard) => {
+                TransportResult::Received(heard) if is_success(&heard) => {
+                    return Ok(into_api_response(heard));
+                }
+                TransportResult::Received(heard) => {
                     let (status, wait) = (heard.status, heard.retry_after);
-                    let failure = status_reason::failure(&asked.about, heard);
+                    let failure = status_reason::classify_failure(&asked.about, heard);
                     let again = match failure.reason() {
                         // Turned away before anything was done.
-                        Some(Reason::Busy) => true,
+                        Some(StatusReason::Busy) => true,
                         Some(_) => false,
-                        None => tries < TRIES && idempotency.may_repeat_after(status),
+                        None => tries < MAX_ATTEMPTS && idempotency.may_retry_status(status),
                     };
                     (failure, again, wait)
                 }
-                Reply::Lost(lost) => {
-                    let again = !lost.settled && tries < TRIES && idempotency.may_repeat(&lost);
-                    (lost.of(&asked.about), again, None)
+                TransportResult::Failed(lost) => {
+                    let again = !lost.permanent
+                        && tries < MAX_ATTEMPTS
+                        && idempotency.may_retry_error(&lost);
+                    (lost.into_api_error(&asked.about), again, None)
                 }
             };
-            let pause = pause(&asked.request, tries, wait);
+            let pause = backoff(&asked.request, tries, wait);
             if !again || Instant::now() + pause >= until {
                 return Err(failure);
             }
@@ -125,13 +136,13 @@ impl Cluster {
 
     /// The deadlines for retrying and for the last response. The first attempt always gets the full
     /// response timeout.
-    fn limits(&self) -> (Instant, Instant) {
+    fn deadlines(&self) -> (Instant, Instant) {
         let now = Instant::now();
-        (now + self.whole(), now + self.whole().max(self.patience()))
+        (now + self.retry_timeout(), now + self.retry_timeout().max(self.timeout()))
     }
 
-    async fn once(&self, request: &Request<Vec<u8>>, end: Instant) -> Reply {
-        let end = end.min(Instant::now() + self.patience());
+    async fn send_once(&self, request: &Request<Vec<u8>>, end: Instant) -> TransportResult {
+        let end = end.min(Instant::now() + self.timeout());
         let mut request = request.clone();
         let agent =
             http::HeaderValue::from_static(concat!("countersign/", env!("CARGO_PKG_VERSION")));
@@ -139,59 +150,69 @@ impl Cluster {
         let sent = timeout_at(end, self.client().send(request.map(Body::from))).await;
         let response = match sent {
             Ok(Ok(response)) => response,
-            Ok(Err(error)) => return Reply::Lost(self.lost(&error)),
-            Err(_) => return Reply::Lost(overdue(self.patience())),
+            Ok(Err(error)) => return TransportResult::Failed(self.classify_client_error(&error)),
+            Err(_) => return TransportResult::Failed(timeout_error(self.timeout())),
         };
         let (head, body) = response.into_parts();
-        let heard = Heard {
+        let heard = RawResponse {
             status: head.status.as_u16(),
             retry_after: retry_after(&head.headers),
             warnings: warnings(&head.headers),
             body: None,
         };
-        let bytes = match timeout_at(end, Limited::new(body, MOST).collect()).await {
+        let bytes = match timeout_at(end, Limited::new(body, MAX_RESPONSE_BYTES).collect()).await {
             Ok(Ok(bytes)) => bytes.to_bytes(),
             Ok(Err(error)) => {
                 let message = if error.is::<LengthLimitError>() {
-                    format!("the answer is larger than {} MiB", MOST >> 20)
+                    format!("the answer is larger than {} MiB", MAX_RESPONSE_BYTES >> 20)
                 } else {
-                    format!("the answer was cut off: {}", chain(&*error))
+                    format!("the answer was cut off: {}", format_error_chain(&*error))
                 };
                 let settled = error.is::<LengthLimitError>();
-                return Reply::Lost(Lost { settled, ..lost(message) });
+                return TransportResult::Failed(TransportError {
+                    permanent: settled,
+                    ..transport_error(message)
+                });
             }
-            Err(_) => return Reply::Lost(overdue(self.patience())),
+            Err(_) => return TransportResult::Failed(timeout_error(self.timeout())),
         };
         let body = serde_json::from_slice(&bytes).ok();
         if body.is_none() && head.status.is_success() {
-            return Reply::Lost(lost("the answer is no JSON".to_owned()));
+            return TransportResult::Failed(transport_error("the answer is no JSON".to_owned()));
         }
-        Reply::Heard(Heard { body, ..heard })
+        TransportResult::Received(RawResponse { body, ..heard })
     }
 
     /// Classifies a client error. Messages from lower layers contain addresses but no credentials;
     /// the output of a credential plugin is dropped.
-    fn lost(&self, error: &kube::Error) -> Lost {
+    fn classify_client_error(&self, error: &kube::Error) -> TransportError {
         let mut at: Option<&(dyn StdError + 'static)> = Some(error);
         while let Some(layer) = at {
             if let Some(error) = layer.downcast_ref::<AuthError>() {
-                let message = of_credentials(error, self.plugin());
-                return Lost { unsent: true, settled: true, ..lost(message) };
+                let message = describe_auth_error(error, self.plugin());
+                return TransportError {
+                    unsent: true,
+                    permanent: true,
+                    ..transport_error(message)
+                };
             }
             if layer.downcast_ref::<HttpError>().is_some_and(HttpError::is_connect) {
-                let message = chain(layer);
+                let message = format_error_chain(layer);
                 let untrusted = message.contains("invalid peer certificate");
                 let message = if untrusted {
                     format!("the server does not belong to the trusted authority: {message}")
                 } else {
                     format!("no connection: {message}")
                 };
-                return Lost { unsent: true, untrusted, settled: untrusted, message };
+                return TransportError { unsent: true, untrusted, permanent: untrusted, message };
             }
             at = layer.source();
         }
         // The outermost error only repeats its source.
-        lost(format!("no answer: {}", chain(error.source().unwrap_or(error))))
+        transport_error(format!(
+            "no answer: {}",
+            format_error_chain(error.source().unwrap_or(error))
+        ))
     }
 }
 
@@ -206,7 +227,7 @@ enum Idempotency {
 
 impl Idempotency {
     /// Whether to retry after an inconclusive HTTP status.
-    fn may_repeat_after(self, status: u16) -> bool {
+    fn may_retry_status(self, status: u16) -> bool {
         match self {
             Self::ReadOnly => matches!(status, 408 | 500 | 502 | 503 | 504),
             // The write may still have taken effect.
@@ -215,7 +236,7 @@ impl Idempotency {
     }
 
     /// Whether to retry after a transport error.
-    fn may_repeat(self, lost: &Lost) -> bool {
+    fn may_retry_error(self, lost: &TransportError) -> bool {
         match self {
             Self::ReadOnly => true,
             Self::Write => lost.unsent,
@@ -223,24 +244,24 @@ impl Idempotency {
     }
 }
 
-impl Lost {
-    fn of(self, about: &About) -> Failure {
-        let Self { unsent, untrusted, settled: _, message } = self;
-        let About { verb, what, plural: _ } = about;
+impl TransportError {
+    fn into_api_error(self, about: &RequestInfo) -> ApiError {
+        let Self { unsent, untrusted, permanent: _, message } = self;
+        let RequestInfo { verb, what, plural: _ } = about;
         let what = what.clone();
-        Failure::Unanswered(Box::new(Unanswered { verb, what, message, unsent, untrusted }))
+        ApiError::Unanswered(Box::new(NoResponseError { verb, what, message, unsent, untrusted }))
     }
 }
 
-impl About {
+impl RequestInfo {
     /// The error for an unusable response.
-    pub(super) fn unanswered(&self, message: String) -> Failure {
-        lost(message).of(self)
+    pub(super) fn unanswered(&self, message: String) -> ApiError {
+        transport_error(message).into_api_error(self)
     }
 }
 
 /// Builds an HTTP request; `None` if the URI is invalid.
-pub(super) fn request(
+pub(super) fn build_request(
     method: http::Method,
     address: &str,
     accept: &'static str,
@@ -253,26 +274,26 @@ pub(super) fn request(
     builder.body(content.map(|(_, body)| body).unwrap_or_default()).ok()
 }
 
-fn is_success(heard: &Heard) -> bool {
+fn is_success(heard: &RawResponse) -> bool {
     StatusCode::from_u16(heard.status).is_ok_and(|status| status.is_success())
 }
 
-fn answer(heard: Heard) -> Answer {
-    Answer { object: heard.body.unwrap_or_default(), warnings: heard.warnings }
+fn into_api_response(heard: RawResponse) -> ApiResponse {
+    ApiResponse { object: heard.body.unwrap_or_default(), warnings: heard.warnings }
 }
 
-fn lost(message: String) -> Lost {
-    Lost { unsent: false, untrusted: false, settled: false, message }
+fn transport_error(message: String) -> TransportError {
+    TransportError { unsent: false, untrusted: false, permanent: false, message }
 }
 
-fn overdue(patience: Duration) -> Lost {
-    lost(format!("nothing came within {} s", patience.as_secs_f32()))
+fn timeout_error(patience: Duration) -> TransportError {
+    transport_error(format!("nothing came within {} s", patience.as_secs_f32()))
 }
 
 /// Joins an error and its causes, removing text that an error repeats from its source.
-fn chain(error: &(dyn StdError + 'static)) -> String {
+fn format_error_chain(error: &(dyn StdError + 'static)) -> String {
     let mut texts = vec![error.to_string()];
-    texts.extend(crate::error_chain::of(error));
+    texts.extend(crate::error_chain::causes(error));
     let mut line = String::new();
     for (index, text) in texts.iter().enumerate() {
         let deeper = texts.get(index + 1).is_some_and(|next| text.ends_with(next.as_str()));
@@ -291,13 +312,13 @@ fn chain(error: &(dyn StdError + 'static)) -> String {
 
 /// The delay before the next attempt. Jitter derived from the URI spreads out requests that failed
 /// together.
-fn pause(request: &Request<Vec<u8>>, tries: u32, asked: Option<Duration>) -> Duration {
-    let most = PAUSE.saturating_mul(1 << tries.saturating_sub(1).min(6));
+fn backoff(request: &Request<Vec<u8>>, tries: u32, asked: Option<Duration>) -> Duration {
+    let most = INITIAL_BACKOFF.saturating_mul(1 << tries.saturating_sub(1).min(6));
     let mut hasher = DefaultHasher::new();
     (request.uri(), tries).hash(&mut hasher);
     let part = u32::try_from(hasher.finish() % 512).unwrap_or_default();
     let own = most / 2 + (most / 1024) * part;
-    asked.map_or(own, |asked| asked.min(LONGEST_ASKED) + own / 4)
+    asked.map_or(own, |asked| asked.min(MAX_RETRY_AFTER) + own / 4)
 }
 
 /// `Retry-After` in seconds; the API server gives no dates.
@@ -312,7 +333,7 @@ fn warnings(headers: &HeaderMap) -> Vec<String> {
     for value in headers.get_all(http::header::WARNING) {
         let value = String::from_utf8_lossy(value.as_bytes());
         let mut rest = value.trim_start();
-        while let Some(text) = warning(&mut rest) {
+        while let Some(text) = next_warning(&mut rest) {
             if !found.contains(&text) {
                 found.push(text);
             }
@@ -322,7 +343,7 @@ fn warnings(headers: &HeaderMap) -> Vec<String> {
 }
 
 /// Parses the next warning in a header value.
-fn warning(rest: &mut &str) -> Option<String> {
+fn next_warning(rest: &mut &str) -> Option<String> {
     let (_code_and_agent, after) = rest.split_once('"')?;
     let mut text = String::new();
     let mut letters = after.char_indices();
@@ -366,13 +387,13 @@ mod tests {
     }
 
     #[test]
-    fn a_pause_grows_and_what_the_server_asks_for_is_kept_to_within_a_limit() {
-        let ask = request(http::Method::GET, "/api", "application/json", None).unwrap();
+    fn backoff_grows_and_retry_after_is_capped() {
+        let ask = build_request(http::Method::GET, "/api", "application/json", None).unwrap();
         for (tries, least, most) in [(1, 50, 100), (3, 200, 400), (6, 1_600, 3_200)] {
-            let pause = pause(&ask, tries, None).as_millis();
+            let pause = backoff(&ask, tries, None).as_millis();
             assert!((least..=most).contains(&pause), "{tries}: {pause}");
         }
-        let asked = |seconds| pause(&ask, 1, Some(Duration::from_secs(seconds))).as_secs();
+        let asked = |seconds| backoff(&ask, 1, Some(Duration::from_secs(seconds))).as_secs();
         assert_eq!((asked(3), asked(100_000)), (3, 30));
     }
 }

@@ -2,8 +2,8 @@
 //! object back.
 
 use super::cluster::Cluster;
-use super::request::{Call, DryRun};
-use super::response::{Answer, Failure};
+use super::request::{DryRun, ObjectRequest};
+use super::response::{ApiError, ApiResponse};
 
 /// Write access to a cluster. Only the apply and ledger code may use it.
 #[derive(Clone, Debug)]
@@ -26,7 +26,7 @@ impl Writer {
     ///
     /// # Errors
     /// [`ApiError`].
-    pub async fn commit(&self, call: Call) -> Result<Answer, Failure> {
-        self.cluster.tell(&call.asked(DryRun::No)?).await
+    pub async fn commit(&self, call: ObjectRequest) -> Result<ApiResponse, ApiError> {
+        self.cluster.send_write(&call.prepare(DryRun::No)?).await
     }
 }

@@ -7,20 +7,20 @@ use serde_json::Value;
 use super::change_task::ChangeTask;
 use super::compare;
 use crate::document::ids::Pointer;
-use crate::plan::{diff, worse_as};
+use crate::plan::{diff, risk_increase_for};
 
 impl ChangeTask<'_> {
     /// Describes how an object exceeds the approved risk; `None` if it does not.
-    pub(super) fn grows_worse(&self, seen: &Value) -> Option<String> {
+    pub(super) fn describe_risk_increase(&self, seen: &Value) -> Option<String> {
         if !self.is_deferred() {
             return None;
         }
-        let worse = worse_as(self.change, self.facts, seen);
+        let worse = risk_increase_for(self.change, self.facts, seen);
         (!worse.is_empty()).then(|| worse.join(", "))
     }
 
     /// Describes the fields that the plan does not show; `None` if there are none.
-    pub(super) fn beyond(&self, seen: &Value) -> Option<String> {
+    pub(super) fn describe_added_fields(&self, seen: &Value) -> Option<String> {
         if !self.is_deferred() {
             return None;
         }
@@ -29,12 +29,12 @@ impl ChangeTask<'_> {
             more.filter(|field| field.before.is_none()).map(|field| field.path).collect();
         // List items, labels and annotations come first: they are usually injected, while plain
         // fields are usually API defaults.
-        more.sort_by_key(|path| !is_addition(path));
-        (!more.is_empty()).then(|| format!("the cluster added {}", compare::shown(&more)))
+        more.sort_by_key(|path| !is_likely_injected(path));
+        (!more.is_empty()).then(|| format!("the cluster added {}", compare::format_paths(&more)))
     }
 }
 
-fn is_addition(path: &Pointer) -> bool {
+fn is_likely_injected(path: &Pointer) -> bool {
     let segments: Vec<String> = path.segments().collect();
     let item = |text: &String| text.bytes().all(|digit| digit.is_ascii_digit());
     segments.last().is_some_and(item) || segments.iter().any(|segment| segment == "metadata")

@@ -14,8 +14,8 @@ use crate::document::operation::{Action, Operation, Patch};
 use crate::ledger::Recorded;
 use crate::manifest::{object, subset};
 use crate::plan::Plan;
-use crate::targets::kubernetes::client::{FIELD_MANAGER, Kinds, Place};
-use crate::targets::kubernetes::preview::{Lens, overwritten};
+use crate::targets::kubernetes::client::{FIELD_MANAGER, ObjectRef, ServedKinds};
+use crate::targets::kubernetes::preview::{Normalizer, overwritten_fields};
 
 /// What is done to an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,26 +29,31 @@ pub(super) enum Verb {
 
 /// What a write needs from the last read of its object.
 #[derive(Clone, Debug)]
-pub(super) struct Known {
+pub(super) struct LastRead {
     /// Normalizes the object. Depends on which other managers write to it.
-    pub(super) lens: Lens,
+    pub(super) lens: Normalizer,
     /// Its uid and version, if it has them; `None` if the object does not exist.
     pub(super) version: Option<Value>,
     /// The time of our last write, from `managedFields`.
-    pub(super) ours: Option<String>,
+    pub(super) last_write_time: Option<String>,
     /// Its `managedFields` with `kubectl`'s fields transferred to us, if the change needs that.
     pub(super) handover: Option<Value>,
 }
 
-impl Known {
-    pub(super) fn of(lens: Lens, live: Option<&Value>) -> Self {
-        Self { lens, version: live.map(version), ours: live.and_then(ours), handover: None }
+impl LastRead {
+    pub(super) fn new(lens: Normalizer, live: Option<&Value>) -> Self {
+        Self {
+            lens,
+            version: live.map(version_metadata),
+            last_write_time: live.and_then(last_write_time),
+            handover: None,
+        }
     }
 }
 
 /// The time of our last write to an object, from `managedFields`. Also `None` once other managers
 /// own all the fields that we wrote.
-pub(super) fn ours(live: &Value) -> Option<String> {
+pub(super) fn last_write_time(live: &Value) -> Option<String> {
     let entries = live.pointer("/metadata/managedFields")?.as_array()?.iter();
     let text = |entry: &Value, member: &str| Some(entry.get(member)?.as_str()?.to_owned());
     let own = entries.filter(|entry| text(entry, "manager").as_deref() == Some(FIELD_MANAGER));
@@ -56,7 +61,7 @@ pub(super) fn ours(live: &Value) -> Option<String> {
 }
 
 /// Reduces an object to its uid, version and generation.
-fn version(live: &Value) -> Value {
+fn version_metadata(live: &Value) -> Value {
     let of = |member: &str| live.get("metadata").and_then(|found| found.get(member)).cloned();
     let metadata = ["uid", "resourceVersion", "generation"]
         .into_iter()
@@ -85,11 +90,11 @@ pub(super) enum NextRequest {
 
 /// The progress of a change.
 #[derive(Debug)]
-pub(super) enum State {
+pub(super) enum TaskState {
     /// Not started, or finished.
     Idle,
     /// The object is being read again.
-    Looked(Recorded),
+    Rereading(Recorded),
     /// A dry run is in flight, for the given purpose.
     DryRunSent(Recorded, NextRequest),
     /// The fields of `kubectl` are being handed over.
@@ -97,9 +102,9 @@ pub(super) enum State {
     /// The write is in flight.
     Sent,
     /// Waiting for the deleted object to disappear.
-    Going(Recorded, std::time::Instant),
+    AwaitingDeletion(Recorded, std::time::Instant),
     /// Reading the object to learn whether an unanswered write took effect.
-    Doubted(UnansweredRequest),
+    ReadingBack(UnansweredRequest),
 }
 
 /// A write without a conclusive response.
@@ -121,24 +126,24 @@ pub(super) struct ChangeTask<'p> {
     /// The facts that its class is based on.
     pub(super) facts: &'p Facts,
     pub(super) verb: Verb,
-    pub(super) place: Option<Place>,
-    pub(super) known: Option<Known>,
-    pub(super) needs: VecDeque<NextRequest>,
-    pub(super) state: State,
+    pub(super) place: Option<ObjectRef>,
+    pub(super) last_read: Option<LastRead>,
+    pub(super) pending_requests: VecDeque<NextRequest>,
+    pub(super) state: TaskState,
     /// Field manager conflicts from the last unforced dry run.
-    pub(super) held: Vec<(String, String)>,
+    pub(super) conflicts: Vec<(String, String)>,
     /// How many times the object was read again because it had changed.
-    pub(super) looks: usize,
+    pub(super) rereads: usize,
     /// When the request was first postponed, for example by a busy or unreachable server.
-    pub(super) late: Option<std::time::Instant>,
+    pub(super) postponed_since: Option<std::time::Instant>,
     /// The uid of the object that a replacement has deleted.
-    pub(super) cleared: Option<String>,
+    pub(super) deleted_uid: Option<String>,
     /// The uid of the resulting object.
-    pub(super) made: Option<String>,
+    pub(super) result_uid: Option<String>,
     /// Whether it is known to be ready, or to be gone.
     pub(super) settled: bool,
     /// Whether the plan changes its CRD first, which may add defaults that could not be previewed.
-    pub(super) redefined: bool,
+    pub(super) crd_changed: bool,
 }
 
 impl<'p> ChangeTask<'p> {
@@ -146,15 +151,15 @@ impl<'p> ChangeTask<'p> {
     ///
     /// # Errors
     /// [`ClusterError::Plan`].
-    pub(super) fn all(plan: &'p Plan) -> Result<Vec<Vec<Self>>, ClusterError> {
+    pub(super) fn from_plan(plan: &'p Plan) -> Result<Vec<Vec<Self>>, ClusterError> {
         let document = plan.document();
         let changes: BTreeMap<&ResourceId, &Change> =
             document.effect.changes.iter().map(|change| (&change.id, change)).collect();
         let operations: BTreeMap<&Label, &Operation> =
             document.proposal.operations.iter().map(|one| (&one.id, one)).collect();
-        let defined = defined(&document.effect.changes);
+        let defined = changed_crd_kinds(&document.effect.changes);
         let task = |id: &ResourceId| {
-            let odd = |what: &str| ClusterError::Plan(format!("{} {what}", object::words(id)));
+            let odd = |what: &str| ClusterError::Plan(format!("{} {what}", object::display_id(id)));
             let change = changes.get(id).ok_or_else(|| odd("is no change of the plan"))?;
             let operation = operations.get(&change.operation);
             let operation = operation.ok_or_else(|| odd("belongs to no operation"))?;
@@ -166,14 +171,14 @@ impl<'p> ChangeTask<'p> {
                 _ => return Err(odd("asks for steps that no object can take")),
             };
             let redefined = defined.contains(&(id.group.as_str(), id.kind.as_str()));
-            let task = Self::of(change, (operation, &document.effect.facts), verb);
-            Ok(Self { redefined, ..task })
+            let task = Self::new(change, (operation, &document.effect.facts), verb);
+            Ok(Self { crd_changed: redefined, ..task })
         };
         let wave = |ids: &Vec<ResourceId>| ids.iter().map(task).collect();
         document.effect.waves.iter().map(wave).collect()
     }
 
-    fn of(change: &'p Change, (operation, facts): (&'p Operation, &'p Facts), verb: Verb) -> Self {
+    fn new(change: &'p Change, (operation, facts): (&'p Operation, &'p Facts), verb: Verb) -> Self {
         Self {
             id: change.id.to_string(),
             change,
@@ -181,27 +186,27 @@ impl<'p> ChangeTask<'p> {
             facts,
             verb,
             place: None,
-            known: None,
-            needs: VecDeque::new(),
-            state: State::Idle,
-            held: Vec::new(),
-            looks: 0,
-            late: None,
-            cleared: None,
-            made: None,
+            last_read: None,
+            pending_requests: VecDeque::new(),
+            state: TaskState::Idle,
+            conflicts: Vec::new(),
+            rereads: 0,
+            postponed_since: None,
+            deleted_uid: None,
+            result_uid: None,
             settled: false,
-            redefined: false,
+            crd_changed: false,
         }
     }
 
     /// Resolves the kind. If the cluster serves only another version, uses that one so that the
     /// object can be read.
-    pub(super) fn find(&mut self, kinds: &Kinds) {
+    pub(super) fn resolve_kind(&mut self, kinds: &ServedKinds) {
         let resource = &self.change.resource;
         let kind = kinds
             .find(&resource.api_version, &resource.kind)
             .or_else(|| kinds.preferred(resource.group(), &resource.kind));
-        self.place = kind.map(|kind| Place {
+        self.place = kind.map(|kind| ObjectRef {
             kind: kind.clone(),
             namespace: resource.namespace.clone(),
             name: resource.name.clone(),
@@ -211,20 +216,20 @@ impl<'p> ChangeTask<'p> {
     /// Whether the cluster serves its kind in the version that is written.
     pub(super) fn is_served(&self) -> bool {
         let resource = &self.change.resource;
-        self.place.as_ref().is_some_and(|Place { kind, .. }| {
+        self.place.as_ref().is_some_and(|ObjectRef { kind, .. }| {
             resource.api_version.rsplit('/').next() == Some(kind.version.as_str())
         })
     }
 
     /// Whether the result could not be fully previewed at plan time.
     pub(super) fn is_deferred(&self) -> bool {
-        self.redefined || self.change.preview.state == PreviewState::Deferred
+        self.crd_changed || self.change.preview.state == PreviewState::Deferred
     }
 
     /// Whether the object is unmodified since this apply last compared it.
     pub(super) fn is_same_version(&self, live: &Value) -> bool {
-        let known = self.known.as_ref().and_then(|known| known.version.as_ref());
-        known == Some(&version(live))
+        let known = self.last_read.as_ref().and_then(|known| known.version.as_ref());
+        known == Some(&version_metadata(live))
     }
 
     /// Whether its object is a Job that the cluster deletes once it has finished.
@@ -243,14 +248,14 @@ impl<'p> ChangeTask<'p> {
     pub(super) fn deletes(&self) -> bool {
         match self.verb {
             Verb::Delete => true,
-            Verb::Replace => self.cleared.is_none(),
+            Verb::Replace => self.deleted_uid.is_none(),
             Verb::Create | Verb::Update => false,
         }
     }
 
     /// Whether it changes more than metadata, which increments `generation` on objects that have
     /// one. The generation of a PriorityClass never changes.
-    pub(super) fn is_counted(&self) -> bool {
+    pub(super) fn bumps_generation(&self) -> bool {
         let Change { before, after, .. } = self.change;
         let members = |object| {
             let members = Value::as_object(object).into_iter().flatten();
@@ -271,14 +276,14 @@ impl<'p> ChangeTask<'p> {
     }
 
     /// Describes how a patch's field manager conflicts differ from the planned ones.
-    pub(super) fn takes_otherwise(&self, live: &Value) -> Option<String> {
+    pub(super) fn describe_conflict_drift(&self, live: &Value) -> Option<String> {
         let Change { before, after, force, .. } = self.change;
-        let held = overwritten(&self.operation.action, live, before, after);
-        if self.is_patch() { field_managers::differ(force, &held) } else { None }
+        let held = overwritten_fields(&self.operation.action, live, before, after);
+        if self.is_patch() { field_managers::describe_difference(force, &held) } else { None }
     }
 
     /// Whether a generic rejection might just mean that the object has changed.
-    pub(super) fn is_vague(&self) -> bool {
+    pub(super) fn has_ambiguous_errors(&self) -> bool {
         match &self.operation.action {
             // A failed `test` looks like any other invalid request.
             Action::Patch(body) => matches!(body.patch, Patch::Operations(_)),
@@ -291,10 +296,10 @@ impl<'p> ChangeTask<'p> {
     }
 
     /// All requests that the change needs, in order. With `again`, the dry run is repeated.
-    pub(super) fn needed(&self, again: bool) -> VecDeque<NextRequest> {
+    pub(super) fn required_requests(&self, again: bool) -> VecDeque<NextRequest> {
         let mut needs = VecDeque::new();
         if !self.deletes() {
-            let handed = self.known.as_ref().is_some_and(|known| known.handover.is_some());
+            let handed = self.last_read.as_ref().is_some_and(|known| known.handover.is_some());
             if handed {
                 needs.push_back(NextRequest::Handover);
             }
@@ -304,7 +309,7 @@ impl<'p> ChangeTask<'p> {
             if takes {
                 needs.push_back(NextRequest::ConflictCheck);
             }
-            if again || handed || takes || self.is_deferred() || self.cleared.is_some() {
+            if again || handed || takes || self.is_deferred() || self.deleted_uid.is_some() {
                 needs.push_back(NextRequest::DryRun);
             }
         }
@@ -318,17 +323,17 @@ impl<'p> ChangeTask<'p> {
     }
 
     /// The paths at which a result differs from the plan.
-    pub(super) fn differs(&self, seen: &Value) -> Vec<crate::document::ids::Pointer> {
+    pub(super) fn differing_paths(&self, seen: &Value) -> Vec<crate::document::ids::Pointer> {
         if self.is_deferred() {
             return subset::missing(&self.change.after, seen);
         }
-        compare::differences_but(&self.change.after, seen, &self.change.unknown)
+        compare::differences_ignoring(&self.change.after, seen, &self.change.unknown)
     }
 
     /// Whether an object is the planned result plus only new fields, such as controllers add (a
     /// claim's volume, a pod's node). This proves that the change was made only if it is known to
     /// have started.
-    pub(super) fn has_grown(&self, seen: &Value) -> bool {
+    pub(super) fn only_gained_fields(&self, seen: &Value) -> bool {
         if self.is_deferred() {
             return false;
         }
@@ -338,13 +343,13 @@ impl<'p> ChangeTask<'p> {
     }
 
     /// The object's name in messages, such as `Deployment shop/web`.
-    pub(super) fn words(&self) -> String {
-        object::words(&self.change.id)
+    pub(super) fn display_name(&self) -> String {
+        object::display_id(&self.change.id)
     }
 }
 
 /// The group and kind of each CRD that a plan writes.
-fn defined(changes: &[Change]) -> BTreeSet<(&str, &str)> {
+fn changed_crd_kinds(changes: &[Change]) -> BTreeSet<(&str, &str)> {
     let definitions = changes.iter().filter(|change| {
         (change.id.group.as_str(), change.id.kind.as_str())
             == ("apiextensions.k8s.io", "CustomResourceDefinition")

@@ -8,7 +8,7 @@ use crate::plan::diff;
 use crate::targets::kubernetes::preview::remove;
 
 /// How many paths a message lists; the rest are counted.
-const SHOWN: usize = 5;
+const MAX_LISTED_PATHS: usize = 5;
 
 /// Digest of a masked, normalized object; `None` if it is null or has no canonical form.
 pub(super) fn digest(object: &Value) -> Option<Digest> {
@@ -29,7 +29,11 @@ pub(super) fn differences(planned: &Value, found: &Value) -> Vec<Pointer> {
 }
 
 /// Like [`differences`], but ignores the server-generated fields in `unknown`.
-pub(super) fn differences_but(planned: &Value, found: &Value, unknown: &[Pointer]) -> Vec<Pointer> {
+pub(super) fn differences_ignoring(
+    planned: &Value,
+    found: &Value,
+    unknown: &[Pointer],
+) -> Vec<Pointer> {
     if unknown.is_empty() {
         return differences(planned, found);
     }
@@ -52,13 +56,13 @@ pub(super) fn additions(
 }
 
 /// Formats paths for a message.
-pub(super) fn shown(paths: &[Pointer]) -> String {
+pub(super) fn format_paths(paths: &[Pointer]) -> String {
     let name = |path: &Pointer| match path.as_str() {
         "" => "the object as a whole".to_owned(),
         path => path.to_owned(),
     };
-    let mut words: Vec<String> = paths.iter().take(SHOWN).map(name).collect();
-    let rest = paths.len().saturating_sub(SHOWN);
+    let mut words: Vec<String> = paths.iter().take(MAX_LISTED_PATHS).map(name).collect();
+    let rest = paths.len().saturating_sub(MAX_LISTED_PATHS);
     if rest > 0 {
         words.push(format!("{rest} more"));
     }
@@ -76,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn two_objects_differ_where_their_documents_do() {
+    fn objects_are_compared_in_canonical_form() {
         assert!(differences(&json!({"a": 1}), &json!({"a": 1.0})).is_empty());
         let (a, b) = (json!({"a": {"b": 1}, "c": 1}), json!({"a": {"b": 2}, "d": 1}));
         assert_eq!(texts(&differences(&a, &b)), ["/a/b", "/c", "/d"]);
@@ -84,14 +88,14 @@ mod tests {
     }
 
     #[test]
-    fn what_only_the_cluster_decides_is_passed_over() {
+    fn server_generated_fields_are_ignored() {
         let planned = json!({"spec": {"ports": [{"port": 80}]}});
         let found = json!({"spec": {
             "clusterIP": "10.0.0.1", "ports": [{"port": 80, "nodePort": 30001}]}});
         let unknown = ["/spec/clusterIP", "/spec/ports/0/nodePort"].map(|at| at.parse().unwrap());
-        assert!(differences_but(&planned, &found, &unknown).is_empty());
+        assert!(differences_ignoring(&planned, &found, &unknown).is_empty());
         assert_eq!(
-            texts(&differences_but(&planned, &found, &unknown[..1])),
+            texts(&differences_ignoring(&planned, &found, &unknown[..1])),
             ["/spec/ports/0/nodePort"]
         );
     }

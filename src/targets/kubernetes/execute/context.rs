@@ -2,29 +2,30 @@
 
 use serde_json::{Value, json};
 
-use super::Patience;
-use super::change_task::{ChangeTask, Known};
+use super::ApplyTimeouts;
+use super::change_task::{ChangeTask, LastRead};
 use crate::config::KubernetesTarget;
 use crate::document::effect::Change;
-use crate::targets::kubernetes::client::{Call, Cluster, Failure, Place};
+use crate::targets::kubernetes::client::{ApiError, Cluster, ObjectRef, ObjectRequest};
 use crate::targets::kubernetes::preview::{
-    Lens, REPLICAS, Reach, call, deletion, is_aggregated, patched, shown,
+    ClusterConnection, Normalizer, REPLICAS, delete_request, is_aggregated, json_patch_request,
+    mask_object, operation_request,
 };
 
 /// A cluster connection and the secrets to send over it.
 #[derive(Clone, Copy)]
 pub(super) struct ClusterContext<'r> {
     pub(super) target: &'r KubernetesTarget,
-    pub(super) reach: &'r Reach,
+    pub(super) connection: &'r ClusterConnection,
     pub(super) cluster: &'r Cluster,
-    pub(super) patience: Patience,
+    pub(super) timeouts: ApplyTimeouts,
 }
 
 impl ClusterContext<'_> {
     /// The normalizer for a change's live object. It keeps the replica count if the plan does.
-    pub(super) fn lens(&self, task: &ChangeTask<'_>, live: Option<&Value>) -> Lens {
+    pub(super) fn normalizer(&self, task: &ChangeTask<'_>, live: Option<&Value>) -> Normalizer {
         let action = &task.operation.action;
-        let lens = Lens::of(self.target, action, live);
+        let lens = Normalizer::new(self.target, action, live);
         let Some(live) = live else { return lens };
         let Change { before, after, .. } = task.change;
         let planned = if before.is_null() { after } else { before };
@@ -35,14 +36,14 @@ impl ClusterContext<'_> {
     ///
     /// # Errors
     /// A message if it cannot be masked.
-    pub(super) fn seen(
+    pub(super) fn normalize_and_mask(
         &self,
         task: &ChangeTask<'_>,
-        lens: &Lens,
+        lens: &Normalizer,
         object: &Value,
     ) -> Result<Value, String> {
         let (action, resource) = (&task.operation.action, &task.change.resource);
-        let mut seen = lens.look(object);
+        let mut seen = lens.normalize(object);
         if is_aggregated(&seen)
             && let Some(members) = seen.as_object_mut()
         {
@@ -51,65 +52,73 @@ impl ClusterContext<'_> {
             let planned = task.change.after.get("rules");
             members.extend(planned.map(|rules| ("rules".to_owned(), rules.clone())));
         }
-        shown(self.reach.vault(), action, resource, seen)
+        mask_object(self.connection.vault(), action, resource, seen)
     }
 
     /// Builds the request that transfers `kubectl`'s fields to us.
     ///
     /// # Errors
     /// A message if the request cannot be built.
-    pub(super) fn handover(&self, place: &Place, known: &Known) -> Result<Call, String> {
+    pub(super) fn handover_request(
+        &self,
+        place: &ObjectRef,
+        known: &LastRead,
+    ) -> Result<ObjectRequest, String> {
         let (Some(live), Some(managed)) = (&known.version, &known.handover) else {
             return Err("there is no object whose fields could be handed over".to_owned());
         };
         let path = "/metadata/managedFields";
-        patched(place, live, vec![json!({"op": "replace", "path": path, "value": managed})])
+        json_patch_request(
+            place,
+            live,
+            vec![json!({"op": "replace", "path": path, "value": managed})],
+        )
     }
 
     /// Builds the request for a change, conditional on the version that was read.
     ///
     /// # Errors
     /// A message if the request cannot be built.
-    pub(super) fn call(
+    pub(super) fn change_request(
         &self,
         task: &ChangeTask<'_>,
-        place: &Place,
+        place: &ObjectRef,
         live: Option<&Value>,
         force: bool,
-    ) -> Result<Call, String> {
-        call(&task.operation.action, place, live, force, self.reach.vault())
+    ) -> Result<ObjectRequest, String> {
+        operation_request(&task.operation.action, place, live, force, self.connection.vault())
     }
 
     /// Builds the deletion that starts a replacement.
     ///
     /// # Errors
     /// A message if the request cannot be built.
-    pub(super) fn deletion(
+    pub(super) fn delete_request(
         &self,
         task: &ChangeTask<'_>,
-        place: &Place,
+        place: &ObjectRef,
         live: &Value,
-    ) -> Result<Call, String> {
+    ) -> Result<ObjectRequest, String> {
         let propagation = task.change.propagation;
         let propagation =
             propagation.ok_or("the plan does not say what becomes of what the object owns")?;
-        deletion(place, live, propagation)
+        delete_request(place, live, propagation)
     }
 
     /// Describes a failure, with secrets redacted.
-    pub(super) fn said(&self, failure: &Failure) -> String {
-        let vault = self.reach.vault();
+    pub(super) fn describe_failure(&self, failure: &ApiError) -> String {
+        let vault = self.connection.vault();
         match failure {
-            Failure::Refused(refused) if refused.message.is_empty() => {
-                vault.filter(&refused.to_string())
+            ApiError::Refused(refused) if refused.message.is_empty() => {
+                vault.redact(&refused.to_string())
             }
-            Failure::Refused(refused) => vault.filter(&format!("{refused}: {}", refused.message)),
-            Failure::Unanswered(unanswered) => vault.filter(&unanswered.to_string()),
+            ApiError::Refused(refused) => vault.redact(&format!("{refused}: {}", refused.message)),
+            ApiError::Unanswered(unanswered) => vault.redact(&unanswered.to_string()),
         }
     }
 
     /// Redacts secrets in text from the cluster.
-    pub(super) fn filter(&self, text: &str) -> String {
-        self.reach.vault().filter(text)
+    pub(super) fn redact(&self, text: &str) -> String {
+        self.connection.vault().redact(text)
     }
 }

@@ -13,19 +13,19 @@ pub enum WriteError {
     Unrecorded,
     /// The request could not be built.
     #[error("nothing was sent: {0}")]
-    Unmade(String),
+    RequestNotBuilt(String),
     /// The read or dry run just before the write failed.
     #[error("nothing was sent: {0}")]
-    Unseen(String),
+    PreflightFailed(String),
     /// The dry run just before the write differs from the plan.
     #[error("nothing was sent: the dry run now gives another result than was planned, at {0}")]
     PreviewChanged(String),
     /// The result would exceed the approved risk.
     #[error("nothing was sent: the cluster would make more of it than was approved: {0}")]
-    Worse(String),
+    PreviewExceedsPlan(String),
     /// The field manager conflicts differ from the planned ones.
     #[error("nothing was sent: {0}")]
-    Taken(String),
+    ConflictsChanged(String),
     /// The cluster rejected the write.
     #[error("the cluster refused the write: {0}")]
     Refused(String),
@@ -37,51 +37,51 @@ pub enum WriteError {
     Undone,
     /// It was written, and the result is not what was planned.
     #[error("it was written, and the result differs from the plan at {0}")]
-    Differs(String),
+    ResultDiffers(String),
     /// It was written, and the result exceeds the approved risk.
     #[error("it was written, and the cluster made more of it than was approved: {0}")]
-    Grown(String),
+    ResultExceedsPlan(String),
     /// It was written, but the result could not be checked.
     #[error("it was written, and the result cannot be compared with the plan: {0}")]
-    Unread(String),
+    ResultUnverified(String),
     /// Whether it was written is not known.
     #[error("whether it was written is not known: {0}")]
     Unknown(String),
     /// A replacement deleted the object but did not recreate it.
     #[error("it was deleted, and not created again: {0}")]
-    Halved(String),
+    DeletedNotRecreated(String),
     /// An internal error.
     #[error(
         "it was broken off by a fault of this program, and whether it was written is not known"
     )]
-    Broken,
+    Internal,
 }
 
 /// Whether a failed write modified the object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Touched {
+pub(super) enum SideEffect {
     No,
     Yes,
     Unknown,
 }
 
 impl WriteError {
-    pub(super) fn touched(&self) -> Touched {
+    pub(super) fn side_effect(&self) -> SideEffect {
         match self {
             Self::Unrecorded
-            | Self::Unmade(_)
-            | Self::Unseen(_)
+            | Self::RequestNotBuilt(_)
+            | Self::PreflightFailed(_)
             | Self::PreviewChanged(_)
-            | Self::Worse(_)
-            | Self::Taken(_)
+            | Self::PreviewExceedsPlan(_)
+            | Self::ConflictsChanged(_)
             | Self::Refused(_)
-            | Self::Lost(_) => Touched::No,
+            | Self::Lost(_) => SideEffect::No,
             Self::Undone
-            | Self::Differs(_)
-            | Self::Grown(_)
-            | Self::Unread(_)
-            | Self::Halved(_) => Touched::Yes,
-            Self::Unknown(_) | Self::Broken => Touched::Unknown,
+            | Self::ResultDiffers(_)
+            | Self::ResultExceedsPlan(_)
+            | Self::ResultUnverified(_)
+            | Self::DeletedNotRecreated(_) => SideEffect::Yes,
+            Self::Unknown(_) | Self::Internal => SideEffect::Unknown,
         }
     }
 }
@@ -91,7 +91,7 @@ impl WriteError {
 pub enum ClusterError {
     /// It is unreachable, or is not the pinned cluster.
     #[error(transparent)]
-    Unreached(Box<ObserveError>),
+    Connect(Box<ObserveError>),
     /// It rejected a request.
     #[error("{0}")]
     Refused(String),
@@ -100,7 +100,7 @@ pub enum ClusterError {
     Unanswered(String),
     /// It does not serve a kind that the plan uses.
     #[error("it does not serve {kind} of {api_version}")]
-    Unserved {
+    KindNotServed {
         /// The kind.
         kind: String,
         /// Its group and version.
@@ -111,5 +111,5 @@ pub enum ClusterError {
     Plan(String),
     /// A task on the connection's thread panicked. No input should cause this.
     #[error("it was broken off by a fault of this program")]
-    Broken,
+    Internal,
 }

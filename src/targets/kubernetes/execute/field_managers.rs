@@ -6,38 +6,38 @@
 use std::collections::BTreeSet;
 
 use crate::document::effect::Forced;
-use crate::targets::kubernetes::client::{Failure, Reason};
+use crate::targets::kubernetes::client::{ApiError, StatusReason};
 
 /// The conflicting fields (in the server's notation) and their managers from a failed dry run;
 /// `None` if it failed for another reason.
-pub(super) fn of(failure: &Failure) -> Option<Vec<(String, String)>> {
+pub(super) fn conflicts(failure: &ApiError) -> Option<Vec<(String, String)>> {
     match failure.reason() {
-        Some(Reason::Conflict(held)) => Some(held.clone()),
+        Some(StatusReason::Conflict(held)) => Some(held.clone()),
         Some(
-            Reason::Changed
-            | Reason::OtherObject
-            | Reason::Exists
-            | Reason::Absent
-            | Reason::NamespaceAbsent
-            | Reason::NamespaceEnding
-            | Reason::KindAbsent
-            | Reason::Immutable(_)
-            | Reason::Invalid
-            | Reason::Malformed
-            | Reason::NoDryRun
-            | Reason::Forbidden
-            | Reason::Denied
-            | Reason::Unauthorized
-            | Reason::Busy
-            | Reason::Expired
-            | Reason::Other,
+            StatusReason::Changed
+            | StatusReason::OtherObject
+            | StatusReason::Exists
+            | StatusReason::Absent
+            | StatusReason::NamespaceAbsent
+            | StatusReason::NamespaceEnding
+            | StatusReason::KindAbsent
+            | StatusReason::Immutable(_)
+            | StatusReason::Invalid
+            | StatusReason::Malformed
+            | StatusReason::NoDryRun
+            | StatusReason::Forbidden
+            | StatusReason::Denied
+            | StatusReason::Unauthorized
+            | StatusReason::Busy
+            | StatusReason::Expired
+            | StatusReason::Other,
         )
         | None => None,
     }
 }
 
 /// Describes how the current conflicts differ from the planned ones.
-pub(super) fn differ(planned: &[Forced], held: &[Forced]) -> Option<String> {
+pub(super) fn describe_difference(planned: &[Forced], held: &[Forced]) -> Option<String> {
     let planned: BTreeSet<&Forced> = planned.iter().collect();
     let held: BTreeSet<&Forced> = held.iter().collect();
     let words = |one: &&Forced| format!("{} of {:?}", one.path, one.manager);

@@ -6,59 +6,61 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::send::{Ask, Sent, send};
-use crate::targets::kubernetes::client::{Answer, Call, Cluster, Failure, Kind, Place, Writer};
+use super::send::{RecordedWrite, WriteResponse, send};
+use crate::targets::kubernetes::client::{
+    ApiError, ApiResponse, Cluster, Kind, ObjectRef, ObjectRequest, Writer,
+};
 
 /// The result of a request.
 #[derive(Debug)]
 pub(super) enum Response {
     /// The object, or `None` if it does not exist.
-    Found(Result<Option<Value>, Failure>),
+    Get(Result<Option<Value>, ApiError>),
     /// The listed objects.
-    Listed(Result<Vec<Value>, Failure>),
+    List(Result<Vec<Value>, ApiError>),
     /// The result of a dry run.
-    DryRun(Result<Answer, Failure>),
+    DryRun(Result<ApiResponse, ApiError>),
     /// The result of a write.
-    Sent(Box<Sent>),
+    Write(Box<WriteResponse>),
     /// The task was aborted by an internal error.
-    Broken,
+    Aborted,
 }
 
 /// A GET that is sent after a delay.
 #[derive(Debug)]
-pub(super) struct Look {
+pub(super) struct DelayedGet {
     /// The delay.
     pub(super) after: Duration,
-    pub(super) place: Place,
+    pub(super) place: ObjectRef,
 }
 
 /// The requests in flight.
 pub(super) struct InFlightRequests {
     writer: Writer,
-    tell: Sender<(usize, Response)>,
-    told: Receiver<(usize, Response)>,
-    under_way: usize,
+    sender: Sender<(usize, Response)>,
+    receiver: Receiver<(usize, Response)>,
+    pending: usize,
 }
 
 /// Delivers the result of one request, or [`Response::Aborted`] if it is dropped first.
-struct Reply {
-    tell: Sender<(usize, Response)>,
+struct ResponseSender {
+    sender: Sender<(usize, Response)>,
     at: usize,
     open: bool,
 }
 
-impl Reply {
-    fn tell(mut self, told: Response) {
+impl ResponseSender {
+    fn deliver(mut self, told: Response) {
         self.open = false;
         // The receiver is only gone if the caller no longer needs the result.
-        let _asked = self.tell.send((self.at, told));
+        let _asked = self.sender.send((self.at, told));
     }
 }
 
-impl Drop for Reply {
+impl Drop for ResponseSender {
     fn drop(&mut self) {
         if self.open {
-            let _asked = self.tell.send((self.at, Response::Broken));
+            let _asked = self.sender.send((self.at, Response::Aborted));
         }
     }
 }
@@ -66,41 +68,41 @@ impl Drop for Reply {
 impl InFlightRequests {
     pub(super) fn new(cluster: &Cluster) -> Self {
         let (tell, told) = channel();
-        Self { writer: Writer::of(cluster), tell, told, under_way: 0 }
+        Self { writer: Writer::of(cluster), sender: tell, receiver: told, pending: 0 }
     }
 
     /// The number of requests whose results have not been returned yet.
-    pub(super) fn under_way(&self) -> usize {
-        self.under_way
+    pub(super) fn pending(&self) -> usize {
+        self.pending
     }
 
     /// Starts a GET for item `at`.
-    pub(super) fn look(&mut self, at: usize, Look { after, place }: Look) {
+    pub(super) fn get(&mut self, at: usize, DelayedGet { after, place }: DelayedGet) {
         self.start(at, |writer| async move {
             if !after.is_zero() {
                 tokio::time::sleep(after).await;
             }
-            Response::Found(writer.cluster().get(&place).await)
+            Response::Get(writer.cluster().get(&place).await)
         });
     }
 
     /// Starts listing a kind in a namespace. The result is reported for item `at`.
     pub(super) fn list(&mut self, at: usize, (kind, namespace): (Kind, String)) {
         self.start(at, |writer| async move {
-            Response::Listed(writer.cluster().list(&kind, &namespace).await)
+            Response::List(writer.cluster().list(&kind, &namespace).await)
         });
     }
 
     /// Starts a dry run for item `at`.
-    pub(super) fn dry_run(&mut self, at: usize, call: Call) {
+    pub(super) fn dry_run(&mut self, at: usize, call: ObjectRequest) {
         self.start(at, |writer| async move {
-            Response::DryRun(writer.cluster().dry_run().ask(call).await)
+            Response::DryRun(writer.cluster().dry_run().send(call).await)
         });
     }
 
     /// Starts a write for item `at`.
-    pub(super) fn send(&mut self, at: usize, ask: Ask) {
-        self.start(at, |writer| async move { Response::Sent(Box::new(send(&writer, ask).await)) });
+    pub(super) fn send(&mut self, at: usize, ask: RecordedWrite) {
+        self.start(at, |writer| async move { Response::Write(Box::new(send(&writer, ask).await)) });
     }
 
     fn start<F: Future<Output = Response> + Send + 'static>(
@@ -108,21 +110,21 @@ impl InFlightRequests {
         at: usize,
         work: impl FnOnce(Writer) -> F,
     ) {
-        self.under_way += 1;
-        let reply = Reply { tell: self.tell.clone(), at, open: true };
+        self.pending += 1;
+        let reply = ResponseSender { sender: self.sender.clone(), at, open: true };
         let work = work(self.writer.clone());
         // The task is detached. `reply` reports how it ended, even if the thread has stopped.
-        self.writer.cluster().begin(async move { reply.tell(work.await) });
+        self.writer.cluster().spawn(async move { reply.deliver(work.await) });
     }
 
     /// The next completed request; `None` on timeout or if none is in flight.
     pub(super) fn next(&mut self, within: Duration) -> Option<(usize, Response)> {
-        if self.under_way == 0 {
+        if self.pending == 0 {
             return None;
         }
-        match self.told.recv_timeout(within) {
+        match self.receiver.recv_timeout(within) {
             Ok(told) => {
-                self.under_way -= 1;
+                self.pending -= 1;
                 Some(told)
             }
             // The channel cannot disconnect, because `self` holds a sender.

@@ -28,10 +28,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant as Monotonic};
 
-use super::client::{Cluster, Failure, Kinds};
-use super::preview::{ClusterTarget, Reach};
-use crate::apply::report::{Report, Stop};
-use crate::apply::{Execute, Run};
+use super::client::{ApiError, Cluster, ServedKinds};
+use super::preview::{ClusterConnection, ClusterTarget};
+use crate::apply::report::{Report, StopReason};
+use crate::apply::{Execute, ExecuteContext};
 use crate::config::KubernetesTarget;
 use crate::document::ids::Label;
 use crate::document::statement::ApprovalId;
@@ -42,137 +42,148 @@ use crate::plan::Plan;
 use change_task::ChangeTask;
 use context::ClusterContext;
 use drift::EarlierAttempts;
-use preflight::{is_open, namespaces, survey};
+use preflight::{check_namespaces, check_objects, is_pending};
 
 pub use error::{ClusterError, WriteError};
 pub use rollout_status::{Readiness, readiness};
-pub use send::{Ask, Sent, send};
+pub use send::{RecordedWrite, WriteResponse, send};
 
 /// Timeouts and polling intervals that the plan does not specify.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Patience {
+pub struct ApplyTimeouts {
     /// An older dry run is repeated just before the write.
-    pub previewed: Duration,
+    pub max_preview_age: Duration,
     /// After this long, a request that had no effect will have none: an API server gives one up
     /// after 34 seconds (k8s.io/apiserver, `requestTimeoutUpperBound`).
-    pub settles: Duration,
+    pub request_lifetime: Duration,
     /// How long to keep retrying an unresponsive or busy cluster.
-    pub silence: Duration,
+    pub max_outage: Duration,
     /// The minimum interval between reads of the same object.
-    pub shortest: Duration,
+    pub min_poll_interval: Duration,
     /// The maximum interval between reads of the same object.
-    pub longest: Duration,
+    pub max_poll_interval: Duration,
 }
 
-impl Patience {
+impl ApplyTimeouts {
     /// The delay until the next read. It grows with the time already spent waiting.
-    fn pause(&self, since: Monotonic) -> Duration {
-        (since.elapsed() / 4).clamp(self.shortest, self.longest)
+    fn poll_interval(&self, since: Monotonic) -> Duration {
+        (since.elapsed() / 4).clamp(self.min_poll_interval, self.max_poll_interval)
     }
 }
 
-impl Default for Patience {
+impl Default for ApplyTimeouts {
     fn default() -> Self {
         Self {
-            previewed: Duration::from_secs(60),
-            settles: Duration::from_secs(40),
-            silence: Duration::from_secs(120),
-            shortest: Duration::from_millis(250),
-            longest: Duration::from_secs(5),
+            max_preview_age: Duration::from_secs(60),
+            request_lifetime: Duration::from_secs(40),
+            max_outage: Duration::from_secs(120),
+            min_poll_interval: Duration::from_millis(250),
+            max_poll_interval: Duration::from_secs(5),
         }
     }
 }
 
 /// The cluster that a plan is executed on.
 #[derive(Clone, Copy)]
-pub struct Place<'a> {
+pub struct ExecutionTarget<'a> {
     /// The target, from the trusted configuration.
     pub target: &'a KubernetesTarget,
     /// The connection to its cluster.
-    pub reach: &'a Reach,
+    pub connection: &'a ClusterConnection,
     /// Timeouts and polling intervals.
-    pub patience: Patience,
+    pub timeouts: ApplyTimeouts,
 }
 
 impl Execute for ClusterTarget<'_> {
-    fn execute(&self, plan: &Plan, run: &Run<'_>) -> Report {
-        execute(plan, run, self.place())
+    fn execute(&self, plan: &Plan, run: &ExecuteContext<'_>) -> Report {
+        execute(plan, run, self.execution_target())
     }
 
-    fn abandoned(&self, plan: &Plan, _attempts: &[ApprovalId], _ledger: &Ledger) -> Report {
-        given_up(plan, self.place())
+    fn report_abandoned(&self, plan: &Plan, _attempts: &[ApprovalId], _ledger: &Ledger) -> Report {
+        report_abandoned(plan, self.execution_target())
     }
 }
 
 impl ClusterTarget<'_> {
-    fn place(&self) -> Place<'_> {
-        Place { target: self.target, reach: &self.reach, patience: Patience::default() }
+    fn execution_target(&self) -> ExecutionTarget<'_> {
+        ExecutionTarget {
+            target: self.target,
+            connection: &self.connection,
+            timeouts: ApplyTimeouts::default(),
+        }
     }
 }
 
 /// Executes the changes of a plan. `run` determines whether this resumes an earlier attempt.
-pub fn execute(plan: &Plan, run: &Run<'_>, place: Place<'_>) -> Report {
+pub fn execute(plan: &Plan, run: &ExecuteContext<'_>, place: ExecutionTarget<'_>) -> Report {
     let ids = plan.document().effect.waves.iter().flatten();
     let mut report = Report::new(ids.map(ToString::to_string));
-    if let Err(stop) = go(plan, run, place, &mut report) {
-        report.stopped(stop);
+    if let Err(stop) = execute_waves(plan, run, place, &mut report) {
+        report.set_stop(stop);
     }
     report
 }
 
 /// Reports which objects abandoned attempts wrote, which they did not, and which match neither
 /// state. Changes nothing.
-pub fn given_up(plan: &Plan, place: Place<'_>) -> Report {
+pub fn report_abandoned(plan: &Plan, place: ExecutionTarget<'_>) -> Report {
     let ids = plan.document().effect.waves.iter().flatten();
     let mut report = Report::new(ids.map(ToString::to_string));
     let past = EarlierAttempts { resumes: true, begun: true, done: false };
-    let mut begun = match Begun::of(plan, place) {
+    let mut begun = match PlanExecution::prepare(plan, place) {
         Ok(begun) => begun,
         Err(stop) => {
-            report.unseen(&stop);
-            report.stopped(stop);
+            report.mark_all_unread(&stop);
+            report.set_stop(stop);
             return report;
         }
     };
-    match survey(&mut begun.tasks, begun.context, &|_| past, &mut report) {
+    match check_objects(&mut begun.tasks, begun.context, &|_| past, &mut report) {
         // Drift is reported per object and does not prevent abandoning the apply.
-        Ok(()) | Err(Stop::Stale { .. }) => {}
-        Err(stop) => report.stopped(stop),
+        Ok(()) | Err(StopReason::Stale { .. }) => {}
+        Err(stop) => report.set_stop(stop),
     }
     report
 }
 
 /// A plan that is prepared for execution.
-struct Begun<'p> {
+struct PlanExecution<'p> {
     tasks: Vec<ChangeTask<'p>>,
     waves: Vec<std::ops::Range<usize>>,
     context: ClusterContext<'p>,
-    kinds: Arc<Kinds>,
+    kinds: Arc<ServedKinds>,
 }
 
-impl<'p> Begun<'p> {
-    fn of(plan: &'p Plan, place: Place<'p>) -> Result<Self, Stop> {
-        let Place { target, reach, patience } = place;
+impl<'p> PlanExecution<'p> {
+    fn prepare(plan: &'p Plan, place: ExecutionTarget<'p>) -> Result<Self, StopReason> {
+        let ExecutionTarget { target, connection: reach, timeouts: patience } = place;
         let (mut tasks, mut waves) = (Vec::new(), Vec::new());
-        for wave in ChangeTask::all(plan).map_err(cluster)? {
+        for wave in ChangeTask::from_plan(plan).map_err(cluster_stop)? {
             let first = tasks.len();
             tasks.extend(wave);
             waves.push(first..tasks.len());
         }
         let reached = reach.cluster(target);
-        let reached = reached.map_err(|error| cluster(ClusterError::Unreached(Box::new(error))))?;
-        let context = ClusterContext { target, reach, cluster: reached, patience };
-        let kinds = served(context, |cluster| async move { cluster.kinds().await })?;
+        let reached =
+            reached.map_err(|error| cluster_stop(ClusterError::Connect(Box::new(error))))?;
+        let context =
+            ClusterContext { target, connection: reach, cluster: reached, timeouts: patience };
+        let kinds = discover_kinds(context, |cluster| async move { cluster.kinds().await })?;
         for task in &mut tasks {
-            task.find(&kinds);
+            task.resolve_kind(&kinds);
         }
         Ok(Self { tasks, waves, context, kinds })
     }
 }
 
-fn go(plan: &Plan, run: &Run<'_>, place: Place<'_>, report: &mut Report) -> Result<(), Stop> {
-    let looked = Begun::of(plan, place).and_then(|begun| {
-        namespaces(plan, &begun.tasks, &begun.kinds, begun.context)?;
+fn execute_waves(
+    plan: &Plan,
+    run: &ExecuteContext<'_>,
+    place: ExecutionTarget<'_>,
+    report: &mut Report,
+) -> Result<(), StopReason> {
+    let looked = PlanExecution::prepare(plan, place).and_then(|begun| {
+        check_namespaces(plan, &begun.tasks, &begun.kinds, begun.context)?;
         Ok(begun)
     });
     let mut begun = match looked {
@@ -180,7 +191,7 @@ fn go(plan: &Plan, run: &Run<'_>, place: Place<'_>, report: &mut Report) -> Resu
         Err(stop) => {
             if !run.spent.begun_before().is_empty() {
                 // Writes that earlier attempts started may have taken effect, and were not checked.
-                report.took_effect();
+                report.mark_changed();
             }
             return Err(stop);
         }
@@ -190,37 +201,37 @@ fn go(plan: &Plan, run: &Run<'_>, place: Place<'_>, report: &mut Report) -> Resu
         begun: run.spent.begun_before().contains(&task.id),
         done: run.spent.done_before().contains(&task.id),
     };
-    survey(&mut begun.tasks, begun.context, &past, report)?;
+    check_objects(&mut begun.tasks, begun.context, &past, report)?;
     // A resumed apply has not repeated the dry runs.
     let previewed = (!run.resumes()).then(Monotonic::now);
     for (index, of) in begun.waves.clone().into_iter().enumerate() {
-        if of.clone().any(|at| is_open(report, at)) {
-            let needed = needed_by(&begun.tasks, of.clone());
-            ready(&mut begun, needed, run, report)?;
-            (run.recheck)(index).map_err(|found| Stop::Facts { found })?;
+        if of.clone().any(|at| is_pending(report, at)) {
+            let needed = wave_prerequisites(&begun.tasks, of.clone());
+            wait_until_ready(&mut begun, needed, run, report)?;
+            (run.recheck)(index).map_err(|found| StopReason::RelatedObjectsChanged { found })?;
             if index > 0 {
-                placed(plan, &begun, run, report)?;
+                recheck_namespaces(plan, &begun, run, report)?;
             }
-            find(&mut begun, of.clone(), run)?;
-            write::write(run, &mut begun, of, report, previewed)?;
+            wait_for_kinds(&mut begun, of.clone(), run)?;
+            write::write_wave(run, &mut begun, of, report, previewed)?;
         }
     }
     let all = (0..begun.tasks.len()).collect();
-    ready(&mut begun, all, run, report)?;
+    wait_until_ready(&mut begun, all, run, report)?;
     let made = |at: usize| report.fate(at) == Some(Fate::Written);
     match (0..begun.tasks.len()).any(made) {
-        true => placed(plan, &begun, run, report),
+        true => recheck_namespaces(plan, &begun, run, report),
         false => Ok(()),
     }
 }
 
 /// Waits until these tasks are ready, and marks them so that they are not awaited again.
-fn ready(
-    begun: &mut Begun<'_>,
+fn wait_until_ready(
+    begun: &mut PlanExecution<'_>,
     these: Vec<usize>,
-    run: &Run<'_>,
+    run: &ExecuteContext<'_>,
     report: &mut Report,
-) -> Result<(), Stop> {
+) -> Result<(), StopReason> {
     wait::wait(run, begun.context, &begun.tasks, &these, report)?;
     for at in these {
         if let Some(task) = begun.tasks.get_mut(at) {
@@ -233,7 +244,7 @@ fn ready(
 /// The earlier changes that must be ready before a wave starts. These are only its dependencies,
 /// since others may be waiting for this wave. A wave that deletes needs all earlier changes, as any
 /// of them may take the deleted object's place.
-fn needed_by(tasks: &[ChangeTask<'_>], wave: std::ops::Range<usize>) -> Vec<usize> {
+fn wave_prerequisites(tasks: &[ChangeTask<'_>], wave: std::ops::Range<usize>) -> Vec<usize> {
     let of_wave = tasks.get(wave.clone()).unwrap_or_default();
     let deletes = of_wave.iter().any(|task| task.verb == change_task::Verb::Delete);
     let names: BTreeSet<&Label> =
@@ -249,23 +260,28 @@ fn needed_by(tasks: &[ChangeTask<'_>], wave: std::ops::Range<usize>) -> Vec<usiz
 
 /// Rechecks the namespaces in which objects are created. A create request identifies its namespace
 /// by name, not uid, so it may have gone to a recreated namespace, which was not approved.
-fn placed(plan: &Plan, begun: &Begun<'_>, run: &Run<'_>, report: &mut Report) -> Result<(), Stop> {
-    let (since, patience) = (Monotonic::now(), begun.context.patience);
+fn recheck_namespaces(
+    plan: &Plan,
+    begun: &PlanExecution<'_>,
+    run: &ExecuteContext<'_>,
+    report: &mut Report,
+) -> Result<(), StopReason> {
+    let (since, patience) = (Monotonic::now(), begun.context.timeouts);
     let stop = loop {
-        match namespaces(plan, &begun.tasks, &begun.kinds, begun.context) {
+        match check_namespaces(plan, &begun.tasks, &begun.kinds, begun.context) {
             Ok(()) => return Ok(()),
-            Err(Stop::Cluster(error))
+            Err(StopReason::Cluster(error))
                 if matches!(error.downcast_ref(), Some(ClusterError::Unanswered(_)))
-                    && since.elapsed() < patience.silence
-                    && run.wanted().is_ok() =>
+                    && since.elapsed() < patience.max_outage
+                    && run.ensure_not_interrupted().is_ok() =>
             {
-                std::thread::sleep(patience.pause(since));
+                std::thread::sleep(patience.poll_interval(since));
             }
             Err(stop) => break stop,
         }
     };
-    let other = if let Stop::Stale { item, .. } = &stop { Some(item) } else { None };
-    if other.is_none() && (0..begun.tasks.len()).any(|at| is_open(report, at)) {
+    let other = if let StopReason::Stale { item, .. } = &stop { Some(item) } else { None };
+    if other.is_none() && (0..begun.tasks.len()).any(|at| is_pending(report, at)) {
         // There is no evidence of drift, and the unwritten changes already show a partial apply.
         return Err(stop);
     }
@@ -274,11 +290,11 @@ fn placed(plan: &Plan, begun: &Begun<'_>, run: &Run<'_>, report: &mut Report) ->
         let there = other.is_none_or(|item| *item == format!("Namespace {namespace}"));
         if there && !namespace.is_empty() && report.fate(at) == Some(Fate::Written) {
             let why = "it may stand in another namespace than the one that it was planned for";
-            report.failed(at, None, why.to_owned());
+            report.mark_failed(at, None, why.to_owned());
             if other.is_some() {
-                report.took_effect();
+                report.mark_changed();
             } else {
-                report.lost_sight();
+                report.mark_indeterminate();
             }
         }
     }
@@ -286,48 +302,55 @@ fn placed(plan: &Plan, begun: &Begun<'_>, run: &Run<'_>, report: &mut Report) ->
 }
 
 /// How long a kind may take to be served once its definition is established.
-const SERVED: Duration = Duration::from_secs(30);
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Waits until the cluster serves a wave's kinds, which an earlier wave may have defined.
-fn find(begun: &mut Begun<'_>, of: std::ops::Range<usize>, run: &Run<'_>) -> Result<(), Stop> {
+fn wait_for_kinds(
+    begun: &mut PlanExecution<'_>,
+    of: std::ops::Range<usize>,
+    run: &ExecuteContext<'_>,
+) -> Result<(), StopReason> {
     let since = Monotonic::now();
     loop {
         let unserved = |task: &&ChangeTask<'_>| !task.is_served();
         let Some(task) = begun.tasks.get(of.clone()).into_iter().flatten().find(unserved) else {
             return Ok(());
         };
-        if since.elapsed() >= SERVED {
+        if since.elapsed() >= DISCOVERY_TIMEOUT {
             let resource = &task.change.resource;
             let (kind, api_version) = (resource.kind.clone(), resource.api_version.clone());
-            return Err(cluster(ClusterError::Unserved { kind, api_version }));
+            return Err(cluster_stop(ClusterError::KindNotServed { kind, api_version }));
         }
-        run.wanted()?;
-        let kinds = served(begun.context, |cluster| async move { cluster.kinds_again().await })?;
+        run.ensure_not_interrupted()?;
+        let kinds =
+            discover_kinds(begun.context, |cluster| async move { cluster.refresh_kinds().await })?;
         let missing = begun.tasks.get_mut(of.clone()).into_iter().flatten();
         let mut left = false;
         for task in missing.filter(|task| !task.is_served()) {
-            task.find(&kinds);
+            task.resolve_kind(&kinds);
             left |= !task.is_served();
         }
         if left {
-            std::thread::sleep(begun.context.patience.shortest);
+            std::thread::sleep(begun.context.timeouts.min_poll_interval);
         }
     }
 }
 
 /// Runs a discovery request.
-fn served<F>(
+fn discover_kinds<F>(
     context: ClusterContext<'_>,
     ask: impl FnOnce(Cluster) -> F,
-) -> Result<Arc<Kinds>, Stop>
+) -> Result<Arc<ServedKinds>, StopReason>
 where
-    F: Future<Output = Result<Arc<Kinds>, Failure>> + Send + 'static,
+    F: Future<Output = Result<Arc<ServedKinds>, ApiError>> + Send + 'static,
 {
     let found = context.cluster.run(ask(context.cluster.clone()));
-    let found = found.ok_or_else(|| cluster(ClusterError::Broken))?;
-    found.map_err(|failure| cluster(ClusterError::Unanswered(context.said(&failure))))
+    let found = found.ok_or_else(|| cluster_stop(ClusterError::Internal))?;
+    found.map_err(|failure| {
+        cluster_stop(ClusterError::Unanswered(context.describe_failure(&failure)))
+    })
 }
 
-fn cluster(error: ClusterError) -> Stop {
-    Stop::Cluster(Box::new(error))
+fn cluster_stop(error: ClusterError) -> StopReason {
+    StopReason::Cluster(Box::new(error))
 }

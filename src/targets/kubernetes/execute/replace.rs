@@ -6,74 +6,75 @@ use std::time::{Duration, Instant as Monotonic};
 use serde_json::Value;
 
 use super::change_task::uid;
-use super::change_task::{Known, State};
+use super::change_task::{LastRead, TaskState};
 use super::error::WriteError;
-use super::in_flight::Look;
+use super::in_flight::DelayedGet;
 use super::write::WaveWriter;
 use crate::ledger::Recorded;
-use crate::targets::kubernetes::client::Failure;
+use crate::targets::kubernetes::client::ApiError;
 
 impl WaveWriter<'_, '_, '_> {
     /// Starts polling until a deleted object is gone.
-    pub(super) fn going(&mut self, at: usize, recorded: Recorded, after: Duration) {
+    pub(super) fn await_deletion(&mut self, at: usize, recorded: Recorded, after: Duration) {
         let Some(task) = self.tasks.get_mut(at) else { return };
         let since = Monotonic::now();
-        task.state = State::Going(recorded, since);
+        task.state = TaskState::AwaitingDeletion(recorded, since);
         if let Some(place) = task.place.clone() {
-            self.in_flight.look(at, Look { after, place });
+            self.in_flight.get(at, DelayedGet { after, place });
         }
     }
 
     /// Handles one poll of the deleted object.
-    pub(super) fn gone(
+    pub(super) fn on_deletion_checked(
         &mut self,
         at: usize,
         recorded: Recorded,
         since: Monotonic,
-        found: Result<Option<Value>, Failure>,
+        found: Result<Option<Value>, ApiError>,
     ) {
         let context = self.context;
         let Some(task) = self.tasks.get_mut(at) else { return };
         let patience = Duration::from_secs(u64::from(task.operation.wait.timeout_seconds));
         let why = match found {
-            Ok(None) => return self.created(at, recorded),
-            Ok(Some(live)) if uid(&live) != task.cleared => {
+            Ok(None) => return self.create_replacement(at, recorded),
+            Ok(Some(live)) if uid(&live) != task.deleted_uid => {
                 let why = "another object has its name now".to_owned();
-                return self.failed(at, WriteError::Halved(why));
+                return self.fail(at, WriteError::DeletedNotRecreated(why));
             }
-            Ok(Some(live)) => still_there(&live),
-            Err(failure) => context.said(&failure),
+            Ok(Some(live)) => describe_pending_deletion(&live),
+            Err(failure) => context.describe_failure(&failure),
         };
         if self.stop.is_none()
-            && let Err(stop) = self.run.may_begin()
+            && let Err(stop) = self.run.ensure_may_write()
         {
             self.stop = Some(stop);
         }
         if self.stop.is_some() {
-            return self.abandoned(at);
+            return self.abandon(at);
         }
         if since.elapsed() >= patience {
-            return self.failed(at, WriteError::Halved(why));
+            return self.fail(at, WriteError::DeletedNotRecreated(why));
         }
-        (self.run.progress)(&format!("waiting until {} is gone: {why}", task.words()));
-        task.state = State::Going(recorded, since);
+        (self.run.progress)(&format!("waiting until {} is gone: {why}", task.display_name()));
+        task.state = TaskState::AwaitingDeletion(recorded, since);
         if let Some(place) = task.place.clone() {
-            self.in_flight.look(at, Look { after: self.context.patience.pause(since), place });
+            self.in_flight
+                .get(at, DelayedGet { after: self.context.timeouts.poll_interval(since), place });
         }
     }
 
     /// Creates the replacement, now that its name is free.
-    pub(super) fn created(&mut self, at: usize, recorded: Recorded) {
+    pub(super) fn create_replacement(&mut self, at: usize, recorded: Recorded) {
         let context = self.context;
         let Some(task) = self.tasks.get_mut(at) else { return };
-        task.known = Some(Known::of(context.lens(task, None), None));
-        task.needs = task.needed(true);
-        self.go_on(at, recorded);
+        task.last_read = Some(LastRead::new(context.normalizer(task, None), None));
+        task.pending_requests = task.required_requests(true);
+        self.send_next(at, recorded);
     }
 }
 
 /// Describes why a deleted object still exists.
-pub(super) fn still_there(live: &Value) -> String {
+pub(super) fn describe_pending_deletion(live: &Value) -> String {
     let finalizers = live.pointer("/metadata/finalizers").and_then(Value::as_array);
     let names: Vec<&str> = finalizers.into_iter().flatten().filter_map(Value::as_str).collect();
     match names.as_slice() {

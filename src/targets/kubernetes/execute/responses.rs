@@ -5,138 +5,148 @@ use std::time::{Duration, Instant as Monotonic};
 
 use serde_json::Value;
 
-use super::change_task::{ChangeTask, Known, NextRequest, State, UnansweredRequest, Verb, uid};
+use super::change_task::{
+    ChangeTask, LastRead, NextRequest, TaskState, UnansweredRequest, Verb, uid,
+};
 use super::compare;
-use super::drift::{EarlierAttempts, Standing, judge};
+use super::drift::{EarlierAttempts, LiveState, classify_live_state};
 use super::error::WriteError;
 use super::field_managers;
 use super::in_flight::Response;
 use super::rollout_status::{Readiness, readiness};
-use super::send::Sent;
+use super::send::WriteResponse;
 use super::write::WaveWriter;
-use crate::apply::report::Stop;
+use crate::apply::report::StopReason;
 use crate::ledger::Recorded;
-use crate::targets::kubernetes::client::{Answer, Failure, LONGEST_ASKED, Reason};
+use crate::targets::kubernetes::client::{ApiError, ApiResponse, MAX_RETRY_AFTER, StatusReason};
 use crate::targets::kubernetes::model::is_kubectl;
-use crate::targets::kubernetes::preview::forced;
+use crate::targets::kubernetes::preview::resolve_conflicts;
 
 /// How long an API server may keep using an old CRD after accepting the new one.
-const REDEFINES: Duration = Duration::from_secs(30);
+const CRD_PROPAGATION_TIMEOUT: Duration = Duration::from_secs(30);
 /// How many times an object that keeps changing is read and compared again.
-const LOOKS: usize = 4;
+const MAX_REREADS: usize = 4;
 
 impl WaveWriter<'_, '_, '_> {
-    pub(super) fn heard(&mut self, at: usize, told: Response) {
+    pub(super) fn on_response(&mut self, at: usize, told: Response) {
         let Some(task) = self.tasks.get_mut(at) else { return };
-        let state = std::mem::replace(&mut task.state, State::Idle);
+        let state = std::mem::replace(&mut task.state, TaskState::Idle);
         match (state, told) {
-            (State::Looked(recorded), Response::Found(found)) => self.found(at, recorded, found),
-            (State::DryRunSent(recorded, need), Response::DryRun(answer)) => {
+            (TaskState::Rereading(recorded), Response::Get(found)) => {
+                self.on_reread(at, recorded, found)
+            }
+            (TaskState::DryRunSent(recorded, need), Response::DryRun(answer)) => {
                 self.on_dry_run(at, recorded, need, answer);
             }
-            (State::Sent, Response::Sent(sent)) => self.answered(at, *sent),
-            (State::HandingOver, Response::Sent(sent)) => self.handed_over(at, *sent),
-            (State::Going(recorded, since), Response::Found(found)) => {
-                self.gone(at, recorded, since, found);
+            (TaskState::Sent, Response::Write(sent)) => self.on_write_response(at, *sent),
+            (TaskState::HandingOver, Response::Write(sent)) => self.on_handover(at, *sent),
+            (TaskState::AwaitingDeletion(recorded, since), Response::Get(found)) => {
+                self.on_deletion_checked(at, recorded, since, found);
             }
-            (State::Doubted(doubt), Response::Found(found)) => self.read_back(at, doubt, found),
-            (State::Doubted(_), _) => {
-                self.doubts = self.doubts.saturating_sub(1);
-                self.failed(at, WriteError::Broken);
+            (TaskState::ReadingBack(doubt), Response::Get(found)) => {
+                self.on_read_back(at, doubt, found)
             }
-            (State::Sent, _) => self.failed(at, WriteError::Broken),
+            (TaskState::ReadingBack(_), _) => {
+                self.unknown_outcomes = self.unknown_outcomes.saturating_sub(1);
+                self.fail(at, WriteError::Internal);
+            }
+            (TaskState::Sent, _) => self.fail(at, WriteError::Internal),
             (
-                State::Idle
-                | State::Looked(_)
-                | State::DryRunSent(..)
-                | State::HandingOver
-                | State::Going(..),
-                Response::Found(_)
-                | Response::Listed(_)
+                TaskState::Idle
+                | TaskState::Rereading(_)
+                | TaskState::DryRunSent(..)
+                | TaskState::HandingOver
+                | TaskState::AwaitingDeletion(..),
+                Response::Get(_)
+                | Response::List(_)
                 | Response::DryRun(_)
-                | Response::Sent(_)
-                | Response::Broken,
+                | Response::Write(_)
+                | Response::Aborted,
             ) => {
                 let why = "it was broken off by a fault of this program".to_owned();
-                self.failed(at, WriteError::Unseen(why));
+                self.fail(at, WriteError::PreflightFailed(why));
             }
         }
     }
 
     /// Handles the response to a handover of `kubectl`'s fields, which changes only ownership.
-    fn handed_over(&mut self, at: usize, Sent { recorded, answer }: Sent) {
+    fn on_handover(&mut self, at: usize, WriteResponse { recorded, answer }: WriteResponse) {
         let context = self.context;
         let Some(task) = self.tasks.get_mut(at) else { return };
         match answer {
-            Ok(Answer { object, .. }) => {
-                task.late = None;
-                task.known = Some(Known::of(context.lens(task, Some(&object)), Some(&object)));
-                self.go_on(at, recorded);
+            Ok(ApiResponse { object, .. }) => {
+                task.postponed_since = None;
+                task.last_read =
+                    Some(LastRead::new(context.normalizer(task, Some(&object)), Some(&object)));
+                self.send_next(at, recorded);
             }
             // Whether or not it took effect, reading the object shows what is still needed.
-            Err(Failure::Unanswered(lost)) if !lost.unsent => {
-                if self.looked_again(at, recorded).is_some() {
-                    self.failed(at, WriteError::Unseen(context.filter(&lost.to_string())));
+            Err(ApiError::Unanswered(lost)) if !lost.unsent => {
+                if self.try_reread(at, recorded).is_some() {
+                    self.fail(at, WriteError::PreflightFailed(context.redact(&lost.to_string())));
                 }
             }
             Err(failure) => {
-                let Some(recorded) = self.later(at, recorded, &failure) else { return };
-                self.dry_run_failed(at, recorded, &failure);
+                let Some(recorded) = self.try_postpone(at, recorded, &failure) else { return };
+                self.on_dry_run_failed(at, recorded, &failure);
             }
         }
     }
 
     /// Handles the new read of an object that had changed.
-    fn found(&mut self, at: usize, recorded: Recorded, found: Result<Option<Value>, Failure>) {
+    fn on_reread(&mut self, at: usize, recorded: Recorded, found: Result<Option<Value>, ApiError>) {
         let (context, again) = (self.context, self.is_preview_old());
         let Some(task) = self.tasks.get_mut(at) else { return };
         let live = match found {
             Ok(live) => live,
             Err(failure) => {
-                if self.still_later(at, recorded, &failure).is_some() {
-                    self.failed(at, WriteError::Unseen(context.said(&failure)));
+                if self.try_postpone_preflight(at, recorded, &failure).is_some() {
+                    self.fail(at, WriteError::PreflightFailed(context.describe_failure(&failure)));
                 }
                 return;
             }
         };
-        if task.cleared.is_some() {
+        if task.deleted_uid.is_some() {
             return match live {
                 None => {
-                    self.created(at, recorded);
+                    self.create_replacement(at, recorded);
                 }
                 Some(_) => {
                     let why = "another object has its name now".to_owned();
-                    self.failed(at, WriteError::Refused(why));
+                    self.fail(at, WriteError::Refused(why));
                 }
             };
         }
-        match judge(task, live.as_ref(), EarlierAttempts::NONE, context) {
-            Ok(Standing::Before(known)) => {
-                task.known = Some(known);
-                task.needs = task.needed(again);
-                self.go_on(at, recorded);
+        match classify_live_state(task, live.as_ref(), EarlierAttempts::NONE, context) {
+            Ok(LiveState::Before(known)) => {
+                task.last_read = Some(known);
+                task.pending_requests = task.required_requests(again);
+                self.send_next(at, recorded);
             }
-            Ok(Standing::Other(found)) => {
-                let stop = Stop::Stale { item: task.words(), found };
-                let stop = self.report.refused(at, stop);
+            Ok(LiveState::Drifted(found)) => {
+                let stop = StopReason::Stale { item: task.display_name(), found };
+                let stop = self.report.mark_refused(at, stop);
                 self.stop.get_or_insert(stop);
             }
             Ok(
-                Standing::After(_) | Standing::Going | Standing::Cleared(_) | Standing::Clearing,
-            ) => self.failed(at, WriteError::Broken),
-            Err(why) => self.failed(at, WriteError::Unseen(why)),
+                LiveState::After(_)
+                | LiveState::Terminating
+                | LiveState::DeletedForReplacement(_)
+                | LiveState::TerminatingForReplacement,
+            ) => self.fail(at, WriteError::Internal),
+            Err(why) => self.fail(at, WriteError::PreflightFailed(why)),
         }
     }
 
     /// Reads and compares the object again because its version changed. Returns the record instead
     /// once `MAX_REREADS` is reached.
-    pub(super) fn looked_again(&mut self, at: usize, recorded: Recorded) -> Option<Recorded> {
+    pub(super) fn try_reread(&mut self, at: usize, recorded: Recorded) -> Option<Recorded> {
         let task = self.tasks.get_mut(at)?;
-        if task.looks >= LOOKS {
+        if task.rereads >= MAX_REREADS {
             return Some(recorded);
         }
-        task.looks += 1;
-        self.look(at, recorded, Duration::ZERO);
+        task.rereads += 1;
+        self.reread(at, recorded, Duration::ZERO);
         None
     }
 
@@ -145,124 +155,137 @@ impl WaveWriter<'_, '_, '_> {
         at: usize,
         recorded: Recorded,
         need: NextRequest,
-        answer: Result<Answer, Failure>,
+        answer: Result<ApiResponse, ApiError>,
     ) {
         let context = self.context;
         let Some(task) = self.tasks.get_mut(at) else { return };
         match (need, answer) {
             (NextRequest::ConflictCheck, answer) => {
-                task.held = match &answer {
+                task.conflicts = match &answer {
                     Ok(_) => Vec::new(),
-                    Err(failure) => match field_managers::of(failure) {
+                    Err(failure) => match field_managers::conflicts(failure) {
                         Some(held) => held,
-                        None => return self.dry_run_failed(at, recorded, failure),
+                        None => return self.on_dry_run_failed(at, recorded, failure),
                     },
                 };
-                self.go_on(at, recorded);
+                self.send_next(at, recorded);
             }
             (NextRequest::Handover | NextRequest::DryRun | NextRequest::Write, Err(failure)) => {
-                self.dry_run_failed(at, recorded, &failure);
+                self.on_dry_run_failed(at, recorded, &failure);
             }
             (
                 NextRequest::Handover | NextRequest::DryRun | NextRequest::Write,
-                Ok(Answer { object, .. }),
+                Ok(ApiResponse { object, .. }),
             ) => {
-                let Some(known) = &task.known else { return self.failed(at, WriteError::Broken) };
-                let mut held = forced(&task.held, &object);
+                let Some(known) = &task.last_read else {
+                    return self.fail(at, WriteError::Internal);
+                };
+                let mut held = resolve_conflicts(&task.conflicts, &object);
                 if task.is_deferred() {
                     let planned = &task.change.force;
                     held.retain(|field| !is_kubectl(&field.manager) || planned.contains(field));
                 }
                 // A patch's conflicts were already checked when the object was read.
                 if !task.is_patch()
-                    && let Some(why) = field_managers::differ(&task.change.force, &held)
+                    && let Some(why) =
+                        field_managers::describe_difference(&task.change.force, &held)
                 {
-                    return self.failed(at, WriteError::Taken(why));
+                    return self.fail(at, WriteError::ConflictsChanged(why));
                 }
-                match context.seen(task, &known.lens, &object) {
-                    Err(why) => self.failed(at, WriteError::Unseen(why)),
-                    Ok(seen) => match task.differs(&seen) {
-                        differs if differs.is_empty() => match task.grows_worse(&seen) {
-                            None => self.go_on(at, recorded),
-                            Some(why) => self.failed(at, WriteError::Worse(why)),
+                match context.normalize_and_mask(task, &known.lens, &object) {
+                    Err(why) => self.fail(at, WriteError::PreflightFailed(why)),
+                    Ok(seen) => match task.differing_paths(&seen) {
+                        differs if differs.is_empty() => match task.describe_risk_increase(&seen) {
+                            None => self.send_next(at, recorded),
+                            Some(why) => self.fail(at, WriteError::PreviewExceedsPlan(why)),
                         },
-                        differs => {
-                            self.failed(at, WriteError::PreviewChanged(compare::shown(&differs)))
-                        }
+                        differs => self
+                            .fail(at, WriteError::PreviewChanged(compare::format_paths(&differs))),
                     },
                 }
             }
         }
     }
 
-    fn dry_run_failed(&mut self, at: usize, recorded: Recorded, failure: &Failure) {
-        let mut recorded = self.still_later(at, recorded, failure);
+    fn on_dry_run_failed(&mut self, at: usize, recorded: Recorded, failure: &ApiError) {
+        let mut recorded = self.try_postpone_preflight(at, recorded, failure);
         if self.may_have_changed(at, failure)
             && let Some(held) = recorded.take()
         {
-            recorded = self.looked_again(at, held);
+            recorded = self.try_reread(at, held);
         }
         if recorded.is_some() {
-            let said = self.context.said(failure);
-            self.failed(at, WriteError::Unseen(said));
+            let said = self.context.describe_failure(failure);
+            self.fail(at, WriteError::PreflightFailed(said));
         }
     }
 
     /// Whether a rejection might just mean that the object's version changed.
-    fn may_have_changed(&self, at: usize, failure: &Failure) -> bool {
+    fn may_have_changed(&self, at: usize, failure: &ApiError) -> bool {
         match failure.reason() {
-            Some(Reason::Changed | Reason::OtherObject | Reason::Exists | Reason::Absent) => true,
-            Some(Reason::Invalid | Reason::Other | Reason::Malformed) => {
-                self.tasks.get(at).is_some_and(ChangeTask::is_vague)
+            Some(
+                StatusReason::Changed
+                | StatusReason::OtherObject
+                | StatusReason::Exists
+                | StatusReason::Absent,
+            ) => true,
+            Some(StatusReason::Invalid | StatusReason::Other | StatusReason::Malformed) => {
+                self.tasks.get(at).is_some_and(ChangeTask::has_ambiguous_errors)
             }
             // An outdated version can also cause conflicts, so read the object again once.
-            Some(Reason::Conflict(_)) => self.tasks.get(at).is_some_and(|task| task.looks == 0),
+            Some(StatusReason::Conflict(_)) => {
+                self.tasks.get(at).is_some_and(|task| task.rereads == 0)
+            }
             Some(
-                Reason::NamespaceAbsent
-                | Reason::NamespaceEnding
-                | Reason::KindAbsent
-                | Reason::Immutable(_)
-                | Reason::NoDryRun
-                | Reason::Forbidden
-                | Reason::Denied
-                | Reason::Unauthorized
-                | Reason::Busy
-                | Reason::Expired,
+                StatusReason::NamespaceAbsent
+                | StatusReason::NamespaceEnding
+                | StatusReason::KindAbsent
+                | StatusReason::Immutable(_)
+                | StatusReason::NoDryRun
+                | StatusReason::Forbidden
+                | StatusReason::Denied
+                | StatusReason::Unauthorized
+                | StatusReason::Busy
+                | StatusReason::Expired,
             )
             | None => false,
         }
     }
 
-    fn answered(&mut self, at: usize, Sent { recorded, answer }: Sent) {
+    fn on_write_response(&mut self, at: usize, WriteResponse { recorded, answer }: WriteResponse) {
         match answer {
-            Ok(Answer { object, .. }) => {
+            Ok(ApiResponse { object, .. }) => {
                 let Some(task) = self.tasks.get_mut(at) else { return };
-                task.late = None;
+                task.postponed_since = None;
                 match task.deletes() {
-                    true => self.deleted(at, recorded),
-                    false => self.resulted(at, recorded, &object),
+                    true => self.on_deleted(at, recorded),
+                    false => self.check_result(at, recorded, &object),
                 }
             }
-            Err(Failure::Unanswered(unanswered)) if !unanswered.unsent => {
-                let why = self.context.filter(&unanswered.to_string());
-                self.doubts += 1;
+            Err(ApiError::Unanswered(unanswered)) if !unanswered.unsent => {
+                let why = self.context.redact(&unanswered.to_string());
+                self.unknown_outcomes += 1;
                 let since = Monotonic::now();
-                self.doubt(at, UnansweredRequest { recorded, since, why }, Duration::ZERO);
+                self.start_read_back(
+                    at,
+                    UnansweredRequest { recorded, since, why },
+                    Duration::ZERO,
+                );
             }
             Err(failure) => {
-                let mut recorded = self.later(at, recorded, &failure);
+                let mut recorded = self.try_postpone(at, recorded, &failure);
                 if self.may_have_changed(at, &failure)
                     && let Some(held) = recorded.take()
                 {
-                    recorded = self.looked_again(at, held);
+                    recorded = self.try_reread(at, held);
                 }
                 if recorded.is_some() {
-                    let said = self.context.said(&failure);
+                    let said = self.context.describe_failure(&failure);
                     let error = match failure {
-                        Failure::Refused(_) => WriteError::Refused(said),
-                        Failure::Unanswered(_) => WriteError::Lost(said),
+                        ApiError::Refused(_) => WriteError::Refused(said),
+                        ApiError::Unanswered(_) => WriteError::Lost(said),
                     };
-                    self.failed(at, error);
+                    self.fail(at, error);
                 }
             }
         }
@@ -271,100 +294,112 @@ impl WaveWriter<'_, '_, '_> {
     /// Postpones a request if the server was busy, unreachable or still using an old CRD. The retry
     /// starts over: it reads the object and checks that writing is still allowed. Returns the
     /// record if the request cannot be postponed.
-    fn later(&mut self, at: usize, recorded: Recorded, failure: &Failure) -> Option<Recorded> {
-        let silence = self.context.patience.silence;
+    fn try_postpone(
+        &mut self,
+        at: usize,
+        recorded: Recorded,
+        failure: &ApiError,
+    ) -> Option<Recorded> {
+        let silence = self.context.timeouts.max_outage;
         let (asked, most) = match failure {
-            Failure::Refused(no) if no.reason == Reason::Busy => {
+            ApiError::Refused(no) if no.reason == StatusReason::Busy => {
                 (no.retry_after.unwrap_or_default(), silence)
             }
-            Failure::Unanswered(lost) if lost.unsent && !lost.untrusted => {
+            ApiError::Unanswered(lost) if lost.unsent && !lost.untrusted => {
                 (Duration::ZERO, silence)
             }
-            Failure::Refused(_) if self.is_by_old_definition(at, failure) => {
-                (Duration::ZERO, REDEFINES.min(silence))
+            ApiError::Refused(_) if self.may_be_stale_crd(at, failure) => {
+                (Duration::ZERO, CRD_PROPAGATION_TIMEOUT.min(silence))
             }
-            Failure::Refused(_) | Failure::Unanswered(_) => return Some(recorded),
+            ApiError::Refused(_) | ApiError::Unanswered(_) => return Some(recorded),
         };
         if self.stop.is_none()
-            && let Err(stop) = self.run.may_begin()
+            && let Err(stop) = self.run.ensure_may_write()
         {
             self.stop = Some(stop);
         }
         if self.stop.is_some() {
-            self.abandoned(at);
+            self.abandon(at);
             return None;
         }
         let Some(task) = self.tasks.get_mut(at) else { return Some(recorded) };
-        let since = *task.late.get_or_insert_with(Monotonic::now);
-        let after = self.context.patience.pause(since).max(asked.min(LONGEST_ASKED));
+        let since = *task.postponed_since.get_or_insert_with(Monotonic::now);
+        let after = self.context.timeouts.poll_interval(since).max(asked.min(MAX_RETRY_AFTER));
         if since.elapsed() + after >= most {
             return Some(recorded);
         }
-        let (words, said) = (task.words(), self.context.said(failure));
+        let (words, said) = (task.display_name(), self.context.describe_failure(failure));
         (self.run.progress)(&format!("writing {words} a little later: {said}"));
-        self.look(at, recorded, after);
+        self.reread(at, recorded, after);
         None
     }
 
     /// The same for a read or dry run, if the write was already postponed or the CRD may be stale.
-    fn still_later(&mut self, at: usize, recorded: Recorded, why: &Failure) -> Option<Recorded> {
-        let was_late = self.tasks.get(at).is_some_and(|task| task.late.is_some());
-        match was_late || self.is_by_old_definition(at, why) {
-            true => self.later(at, recorded, why),
+    fn try_postpone_preflight(
+        &mut self,
+        at: usize,
+        recorded: Recorded,
+        why: &ApiError,
+    ) -> Option<Recorded> {
+        let was_late = self.tasks.get(at).is_some_and(|task| task.postponed_since.is_some());
+        match was_late || self.may_be_stale_crd(at, why) {
+            true => self.try_postpone(at, recorded, why),
             false => Some(recorded),
         }
     }
 
     /// Whether a rejection may be based on the old version of a CRD that this plan just changed.
-    fn is_by_old_definition(&self, at: usize, failure: &Failure) -> bool {
-        matches!(failure.reason(), Some(Reason::Invalid | Reason::Malformed))
-            && self.tasks.get(at).is_some_and(|task| task.redefined)
+    fn may_be_stale_crd(&self, at: usize, failure: &ApiError) -> bool {
+        matches!(failure.reason(), Some(StatusReason::Invalid | StatusReason::Malformed))
+            && self.tasks.get(at).is_some_and(|task| task.crd_changed)
     }
 
     /// Handles an accepted deletion.
-    pub(super) fn deleted(&mut self, at: usize, recorded: Recorded) {
+    pub(super) fn on_deleted(&mut self, at: usize, recorded: Recorded) {
         let Some(task) = self.tasks.get_mut(at) else { return };
         match task.verb {
             Verb::Replace => {
-                self.report.took_effect();
-                let uid = task.known.take().and_then(|known| uid(known.version.as_ref()?));
-                task.cleared = Some(uid.unwrap_or_default());
-                self.going(at, recorded, Duration::ZERO);
+                self.report.mark_changed();
+                let uid = task.last_read.take().and_then(|known| uid(known.version.as_ref()?));
+                task.deleted_uid = Some(uid.unwrap_or_default());
+                self.await_deletion(at, recorded, Duration::ZERO);
             }
             Verb::Create | Verb::Update | Verb::Delete => {
-                self.report.wrote(at, None);
-                self.noted(recorded);
+                self.report.mark_written(at, None);
+                self.record_done(recorded);
             }
         }
     }
 
     /// Handles a result that matches the plan, apart from fields that the cluster added.
-    pub(super) fn landed(&mut self, at: usize, recorded: Recorded, seen: &Value) {
-        match self.tasks.get(at).and_then(|task| task.grows_worse(seen)) {
-            None => self.wrote(at, recorded, seen),
-            Some(why) => self.failed_with(at, compare::digest(seen), WriteError::Grown(why)),
+    pub(super) fn on_applied(&mut self, at: usize, recorded: Recorded, seen: &Value) {
+        match self.tasks.get(at).and_then(|task| task.describe_risk_increase(seen)) {
+            None => self.mark_written(at, recorded, seen),
+            Some(why) => {
+                self.fail_with_digest(at, compare::digest(seen), WriteError::ResultExceedsPlan(why))
+            }
         }
     }
 
     /// Compares the object that a write returned with the plan.
-    fn resulted(&mut self, at: usize, recorded: Recorded, object: &Value) {
+    fn check_result(&mut self, at: usize, recorded: Recorded, object: &Value) {
         let context = self.context;
         let Some(task) = self.tasks.get_mut(at) else { return };
-        let Some(known) = &task.known else { return self.failed(at, WriteError::Broken) };
+        let Some(known) = &task.last_read else { return self.fail(at, WriteError::Internal) };
         let ready = readiness(object, Duration::ZERO);
-        task.made = uid(object);
-        match context.seen(task, &known.lens, object) {
-            Ok(seen) => match task.differs(&seen) {
+        task.result_uid = uid(object);
+        match context.normalize_and_mask(task, &known.lens, object) {
+            Ok(seen) => match task.differing_paths(&seen) {
                 differs if differs.is_empty() => {
                     task.settled = matches!(ready, Readiness::Ready | Readiness::Silent);
-                    self.landed(at, recorded, &seen);
+                    self.on_applied(at, recorded, &seen);
                 }
                 differs => {
-                    let error = WriteError::Differs(compare::shown(&differs));
-                    self.failed_with(at, compare::digest(&seen), error);
+                    let error = WriteError::ResultDiffers(compare::format_paths(&differs));
+                    self.fail_with_digest(at, compare::digest(&seen), error);
                 }
             },
-            Err(why) => self.failed(at, WriteError::Unread(why)),
+            Err(why) => self.fail(at, WriteError::ResultUnverified(why)),
         }
     }
 }

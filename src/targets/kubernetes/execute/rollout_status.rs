@@ -11,12 +11,12 @@ use serde_json::Value;
 use crate::manifest::object::is_builtin;
 
 /// A pod that still cannot start after this long has failed.
-const GRACE: Duration = Duration::from_secs(60);
+const POD_START_GRACE: Duration = Duration::from_secs(60);
 /// A claim with no provisioner after this long is waiting for its first consumer or for an
 /// externally created volume. The apply waits for neither.
-const CLAIMED: Duration = Duration::from_secs(5);
+const PROVISIONER_GRACE: Duration = Duration::from_secs(5);
 /// A custom resource with no status after this long is assumed never to get one.
-const SAID: Duration = Duration::from_secs(5);
+const STATUS_GRACE: Duration = Duration::from_secs(5);
 
 /// The readiness that an object reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,9 +36,9 @@ use Readiness::{Failed, Ready, Silent, Waiting};
 /// The readiness of a live object, given how long the apply has waited for it.
 pub fn readiness(object: &Value, waited: Duration) -> Readiness {
     let text = |pointer: &str| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
-    let look = Look { object };
+    let look = StatusReader { object };
     let is_job = (text("/apiVersion"), text("/kind")) == ("batch/v1", "Job");
-    if let Some(ended) = look.ended().filter(|_| is_job) {
+    if let Some(ended) = look.job_outcome().filter(|_| is_job) {
         // Even if its TTL is already deleting it.
         return ended;
     }
@@ -51,13 +51,19 @@ pub fn readiness(object: &Value, waited: Duration) -> Readiness {
     }
     let group = text("/apiVersion").split_once('/').map_or("", |(group, _)| group);
     match (group, text("/kind")) {
-        ("apps", "Deployment") => look.observed().unwrap_or_else(|| look.deployment()),
-        ("apps", "StatefulSet") => look.observed().unwrap_or_else(|| look.stateful_set()),
-        ("apps", "DaemonSet") => look.observed().unwrap_or_else(|| look.daemon_set()),
-        ("apps", "ReplicaSet") | ("", "ReplicationController") => {
-            look.observed().unwrap_or_else(|| look.replica_set())
+        ("apps", "Deployment") => {
+            look.require_observed_generation().unwrap_or_else(|| look.deployment())
         }
-        ("batch", "Job") => look.task(),
+        ("apps", "StatefulSet") => {
+            look.require_observed_generation().unwrap_or_else(|| look.stateful_set())
+        }
+        ("apps", "DaemonSet") => {
+            look.require_observed_generation().unwrap_or_else(|| look.daemon_set())
+        }
+        ("apps", "ReplicaSet") | ("", "ReplicationController") => {
+            look.require_observed_generation().unwrap_or_else(|| look.replica_set())
+        }
+        ("batch", "Job") => look.unfinished_job(),
         ("batch", "CronJob") => Silent,
         ("", "Pod") => look.pod(waited),
         ("", "Service") => look.service(),
@@ -67,16 +73,22 @@ pub fn readiness(object: &Value, waited: Duration) -> Readiness {
             "Terminating" => Failed("it is being deleted".to_owned()),
             phase => Waiting(format!("its phase is {phase:?}")),
         },
-        ("policy", "PodDisruptionBudget") => look.observed().unwrap_or_else(|| look.budget()),
-        ("apiextensions.k8s.io", "CustomResourceDefinition") => look.definition(),
-        ("apiregistration.k8s.io", "APIService") => look.needs("Available"),
+        ("policy", "PodDisruptionBudget") => {
+            look.require_observed_generation().unwrap_or_else(|| look.budget())
+        }
+        ("apiextensions.k8s.io", "CustomResourceDefinition") => look.crd(),
+        ("apiregistration.k8s.io", "APIService") => look.require_condition("Available"),
         ("autoscaling", "HorizontalPodAutoscaler") => match look.status("AbleToScale") {
-            Some("False") => Waiting(look.told("AbleToScale")),
+            Some("False") => Waiting(look.describe_condition("AbleToScale")),
             Some(_) => Ready,
             None => Silent,
         },
         (group, _) => match look.generic() {
-            Silent if !is_builtin(group) && object.get("status").is_none() && waited < SAID => {
+            Silent
+                if !is_builtin(group)
+                    && object.get("status").is_none()
+                    && waited < STATUS_GRACE =>
+            {
                 Waiting("its controller has said nothing of it yet".to_owned())
             }
             said @ (Ready | Waiting(_) | Failed(_) | Silent) => said,
@@ -84,7 +96,7 @@ pub fn readiness(object: &Value, waited: Duration) -> Readiness {
     }
 }
 
-struct Look<'o> {
+struct StatusReader<'o> {
     object: &'o Value,
 }
 
@@ -93,7 +105,7 @@ fn replicas(count: i64) -> &'static str {
     if count == 1 { "replica is" } else { "replicas are" }
 }
 
-impl Look<'_> {
+impl StatusReader<'_> {
     fn number(&self, pointer: &str) -> Option<i64> {
         self.object.pointer(pointer).and_then(Value::as_i64)
     }
@@ -106,7 +118,7 @@ impl Look<'_> {
         self.object.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
     }
 
-    fn yes(&self, pointer: &str) -> bool {
+    fn is_true(&self, pointer: &str) -> bool {
         self.object.pointer(pointer).and_then(Value::as_bool).unwrap_or(false)
     }
 
@@ -124,7 +136,7 @@ impl Look<'_> {
     }
 
     /// Describes a condition, with its reason and message if present.
-    fn told(&self, kind: &str) -> String {
+    fn describe_condition(&self, kind: &str) -> String {
         let status = self.status(kind).unwrap_or("not reported");
         let part = |name: &str| self.condition(kind).and_then(|found| found.get(name)?.as_str());
         let mut told = format!("{kind} is {status}");
@@ -137,66 +149,66 @@ impl Look<'_> {
         told
     }
 
-    fn needs(&self, kind: &str) -> Readiness {
+    fn require_condition(&self, kind: &str) -> Readiness {
         match self.status(kind) {
             Some("True") => Ready,
-            Some(_) | None => Waiting(self.told(kind)),
+            Some(_) | None => Waiting(self.describe_condition(kind)),
         }
     }
 
     /// For kinds that always report `observedGeneration`: their status is meaningless until then.
-    fn observed(&self) -> Option<Readiness> {
+    fn require_observed_generation(&self) -> Option<Readiness> {
         let unseen = self.number("/status/observedGeneration").is_none();
         unseen.then(|| Waiting("its controller has not seen it yet".to_owned()))
     }
 
-    fn wanted(&self) -> i64 {
+    fn desired_replicas(&self) -> i64 {
         self.number("/spec/replicas").unwrap_or(1)
     }
 
     /// `Waiting` if a replica count is below `wanted`.
-    fn reached(&self, pointer: &str, wanted: i64, what: &str) -> Option<Readiness> {
+    fn require_replicas(&self, pointer: &str, wanted: i64, what: &str) -> Option<Readiness> {
         let found = self.count(pointer);
         let are = replicas(wanted);
         (found < wanted).then(|| Waiting(format!("{found} of {wanted} {are} {what}")))
     }
 
     /// `Waiting` if old replicas remain.
-    fn leaving(&self, count: i64) -> Option<Readiness> {
+    fn require_no_old_replicas(&self, count: i64) -> Option<Readiness> {
         (count > 0).then(|| Waiting(format!("{count} old {} still to go", replicas(count))))
     }
 
     fn deployment(&self) -> Readiness {
-        if self.yes("/spec/paused") {
+        if self.is_true("/spec/paused") {
             // A paused Deployment has no rollout to wait for.
             return Ready;
         }
         let reason = self.condition("Progressing").and_then(|found| found.get("reason")?.as_str());
         if reason == Some("ProgressDeadlineExceeded") {
-            return Failed(self.told("Progressing"));
+            return Failed(self.describe_condition("Progressing"));
         }
-        let wanted = self.wanted();
+        let wanted = self.desired_replicas();
         let old = self.count("/status/replicas").saturating_sub(wanted.max(0));
-        self.reached("/status/updatedReplicas", wanted, "updated")
-            .or_else(|| self.leaving(old))
-            .or_else(|| self.reached("/status/availableReplicas", wanted, "available"))
+        self.require_replicas("/status/updatedReplicas", wanted, "updated")
+            .or_else(|| self.require_no_old_replicas(old))
+            .or_else(|| self.require_replicas("/status/availableReplicas", wanted, "available"))
             .unwrap_or_else(|| match wanted {
                 0 => Ready,
-                _ => self.needs("Available"),
+                _ => self.require_condition("Available"),
             })
     }
 
     fn stateful_set(&self) -> Readiness {
-        let wanted = self.wanted();
+        let wanted = self.desired_replicas();
         let by_hand = self.text("/spec/updateStrategy/type") == "OnDelete";
         let kept = self.count("/spec/updateStrategy/rollingUpdate/partition");
         let updated = wanted.saturating_sub(kept).max(0);
         let missing = self
-            .reached("/status/replicas", wanted, "there")
-            .or_else(|| self.reached("/status/readyReplicas", wanted, "ready"))
+            .require_replicas("/status/replicas", wanted, "there")
+            .or_else(|| self.require_replicas("/status/readyReplicas", wanted, "ready"))
             .or_else(|| match by_hand {
                 true => None,
-                false => self.reached("/status/updatedReplicas", updated, "updated"),
+                false => self.require_replicas("/status/updatedReplicas", updated, "updated"),
             });
         if let Some(missing) = missing {
             return missing;
@@ -217,38 +229,38 @@ impl Look<'_> {
         let by_hand = self.text("/spec/updateStrategy/type") == "OnDelete";
         let updated = match by_hand {
             true => None,
-            false => self.reached("/status/updatedNumberScheduled", wanted, "updated"),
+            false => self.require_replicas("/status/updatedNumberScheduled", wanted, "updated"),
         };
         updated
-            .or_else(|| self.reached("/status/numberAvailable", wanted, "available"))
+            .or_else(|| self.require_replicas("/status/numberAvailable", wanted, "available"))
             .unwrap_or(Ready)
     }
 
     fn replica_set(&self) -> Readiness {
         if self.status("ReplicaFailure") == Some("True") {
             // A denial by a quota or policy may be temporary.
-            return Waiting(self.told("ReplicaFailure"));
+            return Waiting(self.describe_condition("ReplicaFailure"));
         }
-        let wanted = self.wanted();
+        let wanted = self.desired_replicas();
         let more = self.count("/status/replicas") > wanted;
-        self.reached("/status/fullyLabeledReplicas", wanted, "labelled")
-            .or_else(|| self.reached("/status/readyReplicas", wanted, "ready"))
-            .or_else(|| self.reached("/status/availableReplicas", wanted, "available"))
+        self.require_replicas("/status/fullyLabeledReplicas", wanted, "labelled")
+            .or_else(|| self.require_replicas("/status/readyReplicas", wanted, "ready"))
+            .or_else(|| self.require_replicas("/status/availableReplicas", wanted, "available"))
             .or_else(|| more.then(|| Waiting("replicas are still to go".to_owned())))
             .unwrap_or(Ready)
     }
 
     /// The outcome of a Job, if it has finished.
-    fn ended(&self) -> Option<Readiness> {
+    fn job_outcome(&self) -> Option<Readiness> {
         match (self.status("Complete"), self.status("Failed")) {
             (Some("True"), _) => Some(Ready),
-            (_, Some("True")) => Some(Failed(self.told("Failed"))),
+            (_, Some("True")) => Some(Failed(self.describe_condition("Failed"))),
             _ => None,
         }
     }
 
-    fn task(&self) -> Readiness {
-        if self.yes("/spec/suspend") {
+    fn unfinished_job(&self) -> Readiness {
+        if self.is_true("/spec/suspend") {
             // A suspended Job is not meant to run.
             return Silent;
         }
@@ -280,14 +292,16 @@ impl Look<'_> {
             let told = format!("container {} waits: {reason}", text("/name"));
             match reason {
                 "InvalidImageName" | "ErrImageNeverPull" => return Failed(told),
-                "CrashLoopBackOff" | "ImagePullBackOff" | "ErrImagePull" if waited >= GRACE => {
+                "CrashLoopBackOff" | "ImagePullBackOff" | "ErrImagePull"
+                    if waited >= POD_START_GRACE =>
+                {
                     return Failed(told);
                 }
                 "" => {}
                 _ => return Waiting(told),
             }
         }
-        Waiting(self.told("Ready"))
+        Waiting(self.describe_condition("Ready"))
     }
 
     fn service(&self) -> Readiness {
@@ -314,7 +328,7 @@ impl Look<'_> {
                 .any(|name| annotations.is_some_and(|found| found.get(name).is_some()));
                 // The controller names a provisioner before it provisions. Without one, the class
                 // waits for the first consumer, which a later wave may bring.
-                match !provisioned && waited >= CLAIMED {
+                match !provisioned && waited >= PROVISIONER_GRACE {
                     true => Silent,
                     false => Waiting("it is not bound to a volume yet".to_owned()),
                 }
@@ -335,12 +349,12 @@ impl Look<'_> {
         }
     }
 
-    fn definition(&self) -> Readiness {
+    fn crd(&self) -> Readiness {
         if self.status("NamesAccepted") == Some("False") {
-            return Failed(self.told("NamesAccepted"));
+            return Failed(self.describe_condition("NamesAccepted"));
         }
-        match self.needs("NamesAccepted") {
-            Ready => self.needs("Established"),
+        match self.require_condition("NamesAccepted") {
+            Ready => self.require_condition("Established"),
             not_yet @ (Waiting(_) | Failed(_) | Silent) => not_yet,
         }
     }
@@ -348,14 +362,14 @@ impl Look<'_> {
     /// Uses the conventional conditions `Ready`, `Reconciling` and `Stalled`.
     fn generic(&self) -> Readiness {
         if self.status("Stalled") == Some("True") {
-            return Failed(self.told("Stalled"));
+            return Failed(self.describe_condition("Stalled"));
         }
         if self.status("Reconciling") == Some("True") {
-            return Waiting(self.told("Reconciling"));
+            return Waiting(self.describe_condition("Reconciling"));
         }
         match self.status("Ready") {
             Some("True") => Ready,
-            Some(_) => Waiting(self.told("Ready")),
+            Some(_) => Waiting(self.describe_condition("Ready")),
             None => Silent,
         }
     }

@@ -4,25 +4,25 @@
 use std::time::Duration;
 
 use crate::ledger::Recorded;
-use crate::targets::kubernetes::client::{Answer, Call, Failure, Place, Writer};
+use crate::targets::kubernetes::client::{ApiError, ApiResponse, ObjectRef, ObjectRequest, Writer};
 
 /// A request, and the record that permits it.
 #[derive(Debug)]
-pub struct Ask {
+pub struct RecordedWrite {
     recorded: Recorded,
-    call: Call,
+    call: ObjectRequest,
 }
 
 /// The result of a write, and its record, which a replacement needs for its second request.
 #[derive(Debug)]
-pub struct Sent {
+pub struct WriteResponse {
     /// The record.
     pub recorded: Recorded,
     /// The response.
-    pub answer: Result<Answer, Failure>,
+    pub answer: Result<ApiResponse, ApiError>,
 }
 
-impl Ask {
+impl RecordedWrite {
     /// Pairs a request with the ledger record for the same object. The record is required and
     /// cannot be used twice:
     ///
@@ -48,8 +48,8 @@ impl Ask {
     ///
     /// # Errors
     /// Returns the record if it is for a different object.
-    pub fn of(recorded: Recorded, call: Call) -> Result<Self, Recorded> {
-        let Place { kind, namespace, name } = &call.place;
+    pub fn of(recorded: Recorded, call: ObjectRequest) -> Result<Self, Recorded> {
+        let ObjectRef { kind, namespace, name } = &call.place;
         let item = [kind.group.as_str(), kind.kind.as_str(), namespace.as_str(), name.as_str()];
         match recorded.item() == item.join("/") {
             true => Ok(Self { recorded, call }),
@@ -60,9 +60,9 @@ impl Ask {
 
 /// Sends a request once, even if the server is busy: before a retry, the caller must check that
 /// writing is still allowed.
-pub async fn send(writer: &Writer, ask: Ask) -> Sent {
-    let Ask { recorded, call } = ask;
-    let once = writer.cluster().clone().giving_up_after(Duration::ZERO);
+pub async fn send(writer: &Writer, ask: RecordedWrite) -> WriteResponse {
+    let RecordedWrite { recorded, call } = ask;
+    let once = writer.cluster().clone().with_retry_timeout(Duration::ZERO);
     let answer = Writer::of(&once).commit(call).await;
-    Sent { recorded, answer }
+    WriteResponse { recorded, answer }
 }

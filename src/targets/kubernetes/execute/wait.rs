@@ -7,20 +7,20 @@ use serde_json::Value;
 
 use super::change_task::{ChangeTask, Verb};
 use super::context::ClusterContext;
-use super::in_flight::{InFlightRequests, Look, Response};
-use super::preflight::{MANY, TICK};
-use super::replace::still_there;
+use super::in_flight::{DelayedGet, InFlightRequests, Response};
+use super::preflight::{LIST_THRESHOLD, TICK};
+use super::replace::describe_pending_deletion;
 use super::rollout_status::{Readiness, readiness};
-use crate::apply::context::Run;
-use crate::apply::report::{Report, Stop};
+use crate::apply::context::ExecuteContext;
+use crate::apply::report::{Report, StopReason};
 use crate::document::statement::Fate;
-use crate::targets::kubernetes::client::{Failure, Kind, Reason};
+use crate::targets::kubernetes::client::{ApiError, Kind, StatusReason};
 
 /// Maximum number of requests in flight.
-const WIDTH: usize = 16;
+const MAX_CONCURRENCY: usize = 16;
 
 /// An object that is not ready yet.
-struct Awaited {
+struct PendingObject {
     /// Why it is not ready; empty before the first poll.
     why: String,
     /// When to poll next; `None` while a poll is in flight.
@@ -30,19 +30,19 @@ struct Awaited {
 /// A kind and a namespace, which one list request covers.
 type Group = (Kind, String);
 
-struct Waiting<'w, 'r, 'p> {
-    run: &'w Run<'r>,
+struct ReadinessPoller<'w, 'r, 'p> {
+    run: &'w ExecuteContext<'r>,
     context: ClusterContext<'w>,
     tasks: &'w [ChangeTask<'p>],
     report: &'w mut Report,
     since: Monotonic,
     in_flight: InFlightRequests,
-    awaited: BTreeMap<usize, Awaited>,
+    awaited: BTreeMap<usize, PendingObject>,
     /// Groups that are being listed, keyed by their first task.
     listed: BTreeMap<usize, Group>,
     /// Groups that may not be listed.
-    unlisted: BTreeSet<Group>,
-    told: String,
+    unlistable: BTreeSet<Group>,
+    last_progress: String,
 }
 
 /// Waits for the given objects, if the plan asks for that.
@@ -50,18 +50,18 @@ struct Waiting<'w, 'r, 'p> {
 /// # Errors
 /// A [`Stop`] for the first object that is not ready in time, or for an interrupt.
 pub(super) fn wait(
-    run: &Run<'_>,
+    run: &ExecuteContext<'_>,
     context: ClusterContext<'_>,
     tasks: &[ChangeTask<'_>],
     these: &[usize],
     report: &mut Report,
-) -> Result<(), Stop> {
+) -> Result<(), StopReason> {
     let since = Monotonic::now();
-    let fresh = |at| (at, Awaited { why: String::new(), next: Some(since) });
+    let fresh = |at| (at, PendingObject { why: String::new(), next: Some(since) });
     let is_awaited =
         |at: &usize| tasks.get(*at).is_some_and(|task| is_awaited(task, report.fate(*at)));
     let awaited = these.iter().copied().filter(is_awaited);
-    let waiting = Waiting {
+    let waiting = ReadinessPoller {
         run,
         context,
         tasks,
@@ -70,10 +70,10 @@ pub(super) fn wait(
         since,
         in_flight: InFlightRequests::new(context.cluster),
         listed: BTreeMap::new(),
-        unlisted: BTreeSet::new(),
-        told: String::new(),
+        unlistable: BTreeSet::new(),
+        last_progress: String::new(),
     };
-    waiting.go()
+    waiting.poll_until_ready()
 }
 
 fn is_awaited(task: &ChangeTask<'_>, fate: Option<Fate>) -> bool {
@@ -84,26 +84,26 @@ fn is_awaited(task: &ChangeTask<'_>, fate: Option<Fate>) -> bool {
     written && task.operation.wait.ready && !task.settled
 }
 
-impl Waiting<'_, '_, '_> {
-    fn go(mut self) -> Result<(), Stop> {
+impl ReadinessPoller<'_, '_, '_> {
+    fn poll_until_ready(mut self) -> Result<(), StopReason> {
         while !self.awaited.is_empty() {
             if (self.run.interrupted)() {
-                self.unready(None, "it was interrupted while this was waited for");
-                return Err(Stop::Interrupted);
+                self.report_unready(None, "it was interrupted while this was waited for");
+                return Err(StopReason::Interrupted);
             }
-            self.look();
-            if self.in_flight.under_way() == 0 {
-                std::thread::sleep(self.context.patience.shortest.min(TICK));
+            self.poll_due();
+            if self.in_flight.pending() == 0 {
+                std::thread::sleep(self.context.timeouts.min_poll_interval.min(TICK));
                 continue;
             }
             let Some((at, told)) = self.in_flight.next(TICK) else { continue };
-            let heard = self.heard(at, told);
+            let heard = self.on_response(at, told);
             // Schedule all members of a list together, so that one list covers them again.
-            let next = Monotonic::now() + self.context.patience.pause(self.since);
+            let next = Monotonic::now() + self.context.timeouts.poll_interval(self.since);
             for (at, found) in heard {
-                self.settle(at, found, next)?;
+                self.record_readiness(at, found, next)?;
             }
-            self.tell();
+            self.report_progress();
         }
         Ok(())
     }
@@ -114,9 +114,9 @@ impl Waiting<'_, '_, '_> {
     }
 
     /// Polls the objects that are due, using a list for large groups.
-    fn look(&mut self) {
+    fn poll_due(&mut self) {
         let now = Monotonic::now();
-        let due = |one: &Awaited| one.next.is_some_and(|next| next <= now);
+        let due = |one: &PendingObject| one.next.is_some_and(|next| next <= now);
         let due: Vec<usize> =
             self.awaited.iter().filter(|(_, one)| due(one)).map(|(at, _)| *at).collect();
         let mut groups: BTreeMap<Group, Vec<usize>> = BTreeMap::new();
@@ -126,40 +126,42 @@ impl Waiting<'_, '_, '_> {
             }
         }
         for (group, members) in groups {
-            if self.in_flight.under_way() >= WIDTH {
+            if self.in_flight.pending() >= MAX_CONCURRENCY {
                 return;
             }
-            let lists = members.len() >= MANY && group.0.listable;
-            if let (true, Some(first)) = (lists && !self.unlisted.contains(&group), members.first())
+            let lists = members.len() >= LIST_THRESHOLD && group.0.listable;
+            if let (true, Some(first)) =
+                (lists && !self.unlistable.contains(&group), members.first())
             {
                 self.in_flight.list(*first, group.clone());
                 self.listed.insert(*first, group);
-                members.iter().for_each(|at| self.looked_at(*at));
+                members.iter().for_each(|at| self.mark_in_flight(*at));
                 continue;
             }
             for at in members {
                 let place = self.tasks.get(at).and_then(|task| task.place.clone());
-                let Some(place) = place.filter(|_| self.in_flight.under_way() < WIDTH) else {
+                let Some(place) = place.filter(|_| self.in_flight.pending() < MAX_CONCURRENCY)
+                else {
                     break;
                 };
-                self.in_flight.look(at, Look { after: Duration::ZERO, place });
-                self.looked_at(at);
+                self.in_flight.get(at, DelayedGet { after: Duration::ZERO, place });
+                self.mark_in_flight(at);
             }
         }
     }
 
-    fn looked_at(&mut self, at: usize) {
+    fn mark_in_flight(&mut self, at: usize) {
         if let Some(one) = self.awaited.get_mut(&at) {
             one.next = None;
         }
     }
 
     /// Returns the readiness of each object that a response covers.
-    fn heard(&mut self, at: usize, told: Response) -> Vec<(usize, Readiness)> {
+    fn on_response(&mut self, at: usize, told: Response) -> Vec<(usize, Readiness)> {
         let waited = self.since.elapsed();
         match told {
-            Response::Found(found) => vec![(at, self.found(at, found.as_ref(), waited))],
-            Response::Listed(found) => {
+            Response::Get(found) => vec![(at, self.task_readiness(at, found.as_ref(), waited))],
+            Response::List(found) => {
                 let Some(group) = self.listed.remove(&at) else { return Vec::new() };
                 let looked = self.awaited.iter().filter(|(_, one)| one.next.is_none());
                 let members: Vec<usize> = looked
@@ -167,9 +169,9 @@ impl Waiting<'_, '_, '_> {
                     .filter(|at| self.group(*at).as_ref() == Some(&group))
                     .collect();
                 match found {
-                    Ok(objects) => self.each(&members, objects, waited),
-                    Err(failure) if failure.reason() == Some(&Reason::Forbidden) => {
-                        self.unlisted.insert(group);
+                    Ok(objects) => self.list_readiness(&members, objects, waited),
+                    Err(failure) if failure.reason() == Some(&StatusReason::Forbidden) => {
+                        self.unlistable.insert(group);
                         let now = Monotonic::now();
                         for at in members {
                             if let Some(one) = self.awaited.get_mut(&at) {
@@ -179,12 +181,12 @@ impl Waiting<'_, '_, '_> {
                         Vec::new()
                     }
                     Err(failure) => {
-                        let said = Readiness::Waiting(self.context.said(&failure));
+                        let said = Readiness::Waiting(self.context.describe_failure(&failure));
                         members.into_iter().map(|at| (at, said.clone())).collect()
                     }
                 }
             }
-            Response::DryRun(_) | Response::Sent(_) | Response::Broken => {
+            Response::DryRun(_) | Response::Write(_) | Response::Aborted => {
                 self.listed.remove(&at);
                 vec![(at, Readiness::Waiting("it could not be looked at".to_owned()))]
             }
@@ -192,7 +194,7 @@ impl Waiting<'_, '_, '_> {
     }
 
     /// Matches listed objects to their tasks and returns the readiness of each.
-    fn each(
+    fn list_readiness(
         &self,
         members: &[usize],
         objects: Vec<Value>,
@@ -206,29 +208,29 @@ impl Waiting<'_, '_, '_> {
         let one = |at: &usize| {
             let name = self.tasks.get(*at).map(|task| task.change.id.name.as_str());
             let live = name.and_then(|name| found.remove(name));
-            (*at, self.found(*at, Ok(&live), waited))
+            (*at, self.task_readiness(*at, Ok(&live), waited))
         };
         members.iter().map(one).collect()
     }
 
-    fn found(
+    fn task_readiness(
         &self,
         at: usize,
-        found: Result<&Option<Value>, &Failure>,
+        found: Result<&Option<Value>, &ApiError>,
         waited: Duration,
     ) -> Readiness {
         let Some(task) = self.tasks.get(at) else { return Readiness::Silent };
         let live = match found {
             Ok(live) => live,
             // The cluster may recover before the timeout.
-            Err(failure) => return Readiness::Waiting(self.context.said(failure)),
+            Err(failure) => return Readiness::Waiting(self.context.describe_failure(failure)),
         };
         match (task.verb, live) {
             (Verb::Delete, None) => Readiness::Ready,
             (Verb::Delete, Some(live)) => {
                 let uid = live.pointer("/metadata/uid").and_then(Value::as_str);
                 match uid == task.change.guard.get("uid").map(String::as_str) {
-                    true => Readiness::Waiting(still_there(live)),
+                    true => Readiness::Waiting(describe_pending_deletion(live)),
                     // The name was reused, so the deleted object is gone.
                     false => Readiness::Ready,
                 }
@@ -245,7 +247,12 @@ impl Waiting<'_, '_, '_> {
     }
 
     /// Records an object's readiness. If it is not ready, it is polled again at `next`.
-    fn settle(&mut self, at: usize, found: Readiness, next: Monotonic) -> Result<(), Stop> {
+    fn record_readiness(
+        &mut self,
+        at: usize,
+        found: Readiness,
+        next: Monotonic,
+    ) -> Result<(), StopReason> {
         let Some(task) = self.tasks.get(at) else { return Ok(()) };
         let timeout = Duration::from_secs(u64::from(task.operation.wait.timeout_seconds));
         let (why, over) = match found {
@@ -256,14 +263,16 @@ impl Waiting<'_, '_, '_> {
             Readiness::Waiting(why) => (why, self.since.elapsed() >= timeout),
             Readiness::Failed(why) => (why, true),
         };
-        let why = self.context.filter(&why);
+        let why = self.context.redact(&why);
         if over {
-            self.report.unready(at, &why);
-            self.unready(Some(at), "it was not waited for to its end");
-            return Err(Stop::Unready { item: task.words(), why });
+            self.report.mark_not_ready(at, &why);
+            self.report_unready(Some(at), "it was not waited for to its end");
+            return Err(StopReason::Unready { item: task.display_name(), why });
         }
         // Poll a Job with a TTL often, to see its outcome before it is deleted.
-        let soon = task.removes_itself().then(|| Monotonic::now() + self.context.patience.shortest);
+        let soon = task
+            .removes_itself()
+            .then(|| Monotonic::now() + self.context.timeouts.min_poll_interval);
         if let Some(one) = self.awaited.get_mut(&at) {
             one.why = why;
             one.next = Some(soon.unwrap_or(next));
@@ -272,15 +281,15 @@ impl Waiting<'_, '_, '_> {
     }
 
     /// Reports all pending objects except `but` as not ready.
-    fn unready(&mut self, but: Option<usize>, otherwise: &str) {
+    fn report_unready(&mut self, but: Option<usize>, otherwise: &str) {
         for (at, one) in self.awaited.iter().filter(|(at, _)| Some(**at) != but) {
             let why = if one.why.is_empty() { otherwise } else { &one.why };
-            self.report.unready(*at, why);
+            self.report.mark_not_ready(*at, why);
         }
     }
 
     /// Reports the first pending object, its reason, and how many others remain.
-    fn tell(&mut self) {
+    fn report_progress(&mut self) {
         let known = self.awaited.iter().find(|(_, one)| !one.why.is_empty());
         let Some((one, task)) = known.and_then(|(at, one)| Some((one, self.tasks.get(*at)?)))
         else {
@@ -294,10 +303,10 @@ impl Waiting<'_, '_, '_> {
             Verb::Delete => " to be gone",
             Verb::Create | Verb::Update | Verb::Replace => "",
         };
-        let line = format!("waiting for {}{until}: {}{more}", task.words(), one.why);
-        if line != self.told {
+        let line = format!("waiting for {}{until}: {}{more}", task.display_name(), one.why);
+        if line != self.last_progress {
             (self.run.progress)(&line);
-            self.told = line;
+            self.last_progress = line;
         }
     }
 }

@@ -11,27 +11,27 @@ use std::time::{Duration, Instant as Monotonic};
 
 use serde_json::Value;
 
-use super::Begun;
-use super::change_task::{ChangeTask, NextRequest, State, Verb};
+use super::PlanExecution;
+use super::change_task::{ChangeTask, NextRequest, TaskState, Verb};
 use super::compare;
 use super::context::ClusterContext;
-use super::error::{Touched, WriteError};
-use super::in_flight::{InFlightRequests, Look};
-use super::preflight::{TICK, is_open};
-use super::send::Ask;
-use crate::apply::context::Run;
-use crate::apply::report::{Report, Stop};
+use super::error::{SideEffect, WriteError};
+use super::in_flight::{DelayedGet, InFlightRequests};
+use super::preflight::{TICK, is_pending};
+use super::send::RecordedWrite;
+use crate::apply::context::ExecuteContext;
+use crate::apply::report::{Report, StopReason};
 use crate::error_chain;
 use crate::ledger::Recorded;
 
 /// Maximum number of requests in flight.
-const WIDTH: usize = 16;
+const MAX_CONCURRENCY: usize = 16;
 /// Changes recorded per durable ledger write.
-const TOGETHER: usize = 256;
+const RECORD_BATCH_SIZE: usize = 256;
 
 /// Writes one wave.
 pub(super) struct WaveWriter<'w, 'r, 'p> {
-    pub(super) run: &'w Run<'r>,
+    pub(super) run: &'w ExecuteContext<'r>,
     pub(super) context: ClusterContext<'w>,
     pub(super) tasks: &'w mut [ChangeTask<'p>],
     pub(super) report: &'w mut Report,
@@ -43,223 +43,230 @@ pub(super) struct WaveWriter<'w, 'r, 'p> {
     /// Recorded but not started.
     recorded: VecDeque<(usize, Recorded)>,
     /// The number of writes whose outcome is unknown.
-    pub(super) doubts: usize,
-    pub(super) stop: Option<Stop>,
+    pub(super) unknown_outcomes: usize,
+    pub(super) stop: Option<StopReason>,
 }
 
 /// Writes those objects of a wave that are not written yet.
 ///
 /// # Errors
 /// Why it stopped.
-pub(super) fn write(
-    run: &Run<'_>,
-    begun: &mut Begun<'_>,
+pub(super) fn write_wave(
+    run: &ExecuteContext<'_>,
+    begun: &mut PlanExecution<'_>,
     of: std::ops::Range<usize>,
     report: &mut Report,
     previewed: Option<Monotonic>,
-) -> Result<(), Stop> {
+) -> Result<(), StopReason> {
     let mut writing = WaveWriter {
         run,
         context: begun.context,
         tasks: &mut begun.tasks,
         previewed,
         in_flight: InFlightRequests::new(begun.context.cluster),
-        queue: of.filter(|at| is_open(report, *at)).collect(),
+        queue: of.filter(|at| is_pending(report, *at)).collect(),
         report,
         recorded: VecDeque::new(),
-        doubts: 0,
+        unknown_outcomes: 0,
         stop: None,
     };
-    writing.go();
+    writing.write_all();
     writing.stop.map_or(Ok(()), Err)
 }
 
 impl WaveWriter<'_, '_, '_> {
-    fn go(&mut self) {
+    fn write_all(&mut self) {
         loop {
-            self.fill();
-            if self.in_flight.under_way() == 0 {
+            self.start_queued();
+            if self.in_flight.pending() == 0 {
                 break;
             }
             if let Some((at, told)) = self.in_flight.next(TICK) {
-                self.heard(at, told);
+                self.on_response(at, told);
             }
         }
         // Anything left was never started because the apply stopped.
         let recorded = std::mem::take(&mut self.recorded).into_iter().map(|(at, _)| at);
         for at in recorded.chain(std::mem::take(&mut self.queue)) {
-            self.abandoned(at);
+            self.abandon(at);
         }
     }
 
     /// Starts changes up to the concurrency limit.
-    fn fill(&mut self) {
-        while self.stop.is_none() && self.doubts == 0 && self.in_flight.under_way() < WIDTH {
+    fn start_queued(&mut self) {
+        while self.stop.is_none()
+            && self.unknown_outcomes == 0
+            && self.in_flight.pending() < MAX_CONCURRENCY
+        {
             let Some((at, recorded)) = self.recorded.pop_front() else {
                 if self.queue.is_empty() {
                     return;
                 }
-                if let Err(stop) = self.record() {
+                if let Err(stop) = self.record_batch() {
                     self.stop.get_or_insert(stop);
                 }
                 continue;
             };
-            self.begin(at, recorded);
+            self.start_task(at, recorded);
         }
     }
 
     /// Records the next batch in the ledger.
-    fn record(&mut self) -> Result<(), Stop> {
-        self.run.may_begin()?;
-        let some: Vec<usize> = self.queue.drain(..TOGETHER.min(self.queue.len())).collect();
+    fn record_batch(&mut self) -> Result<(), StopReason> {
+        self.run.ensure_may_write()?;
+        let some: Vec<usize> =
+            self.queue.drain(..RECORD_BATCH_SIZE.min(self.queue.len())).collect();
         let tasks = &self.tasks;
         let items = some.iter().filter_map(|at| tasks.get(*at)).map(|task| {
             let (before, after) = task.digests();
             (task.id.as_str(), before, after)
         });
         let begun = self.run.ledger.begin_all(self.run.spent, items);
-        let begun = begun.map_err(|error| Stop::Ledger(Box::new(error)))?;
+        let begun = begun.map_err(|error| StopReason::Ledger(Box::new(error)))?;
         self.recorded.extend(some.into_iter().zip(begun));
         Ok(())
     }
 
     /// Whether the changes were previewed too long ago, or never.
     pub(super) fn is_preview_old(&self) -> bool {
-        self.previewed.is_none_or(|then| then.elapsed() >= self.context.patience.previewed)
+        self.previewed.is_none_or(|then| then.elapsed() >= self.context.timeouts.max_preview_age)
     }
 
-    fn begin(&mut self, at: usize, recorded: Recorded) {
+    fn start_task(&mut self, at: usize, recorded: Recorded) {
         let again = self.is_preview_old();
         let Some(task) = self.tasks.get_mut(at) else { return };
-        match (&task.known, &task.cleared) {
+        match (&task.last_read, &task.deleted_uid) {
             (Some(_), _) => {
-                task.needs = task.needed(again);
-                self.go_on(at, recorded);
+                task.pending_requests = task.required_requests(again);
+                self.send_next(at, recorded);
             }
-            (None, Some(_)) => self.going(at, recorded, Duration::ZERO),
-            (None, None) => self.look(at, recorded, Duration::ZERO),
+            (None, Some(_)) => self.await_deletion(at, recorded, Duration::ZERO),
+            (None, None) => self.reread(at, recorded, Duration::ZERO),
         }
     }
 
     /// Sends the next request that a change needs.
-    pub(super) fn go_on(&mut self, at: usize, recorded: Recorded) {
+    pub(super) fn send_next(&mut self, at: usize, recorded: Recorded) {
         let Some(task) = self.tasks.get_mut(at) else { return };
         let (Some(need), Some(known), Some(place)) =
-            (task.needs.pop_front(), &task.known, &task.place)
+            (task.pending_requests.pop_front(), &task.last_read, &task.place)
         else {
-            return self.failed(at, WriteError::Unrecorded);
+            return self.fail(at, WriteError::Unrecorded);
         };
         let context = self.context;
         let live = known.version.as_ref();
-        let force = !task.change.force.is_empty() || !task.held.is_empty();
+        let force = !task.change.force.is_empty() || !task.conflicts.is_empty();
         let made = match (need, task.deletes(), live) {
-            (NextRequest::Handover, _, _) => context.handover(place, known),
-            (NextRequest::ConflictCheck, _, _) => context.call(task, place, live, false),
+            (NextRequest::Handover, _, _) => context.handover_request(place, known),
+            (NextRequest::ConflictCheck, _, _) => context.change_request(task, place, live, false),
             (NextRequest::Write, true, Some(live)) if task.verb == Verb::Replace => {
-                context.deletion(task, place, live)
+                context.delete_request(task, place, live)
             }
             (NextRequest::DryRun | NextRequest::Write, _, _) => {
-                context.call(task, place, live, force)
+                context.change_request(task, place, live, force)
             }
         };
         let call = match made {
             Ok(call) => call,
-            Err(why) => return self.failed(at, WriteError::Unmade(why)),
+            Err(why) => return self.fail(at, WriteError::RequestNotBuilt(why)),
         };
         match need {
             NextRequest::ConflictCheck | NextRequest::DryRun => {
-                task.state = State::DryRunSent(recorded, need);
+                task.state = TaskState::DryRunSent(recorded, need);
                 self.in_flight.dry_run(at, call);
             }
             NextRequest::Handover | NextRequest::Write => {
-                if self.doubts > 0 {
+                if self.unknown_outcomes > 0 {
                     // Start over once all outcomes are known.
-                    task.state = State::Idle;
+                    task.state = TaskState::Idle;
                     return self.recorded.push_front((at, recorded));
                 }
                 if self.stop.is_none()
-                    && let Err(stop) = self.run.may_begin()
+                    && let Err(stop) = self.run.ensure_may_write()
                 {
                     self.stop = Some(stop);
                 }
                 if self.stop.is_some() {
-                    return self.abandoned(at);
+                    return self.abandon(at);
                 }
-                match Ask::of(recorded, call) {
+                match RecordedWrite::of(recorded, call) {
                     Ok(ask) => {
                         task.state = match need {
-                            NextRequest::Handover => State::HandingOver,
+                            NextRequest::Handover => TaskState::HandingOver,
                             NextRequest::ConflictCheck
                             | NextRequest::DryRun
-                            | NextRequest::Write => State::Sent,
+                            | NextRequest::Write => TaskState::Sent,
                         };
                         self.in_flight.send(at, ask);
                     }
-                    Err(_) => self.failed(at, WriteError::Unrecorded),
+                    Err(_) => self.fail(at, WriteError::Unrecorded),
                 }
             }
         }
     }
 
     /// Gives up a change because the apply has stopped.
-    pub(super) fn abandoned(&mut self, at: usize) {
+    pub(super) fn abandon(&mut self, at: usize) {
         if let Some(task) = self.tasks.get_mut(at) {
-            task.state = State::Idle;
-            if task.cleared.is_some() {
+            task.state = TaskState::Idle;
+            if task.deleted_uid.is_some() {
                 let why = "the apply was stopped".to_owned();
-                self.report.failed(at, None, WriteError::Halved(why).to_string());
+                self.report.mark_failed(at, None, WriteError::DeletedNotRecreated(why).to_string());
             }
         }
     }
 
     /// Schedules another read of the object, after which its requests are sent.
-    pub(super) fn look(&mut self, at: usize, recorded: Recorded, after: Duration) {
+    pub(super) fn reread(&mut self, at: usize, recorded: Recorded, after: Duration) {
         let Some(task) = self.tasks.get_mut(at) else { return };
         let Some(place) = task.place.clone() else {
             let why = format!("the cluster does not serve {}", task.change.resource.kind);
-            return self.failed(at, WriteError::Unseen(why));
+            return self.fail(at, WriteError::PreflightFailed(why));
         };
-        task.state = State::Looked(recorded);
-        self.in_flight.look(at, Look { after, place });
+        task.state = TaskState::Rereading(recorded);
+        self.in_flight.get(at, DelayedGet { after, place });
     }
 
     /// Reports and records that an object was written as planned.
-    pub(super) fn wrote(&mut self, at: usize, recorded: Recorded, seen: &Value) {
-        self.report.wrote(at, compare::digest(seen));
-        if let Some(more) = self.tasks.get(at).and_then(|task| task.beyond(seen)) {
-            self.report.adds(at, more);
+    pub(super) fn mark_written(&mut self, at: usize, recorded: Recorded, seen: &Value) {
+        self.report.mark_written(at, compare::digest(seen));
+        if let Some(more) = self.tasks.get(at).and_then(|task| task.describe_added_fields(seen)) {
+            self.report.note_additions(at, more);
         }
-        self.noted(recorded);
+        self.record_done(recorded);
     }
 
-    pub(super) fn noted(&mut self, recorded: Recorded) {
-        if let Err(error) = self.run.ledger.done(self.run.spent, recorded.written()) {
-            self.stop.get_or_insert(Stop::Ledger(Box::new(error)));
+    pub(super) fn record_done(&mut self, recorded: Recorded) {
+        if let Err(error) = self.run.ledger.record_done(self.run.spent, recorded.written()) {
+            self.stop.get_or_insert(StopReason::Ledger(Box::new(error)));
         }
     }
 
-    pub(super) fn failed(&mut self, at: usize, error: WriteError) {
-        self.failed_with(at, None, error);
+    pub(super) fn fail(&mut self, at: usize, error: WriteError) {
+        self.fail_with_digest(at, None, error);
     }
 
-    pub(super) fn failed_with(
+    pub(super) fn fail_with_digest(
         &mut self,
         at: usize,
         digest: Option<crate::document::ids::Digest>,
         error: WriteError,
     ) {
         let Some(task) = self.tasks.get_mut(at) else { return };
-        task.state = State::Idle;
-        let error = match (&task.cleared, error.touched()) {
-            (Some(_), Touched::No) => WriteError::Halved(error_chain::line(&error)),
-            (Some(_) | None, Touched::No | Touched::Yes | Touched::Unknown) => error,
+        task.state = TaskState::Idle;
+        let error = match (&task.deleted_uid, error.side_effect()) {
+            (Some(_), SideEffect::No) => {
+                WriteError::DeletedNotRecreated(error_chain::to_line(&error))
+            }
+            (Some(_) | None, SideEffect::No | SideEffect::Yes | SideEffect::Unknown) => error,
         };
-        match error.touched() {
-            Touched::No => {}
-            Touched::Yes => self.report.took_effect(),
-            Touched::Unknown => self.report.lost_sight(),
+        match error.side_effect() {
+            SideEffect::No => {}
+            SideEffect::Yes => self.report.mark_changed(),
+            SideEffect::Unknown => self.report.mark_indeterminate(),
         }
-        self.report.failed(at, digest, error_chain::line(&error));
-        self.stop.get_or_insert(Stop::Object { id: task.words(), source: Box::new(error) });
+        self.report.mark_failed(at, digest, error_chain::to_line(&error));
+        self.stop
+            .get_or_insert(StopReason::Object { id: task.display_name(), source: Box::new(error) });
     }
 }

@@ -9,10 +9,10 @@ use std::collections::BTreeMap;
 use crate::document::effect::{Effect, TargetIdentity};
 use crate::document::ids::Label;
 use crate::objects::observed::ObservedChange;
-use crate::objects::validate::{DeriveError, ValidatedChange, pairs};
-use crate::target::{self, Basis, Part};
+use crate::objects::validate::{DeriveError, ValidatedChange, validate_pairs};
+use crate::target::{self, DescriptionPart, ModelInput};
 
-pub use omitted_fields::unshown;
+pub use omitted_fields::find_omitted_field;
 
 /// Whether a field manager is any `kubectl` command. Unlike a controller, it will not write the
 /// field again by itself, and the plan shows the field's new value.
@@ -27,21 +27,21 @@ pub struct Model;
 impl target::Model for Model {
     fn validate<'s>(
         &self,
-        basis: Basis<'_>,
+        basis: ModelInput<'_>,
         changes: &'s [ObservedChange],
     ) -> Result<Vec<ValidatedChange<'s>>, DeriveError> {
-        let Basis { proposal, target, stack, module: _, files } = basis;
+        let ModelInput { proposal, target, stack, module: _, files } = basis;
         let TargetIdentity::Kubernetes { namespaces, .. } = target else {
             return Err(DeriveError::Target);
         };
         if stack.is_some() || !files.is_empty() {
             return Err(DeriveError::Target);
         }
-        validate::namespaces(namespaces, changes)?;
+        validate::check_namespaces(namespaces, changes)?;
         let makers: BTreeMap<String, &Label> =
             changes.iter().map(|seen| (seen.resource.id().to_string(), &seen.operation)).collect();
-        pairs(proposal, changes, None, |operation, seen, difference| {
-            validate::change(operation, seen, difference, &makers)
+        validate_pairs(proposal, changes, None, |operation, seen, difference| {
+            validate::validate_change(operation, seen, difference, &makers)
         })
     }
 
@@ -64,17 +64,17 @@ impl target::Model for Model {
         planned.iter().filter_map(differs).collect()
     }
 
-    fn describe(&self, target: &TargetIdentity) -> Vec<Part> {
+    fn describe(&self, target: &TargetIdentity) -> Vec<DescriptionPart> {
         let TargetIdentity::Kubernetes { cluster_uid, .. } = target else { return Vec::new() };
-        vec![Part::words("kubernetes, cluster "), Part::name(cluster_uid)]
+        vec![DescriptionPart::text("kubernetes, cluster "), DescriptionPart::name(cluster_uid)]
     }
 
-    fn item(&self) -> &'static str {
+    fn item_noun(&self) -> &'static str {
         "object"
     }
 
     fn readiness(&self, group: &str, kind: &str) -> Option<&'static str> {
-        readiness::rule(group, kind)
+        readiness::describe_rule(group, kind)
     }
 }
 
@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kubectl_is_known_in_every_command() {
+    fn all_kubectl_managers_are_recognized() {
         for (manager, expected) in [
             ("kubectl", true),
             ("kubectl-client-side-apply", true),

@@ -8,13 +8,13 @@ use crate::manifest::bookkeeping::is_bookkeeping;
 
 /// The first field that an operation writes and that plans omit, if any. Checked both when
 /// observing and when opening a plan, because a body may have bypassed intake.
-pub fn unshown(action: &Action) -> Option<Pointer> {
+pub fn find_omitted_field(action: &Action) -> Option<Pointer> {
     match action {
-        Action::Apply(body) => in_object(body, &Pointer::default()),
+        Action::Apply(body) => find_in_object(body, &Pointer::default()),
         Action::Patch(body) => match &body.patch {
-            Patch::Merge(patch) => in_object(patch, &Pointer::default()),
+            Patch::Merge(patch) => find_in_object(patch, &Pointer::default()),
             Patch::Operations(operations) => {
-                operations.as_array().into_iter().flatten().find_map(in_operation)
+                operations.as_array().into_iter().flatten().find_map(find_in_patch_operation)
             }
         },
         Action::Delete(_) | Action::Stack(_) | Action::Module(_) | Action::Edit(_) => None,
@@ -22,32 +22,32 @@ pub fn unshown(action: &Action) -> Option<Pointer> {
 }
 
 /// The first omitted field in a value written at `at`. None is nested deeper than an annotation.
-fn in_object(value: &Value, at: &Pointer) -> Option<Pointer> {
+fn find_in_object(value: &Value, at: &Pointer) -> Option<Pointer> {
     value.as_object().into_iter().flatten().find_map(|(name, value)| {
         let at = at.join(name);
-        match (is_bookkeeping(&at), leads_there(&at)) {
+        match (is_bookkeeping(&at), may_contain_omitted(&at)) {
             (true, _) => Some(at),
-            (false, true) => in_object(value, &at),
+            (false, true) => find_in_object(value, &at),
             (false, false) => None,
         }
     })
 }
 
 /// Whether there are omitted fields below this path.
-fn leads_there(at: &Pointer) -> bool {
+fn may_contain_omitted(at: &Pointer) -> bool {
     matches!(at.as_str(), "" | "/metadata" | "/metadata/annotations")
 }
 
 /// The first omitted field in a JSON Patch operation. A `move` or `copy` onto a parent of omitted
 /// fields counts, because its value is unknown here.
-fn in_operation(operation: &Value) -> Option<Pointer> {
+fn find_in_patch_operation(operation: &Value) -> Option<Pointer> {
     let text = |member: &str| operation.get(member).and_then(Value::as_str);
     let op = text("op")?;
     let path: Pointer = text("path")?.parse().ok()?;
     let from: Option<Pointer> = text("from").and_then(|from| from.parse().ok());
     let brings = match op {
         "test" => return None,
-        "move" | "copy" => leads_there(&path),
+        "move" | "copy" => may_contain_omitted(&path),
         _ => false,
     };
     if brings || is_bookkeeping(&path) {
@@ -56,8 +56,8 @@ fn in_operation(operation: &Value) -> Option<Pointer> {
     if let Some(from) = from.filter(|from| op == "move" && is_bookkeeping(from)) {
         return Some(from);
     }
-    let value = operation.get("value").filter(|_| leads_there(&path))?;
-    in_object(value, &path)
+    let value = operation.get("value").filter(|_| may_contain_omitted(&path))?;
+    find_in_object(value, &path)
 }
 
 #[cfg(test)]
@@ -78,12 +78,12 @@ mod tests {
         Action::Patch(PatchBody { resource, patch })
     }
 
-    fn found(action: &Action) -> String {
-        unshown(action).map(|at| at.to_string()).unwrap_or_default()
+    fn omitted_path(action: &Action) -> String {
+        find_omitted_field(action).map(|at| at.to_string()).unwrap_or_default()
     }
 
     #[test]
-    fn no_body_says_anything_that_no_plan_shows() {
+    fn omitted_fields_are_found_in_bodies() {
         let last = "/metadata/annotations/kubectl.kubernetes.io~1last-applied-configuration";
         for (body, at) in [
             (json!({"status": null}), "/status"),
@@ -102,13 +102,13 @@ mod tests {
             (json!({"metadata": {"annotations": null, "finalizers": []}}), ""),
             (json!({"spec": {"status": 1, "metadata": {"uid": "x"}}, "data": {"status": "x"}}), ""),
         ] {
-            assert_eq!(found(&Action::Apply(body.clone())), at, "{body}");
-            assert_eq!(found(&patch(Patch::Merge(body.clone()))), at, "{body}");
+            assert_eq!(omitted_path(&Action::Apply(body.clone())), at, "{body}");
+            assert_eq!(omitted_path(&patch(Patch::Merge(body.clone()))), at, "{body}");
         }
     }
 
     #[test]
-    fn no_operation_writes_what_no_plan_shows() {
+    fn omitted_fields_are_found_in_json_patches() {
         let name = "kubectl.kubernetes.io/last-applied-configuration";
         let last = "/metadata/annotations/kubectl.kubernetes.io~1last-applied-configuration";
         for (operation, at) in [
@@ -132,7 +132,7 @@ mod tests {
             (json!({"op": "add", "path": "/data/status", "value": {"status": "x"}}), ""),
         ] {
             let action = patch(Patch::Operations(json!([operation])));
-            assert_eq!(found(&action), at, "{operation}");
+            assert_eq!(omitted_path(&action), at, "{operation}");
         }
     }
 }

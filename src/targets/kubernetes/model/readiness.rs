@@ -4,7 +4,7 @@ use crate::manifest::object::is_builtin;
 
 /// Describes when objects of a kind are ready; `None` if the kind reports no readiness. Mirrors
 /// the rules of `execute::readiness`.
-pub(super) fn rule(group: &str, kind: &str) -> Option<&'static str> {
+pub(super) fn describe_rule(group: &str, kind: &str) -> Option<&'static str> {
     Some(match (group, kind) {
         ("apps", "Deployment" | "StatefulSet") => "every replica new and available",
         ("apps", "DaemonSet") => "a new pod on every node",

@@ -7,23 +7,23 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::{is_kubectl, unshown};
+use super::{find_omitted_field, is_kubectl};
 use crate::custody::vault;
 use crate::document::effect::{Because, Preview, PreviewState, Step};
 use crate::document::ids::{Label, Pointer};
 use crate::document::operation::{Action, Consent, Operation, Propagation};
 use crate::manifest::subset;
-use crate::objects::class::{self, Difference};
+use crate::objects::class::{self, ObjectDiff};
 use crate::objects::observed::ObservedChange;
-use crate::objects::validate::{DeriveError, ValidatedChange, steps, wrong};
+use crate::objects::validate::{DeriveError, ValidatedChange, derive_steps, mismatch_error};
 
-pub(super) fn change<'s>(
+pub(super) fn validate_change<'s>(
     operation: &Operation,
     seen: &'s ObservedChange,
-    difference: Arc<Difference<'s>>,
+    difference: Arc<ObjectDiff<'s>>,
     makers: &BTreeMap<String, &Label>,
 ) -> Result<ValidatedChange<'s>, DeriveError> {
-    let refuse = |message: &str| Err(wrong(operation, message));
+    let refuse = |message: &str| Err(mismatch_error(operation, message));
     let deletes = match &operation.action {
         Action::Apply(_) => false,
         Action::Patch(_) if seen.before.is_null() => return refuse("the object is not there"),
@@ -37,10 +37,10 @@ pub(super) fn change<'s>(
     if seen.after.is_null() != deletes {
         return refuse("`after` is not what the operation asks for");
     }
-    shown(operation)?;
-    guarded(operation, seen)?;
-    hidden(operation, seen)?;
-    open(operation, seen)?;
+    check_no_omitted_fields(operation)?;
+    check_guard(operation, seen)?;
+    check_secrets_masked(operation, seen)?;
+    check_unknown_fields(operation, seen)?;
     let of_others = seen.force.iter().any(|field| !is_kubectl(&field.manager));
     if of_others && operation.force == Consent::Refused {
         return refuse("fields of others are taken over, and the operation lacks `force: allowed`");
@@ -56,14 +56,14 @@ pub(super) fn change<'s>(
                 && *by == own_id
                 && !seen.before.is_null()
                 && !seen.replace_paths.is_empty()
-                && holds_body(operation, seen)
+                && contains_body(operation, seen)
         }
         PreviewState::Deferred => {
             let maker = makers.get(by.as_str()).is_some_and(|maker| **maker != operation.id);
             // An existing object can only be deferred for its CRD, and keeps its other fields.
             let asked = match seen.before.is_null() {
-                true => is_body(operation, seen),
-                false => *because == Because::Kind && holds_body(operation, seen),
+                true => equals_body(operation, seen),
+                false => *because == Because::Kind && contains_body(operation, seen),
             };
             told && maker && seen.replace_paths.is_empty() && asked
         }
@@ -77,7 +77,7 @@ pub(super) fn change<'s>(
     if let Some(maker) = makers.get(by.as_str()).filter(|maker| **maker != &operation.id) {
         needs.push((*maker).clone());
     }
-    let actions = steps(&seen.before, &seen.after, replaces);
+    let actions = derive_steps(&seen.before, &seen.after, replaces);
     let propagation = match &operation.action {
         Action::Delete(body) => Some(body.propagation),
         // The old object's dependents must be gone before the new one is created.
@@ -90,50 +90,50 @@ pub(super) fn change<'s>(
     Ok(ValidatedChange {
         replace_paths: seen.replace_paths.clone(),
         without_effect: seen.without_effect.clone(),
-        sensitive: class::sensitive(&seen.resource, &seen.before, &seen.after),
+        sensitive: class::sensitive_paths(&seen.resource, &seen.before, &seen.after),
         propagation,
         needs,
-        ..ValidatedChange::plain(operation, seen, difference, actions)
+        ..ValidatedChange::new(operation, seen, difference, actions)
     })
 }
 
 /// Checks that the operation writes only fields that reviewers can see in the plan.
-fn shown(operation: &Operation) -> Result<(), DeriveError> {
-    match unshown(&operation.action) {
+fn check_no_omitted_fields(operation: &Operation) -> Result<(), DeriveError> {
+    match find_omitted_field(&operation.action) {
         Some(at) => {
             let message = format!("{at} is omitted from plans, so an operation may not set it");
-            Err(wrong(operation, &message))
+            Err(mismatch_error(operation, &message))
         }
         None => Ok(()),
     }
 }
 
 /// Checks that the guard has the object's uid if, and only if, the object exists.
-fn guarded(operation: &Operation, seen: &ObservedChange) -> Result<(), DeriveError> {
+fn check_guard(operation: &Operation, seen: &ObservedChange) -> Result<(), DeriveError> {
     let uid = seen.guard.get("uid").map(String::as_str);
     match (&*seen.before, uid, seen.guard.len()) {
         (Value::Null, None, 0) => Ok(()),
         (before, Some(uid), 1) if !before.is_null() && !uid.is_empty() => Ok(()),
-        _ => Err(wrong(operation, "`guard` does not name the object that is there")),
+        _ => Err(mismatch_error(operation, "`guard` does not name the object that is there")),
     }
 }
 
 /// Checks that all Secret values in the change are masked.
-fn hidden(operation: &Operation, seen: &ObservedChange) -> Result<(), DeriveError> {
+fn check_secrets_masked(operation: &Operation, seen: &ObservedChange) -> Result<(), DeriveError> {
     let bare = [&seen.before, &seen.after]
         .into_iter()
-        .find_map(|object| vault::unmasked(&seen.resource, object));
+        .find_map(|object| vault::find_unmasked(&seen.resource, object));
     match bare {
         Some(at) => {
             let message = format!("{at} holds a secret value, and a plan holds masks only");
-            Err(wrong(operation, &message))
+            Err(mismatch_error(operation, &message))
         }
         None => Ok(()),
     }
 }
 
 /// Checks that neither the operation nor `after` sets a field that is marked unknown.
-fn open(operation: &Operation, seen: &ObservedChange) -> Result<(), DeriveError> {
+fn check_unknown_fields(operation: &Operation, seen: &ObservedChange) -> Result<(), DeriveError> {
     for path in &seen.unknown {
         let set = match &operation.action {
             Action::Apply(body) => body.pointer(path.as_str()).is_some(),
@@ -145,28 +145,29 @@ fn open(operation: &Operation, seen: &ObservedChange) -> Result<(), DeriveError>
         };
         if set || seen.after.pointer(path.as_str()).is_some() {
             let message = format!("{path} is set, but is also listed in `unknown`");
-            return Err(wrong(operation, &message));
+            return Err(mismatch_error(operation, &message));
         }
     }
     Ok(())
 }
 
 /// Whether `after` equals the body, ignoring secrets, as it must if nothing has evaluated it.
-fn is_body(operation: &Operation, seen: &ObservedChange) -> bool {
-    both(operation, seen).is_some_and(|[asked, told]| asked == told)
+fn equals_body(operation: &Operation, seen: &ObservedChange) -> bool {
+    body_and_after(operation, seen).is_some_and(|[asked, told]| asked == told)
 }
 
 /// Whether `after` contains the body, ignoring secrets.
-fn holds_body(operation: &Operation, seen: &ObservedChange) -> bool {
-    both(operation, seen).is_some_and(|[asked, told]| subset::missing(&asked, &told).is_empty())
+fn contains_body(operation: &Operation, seen: &ObservedChange) -> bool {
+    body_and_after(operation, seen)
+        .is_some_and(|[asked, told]| subset::missing(&asked, &told).is_empty())
 }
 
 /// The body and `after`, both without the values of secrets.
-fn both(operation: &Operation, seen: &ObservedChange) -> Option<[Value; 2]> {
+fn body_and_after(operation: &Operation, seen: &ObservedChange) -> Option<[Value; 2]> {
     let Action::Apply(body) = &operation.action else { return None };
     let mut sides = [body.clone(), Value::clone(&seen.after)];
     let hidden: BTreeSet<Pointer> =
-        class::sensitive(&seen.resource, body, &seen.after).into_iter().collect();
+        class::sensitive_paths(&seen.resource, body, &seen.after).into_iter().collect();
     for side in &mut sides {
         for pointer in &hidden {
             if let Some(value) = side.pointer_mut(pointer.as_str()) {
@@ -178,7 +179,7 @@ fn both(operation: &Operation, seen: &ObservedChange) -> Option<[Value; 2]> {
 }
 
 /// Checks that the target identity lists exactly the namespaces of the changes.
-pub(super) fn namespaces(
+pub(super) fn check_namespaces(
     named: &BTreeMap<String, String>,
     changes: &[ObservedChange],
 ) -> Result<(), DeriveError> {

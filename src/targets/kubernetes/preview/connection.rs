@@ -2,16 +2,16 @@
 
 use std::sync::{Arc, OnceLock};
 
-use super::error::{ObserveError, OtherCluster, Rights};
+use super::error::{ClusterMismatch, MissingPermissions, ObserveError};
 use crate::config::KubernetesTarget;
 use crate::custody::vault::Vault;
 use crate::document::ids::Label;
-use crate::targets::kubernetes::client::{Access, Cluster, Reason};
+use crate::targets::kubernetes::client::{Cluster, ClusterConfig, StatusReason};
 
 /// The connection to a target's cluster, with the vault that masks its secrets.
 #[derive(Debug)]
-pub struct Reach {
-    access: Access,
+pub struct ClusterConnection {
+    access: ClusterConfig,
     target: Label,
     vault: Arc<Vault>,
     cluster: OnceLock<Cluster>,
@@ -19,16 +19,16 @@ pub struct Reach {
     namespace: Option<Label>,
 }
 
-impl Reach {
+impl ClusterConnection {
     /// Prepares a connection to the named target. Nothing is sent yet.
-    pub fn new(access: Access, target: Label, vault: Vault) -> Self {
+    pub fn new(access: ClusterConfig, target: Label, vault: Vault) -> Self {
         let (vault, cluster) = (Arc::new(vault), OnceLock::new());
         Self { access, target, vault, cluster, namespace: None }
     }
 
     /// Sets the default namespace for namespaced objects.
     #[must_use]
-    pub fn in_namespace(self, namespace: Option<Label>) -> Self {
+    pub fn with_default_namespace(self, namespace: Option<Label>) -> Self {
         Self { namespace, ..self }
     }
 
@@ -59,17 +59,17 @@ impl Reach {
         let asked = cluster.clone();
         let identity = cluster
             .run(async move { asked.identity().await })
-            .ok_or(ObserveError::BrokenOff)?
+            .ok_or(ObserveError::Internal)?
             .map_err(|failure| match failure.reason() {
-                Some(Reason::Forbidden) => {
+                Some(StatusReason::Forbidden) => {
                     let (context, lacking) =
-                        (self.access.context.clone(), vec![Cluster::to_identify()]);
-                    ObserveError::Rights(Box::new(Rights { context, lacking }))
+                        (self.access.context.clone(), vec![Cluster::identity_permission()]);
+                    ObserveError::Permissions(Box::new(MissingPermissions { context, lacking }))
                 }
                 Some(_) | None => ObserveError::Failure(Box::new(failure)),
             })?;
         if identity.uid != target.cluster {
-            return Err(ObserveError::OtherCluster(Box::new(OtherCluster {
+            return Err(ObserveError::OtherCluster(Box::new(ClusterMismatch {
                 context: self.access.context.clone(),
                 found: identity.uid,
                 target: self.target.clone(),

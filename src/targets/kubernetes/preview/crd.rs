@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::error::ObserveError;
 use super::observer::Observer;
-use super::resolve::{Definition, Subject};
+use super::resolve::{PlannedCrd, ResolvedOperation};
 use crate::document::ids::Pointer;
 use crate::document::operation::Action;
 use crate::manifest::subset;
@@ -14,7 +14,10 @@ use crate::manifest::subset;
 ///
 /// # Errors
 /// [`ObserveError`].
-pub(super) async fn changes(observer: &Observer, subject: &Subject) -> Result<bool, ObserveError> {
+pub(super) async fn is_changed_by_plan(
+    observer: &Observer,
+    subject: &ResolvedOperation,
+) -> Result<bool, ObserveError> {
     let applies = matches!(subject.operation.action, Action::Apply(_));
     let Some(definition) = subject.definition.as_ref().filter(|_| applies) else {
         return Ok(false);
@@ -31,18 +34,23 @@ pub(super) async fn changes(observer: &Observer, subject: &Subject) -> Result<bo
 }
 
 /// Describes the first way in which an object violates its CRD.
-pub(super) fn mismatch(definition: &Definition, object: &Value) -> Option<String> {
+pub(super) fn describe_violation(definition: &PlannedCrd, object: &Value) -> Option<String> {
     let schema = definition.version.pointer("/schema/openAPIV3Schema")?;
-    let found = within(schema, object, &Pointer::default(), true);
+    let found = find_violation(schema, object, &Pointer::default(), true);
     found.map(|(at, why)| format!("{at} {why}, by the definition that the plan applies"))
 }
 
 /// Fields that every object has, even if its schema omits them.
-const OWN: [&str; 3] = ["apiVersion", "kind", "metadata"];
+const IMPLICIT_FIELDS: [&str; 3] = ["apiVersion", "kind", "metadata"];
 
 /// The first path that violates a schema, and why. Checks the common mistakes (field names, types
 /// and enums) and leaves the rest to the cluster.
-fn within(schema: &Value, value: &Value, at: &Pointer, whole: bool) -> Option<(Pointer, String)> {
+fn find_violation(
+    schema: &Value,
+    value: &Value,
+    at: &Pointer,
+    whole: bool,
+) -> Option<(Pointer, String)> {
     let yes = |name: &str| schema.get(name).and_then(Value::as_bool) == Some(true);
     if value.is_null() {
         return None;
@@ -69,8 +77,9 @@ fn within(schema: &Value, value: &Value, at: &Pointer, whole: bool) -> Option<(P
         Value::Array(items) => {
             let schema = schema.get("items")?;
             let mut items = items.iter().enumerate();
-            items
-                .find_map(|(index, item)| within(schema, item, &at.join(&index.to_string()), false))
+            items.find_map(|(index, item)| {
+                find_violation(schema, item, &at.join(&index.to_string()), false)
+            })
         }
         Value::Object(members) => {
             let properties = schema.get("properties").and_then(Value::as_object);
@@ -80,11 +89,11 @@ fn within(schema: &Value, value: &Value, at: &Pointer, whole: bool) -> Option<(P
             let own = whole || yes("x-kubernetes-embedded-resource");
             members.iter().find_map(|(name, value)| {
                 let at = at.join(name);
-                if own && OWN.contains(&name.as_str()) {
+                if own && IMPLICIT_FIELDS.contains(&name.as_str()) {
                     return None;
                 }
                 match properties.and_then(|properties| properties.get(name)).or(others) {
-                    Some(schema) => within(schema, value, &at, false),
+                    Some(schema) => find_violation(schema, value, &at, false),
                     None if open => None,
                     None => Some((at, "is not there".to_owned())),
                 }
@@ -101,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_types_and_choices_are_held_to_the_definition() {
+    fn field_names_types_and_enums_are_validated() {
         let schema = json!({"type": "object", "properties": {"spec": {"type": "object", "properties": {
             "size": {"type": "integer"}, "port": {"x-kubernetes-int-or-string": true},
             "color": {"type": "string", "enum": ["red", "blue"]},
@@ -120,7 +129,7 @@ mod tests {
         ] {
             let object =
                 json!({"apiVersion": "a/v1", "kind": "A", "metadata": {"x": 1}, "spec": spec});
-            let found = within(&schema, &object, &Pointer::default(), true);
+            let found = find_violation(&schema, &object, &Pointer::default(), true);
             let found = found.as_ref().map(|(at, _)| at.as_str());
             assert_eq!(found, expected, "{spec}");
         }

@@ -6,35 +6,37 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::crd;
-use super::dry_run_result::{self, Asked};
+use super::dry_run_result::{self, DryRunResult};
 use super::error::ObserveError;
 use super::kubectl;
 use super::observer::Observer;
 use super::permissions;
-use super::preview_builder::{self, Scene, change, masked, plain, refuse};
+use super::preview_builder::{
+    self, PreviewBuilder, mask_secrets, operation_error, plain_change, plain_preview,
+};
 use super::replacement_preview;
 use super::request::{self, NOT_PRESENT};
-use super::resolve::{Deferral, Subject};
+use super::resolve::{Deferral, ResolvedOperation};
 use crate::document::effect::{Because, Preview, PreviewState};
 use crate::document::ids::Pointer;
 use crate::document::operation::{Action, Consent, Propagation};
 use crate::objects::observed::ObservedChange;
 use crate::target::TargetError as _;
-use crate::targets::kubernetes::client::{Call, Place};
+use crate::targets::kubernetes::client::{ObjectRef, ObjectRequest};
 
 /// How many times a concurrently modified object is read again.
-const AGAIN: usize = 4;
+const MAX_REREADS: usize = 4;
 
 /// The result of one attempt.
-enum Round {
-    Settled(Box<ObservedChange>),
+enum PreviewAttempt {
+    Done(Box<ObservedChange>),
     /// The object changed after it was read.
-    Moved,
+    ObjectChanged,
 }
 
-impl From<ObservedChange> for Round {
+impl From<ObservedChange> for PreviewAttempt {
     fn from(change: ObservedChange) -> Self {
-        Self::Settled(Box::new(change))
+        Self::Done(Box::new(change))
     }
 }
 
@@ -45,31 +47,35 @@ impl From<ObservedChange> for Round {
 /// [`ObserveError`].
 pub(super) async fn preview(
     observer: &Observer,
-    subject: &Subject,
-    place: &Place,
+    subject: &ResolvedOperation,
+    place: &ObjectRef,
     mut live: Option<Value>,
 ) -> Result<ObservedChange, ObserveError> {
-    if let Some(because) = subject.aside.elsewhere.clone() {
-        let preview = Preview { because: because.into(), ..plain(PreviewState::Unpreviewable) };
-        return Scene::of(observer, subject, place, live.as_ref())?.without_result(preview);
+    if let Some(because) = subject.external_writers.no_dry_run_reason.clone() {
+        let preview =
+            Preview { because: because.into(), ..plain_preview(PreviewState::Unpreviewable) };
+        return PreviewBuilder::new(observer, subject, place, live.as_ref())?
+            .without_result(preview);
     }
-    for _ in 0..=AGAIN {
-        match round(&Scene::of(observer, subject, place, live.as_ref())?).await? {
-            Round::Settled(change) => return Ok(*change),
-            Round::Moved => live = observer.read(place).await?,
+    for _ in 0..=MAX_REREADS {
+        match attempt_preview(&PreviewBuilder::new(observer, subject, place, live.as_ref())?)
+            .await?
+        {
+            PreviewAttempt::Done(change) => return Ok(*change),
+            PreviewAttempt::ObjectChanged => live = observer.read(place).await?,
         }
     }
     let because = "unstable: the object changes faster than it can be read";
-    Scene::of(observer, subject, place, live.as_ref())?.blocked(because)
+    PreviewBuilder::new(observer, subject, place, live.as_ref())?.blocked(because)
 }
 
 /// Builds the change from the request alone, for an object that cannot have a dry run yet.
 ///
 /// # Errors
 /// [`ObserveError::Operation`].
-pub(super) fn deferred(
+pub(super) fn preview_deferred(
     observer: &Observer,
-    subject: &Subject,
+    subject: &ResolvedOperation,
     deferral: &Deferral,
     live: Option<&Value>,
 ) -> Result<ObservedChange, ObserveError> {
@@ -78,135 +84,149 @@ pub(super) fn deferred(
         because: deferral.because.clone(),
         by: deferral.by.to_string(),
     };
-    defined(subject)?;
+    check_against_crd(subject)?;
     if let (Some(older), Some(live)) = (&deferral.older, live) {
-        return Scene::of(observer, subject, older, Some(live))?.without_result(preview);
+        return PreviewBuilder::new(observer, subject, older, Some(live))?.without_result(preview);
     }
     let action = &subject.operation.action;
-    let Action::Apply(body) = action else { return Err(refuse(subject, NOT_PRESENT)) };
-    let after = masked(observer, subject, body.clone())?;
-    Ok(change(subject, Arc::default(), after, preview))
+    let Action::Apply(body) = action else { return Err(operation_error(subject, NOT_PRESENT)) };
+    let after = mask_secrets(observer, subject, body.clone())?;
+    Ok(plain_change(subject, Arc::default(), after, preview))
 }
 
 /// Validates an object against the CRD that the plan applies.
 ///
 /// # Errors
 /// [`ObserveError::Operation`].
-fn defined(subject: &Subject) -> Result<(), ObserveError> {
+fn check_against_crd(subject: &ResolvedOperation) -> Result<(), ObserveError> {
     let (Some(definition), Action::Apply(body)) = (&subject.definition, &subject.operation.action)
     else {
         return Ok(());
     };
-    crd::mismatch(definition, body).map_or(Ok(()), |why| Err(refuse(subject, &why)))
+    crd::describe_violation(definition, body)
+        .map_or(Ok(()), |why| Err(operation_error(subject, &why)))
 }
 
-async fn round(scene: &Scene<'_>) -> Result<Round, ObserveError> {
+async fn attempt_preview(scene: &PreviewBuilder<'_>) -> Result<PreviewAttempt, ObserveError> {
     let needs_one = matches!(scene.action(), Action::Patch(_) | Action::Delete(_));
     if scene.live.is_none() && needs_one {
-        return Err(refuse(scene.subject, NOT_PRESENT));
+        return Err(operation_error(scene.subject, NOT_PRESENT));
     }
     let ending = |live: &Value| live.pointer("/metadata/deletionTimestamp").is_some();
     if scene.live.is_some_and(ending) {
         return Ok(scene.blocked("the object is being deleted already")?.into());
     }
-    let (answer, taken) = evaluate(scene).await?;
-    if let Some(round) = without_dropped(scene, &answer, &taken).await? {
+    let (answer, taken) = dry_run_with_conflicts(scene).await?;
+    if let Some(round) = preview_without_dropped_fields(scene, &answer, &taken).await? {
         return Ok(round);
     }
     let (object, mut warnings) = match answer? {
-        Asked::Result { object, warnings } => (object, warnings),
-        Asked::Immutable(paths) => return immutable(scene, &paths).await,
-        other @ (Asked::Moved
-        | Asked::Blocked(_)
-        | Asked::Redefined(_)
-        | Asked::Unpreviewable(_)
-        | Asked::Conflict(_)) => return refused(scene, other),
+        DryRunResult::Accepted { object, warnings } => (object, warnings),
+        DryRunResult::Immutable(paths) => return handle_immutable_fields(scene, &paths).await,
+        other @ (DryRunResult::ObjectChanged
+        | DryRunResult::Blocked(_)
+        | DryRunResult::AwaitsCrd(_)
+        | DryRunResult::Unpreviewable(_)
+        | DryRunResult::Conflict(_)) => return handle_rejection(scene, other),
     };
     if scene.live.is_some() {
-        return Ok(scene.result(&object, None, &taken, &warnings)?.into());
+        return Ok(scene.with_result(&object, None, &taken, &warnings)?.into());
     }
-    match ask(scene, !taken.is_empty()).await? {
-        Asked::Result { object: again, warnings: more } => {
+    match dry_run_operation(scene, !taken.is_empty()).await? {
+        DryRunResult::Accepted { object: again, warnings: more } => {
             warnings.extend(more);
-            Ok(scene.result(&object, Some(&again), &taken, &warnings)?.into())
+            Ok(scene.with_result(&object, Some(&again), &taken, &warnings)?.into())
         }
-        other @ (Asked::Moved
-        | Asked::Blocked(_)
-        | Asked::Redefined(_)
-        | Asked::Unpreviewable(_)
-        | Asked::Immutable(_)
-        | Asked::Conflict(_)) => refused(scene, other),
+        other @ (DryRunResult::ObjectChanged
+        | DryRunResult::Blocked(_)
+        | DryRunResult::AwaitsCrd(_)
+        | DryRunResult::Unpreviewable(_)
+        | DryRunResult::Immutable(_)
+        | DryRunResult::Conflict(_)) => handle_rejection(scene, other),
     }
 }
 
 /// Fields of other managers that an operation changes, each with its manager.
-type Taken = Vec<(String, String)>;
+type FieldConflicts = Vec<(String, String)>;
 
 /// Sends the dry run, repeating it with force if there are conflicts. Also returns the conflicts.
-async fn evaluate(scene: &Scene<'_>) -> Result<(Result<Asked, ObserveError>, Taken), ObserveError> {
-    match ask(scene, false).await {
-        Ok(Asked::Conflict(fields)) => Ok((ask(scene, true).await, fields)),
-        Err(error) if !error.is_of_an_operation() => Err(error),
+async fn dry_run_with_conflicts(
+    scene: &PreviewBuilder<'_>,
+) -> Result<(Result<DryRunResult, ObserveError>, FieldConflicts), ObserveError> {
+    match dry_run_operation(scene, false).await {
+        Ok(DryRunResult::Conflict(fields)) => Ok((dry_run_operation(scene, true).await, fields)),
+        Err(error) if !error.is_operation_error() => Err(error),
         answer @ (Ok(_) | Err(_)) => Ok((answer, Vec::new())),
     }
 }
 
 /// Previews the change without any fields that only `kubectl` applied and the manifest now omits.
 /// Also tried after a rejection, which those leftover fields may have caused.
-async fn without_dropped(
-    scene: &Scene<'_>,
-    answer: &Result<Asked, ObserveError>,
+async fn preview_without_dropped_fields(
+    scene: &PreviewBuilder<'_>,
+    answer: &Result<DryRunResult, ObserveError>,
     taken: &[(String, String)],
-) -> Result<Option<Round>, ObserveError> {
+) -> Result<Option<PreviewAttempt>, ObserveError> {
     let result = match answer {
-        Ok(Asked::Result { object, .. }) => Some(object),
-        Err(error) if error.is_of_an_operation() => None,
+        Ok(DryRunResult::Accepted { object, .. }) => Some(object),
+        Err(error) if error.is_operation_error() => None,
         Ok(_) | Err(_) => return Ok(None),
     };
     let (action, Some(live)) = (scene.action(), scene.live) else { return Ok(None) };
-    let Some(operations) = kubectl::without_dropped(action, live, result) else { return Ok(None) };
-    let call = request::patched(scene.place, live, operations);
-    let (object, warnings) = match asked(scene, call).await {
-        Ok(Asked::Result { object, warnings }) => (object, warnings),
-        Ok(Asked::Moved) => return Ok(Some(Round::Moved)),
-        Err(error) if !error.is_of_an_operation() => return Err(error),
+    let Some(operations) = kubectl::patch_without_dropped_fields(action, live, result) else {
+        return Ok(None);
+    };
+    let call = request::json_patch_request(scene.place, live, operations);
+    let (object, warnings) = match send_dry_run(scene, call).await {
+        Ok(DryRunResult::Accepted { object, warnings }) => (object, warnings),
+        Ok(DryRunResult::ObjectChanged) => return Ok(Some(PreviewAttempt::ObjectChanged)),
+        Err(error) if !error.is_operation_error() => return Err(error),
         // The server does not report a failed `test` as a conflict.
-        Err(_) if dry_run_result::moved(scene.observer, scene.place, Some(live)).await? => {
-            return Ok(Some(Round::Moved));
+        Err(_) if dry_run_result::has_changed(scene.observer, scene.place, Some(live)).await? => {
+            return Ok(Some(PreviewAttempt::ObjectChanged));
         }
         // The dropped fields cannot be removed, so they stay.
         Ok(_) | Err(_) => return Ok(None),
     };
-    let change = scene.result(&object, None, taken, &warnings)?;
-    let handed = kubectl::handover(action, live, &change.before, &change.after);
+    let change = scene.with_result(&object, None, taken, &warnings)?;
+    let handed = kubectl::prepare_handover(action, live, &change.before, &change.after);
     Ok(handed.map(|_| change.into()))
 }
 
 /// Builds and sends the operation's dry run.
-async fn ask(scene: &Scene<'_>, force: bool) -> Result<Asked, ObserveError> {
+async fn dry_run_operation(
+    scene: &PreviewBuilder<'_>,
+    force: bool,
+) -> Result<DryRunResult, ObserveError> {
     let vault = scene.observer.vault();
-    let call = request::call(scene.action(), scene.place, scene.live, force, vault);
-    asked(scene, call).await
+    let call = request::operation_request(scene.action(), scene.place, scene.live, force, vault);
+    send_dry_run(scene, call).await
 }
 
-async fn asked(scene: &Scene<'_>, call: Result<Call, String>) -> Result<Asked, ObserveError> {
-    let Scene { observer, subject, place, live, .. } = *scene;
-    let call = call.map_err(|message| refuse(subject, &message))?;
-    let answer = observer.cluster().dry_run().ask(call).await;
-    dry_run_result::meaning(observer, subject, place, live, answer).await
+async fn send_dry_run(
+    scene: &PreviewBuilder<'_>,
+    call: Result<ObjectRequest, String>,
+) -> Result<DryRunResult, ObserveError> {
+    let PreviewBuilder { observer, subject, place, live, .. } = *scene;
+    let call = call.map_err(|message| operation_error(subject, &message))?;
+    let answer = observer.cluster().dry_run().send(call).await;
+    dry_run_result::interpret(observer, subject, place, live, answer).await
 }
 
 /// Handles a dry run that returned no object.
-fn refused(scene: &Scene<'_>, answer: Asked) -> Result<Round, ObserveError> {
+fn handle_rejection(
+    scene: &PreviewBuilder<'_>,
+    answer: DryRunResult,
+) -> Result<PreviewAttempt, ObserveError> {
     let change = match answer {
-        Asked::Moved => return Ok(Round::Moved),
-        Asked::Blocked(because) => scene.blocked(&because)?,
-        Asked::Unpreviewable(because) => scene.without_result(Preview {
+        DryRunResult::ObjectChanged => return Ok(PreviewAttempt::ObjectChanged),
+        DryRunResult::Blocked(because) => scene.blocked(&because)?,
+        DryRunResult::Unpreviewable(because) => scene.without_result(Preview {
             because: because.into(),
-            ..plain(PreviewState::Unpreviewable)
+            ..plain_preview(PreviewState::Unpreviewable)
         })?,
-        Asked::Redefined(by) => {
-            defined(scene.subject)?;
+        DryRunResult::AwaitsCrd(by) => {
+            check_against_crd(scene.subject)?;
             scene.without_result(Preview {
                 state: PreviewState::Deferred,
                 because: Because::Kind,
@@ -214,7 +234,7 @@ fn refused(scene: &Scene<'_>, answer: Asked) -> Result<Round, ObserveError> {
             })?
         }
         // A forced request has no conflicts, and one that passed once changes no immutable fields.
-        Asked::Result { .. } | Asked::Immutable(_) | Asked::Conflict(_) => {
+        DryRunResult::Accepted { .. } | DryRunResult::Immutable(_) | DryRunResult::Conflict(_) => {
             scene.blocked("unstable: two dry runs gave two answers")?
         }
     };
@@ -222,8 +242,11 @@ fn refused(scene: &Scene<'_>, answer: Asked) -> Result<Round, ObserveError> {
 }
 
 /// Handles a change to immutable fields by replacing the object, if that is allowed.
-async fn immutable(scene: &Scene<'_>, paths: &[Pointer]) -> Result<Round, ObserveError> {
-    let paths = preview_builder::fixed(paths);
+async fn handle_immutable_fields(
+    scene: &PreviewBuilder<'_>,
+    paths: &[Pointer],
+) -> Result<PreviewAttempt, ObserveError> {
+    let paths = preview_builder::immutable_paths(paths);
     let replaceable = matches!(scene.action(), Action::Apply(_));
     let (Consent::Allowed, Some(live), true) =
         (scene.subject.operation.replace, scene.live, replaceable)
@@ -232,30 +255,30 @@ async fn immutable(scene: &Scene<'_>, paths: &[Pointer]) -> Result<Round, Observ
             true => "the operation lacks `replace: allowed`",
             false => "only an `apply` can replace the object",
         };
-        let because = format!("immutable: {}; {lacks}", preview_builder::named(&paths));
+        let because = format!("immutable: {}; {lacks}", preview_builder::format_paths(&paths));
         let change = scene.blocked(&because)?;
         return Ok(ObservedChange { replace_paths: paths, ..change }.into());
     };
-    if let Some(because) = scene.obstacle(&[]) {
+    if let Some(because) = scene.force_required_reason(&[]) {
         return Ok(scene.blocked(&because)?.into());
     }
-    let call = request::deletion(scene.place, live, Propagation::Foreground);
-    match asked(scene, call).await? {
-        Asked::Result { .. } => {}
-        other @ (Asked::Moved
-        | Asked::Blocked(_)
-        | Asked::Redefined(_)
-        | Asked::Unpreviewable(_)
-        | Asked::Immutable(_)
-        | Asked::Conflict(_)) => return refused(scene, other),
+    let call = request::delete_request(scene.place, live, Propagation::Foreground);
+    match send_dry_run(scene, call).await? {
+        DryRunResult::Accepted { .. } => {}
+        other @ (DryRunResult::ObjectChanged
+        | DryRunResult::Blocked(_)
+        | DryRunResult::AwaitsCrd(_)
+        | DryRunResult::Unpreviewable(_)
+        | DryRunResult::Immutable(_)
+        | DryRunResult::Conflict(_)) => return handle_rejection(scene, other),
     }
     // A user who may delete but not create would lose the object.
     permissions::check_creation(scene.observer, scene.place).await?;
     let preview = Preview {
         because: Because::Replacement,
         by: scene.subject.resource.id().to_string(),
-        ..plain(PreviewState::Deferred)
+        ..plain_preview(PreviewState::Deferred)
     };
-    let change = replacement_preview::change(scene, preview).await?;
+    let change = replacement_preview::preview_replacement(scene, preview).await?;
     Ok(ObservedChange { replace_paths: paths, ..change }.into())
 }

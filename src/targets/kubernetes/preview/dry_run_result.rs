@@ -6,24 +6,26 @@ use super::crd;
 use super::error::ObserveError;
 use super::field_path;
 use super::observer::Observer;
-use super::request::{NOT_PRESENT, Version};
-use super::resolve::Subject;
+use super::request::{NOT_PRESENT, ObjectVersion};
+use super::resolve::ResolvedOperation;
 use crate::document::ids::{Pointer, ResourceId};
 use crate::document::operation::{Action, Patch};
-use crate::targets::kubernetes::client::{Answer, Cause, Failure, Managed, Place, Reason, Refused};
+use crate::targets::kubernetes::client::{
+    ApiError, ApiResponse, ManagedFields, ObjectRef, StatusCause, StatusError, StatusReason,
+};
 
 /// The outcome of a dry run.
 #[derive(Debug)]
-pub(super) enum Asked {
+pub(super) enum DryRunResult {
     /// The server accepted the request.
-    Result {
+    Accepted {
         /// The resulting object, or the response body for a deletion.
         object: Value,
         /// The server's warnings, not redacted yet.
         warnings: Vec<String>,
     },
     /// The object changed after it was read.
-    Moved,
+    ObjectChanged,
     /// Other managers own fields: pairs of field, in the server's notation, and manager.
     Conflict(Vec<(String, String)>),
     /// Fields that cannot be changed.
@@ -33,84 +35,91 @@ pub(super) enum Asked {
     /// The cluster cannot preview it.
     Unpreviewable(String),
     /// It is invalid under the current CRD, which the plan changes.
-    Redefined(ResourceId),
+    AwaitsCrd(ResourceId),
 }
 
 /// Interprets a response.
 ///
 /// # Errors
 /// An operation error if the request is to blame, otherwise the failure itself.
-pub(super) async fn meaning(
+pub(super) async fn interpret(
     observer: &Observer,
-    subject: &Subject,
-    place: &Place,
+    subject: &ResolvedOperation,
+    place: &ObjectRef,
     live: Option<&Value>,
-    answer: Result<Answer, Failure>,
-) -> Result<Asked, ObserveError> {
+    answer: Result<ApiResponse, ApiError>,
+) -> Result<DryRunResult, ObserveError> {
     let refused = match answer {
-        Ok(Answer { object, warnings }) => return Ok(Asked::Result { object, warnings }),
-        Err(Failure::Refused(refused)) => refused,
-        Err(failure @ Failure::Unanswered(_)) => return Err(observer.failed(failure)),
+        Ok(ApiResponse { object, warnings }) => {
+            return Ok(DryRunResult::Accepted { object, warnings });
+        }
+        Err(ApiError::Refused(refused)) => refused,
+        Err(failure @ ApiError::Unanswered(_)) => return Err(observer.redact_error(failure)),
     };
-    let said = observer.vault().filter(&refused.message);
+    let said = observer.vault().redact(&refused.message);
     let of_operation = |message: String| ObserveError::Operation {
         operation: subject.operation.id.clone(),
-        message: format!("{}: {message}", subject.words()),
+        message: format!("{}: {message}", subject.display_name()),
     };
     match &refused.reason {
-        Reason::Conflict(fields) => Ok(Asked::Conflict(fields.clone())),
-        Reason::Changed | Reason::OtherObject | Reason::Exists => Ok(Asked::Moved),
-        Reason::Absent if live.is_some() => Ok(Asked::Moved),
-        Reason::Absent => Err(of_operation(NOT_PRESENT.to_owned())),
-        Reason::NamespaceAbsent => {
+        StatusReason::Conflict(fields) => Ok(DryRunResult::Conflict(fields.clone())),
+        StatusReason::Changed | StatusReason::OtherObject | StatusReason::Exists => {
+            Ok(DryRunResult::ObjectChanged)
+        }
+        StatusReason::Absent if live.is_some() => Ok(DryRunResult::ObjectChanged),
+        StatusReason::Absent => Err(of_operation(NOT_PRESENT.to_owned())),
+        StatusReason::NamespaceAbsent => {
             Err(of_operation(format!("namespace {} is not there", place.namespace)))
         }
-        Reason::NamespaceEnding => {
-            Ok(Asked::Blocked(format!("namespace {} is being deleted", place.namespace)))
+        StatusReason::NamespaceEnding => {
+            Ok(DryRunResult::Blocked(format!("namespace {} is being deleted", place.namespace)))
         }
-        Reason::KindAbsent => Err(of_operation("the cluster does not serve its kind".to_owned())),
-        Reason::Immutable(paths) => Ok(Asked::Immutable(paths.clone())),
-        Reason::NoDryRun => Ok(Asked::Unpreviewable(said)),
-        Reason::Denied => Ok(Asked::Blocked(format!("denied: {said}"))),
-        Reason::Forbidden => {
-            let Refused { verb, what, .. } = &*refused;
+        StatusReason::KindAbsent => {
+            Err(of_operation("the cluster does not serve its kind".to_owned()))
+        }
+        StatusReason::Immutable(paths) => Ok(DryRunResult::Immutable(paths.clone())),
+        StatusReason::NoDryRun => Ok(DryRunResult::Unpreviewable(said)),
+        StatusReason::Denied => Ok(DryRunResult::Blocked(format!("denied: {said}"))),
+        StatusReason::Forbidden => {
+            let StatusError { verb, what, .. } = &*refused;
             let operation = subject.operation.id.clone();
             Err(ObserveError::Forbidden { operation, request: format!("{verb} {what}") })
         }
         // The server does not report a failed JSON Patch `test` as a conflict. Read the object to
         // see whether the version test failed.
-        Reason::Invalid | Reason::Malformed | Reason::Other
-            if is_json_patch(&subject.operation.action) && moved(observer, place, live).await? =>
+        StatusReason::Invalid | StatusReason::Malformed | StatusReason::Other
+            if is_json_patch(&subject.operation.action)
+                && has_changed(observer, place, live).await? =>
         {
-            Ok(Asked::Moved)
+            Ok(DryRunResult::ObjectChanged)
         }
-        Reason::Invalid | Reason::Malformed
+        StatusReason::Invalid | StatusReason::Malformed
             if let Some(definition) = &subject.definition
-                && crd::changes(observer, subject).await? =>
+                && crd::is_changed_by_plan(observer, subject).await? =>
         {
-            Ok(Asked::Redefined(definition.id.clone()))
+            Ok(DryRunResult::AwaitsCrd(definition.id.clone()))
         }
-        Reason::Invalid | Reason::Malformed => {
+        StatusReason::Invalid | StatusReason::Malformed => {
             // The server's wording for a missing required field.
             let lacks = live.is_some() && said.contains("Required value");
             let action = &subject.operation.action;
-            let advice = if lacks { lacking(action).to_owned() } else { String::new() };
-            let left = live.and_then(|live| left_over(action, live, &refused.causes));
+            let advice = if lacks { missing_field_hint(action).to_owned() } else { String::new() };
+            let left = live.and_then(|live| leftover_default_hint(action, live, &refused.causes));
             let advice = left.unwrap_or(advice);
             Err(of_operation(format!("the cluster refuses it: {said}{advice}")))
         }
-        Reason::Other => {
+        StatusReason::Other => {
             let status = refused.status;
             Err(of_operation(format!("the cluster refuses it ({status}): {said}")))
         }
-        Reason::Unauthorized | Reason::Busy | Reason::Expired => {
-            Err(observer.failed(Failure::Refused(refused)))
+        StatusReason::Unauthorized | StatusReason::Busy | StatusReason::Expired => {
+            Err(observer.redact_error(ApiError::Refused(refused)))
         }
     }
 }
 
 /// Explains how an operation can remove a required field, and how to avoid that.
-fn lacking(action: &Action) -> &'static str {
+fn missing_field_hint(action: &Action) -> &'static str {
     match action {
         Action::Apply(_) => {
             " (what an earlier apply set and this one leaves out is removed: give the whole object, or change parts of it by `patch`)"
@@ -128,11 +137,11 @@ fn lacking(action: &Action) -> &'static str {
 
 /// A hint for an old default that conflicts with a new setting, such as `rollingUpdate` after a
 /// switch to `Recreate`. Server-side apply only removes fields that were applied.
-fn left_over(action: &Action, live: &Value, causes: &[Cause]) -> Option<String> {
+fn leftover_default_hint(action: &Action, live: &Value, causes: &[StatusCause]) -> Option<String> {
     let Action::Apply(body) = action else { return None };
-    let unasked = |cause: &Cause| {
-        let field = Managed::pointer(&format!(".{}", cause.field), live);
-        let asked = field_path::sets(action, &field_path::steps(&field, live), live);
+    let unasked = |cause: &StatusCause| {
+        let field = ManagedFields::pointer(&format!(".{}", cause.field), live);
+        let asked = field_path::sets_field(action, &field_path::from_pointer(&field, live), live);
         (!asked && live.pointer(field.as_str()).is_some()).then_some(field)
     };
     let forbidden = causes.iter().filter(|cause| cause.reason == "FieldValueForbidden");
@@ -169,11 +178,12 @@ fn is_json_patch(action: &Action) -> bool {
 }
 
 /// Whether the object's uid or version has changed since it was read.
-pub(super) async fn moved(
+pub(super) async fn has_changed(
     observer: &Observer,
-    place: &Place,
+    place: &ObjectRef,
     live: Option<&Value>,
 ) -> Result<bool, ObserveError> {
     let now = observer.read(place).await?;
-    Ok(now.as_ref().and_then(Version::of) != live.and_then(Version::of))
+    Ok(now.as_ref().and_then(ObjectVersion::from_object)
+        != live.and_then(ObjectVersion::from_object))
 }

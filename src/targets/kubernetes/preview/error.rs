@@ -8,7 +8,7 @@ use crate::target::TargetError;
 
 use crate::document::ids::{Label, ResourceId};
 use crate::manifest::object;
-use crate::targets::kubernetes::client::{ConnectError, Failure, Permission};
+use crate::targets::kubernetes::client::{ApiError, ConnectError, Permission};
 
 /// Why a cluster could not be observed.
 #[derive(Debug, Error)]
@@ -18,13 +18,13 @@ pub enum ObserveError {
     Connect(#[source] Box<ConnectError>),
     /// The context does not point to the pinned cluster.
     #[error(transparent)]
-    OtherCluster(Box<OtherCluster>),
+    OtherCluster(Box<ClusterMismatch>),
     /// The cluster gave no usable response.
     #[error("the cluster cannot be observed")]
-    Failure(#[source] Box<Failure>),
+    Failure(#[source] Box<ApiError>),
     /// The caller lacks permissions that the plan needs.
     #[error(transparent)]
-    Rights(Box<Rights>),
+    Permissions(Box<MissingPermissions>),
     /// A request was forbidden although the access review allowed it or did not cover it.
     #[error("operation {operation}: {request} is forbidden to the user of this context")]
     Forbidden {
@@ -37,7 +37,7 @@ pub enum ObserveError {
     #[error(
         "operation {operation}: {object} was changed, although the cluster was asked for a dry run; look at it, and take its group out of `aggregated` of the target"
     )]
-    Meant {
+    DryRunIgnored {
         /// The operation.
         operation: Label,
         /// The object's display name.
@@ -54,7 +54,7 @@ pub enum ObserveError {
     /// An object outside the target's scope.
     #[error(
         "operation {operation}: {} is outside the scope of target {target}",
-        object::words(.id)
+        object::display_id(.id)
     )]
     Scope {
         /// The operation.
@@ -69,13 +69,13 @@ pub enum ObserveError {
     Several(Vec<ObserveError>),
     /// A task on the connection's thread panicked. No input should cause this.
     #[error("observing the cluster was broken off by a fault of this program")]
-    BrokenOff,
+    Internal,
 }
 
 /// The connected cluster is not the pinned one.
 #[derive(Debug, Error)]
 #[error("context {context:?} is cluster {found}, and target {target} is pinned to {pinned}")]
-pub struct OtherCluster {
+pub struct ClusterMismatch {
     /// The context.
     pub context: String,
     /// uid of the cluster that answered.
@@ -92,7 +92,7 @@ pub struct OtherCluster {
     "the user of context {context:?} may not {}",
     list(.lacking)
 )]
-pub struct Rights {
+pub struct MissingPermissions {
     /// The context.
     pub context: String,
     /// The missing permissions, sorted.
@@ -100,11 +100,11 @@ pub struct Rights {
 }
 
 /// How many permissions a message lists; the rest are counted.
-const SHOWN: usize = 5;
+const MAX_LISTED: usize = 5;
 
 fn list(lacking: &[Permission]) -> String {
-    let mut words: Vec<String> = lacking.iter().take(SHOWN).map(permission).collect();
-    let rest = lacking.len().saturating_sub(SHOWN);
+    let mut words: Vec<String> = lacking.iter().take(MAX_LISTED).map(format_permission).collect();
+    let rest = lacking.len().saturating_sub(MAX_LISTED);
     if rest > 0 {
         words.push(format!("{rest} more"));
     }
@@ -112,9 +112,9 @@ fn list(lacking: &[Permission]) -> String {
 }
 
 /// `patch deployments.apps in namespace shop`.
-fn permission(one: &Permission) -> String {
+fn format_permission(one: &Permission) -> String {
     let Permission { verb, kind, namespace, name } = one;
-    let mut words = format!("{verb} {}", plural(&kind.plural, &kind.group));
+    let mut words = format!("{verb} {}", qualified_plural(&kind.plural, &kind.group));
     if !name.is_empty() {
         words.push_str(&format!(" {name}"));
     }
@@ -125,28 +125,28 @@ fn permission(one: &Permission) -> String {
 }
 
 /// `deployments.apps`, or just `pods` for the core group.
-pub(super) fn plural(plural: &str, group: &str) -> String {
+pub(super) fn qualified_plural(plural: &str, group: &str) -> String {
     if group.is_empty() { plural.to_owned() } else { format!("{plural}.{group}") }
 }
 
 impl TargetError for ObserveError {
     fn lines(&self) -> Vec<String> {
-        let Self::Several(errors) = self else { return vec![error_chain::line(self)] };
-        errors.iter().map(|error| error_chain::line(error)).collect()
+        let Self::Several(errors) = self else { return vec![error_chain::to_line(self)] };
+        errors.iter().map(|error| error_chain::to_line(error)).collect()
     }
 
-    fn is_of_another_target(&self) -> bool {
+    fn is_target_mismatch(&self) -> bool {
         match self {
             Self::OtherCluster(_) => true,
             Self::Connect(error) => matches!(**error, ConnectError::Authority { .. }),
             Self::Failure(_)
-            | Self::Rights(_)
+            | Self::Permissions(_)
             | Self::Forbidden { .. }
-            | Self::Meant { .. }
+            | Self::DryRunIgnored { .. }
             | Self::Operation { .. }
             | Self::Scope { .. }
             | Self::Several(_)
-            | Self::BrokenOff => false,
+            | Self::Internal => false,
         }
     }
 
@@ -156,7 +156,7 @@ impl TargetError for ObserveError {
                 "point the context in countersign.toml at the pinned cluster, or pin the \
                  other one with `countersign init --context`"
             }
-            Self::Rights(_) | Self::Forbidden { .. } => {
+            Self::Permissions(_) | Self::Forbidden { .. } => {
                 "docs/kubernetes.md#rights lists the rights that planning and applying need"
             }
             Self::Scope { .. } => {
@@ -173,36 +173,36 @@ impl TargetError for ObserveError {
             }
             Self::Connect(_)
             | Self::Failure(_)
-            | Self::Meant { .. }
+            | Self::DryRunIgnored { .. }
             | Self::Operation { .. }
-            | Self::BrokenOff => "",
+            | Self::Internal => "",
         }
     }
 
-    fn is_of_the_state(&self) -> bool {
+    fn is_state_conflict(&self) -> bool {
         match self {
             Self::OtherCluster(_) | Self::Operation { .. } | Self::Scope { .. } => true,
             Self::Connect(error) => matches!(**error, ConnectError::Authority { .. }),
-            Self::Several(errors) => errors.iter().all(Self::is_of_the_state),
+            Self::Several(errors) => errors.iter().all(Self::is_state_conflict),
             Self::Failure(_)
-            | Self::Rights(_)
+            | Self::Permissions(_)
             | Self::Forbidden { .. }
-            | Self::Meant { .. }
-            | Self::BrokenOff => false,
+            | Self::DryRunIgnored { .. }
+            | Self::Internal => false,
         }
     }
 
-    fn is_of_an_operation(&self) -> bool {
+    fn is_operation_error(&self) -> bool {
         match self {
             Self::Operation { .. } | Self::Scope { .. } => true,
-            Self::Several(errors) => errors.iter().all(Self::is_of_an_operation),
+            Self::Several(errors) => errors.iter().all(Self::is_operation_error),
             Self::Connect(_)
             | Self::OtherCluster(_)
             | Self::Failure(_)
-            | Self::Rights(_)
+            | Self::Permissions(_)
             | Self::Forbidden { .. }
-            | Self::Meant { .. }
-            | Self::BrokenOff => false,
+            | Self::DryRunIgnored { .. }
+            | Self::Internal => false,
         }
     }
 }

@@ -6,13 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::error::ObserveError;
-use super::normalize::Lens;
+use super::normalize::Normalizer;
 use super::observer::Observer;
 use super::permissions;
-use super::resolve::{Standing, Subject};
+use super::resolve::{ApiAvailability, ResolvedOperation};
 use crate::document::ids::IdParts;
-use crate::manifest::object::words;
-use crate::targets::kubernetes::client::{Kind, Kinds, Packed, Permission, Place, Reason};
+use crate::manifest::object::display_id;
+use crate::targets::kubernetes::client::{
+    CompactObject, Kind, ObjectRef, Permission, ServedKinds, StatusReason,
+};
 
 /// The autoscaler and aggregated API server that affect an object, if any.
 #[derive(Clone, Debug, Default)]
@@ -22,11 +24,11 @@ pub(super) struct ExternalWriters {
     /// A description of that autoscaler.
     pub(super) scaler: Option<String>,
     /// Why a dry run is unsafe, if it is.
-    pub(super) elsewhere: Option<String>,
+    pub(super) no_dry_run_reason: Option<String>,
 }
 
 /// The groups that the Kubernetes 1.36 API server serves itself, apart from those of CRDs.
-const OWN: [&str; 23] = [
+const BUILTIN_GROUPS: [&str; 23] = [
     "",
     "admissionregistration.k8s.io",
     "apiextensions.k8s.io",
@@ -56,29 +58,29 @@ const OWN: [&str; 23] = [
 ///
 /// # Errors
 /// [`ObserveError`], including when the server of a kind cannot be determined.
-pub(super) async fn look(
+pub(super) async fn detect(
     observer: &Observer,
-    kinds: &Kinds,
-    subjects: &mut [Subject],
-    live: &BTreeMap<Place, Packed>,
+    kinds: &ServedKinds,
+    subjects: &mut [ResolvedOperation],
+    live: &BTreeMap<ObjectRef, CompactObject>,
 ) -> Result<(), ObserveError> {
-    elsewhere(observer, kinds, subjects).await?;
-    scaled(observer, kinds, subjects, live).await
+    detect_aggregated_apis(observer, kinds, subjects).await?;
+    detect_autoscalers(observer, kinds, subjects, live).await
 }
 
 /// An aggregated API server may store a dry run, which would only be noticed afterwards. It gets no
 /// dry runs unless the target's configuration vouches for it.
-async fn elsewhere(
+async fn detect_aggregated_apis(
     observer: &Observer,
-    kinds: &Kinds,
-    subjects: &mut [Subject],
+    kinds: &ServedKinds,
+    subjects: &mut [ResolvedOperation],
 ) -> Result<(), ObserveError> {
     let vouched = &observer.target().aggregated;
-    let doubtful = |subject: &Subject| match &subject.standing {
-        Standing::Served(Place { kind, .. }) => {
-            !OWN.contains(&kind.group.as_str()) && !vouched.contains(&kind.group)
+    let doubtful = |subject: &ResolvedOperation| match &subject.availability {
+        ApiAvailability::Served(ObjectRef { kind, .. }) => {
+            !BUILTIN_GROUPS.contains(&kind.group.as_str()) && !vouched.contains(&kind.group)
         }
-        Standing::Deferred(_) => false,
+        ApiAvailability::Deferred(_) => false,
     };
     let services = match kinds.preferred("apiregistration.k8s.io", "APIService") {
         Some(services) if subjects.iter().any(doubtful) => services,
@@ -86,14 +88,14 @@ async fn elsewhere(
     };
     let registered = match observer.cluster().list(services, "").await {
         Ok(registered) => registered,
-        Err(failure) if failure.reason() == Some(&Reason::Forbidden) => {
+        Err(failure) if failure.reason() == Some(&StatusReason::Forbidden) => {
             let (kind, namespace, name) = (services.clone(), String::new(), String::new());
-            return permissions::refuse(
+            return permissions::ensure_none_missing(
                 observer,
                 vec![Permission { verb: "list", kind, namespace, name }],
             );
         }
-        Err(failure) => return Err(observer.failed(failure)),
+        Err(failure) => return Err(observer.redact_error(failure)),
     };
     let text = |object: &Value, at: &str| {
         object.pointer(at).and_then(Value::as_str).unwrap_or_default().to_owned()
@@ -108,16 +110,17 @@ async fn elsewhere(
                 namespace: text(one, "/spec/service/namespace"),
                 name: text(one, "/spec/service/name"),
             };
-            ((text(one, "/spec/group"), text(one, "/spec/version")), words(&service.into()))
+            ((text(one, "/spec/group"), text(one, "/spec/version")), display_id(&service.into()))
         })
         .collect();
     for subject in subjects.iter_mut().filter(|subject| doubtful(subject)) {
-        let Standing::Served(Place { kind: Kind { group, version, .. }, .. }) = &subject.standing
+        let ApiAvailability::Served(ObjectRef { kind: Kind { group, version, .. }, .. }) =
+            &subject.availability
         else {
             continue;
         };
         if let Some(service) = behind.get(&(group.clone(), version.clone())) {
-            subject.aside.elsewhere = Some(format!(
+            subject.external_writers.no_dry_run_reason = Some(format!(
                 "another API server answers for {group} ({service}), and may take a dry run for the \
                  real thing; if it keeps to dry runs, name the group in `aggregated` of the target"
             ));
@@ -128,20 +131,20 @@ async fn elsewhere(
 
 /// Lists autoscalers, because an object shows no sign of one until it is first scaled. Finds none
 /// if the user may not list them.
-async fn scaled(
+async fn detect_autoscalers(
     observer: &Observer,
-    kinds: &Kinds,
-    subjects: &mut [Subject],
-    live: &BTreeMap<Place, Packed>,
+    kinds: &ServedKinds,
+    subjects: &mut [ResolvedOperation],
+    live: &BTreeMap<ObjectRef, CompactObject>,
 ) -> Result<(), ObserveError> {
-    let mut doubtful: BTreeMap<(String, String, String, String), Vec<&mut Subject>> =
+    let mut doubtful: BTreeMap<(String, String, String, String), Vec<&mut ResolvedOperation>> =
         BTreeMap::new();
     for subject in subjects {
-        let Standing::Served(place) = &subject.standing else { continue };
+        let ApiAvailability::Served(place) = &subject.availability else { continue };
         let action = &subject.operation.action;
         let Some(live) = live.get(place) else { continue };
-        if Lens::has_replicas(action) || Lens::may_leave_replicas(action, live) {
-            let Place { kind, namespace, name } = place.clone();
+        if Normalizer::sets_replicas(action) || Normalizer::may_leave_replicas(action, live) {
+            let ObjectRef { kind, namespace, name } = place.clone();
             doubtful.entry((namespace, kind.group, kind.kind, name)).or_default().push(subject);
         }
     }
@@ -153,8 +156,8 @@ async fn scaled(
     for namespace in namespaces {
         let found = match observer.cluster().list(autoscalers, &namespace).await {
             Ok(found) => found,
-            Err(failure) if failure.reason() == Some(&Reason::Forbidden) => continue,
-            Err(failure) => return Err(observer.failed(failure)),
+            Err(failure) if failure.reason() == Some(&StatusReason::Forbidden) => continue,
+            Err(failure) => return Err(observer.redact_error(failure)),
         };
         for autoscaler in found {
             let text = |member: &str| {
@@ -165,13 +168,13 @@ async fn scaled(
             let version = text("apiVersion").unwrap_or_default();
             let group = version.split_once('/').map_or("", |(group, _)| group).to_owned();
             let key = (namespace.clone(), group, kind, name);
-            let words = scaler(&autoscaler);
+            let words = describe_autoscaler(&autoscaler);
             for subject in doubtful.get_mut(&key).into_iter().flatten() {
-                let place = subject.standing.place().and_then(|place| live.get(place));
+                let place = subject.availability.object_ref().and_then(|place| live.get(place));
                 let action = &subject.operation.action;
-                subject.aside.scaled =
-                    place.is_some_and(|live| Lens::may_leave_replicas(action, live));
-                subject.aside.scaler = Some(words.clone());
+                subject.external_writers.scaled =
+                    place.is_some_and(|live| Normalizer::may_leave_replicas(action, live));
+                subject.external_writers.scaler = Some(words.clone());
             }
         }
     }
@@ -179,7 +182,7 @@ async fn scaled(
 }
 
 /// An autoscaler and its bounds: `HorizontalPodAutoscaler web keeps 2 to 9 replicas`.
-fn scaler(autoscaler: &Value) -> String {
+fn describe_autoscaler(autoscaler: &Value) -> String {
     let name = autoscaler.pointer("/metadata/name").and_then(Value::as_str).unwrap_or_default();
     let number = |at: &str| autoscaler.pointer(at).and_then(Value::as_i64).unwrap_or(1);
     let (least, most) = (number("/spec/minReplicas"), number("/spec/maxReplicas"));

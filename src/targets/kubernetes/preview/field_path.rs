@@ -8,7 +8,7 @@ use crate::document::operation::{Action, Patch};
 
 /// One step of a path.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Step {
+pub(super) enum PathStep {
     /// A member of a map, or the index of an item without a name.
     Key(String),
     /// An item of a list, by its name.
@@ -16,52 +16,52 @@ pub(super) enum Step {
 }
 
 /// A path from the root of an object.
-pub(super) type Steps = Vec<Step>;
+pub(super) type FieldPath = Vec<PathStep>;
 
 /// The name of a list item.
-pub(super) fn name(item: &Value) -> Option<&str> {
+pub(super) fn item_name(item: &Value) -> Option<&str> {
     item.get("name").and_then(Value::as_str)
 }
 
 /// The member or item at one step.
-fn inner<'v>(value: &'v Value, step: &Step) -> Option<&'v Value> {
+fn child<'v>(value: &'v Value, step: &PathStep) -> Option<&'v Value> {
     match (value, step) {
-        (Value::Object(map), Step::Key(key)) => map.get(key),
-        (Value::Array(items), Step::Key(key)) => items.get(key.parse::<usize>().ok()?),
-        (Value::Array(items), Step::Named(wanted)) => {
-            items.iter().find(|item| name(item) == Some(wanted))
+        (Value::Object(map), PathStep::Key(key)) => map.get(key),
+        (Value::Array(items), PathStep::Key(key)) => items.get(key.parse::<usize>().ok()?),
+        (Value::Array(items), PathStep::Named(wanted)) => {
+            items.iter().find(|item| item_name(item) == Some(wanted))
         }
-        (Value::Object(_), Step::Named(_)) => None,
+        (Value::Object(_), PathStep::Named(_)) => None,
         (Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_), _) => None,
     }
 }
 
 /// Converts a pointer into `object` to a field path. Missing items keep their index.
-pub(super) fn steps(pointer: &Pointer, object: &Value) -> Steps {
+pub(super) fn from_pointer(pointer: &Pointer, object: &Value) -> FieldPath {
     let mut at = Some(object);
     let mut steps = Vec::new();
     for segment in pointer.segments() {
-        let key = Step::Key(segment);
-        let next = at.and_then(|value| inner(value, &key));
-        let named = at.filter(|value| value.is_array()).and(next).and_then(name);
-        steps.push(named.map_or(key, |name| Step::Named(name.to_owned())));
+        let key = PathStep::Key(segment);
+        let next = at.and_then(|value| child(value, &key));
+        let named = at.filter(|value| value.is_array()).and(next).and_then(item_name);
+        steps.push(named.map_or(key, |name| PathStep::Named(name.to_owned())));
         at = next;
     }
     steps
 }
 
 /// Converts a field path to a pointer into `object`; `None` if the field is missing.
-pub(super) fn pointer(steps: &[Step], object: &Value) -> Option<Pointer> {
+pub(super) fn to_pointer(steps: &[PathStep], object: &Value) -> Option<Pointer> {
     let mut at = object;
     let mut pointer = Pointer::default();
     for step in steps {
-        let next = inner(at, step)?;
+        let next = child(at, step)?;
         pointer = match (at, step) {
-            (Value::Array(items), Step::Named(wanted)) => {
-                let index = items.iter().position(|item| name(item) == Some(wanted))?;
+            (Value::Array(items), PathStep::Named(wanted)) => {
+                let index = items.iter().position(|item| item_name(item) == Some(wanted))?;
                 pointer.join(&index.to_string())
             }
-            (_, Step::Key(key) | Step::Named(key)) => pointer.join(key),
+            (_, PathStep::Key(key) | PathStep::Named(key)) => pointer.join(key),
         };
         at = next;
     }
@@ -70,13 +70,13 @@ pub(super) fn pointer(steps: &[Step], object: &Value) -> Option<Pointer> {
 
 /// Whether an operation sets a field, one of its children or one of its parents. JSON Patch indexes
 /// are resolved against `live`.
-pub(super) fn sets(action: &Action, place: &[Step], live: &Value) -> bool {
+pub(super) fn sets_field(action: &Action, place: &[PathStep], live: &Value) -> bool {
     match action {
-        Action::Apply(body) => holds(body, place, false),
+        Action::Apply(body) => body_sets_field(body, place, false),
         Action::Patch(body) => match &body.patch {
-            Patch::Merge(patch) => holds(patch, place, true),
+            Patch::Merge(patch) => body_sets_field(patch, place, true),
             Patch::Operations(operations) => {
-                touched(operations).any(|path| related(&steps(&path, live), place))
+                written_paths(operations).any(|path| overlaps(&from_pointer(&path, live), place))
             }
         },
         Action::Delete(_) | Action::Stack(_) | Action::Module(_) | Action::Edit(_) => false,
@@ -84,12 +84,12 @@ pub(super) fn sets(action: &Action, place: &[Step], live: &Value) -> bool {
 }
 
 /// Whether one path is a prefix of the other.
-fn related(a: &[Step], b: &[Step]) -> bool {
+fn overlaps(a: &[PathStep], b: &[PathStep]) -> bool {
     a.starts_with(b) || b.starts_with(a)
 }
 
 /// The paths that a JSON Patch writes.
-fn touched(operations: &Value) -> impl Iterator<Item = Pointer> + '_ {
+fn written_paths(operations: &Value) -> impl Iterator<Item = Pointer> + '_ {
     let all = operations.as_array().into_iter().flatten();
     let writing = all.filter(|one| one.get("op").and_then(Value::as_str) != Some("test"));
     writing.flat_map(|one| {
@@ -100,7 +100,7 @@ fn touched(operations: &Value) -> impl Iterator<Item = Pointer> + '_ {
 }
 
 /// Whether a body sets a field. With `whole`, its lists replace those of the object.
-fn holds(body: &Value, place: &[Step], whole: bool) -> bool {
+fn body_sets_field(body: &Value, place: &[PathStep], whole: bool) -> bool {
     let mut at = body;
     for step in place {
         match at {
@@ -109,7 +109,7 @@ fn holds(body: &Value, place: &[Step], whole: bool) -> bool {
             Value::Array(_) => {}
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => return true,
         }
-        let Some(next) = inner(at, step) else { return false };
+        let Some(next) = child(at, step) else { return false };
         at = next;
     }
     true
@@ -162,17 +162,18 @@ mod tests {
         let before = json!({"spec": {"containers": [{"name": "web", "image": "a"}]}});
         let after =
             json!({"spec": {"containers": [{"name": "new"}, {"name": "web", "image": "b"}]}});
-        let path = steps(&at("/spec/containers/0/image"), &before);
-        assert_eq!(pointer(&path, &after), Some(at("/spec/containers/1/image")));
-        assert_eq!(pointer(&path, &json!({"spec": {}})), None);
+        let path = from_pointer(&at("/spec/containers/0/image"), &before);
+        assert_eq!(to_pointer(&path, &after), Some(at("/spec/containers/1/image")));
+        assert_eq!(to_pointer(&path, &json!({"spec": {}})), None);
     }
 
     #[test]
-    fn an_operation_sets_what_its_body_says_and_nothing_beside_it() {
+    fn operation_sets_only_the_fields_in_its_body() {
         let live = json!({"spec": {"replicas": 3, "template": {"spec": {"containers": [
             {"name": "side"}, {"name": "web", "resources": {"limits": {"cpu": "1"}}}]}}}});
-        let replicas = steps(&at("/spec/replicas"), &live);
-        let limit = steps(&at("/spec/template/spec/containers/1/resources/limits/cpu"), &live);
+        let replicas = from_pointer(&at("/spec/replicas"), &live);
+        let limit =
+            from_pointer(&at("/spec/template/spec/containers/1/resources/limits/cpu"), &live);
         let body = |spec: Value| Action::Apply(json!({"spec": spec}));
         let cases = [
             (body(json!({"paused": true})), false, false),
@@ -192,13 +193,13 @@ mod tests {
             ),
         ];
         for (action, sets_replicas, sets_limit) in cases {
-            assert_eq!(sets(&action, &replicas, &live), sets_replicas, "{action:?}");
-            assert_eq!(sets(&action, &limit, &live), sets_limit, "{action:?}");
+            assert_eq!(sets_field(&action, &replicas, &live), sets_replicas, "{action:?}");
+            assert_eq!(sets_field(&action, &limit, &live), sets_limit, "{action:?}");
         }
     }
 
     #[test]
-    fn what_is_taken_out_takes_the_maps_along_that_it_leaves_empty() {
+    fn remove_also_drops_emptied_maps() {
         let mut object = json!({"a": {"b": {"c": 1}}, "d": {}, "e": [{"f": 1}, 2]});
         remove(&mut object, &at("/a/b/c"));
         remove(&mut object, &at("/e/0"));

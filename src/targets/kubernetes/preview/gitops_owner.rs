@@ -8,13 +8,13 @@ use crate::document::operation::{Consent, Operation};
 
 /// The GitOps tool that manages an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Keeper {
+struct GitopsOwner {
     product: &'static str,
     /// How it was detected.
     by: String,
 }
 
-impl fmt::Display for Keeper {
+impl fmt::Display for GitopsOwner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} ({})", self.product, self.by)
     }
@@ -32,7 +32,7 @@ const MANAGERS: [(&str, &str); 4] = [
 ];
 
 /// The labels and annotations with which they track their objects.
-const MARKS: [(&str, &str, &str); 4] = [
+const TRACKING_KEYS: [(&str, &str, &str); 4] = [
     ("annotations", "argocd.argoproj.io/tracking-id", ARGO),
     ("labels", "argocd.argoproj.io/instance", ARGO),
     ("labels", "kustomize.toolkit.fluxcd.io/name", FLUX),
@@ -40,24 +40,24 @@ const MARKS: [(&str, &str, &str); 4] = [
 ];
 
 /// The reason for blocking an unforced operation on a GitOps-managed object.
-pub fn kept(operation: &Operation, live: &Value) -> Option<String> {
-    let keeper = keeper(live).filter(|_| operation.force == Consent::Refused)?;
+pub fn gitops_conflict(operation: &Operation, live: &Value) -> Option<String> {
+    let keeper = find_owner(live).filter(|_| operation.force == Consent::Refused)?;
     Some(format!("the object is kept by {keeper}; the operation lacks `force: allowed`"))
 }
 
 /// The GitOps tool that manages this object, if any.
-fn keeper(live: &Value) -> Option<Keeper> {
+fn find_owner(live: &Value) -> Option<GitopsOwner> {
     let metadata = live.get("metadata")?;
-    let marked = MARKS.iter().find_map(|(member, name, product)| {
+    let marked = TRACKING_KEYS.iter().find_map(|(member, name, product)| {
         metadata.get(member)?.get(name)?;
-        Some(Keeper { product, by: format!("by {} {name}", member.trim_end_matches('s')) })
+        Some(GitopsOwner { product, by: format!("by {} {name}", member.trim_end_matches('s')) })
     });
     let managers = || {
         let entries = metadata.get("managedFields").and_then(Value::as_array)?;
         let names = entries.iter().filter_map(|entry| entry.get("manager")?.as_str());
         names.into_iter().find_map(|name| {
             let (_, product) = MANAGERS.iter().find(|(manager, _)| *manager == name)?;
-            Some(Keeper { product, by: format!("as manager {name}") })
+            Some(GitopsOwner { product, by: format!("as manager {name}") })
         })
     };
     marked.or_else(managers)
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_object_is_known_by_its_marks_and_its_managers() {
+    fn owner_is_detected_by_tracking_keys_and_managers() {
         let cases = [
             (json!({"labels": {"app.kubernetes.io/instance": "web"}}), None),
             (
@@ -87,7 +87,7 @@ mod tests {
             ),
         ];
         for (metadata, expected) in cases {
-            let found = keeper(&json!({"metadata": metadata})).map(|keeper| keeper.to_string());
+            let found = find_owner(&json!({"metadata": metadata})).map(|keeper| keeper.to_string());
             assert_eq!(found.as_deref(), expected, "{metadata}");
         }
     }

@@ -12,9 +12,9 @@ use serde_json::{Map, Value, json};
 use crate::document::ids::Pointer;
 use crate::document::operation::Action;
 use crate::manifest::bookkeeping::is_bookkeeping;
-use crate::targets::kubernetes::client::{FIELD_MANAGER, Managed, taken_out};
+use crate::targets::kubernetes::client::{FIELD_MANAGER, ManagedFields, extract_fields};
 use crate::targets::kubernetes::preview::field_path;
-use crate::targets::kubernetes::preview::field_path::Steps;
+use crate::targets::kubernetes::preview::field_path::FieldPath;
 use crate::targets::kubernetes::preview::local_preview;
 
 /// The last-applied annotation of client-side apply, as a pointer into a `managedFields` entry.
@@ -23,7 +23,7 @@ const LAST_APPLIED: &str =
 
 /// Whether a `managedFields` entry is from `kubectl apply`, either client-side (under any manager
 /// name) or server-side.
-fn is_applied(entry: &Value) -> bool {
+fn is_kubectl_apply(entry: &Value) -> bool {
     let text = |member: &str| entry.get(member).and_then(Value::as_str).unwrap_or_default();
     text("subresource").is_empty()
         && match text("operation") {
@@ -39,54 +39,54 @@ fn entries(live: &Value) -> &[Value] {
 }
 
 /// The fields that only `kubectl apply` owns and that the operation does not set.
-fn dropped(action: &Action, live: &Value) -> Vec<Steps> {
-    if !matches!(action, Action::Apply(_)) || !entries(live).iter().any(is_applied) {
+fn dropped_fields(action: &Action, live: &Value) -> Vec<FieldPath> {
+    if !matches!(action, Action::Apply(_)) || !entries(live).iter().any(is_kubectl_apply) {
         return Vec::new();
     }
     let (mut theirs, mut held) = (BTreeSet::new(), BTreeSet::new());
-    for (raw, entry) in entries(live).iter().zip(Managed::of(live).entries) {
+    for (raw, entry) in entries(live).iter().zip(ManagedFields::from_object(live).entries) {
         let ours = (entry.manager.as_str(), entry.operation.as_str()) == (FIELD_MANAGER, "Apply");
         let fields = entry.fields.iter().filter(|field| !is_bookkeeping(field));
-        let steps = fields.map(|field| field_path::steps(field, live));
-        if is_applied(raw) {
+        let steps = fields.map(|field| field_path::from_pointer(field, live));
+        if is_kubectl_apply(raw) {
             theirs.extend(steps);
         } else if !ours {
             held.extend(steps);
         }
     }
     let is_dropped =
-        |steps: &Steps| !held.contains(steps) && !field_path::sets(action, steps, live);
+        |steps: &FieldPath| !held.contains(steps) && !field_path::sets_field(action, steps, live);
     theirs.into_iter().filter(is_dropped).collect()
 }
 
 /// The JSON Patch that gives the operation's result once we own `kubectl`'s fields, before server
 /// defaulting. `result` is the result without that handover, or `None` if the server rejects it.
 /// Returns `None` if the handover makes no difference.
-pub(super) fn without_dropped(
+pub(super) fn patch_without_dropped_fields(
     action: &Action,
     live: &Value,
     result: Option<&Value>,
 ) -> Option<Vec<Value>> {
-    let dropped = dropped(action, live);
+    let dropped = dropped_fields(action, live);
     if dropped.is_empty() {
         return None;
     }
     let before = match result {
         Some(result) => result.clone(),
-        None => local_preview::applied(action, live)?,
+        None => local_preview::simulate_apply(action, live)?,
     };
     let mut desired = before.clone();
     let places: Vec<_> =
-        dropped.iter().filter_map(|steps| field_path::pointer(steps, &desired)).collect();
+        dropped.iter().filter_map(|steps| field_path::to_pointer(steps, &desired)).collect();
     places.iter().for_each(|place| field_path::remove(&mut desired, place));
-    local_preview::close(&mut desired);
-    (result.is_none() || desired != before).then(|| operations(live, &desired))
+    local_preview::compact_lists(&mut desired);
+    (result.is_none() || desired != before).then(|| diff_as_patch(live, &desired))
 }
 
 /// The user-editable fields of `metadata`.
 const METADATA: [&str; 4] = ["annotations", "finalizers", "labels", "ownerReferences"];
 
-fn operations(live: &Value, desired: &Value) -> Vec<Value> {
+fn diff_as_patch(live: &Value, desired: &Value) -> Vec<Value> {
     let none = Map::new();
     let members =
         |object: &'_ Value| -> Map<String, Value> { object.as_object().unwrap_or(&none).clone() };
@@ -119,21 +119,26 @@ fn operations(live: &Value, desired: &Value) -> Vec<Value> {
 /// Returns `managedFields` with those of `kubectl`'s fields transferred to us that the change
 /// removes or resets to defaults; `None` if there are none. `before` and `after` come from the
 /// plan, so fields that it does not show keep their owner.
-pub fn handover(action: &Action, live: &Value, before: &Value, after: &Value) -> Option<Value> {
-    let at = |steps: &Steps, object: &Value| {
-        let place = field_path::pointer(steps, object)?;
+pub fn prepare_handover(
+    action: &Action,
+    live: &Value,
+    before: &Value,
+    after: &Value,
+) -> Option<Value> {
+    let at = |steps: &FieldPath, object: &Value| {
+        let place = field_path::to_pointer(steps, object)?;
         object.pointer(place.as_str()).cloned()
     };
-    let changed: Vec<_> = dropped(action, live)
+    let changed: Vec<_> = dropped_fields(action, live)
         .iter()
         .filter(|steps| at(steps, before) != at(steps, after))
-        .filter_map(|steps| field_path::pointer(steps, live))
+        .filter_map(|steps| field_path::to_pointer(steps, live))
         .collect();
     let is_changed = |field: &Pointer| changed.contains(field);
-    (!changed.is_empty()).then(|| handed_over(live, &is_changed))
+    (!changed.is_empty()).then(|| transfer_fields(live, &is_changed))
 }
 
-fn handed_over(live: &Value, which: &dyn Fn(&Pointer) -> bool) -> Value {
+fn transfer_fields(live: &Value, which: &dyn Fn(&Pointer) -> bool) -> Value {
     let text = |entry: &Value, member: &str| {
         entry.get(member).and_then(Value::as_str).unwrap_or_default().to_owned()
     };
@@ -147,7 +152,7 @@ fn handed_over(live: &Value, which: &dyn Fn(&Pointer) -> bool) -> Value {
     let mut own = match ours {
         Some(at) => entries.remove(at),
         None => {
-            let from = entries.iter().find(|entry| is_applied(entry));
+            let from = entries.iter().find(|entry| is_kubectl_apply(entry));
             let version = from.map(|entry| text(entry, "apiVersion")).unwrap_or_default();
             json!({"manager": FIELD_MANAGER, "operation": "Apply", "apiVersion": version,
                 "fieldsType": "FieldsV1", "fieldsV1": {}})
@@ -156,12 +161,12 @@ fn handed_over(live: &Value, which: &dyn Fn(&Pointer) -> bool) -> Value {
     let version = text(&own, "apiVersion");
     for entry in &mut entries {
         // Another version of the kind may name its fields differently.
-        if !is_applied(entry) || text(entry, "apiVersion") != version {
+        if !is_kubectl_apply(entry) || text(entry, "apiVersion") != version {
             continue;
         }
-        let more = entry.get_mut("fieldsV1").map(|fields| taken_out(fields, live, which));
+        let more = entry.get_mut("fieldsV1").map(|fields| extract_fields(fields, live, which));
         if let (Some(fields), Some(more)) = (own.get_mut("fieldsV1"), more) {
-            unite(fields, &more);
+            merge_field_sets(fields, &more);
         }
     }
     entries.push(own);
@@ -169,10 +174,10 @@ fn handed_over(live: &Value, which: &dyn Fn(&Pointer) -> bool) -> Value {
 }
 
 /// Adds the fields of one set to another.
-fn unite(fields: &mut Value, more: &Value) {
+fn merge_field_sets(fields: &mut Value, more: &Value) {
     if let (Value::Object(fields), Value::Object(more)) = (fields, more) {
         for (name, more) in more {
-            unite(fields.entry(name.clone()).or_insert_with(|| json!({})), more);
+            merge_field_sets(fields.entry(name.clone()).or_insert_with(|| json!({})), more);
         }
     }
 }
@@ -203,23 +208,23 @@ mod tests {
     }
 
     #[test]
-    fn what_only_kubectl_had_applied_goes_with_the_manifest() {
+    fn dropped_fields_owned_only_by_kubectl_are_removed() {
         let mut result = live();
         result["data"]["keep"] = json!("2");
-        let found = without_dropped(&body(), &live(), Some(&result)).unwrap();
+        let found = patch_without_dropped_fields(&body(), &live(), Some(&result)).unwrap();
         assert_eq!(
             found,
             [json!({"op": "add", "path": "/data", "value": {"keep": "2", "shared": "1"}})]
         );
         let mut others = live();
         others["metadata"]["managedFields"][0]["fieldsV1"]["f:metadata"] = json!({});
-        assert_eq!(without_dropped(&body(), &others, Some(&result)), None);
+        assert_eq!(patch_without_dropped_fields(&body(), &others, Some(&result)), None);
     }
 
     #[test]
-    fn what_a_change_takes_away_becomes_ours_and_nothing_else() {
+    fn only_removed_fields_are_handed_over() {
         let after = json!({"data": {"keep": "2", "shared": "1"}});
-        let found = handover(&body(), &live(), &live(), &after).unwrap();
+        let found = prepare_handover(&body(), &live(), &live(), &after).unwrap();
         let fields = |at: usize| found[at]["fieldsV1"]["f:data"].clone();
         assert_eq!(fields(0), json!({".": {}, "f:keep": {}, "f:shared": {}}));
         assert_eq!(found[1], live()["metadata"]["managedFields"][1]);
@@ -228,6 +233,10 @@ mod tests {
             (&found[2]["manager"], &found[2]["operation"]),
             (&json!("countersign"), &json!("Apply"))
         );
-        assert_eq!(handover(&body(), &live(), &live(), &live()), None, "it takes nothing away");
+        assert_eq!(
+            prepare_handover(&body(), &live(), &live(), &live()),
+            None,
+            "it takes nothing away"
+        );
     }
 }

@@ -6,15 +6,17 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::error::ObserveError;
-use super::observer::{Observer, WIDTH};
-use super::permissions::{self, May};
-use crate::targets::kubernetes::client::{Cluster, Failure, Kind, Packed, Place, Reason};
+use super::observer::{MAX_CONCURRENCY, Observer};
+use super::permissions::{self, OptionalPermissions};
+use crate::targets::kubernetes::client::{
+    ApiError, Cluster, CompactObject, Kind, ObjectRef, StatusReason,
+};
 
 /// One read.
 #[derive(Clone, Debug)]
-enum Read {
-    One(Place),
-    List(Kind, String, Arc<BTreeMap<String, Place>>),
+enum ReadRequest {
+    One(ObjectRef),
+    List(Kind, String, Arc<BTreeMap<String, ObjectRef>>),
 }
 
 /// Reads the given objects. Those that do not exist are left out.
@@ -23,28 +25,28 @@ enum Read {
 /// The first read that failed.
 pub(super) async fn read(
     observer: &Observer,
-    places: impl Iterator<Item = &Place>,
-    may: &May,
-) -> Result<BTreeMap<Place, Packed>, ObserveError> {
+    places: impl Iterator<Item = &ObjectRef>,
+    may: &OptionalPermissions,
+) -> Result<BTreeMap<ObjectRef, CompactObject>, ObserveError> {
     let mut reads = Vec::new();
-    let mut listed: BTreeMap<(Kind, String), BTreeMap<String, Place>> = BTreeMap::new();
+    let mut listed: BTreeMap<(Kind, String), BTreeMap<String, ObjectRef>> = BTreeMap::new();
     for place in places {
         let key = (place.kind.clone(), place.namespace.clone());
         if may.list.contains(&key) {
             listed.entry(key).or_default().insert(place.name.clone(), place.clone());
         } else {
-            reads.push(Read::One(place.clone()));
+            reads.push(ReadRequest::One(place.clone()));
         }
     }
     // Start the lists first, since they take longest.
     let lists = listed
         .into_iter()
-        .map(|((kind, namespace), wanted)| Read::List(kind, namespace, Arc::new(wanted)));
-    let reads: Vec<Read> = lists.chain(reads).collect();
+        .map(|((kind, namespace), wanted)| ReadRequest::List(kind, namespace, Arc::new(wanted)));
+    let reads: Vec<ReadRequest> = lists.chain(reads).collect();
     let results = observer
         .cluster()
-        .side_by_side(reads, WIDTH, |cluster, read| async move {
-            let found = look(&cluster, &read).await;
+        .map_concurrently(reads, MAX_CONCURRENCY, |cluster, read| async move {
+            let found = fetch(&cluster, &read).await;
             (read, found)
         })
         .await;
@@ -52,30 +54,35 @@ pub(super) async fn read(
     for (read, found) in results {
         match (found, read) {
             (Ok(found), _) => objects.extend(found),
-            (Err(failure), Read::One(place)) if failure.reason() == Some(&Reason::Forbidden) => {
-                lacking.push(permissions::to("get", &place));
+            (Err(failure), ReadRequest::One(place))
+                if failure.reason() == Some(&StatusReason::Forbidden) =>
+            {
+                lacking.push(permissions::for_object("get", &place));
             }
-            (Err(failure), _) => return Err(observer.failed(failure)),
+            (Err(failure), _) => return Err(observer.redact_error(failure)),
         }
     }
-    permissions::refuse(observer, lacking)?;
+    permissions::ensure_none_missing(observer, lacking)?;
     Ok(objects)
 }
 
 /// Performs one read. From a list, only the requested objects are kept.
-async fn look(cluster: &Cluster, read: &Read) -> Result<Vec<(Place, Packed)>, Failure> {
+async fn fetch(
+    cluster: &Cluster,
+    read: &ReadRequest,
+) -> Result<Vec<(ObjectRef, CompactObject)>, ApiError> {
     Ok(match read {
-        Read::One(place) => {
+        ReadRequest::One(place) => {
             let found = cluster.get(place).await?;
-            found.iter().map(|object| (place.clone(), Packed::of(object))).collect()
+            found.iter().map(|object| (place.clone(), CompactObject::new(object))).collect()
         }
-        Read::List(kind, namespace, wanted) => {
+        ReadRequest::List(kind, namespace, wanted) => {
             let known = |object: Value| {
                 let name = object.pointer("/metadata/name").and_then(Value::as_str);
                 let place = wanted.get(name?)?.clone();
-                Some((place, Packed::of(&object)))
+                Some((place, CompactObject::new(&object)))
             };
-            cluster.list_of(kind, namespace, known).await?
+            cluster.list_filter_map(kind, namespace, known).await?
         }
     })
 }

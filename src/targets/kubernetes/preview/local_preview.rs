@@ -6,18 +6,18 @@ use serde_json::Value;
 
 use super::field_path;
 use super::ineffective_removals;
-use super::normalize::Lens;
+use super::normalize::Normalizer;
 use crate::document::operation::{Action, Patch};
 use crate::manifest::subset;
-use crate::targets::directory::model::{Budget, result_of};
+use crate::targets::directory::model::{PatchBudget, evaluate_action};
 
 /// The best local estimate of an operation's result; null for a deletion.
-pub(super) fn as_asked(action: &Action, live: Option<&Value>, lens: &Lens) -> Value {
+pub(super) fn estimate_result(action: &Action, live: Option<&Value>, lens: &Normalizer) -> Value {
     let after = match (action, live) {
         (Action::Apply(body), None) => return body.clone(),
-        (Action::Apply(_), Some(live)) => applied(action, live).unwrap_or_default(),
+        (Action::Apply(_), Some(live)) => simulate_apply(action, live).unwrap_or_default(),
         (Action::Patch(body), live) => {
-            let before = live.map(|live| lens.look(live)).unwrap_or_default();
+            let before = live.map(|live| lens.normalize(live)).unwrap_or_default();
             match &body.patch {
                 Patch::Merge(patch) => {
                     let mut after = before;
@@ -25,7 +25,8 @@ pub(super) fn as_asked(action: &Action, live: Option<&Value>, lens: &Lens) -> Va
                     after
                 }
                 Patch::Operations(_) => {
-                    result_of(action, &before, None, &mut Budget::default()).unwrap_or(before)
+                    evaluate_action(action, &before, None, &mut PatchBudget::default())
+                        .unwrap_or(before)
                 }
             }
         }
@@ -33,28 +34,28 @@ pub(super) fn as_asked(action: &Action, live: Option<&Value>, lens: &Lens) -> Va
             return Value::Null;
         }
     };
-    lens.look(&after)
+    lens.normalize(&after)
 }
 
 /// Merges the body of an `apply` into the live object; `None` for any other operation.
-pub(super) fn applied(action: &Action, live: &Value) -> Option<Value> {
+pub(super) fn simulate_apply(action: &Action, live: &Value) -> Option<Value> {
     let Action::Apply(body) = action else { return None };
     let mut after = live.clone();
-    for place in ineffective_removals::given_up(action, live) {
+    for place in ineffective_removals::released_fields(action, live) {
         field_path::remove(&mut after, &place);
     }
-    close(&mut after);
-    lay(&subset::stored(body), &mut after);
+    compact_lists(&mut after);
+    merge_into(&subset::to_stored_form(body), &mut after);
     Some(after)
 }
 
 /// Removes the null placeholders that removed items leave in lists.
-pub(super) fn close(value: &mut Value) {
+pub(super) fn compact_lists(value: &mut Value) {
     match value {
-        Value::Object(members) => members.values_mut().for_each(close),
+        Value::Object(members) => members.values_mut().for_each(compact_lists),
         Value::Array(items) => {
             items.retain(|item| !item.is_null());
-            items.iter_mut().for_each(close);
+            items.iter_mut().for_each(compact_lists);
         }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
@@ -62,19 +63,22 @@ pub(super) fn close(value: &mut Value) {
 
 /// Merges a body into a value: maps by key, and lists by item name or, if they have the same
 /// length, by index.
-fn lay(body: &Value, over: &mut Value) {
-    let named = |items: &[Value]| items.iter().all(|item| field_path::name(item).is_some());
+fn merge_into(body: &Value, over: &mut Value) {
+    let named = |items: &[Value]| items.iter().all(|item| field_path::item_name(item).is_some());
     let maps = |items: &[Value]| items.iter().all(Value::is_object);
     match (over, body) {
         (Value::Object(there), Value::Object(body)) => {
             for (member, value) in body {
-                lay(value, there.entry(member.clone()).or_insert(Value::Null));
+                merge_into(value, there.entry(member.clone()).or_insert(Value::Null));
             }
         }
         (Value::Array(there), Value::Array(body)) if named(there) && named(body) => {
             for item in body {
-                match there.iter_mut().find(|old| field_path::name(old) == field_path::name(item)) {
-                    Some(old) => lay(item, old),
+                match there
+                    .iter_mut()
+                    .find(|old| field_path::item_name(old) == field_path::item_name(item))
+                {
+                    Some(old) => merge_into(item, old),
                     None => there.push(item.clone()),
                 }
             }
@@ -82,7 +86,7 @@ fn lay(body: &Value, over: &mut Value) {
         (Value::Array(there), Value::Array(body))
             if there.len() == body.len() && maps(there) && maps(body) =>
         {
-            there.iter_mut().zip(body).for_each(|(old, item)| lay(item, old));
+            there.iter_mut().zip(body).for_each(|(old, item)| merge_into(item, old));
         }
         (over, body) => *over = body.clone(),
     }
@@ -95,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_the_cluster_filled_in_stays_and_what_only_we_had_asked_for_goes() {
+    fn defaults_stay_and_released_fields_are_removed() {
         let live = json!({
             "metadata": {"name": "web", "labels": {"ours": "1", "shared": "1", "theirs": "1"},
                 "managedFields": [
@@ -111,7 +115,7 @@ mod tests {
             "containers": [{"name": "web", "image": "b"}, {"name": "new"}]}});
         let action = Action::Apply(body);
         assert_eq!(
-            as_asked(&action, Some(&live), &Lens::default()),
+            estimate_result(&action, Some(&live), &Normalizer::default()),
             json!({
                 "metadata": {"name": "web", "labels": {"shared": "1", "theirs": "1"}},
                 "spec": {"policy": "Always", "ports": [{"port": 81, "protocol": "TCP"}],

@@ -36,30 +36,32 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::client::{Kinds, Packed, Place};
+use super::client::{CompactObject, ObjectRef, ServedKinds};
 use crate::config::KubernetesTarget;
 use crate::document::effect::{Because, TargetIdentity};
 use crate::document::ids::ResourceId;
 use crate::document::operation::Operation;
 use crate::document::proposal::Proposal;
-use crate::objects::observed::{ObservedChange, ResourceList, Surroundings};
-use crate::target::{Observed, TargetError as _, all_or};
+use crate::objects::observed::{ObservedChange, RelatedObjects, ResourceList};
+use crate::target::{Observed, TargetError as _, ok_or_combine};
 
-pub use connection::Reach;
-pub use error::{ObserveError, OtherCluster, Rights};
+pub use connection::ClusterConnection;
+pub use error::{ClusterMismatch, MissingPermissions, ObserveError};
 pub use evidence::gather;
 pub use field_path::remove;
-pub use gitops_owner::kept;
-pub use kubectl::handover;
-pub use normalize::{Lens, REPLICAS, normalised};
+pub use gitops_owner::gitops_conflict;
+pub use kubectl::prepare_handover;
+pub use normalize::{Normalizer, REPLICAS, strip_bookkeeping};
 pub use observer::Observer;
-pub use patch_conflicts::overwritten;
-use permissions::May;
-pub use preview_builder::forced;
+pub use patch_conflicts::overwritten_fields;
+use permissions::OptionalPermissions;
+pub use preview_builder::resolve_conflicts;
 pub use quota::exceeded_quotas;
-pub use request::{Version, call, deletion, is_aggregated, patched};
-use resolve::{Deferral, Makes, Standing, Subject};
-pub use secrets::shown;
+pub use request::{
+    ObjectVersion, delete_request, is_aggregated, json_patch_request, operation_request,
+};
+use resolve::{ApiAvailability, Deferral, PlannedPrerequisites, ResolvedOperation};
+pub use secrets::mask_object;
 pub use target::ClusterTarget;
 
 /// Observes and previews every operation of a proposal.
@@ -69,20 +71,20 @@ pub use target::ClusterTarget;
 pub fn observe(
     proposal: Proposal,
     target: &KubernetesTarget,
-    reach: &Reach,
+    reach: &ClusterConnection,
 ) -> Result<Observed, ObserveError> {
-    let observer = Observer::of(target, reach)?;
+    let observer = Observer::connect(target, reach)?;
     let mut proposal = proposal;
     if let Some(namespace) = reach.namespace() {
-        resolve::place_in(&mut proposal.operations, namespace, &observer)?;
+        resolve::apply_default_namespace(&mut proposal.operations, namespace, &observer)?;
     }
     // Operations contain whole objects, so share them instead of copying.
     let operations: Vec<Arc<Operation>> =
         std::mem::take(&mut proposal.operations).into_iter().map(Arc::new).collect();
     let shared = operations.clone();
     let cluster = observer.cluster().clone();
-    let all = cluster.run(async move { all(&observer, &shared).await });
-    let (changes, namespaces) = all.ok_or(ObserveError::BrokenOff)??;
+    let all = cluster.run(async move { preview_all(&observer, &shared).await });
+    let (changes, namespaces) = all.ok_or(ObserveError::Internal)??;
     proposal.operations = operations.into_iter().map(Arc::unwrap_or_clone).collect();
     let target = TargetIdentity::Kubernetes {
         cluster_uid: target.cluster.clone(),
@@ -91,7 +93,7 @@ pub fn observe(
     };
     let secrets = changes.iter().any(|change| change.resource.is_secret());
     let masking = if secrets { reach.vault().key_id().to_owned() } else { String::new() };
-    let (files, surroundings) = (BTreeMap::new(), Surroundings::default());
+    let (files, surroundings) = (BTreeMap::new(), RelatedObjects::default());
     Ok(Observed {
         proposal,
         target,
@@ -101,7 +103,7 @@ pub fn observe(
         stack: None,
         module: None,
         masking,
-        surroundings,
+        other_objects: surroundings,
         related: None,
     })
 }
@@ -111,99 +113,105 @@ pub fn observe(
 ///
 /// # Errors
 /// [`ObserveError`] if the cluster is unreachable.
-pub fn surroundings(
+pub fn list_related_objects(
     wanted: &BTreeSet<ResourceList>,
     known: &Arc<BTreeSet<ResourceId>>,
     target: &KubernetesTarget,
-    reach: &Reach,
-) -> Result<Surroundings, ObserveError> {
+    reach: &ClusterConnection,
+) -> Result<RelatedObjects, ObserveError> {
     if wanted.is_empty() {
-        return Ok(Surroundings::default());
+        return Ok(RelatedObjects::default());
     }
-    let observer = Observer::of(target, reach)?;
+    let observer = Observer::connect(target, reach)?;
     let (cluster, wanted, known) = (observer.cluster().clone(), wanted.clone(), Arc::clone(known));
-    let around =
-        cluster.run(async move { related_objects::around(&observer, wanted, &known).await });
-    around.ok_or(ObserveError::BrokenOff)?
+    let around = cluster.run(async move { related_objects::list(&observer, wanted, &known).await });
+    around.ok_or(ObserveError::Internal)?
 }
 
 /// Returns each operation's change, and the uid of each namespace involved (empty if the plan
 /// creates it).
-async fn all(
+async fn preview_all(
     observer: &Observer,
     operations: &[Arc<Operation>],
 ) -> Result<(Vec<ObservedChange>, BTreeMap<String, String>), ObserveError> {
-    let kinds = observer.cluster().kinds().await.map_err(|failure| observer.failed(failure))?;
-    let makes = Makes::of(operations.iter().map(|one| &**one), &kinds);
+    let kinds =
+        observer.cluster().kinds().await.map_err(|failure| observer.redact_error(failure))?;
+    let makes = PlannedPrerequisites::from_operations(operations.iter().map(|one| &**one), &kinds);
     let known = (&*kinds, &makes);
-    let subjects = resolve::subjects(operations, known, observer.target(), observer.name())?;
+    let subjects =
+        resolve::resolve_operations(operations, known, observer.target(), observer.name())?;
     let spaces = namespaces_of(&kinds, &subjects);
-    let found = live::read(observer, spaces.iter(), &May::default()).await?;
-    let uids =
-        found.iter().map(|(place, object)| (place.name.as_str(), uid(&object.open()))).collect();
-    let (mut subjects, namespaces) = in_namespaces(subjects, &uids, &makes)?;
+    let found = live::read(observer, spaces.iter(), &OptionalPermissions::default()).await?;
+    let uids = found
+        .iter()
+        .map(|(place, object)| (place.name.as_str(), uid(&object.to_value())))
+        .collect();
+    let (mut subjects, namespaces) = resolve_namespaces(subjects, &uids, &makes)?;
     let may = permissions::check(observer, &subjects).await?;
-    let places = subjects.iter().filter_map(|subject| subject.standing.place());
+    let places = subjects.iter().filter_map(|subject| subject.availability.object_ref());
     let mut live = live::read(observer, places.clone(), &may).await?;
     let absent = places.filter(|place| !live.contains_key(*place));
     permissions::check_creations(observer, &may, absent).await?;
-    external_writers::look(observer, &kinds, &mut subjects, &live).await?;
-    let work: Vec<(Subject, Option<Packed>)> = subjects
+    external_writers::detect(observer, &kinds, &mut subjects, &live).await?;
+    let work: Vec<(ResolvedOperation, Option<CompactObject>)> = subjects
         .into_iter()
         .map(|subject| {
-            let object = subject.standing.place().and_then(|place| live.remove(place));
+            let object = subject.availability.object_ref().and_then(|place| live.remove(place));
             (subject, object)
         })
         .collect();
     // Learn all secret values first, so that redaction does not depend on response order.
     for (subject, object) in work.iter().filter(|(subject, _)| subject.resource.is_secret()) {
         if let Some(object) = object {
-            observer.vault().learn(&subject.resource, &object.open());
+            observer.vault().register_object(&subject.resource, &object.to_value());
         }
     }
     let look = observer.clone();
     let results = observer
         .cluster()
-        .side_by_side(work, observer::WIDTH, move |_, (subject, object)| {
+        .map_concurrently(work, observer::MAX_CONCURRENCY, move |_, (subject, object)| {
             let observer = look.clone();
             async move {
-                let object = object.map(|object| object.open());
-                match &subject.standing {
-                    Standing::Served(place) => {
+                let object = object.map(|object| object.to_value());
+                match &subject.availability {
+                    ApiAvailability::Served(place) => {
                         dry_run::preview(&observer, &subject, place, object).await
                     }
-                    Standing::Deferred(deferral) => {
-                        dry_run::deferred(&observer, &subject, deferral, object.as_ref())
+                    ApiAvailability::Deferred(deferral) => {
+                        dry_run::preview_deferred(&observer, &subject, deferral, object.as_ref())
                     }
                 }
             }
         })
         .await;
-    Ok((settled(results)?, namespaces))
+    Ok((collect_changes(results)?, namespaces))
 }
 
 /// Returns all changes, or all operation errors. A cluster error takes precedence.
-fn settled(
+fn collect_changes(
     results: Vec<Result<ObservedChange, ObserveError>>,
 ) -> Result<Vec<ObservedChange>, ObserveError> {
     let (mut changes, mut wrong) = (Vec::with_capacity(results.len()), Vec::new());
     for result in results {
         match result {
             Ok(change) => changes.push(change),
-            Err(error) if error.is_of_an_operation() => wrong.push(error),
+            Err(error) if error.is_operation_error() => wrong.push(error),
             Err(error) => return Err(error),
         }
     }
-    all_or(wrong, changes, ObserveError::Several)
+    ok_or_combine(wrong, changes, ObserveError::Several)
 }
 
 /// The namespaces of the operations' objects.
-fn namespaces_of(kinds: &Kinds, subjects: &[Subject]) -> Vec<Place> {
+fn namespaces_of(kinds: &ServedKinds, subjects: &[ResolvedOperation]) -> Vec<ObjectRef> {
     let names: BTreeSet<&String> =
         subjects.iter().map(|subject| &subject.resource.namespace).collect();
     let Some(kind) = kinds.find("v1", "Namespace") else { return Vec::new() };
-    let place =
-        |name: &String| Place { kind: kind.clone(), namespace: String::new(), name: name.clone() };
+    let place = |name: &String| ObjectRef {
+        kind: kind.clone(),
+        namespace: String::new(),
+        name: name.clone(),
+    };
     names.into_iter().filter(|name| !name.is_empty()).map(place).collect()
 }
 
@@ -213,11 +221,11 @@ fn uid(object: &Value) -> String {
 }
 
 /// Defers operations whose namespace the plan creates. Also returns each namespace's uid.
-fn in_namespaces(
-    subjects: Vec<Subject>,
+fn resolve_namespaces(
+    subjects: Vec<ResolvedOperation>,
     uids: &BTreeMap<&str, String>,
-    makes: &Makes,
-) -> Result<(Vec<Subject>, BTreeMap<String, String>), ObserveError> {
+    makes: &PlannedPrerequisites,
+) -> Result<(Vec<ResolvedOperation>, BTreeMap<String, String>), ObserveError> {
     let (mut settled, mut wrong) = (Vec::with_capacity(subjects.len()), Vec::new());
     let mut namespaces = BTreeMap::new();
     for mut subject in subjects {
@@ -231,15 +239,15 @@ fn in_namespaces(
                 namespaces.insert(name, uid.clone());
             }
             (None, Some(by)) => {
-                if let Standing::Served(_) = subject.standing {
+                if let ApiAvailability::Served(_) = subject.availability {
                     let (by, older) = (by.clone(), None);
                     let deferral = Deferral { because: Because::Namespace, by, older };
-                    subject.standing = Standing::Deferred(deferral);
+                    subject.availability = ApiAvailability::Deferred(deferral);
                 }
                 namespaces.insert(name, String::new());
             }
             (None, None) => {
-                let message = format!("{}: namespace {name} is not there", subject.words());
+                let message = format!("{}: namespace {name} is not there", subject.display_name());
                 let operation = subject.operation.id.clone();
                 wrong.push(ObserveError::Operation { operation, message });
                 continue;
@@ -247,5 +255,5 @@ fn in_namespaces(
         }
         settled.push(subject);
     }
-    all_or(wrong, (settled, namespaces), ObserveError::Several)
+    ok_or_combine(wrong, (settled, namespaces), ObserveError::Several)
 }

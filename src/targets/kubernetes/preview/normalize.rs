@@ -3,26 +3,26 @@
 
 use serde_json::Value;
 
-use super::field_path::{self, Steps};
+use super::field_path::{self, FieldPath};
 use super::ineffective_removals;
 use crate::config::KubernetesTarget;
 use crate::document::ids::Pointer;
 use crate::document::operation::{Action, ResourceRef};
 use crate::manifest::bookkeeping::{METADATA, is_annotation};
-use crate::targets::kubernetes::client::{Managed, Packed};
+use crate::targets::kubernetes::client::{CompactObject, ManagedFields};
 
 /// Returns an object without the server's bookkeeping fields.
-pub fn normalised(object: &Value) -> Value {
+pub fn strip_bookkeeping(object: &Value) -> Value {
     let Value::Object(members) = object else { return object.clone() };
     let kept = members.iter().filter(|(member, _)| *member != "status");
     let part = |(member, value): (&String, &Value)| {
-        let value = if member == "metadata" { metadata(value) } else { value.clone() };
+        let value = if member == "metadata" { strip_metadata(value) } else { value.clone() };
         (member.clone(), value)
     };
     Value::Object(kept.map(part).collect())
 }
 
-fn metadata(metadata: &Value) -> Value {
+fn strip_metadata(metadata: &Value) -> Value {
     let Value::Object(members) = metadata else { return metadata.clone() };
     let mut kept = serde_json::Map::new();
     for (member, value) in members {
@@ -50,7 +50,7 @@ pub const REPLICAS: &str = "/spec/replicas";
 
 /// Kinds whose `scale` subresource writes `/spec/replicas`. For custom kinds, use the target's
 /// `ignore` setting.
-const SCALED: [(&str, &str); 4] = [
+const SCALABLE_KINDS: [(&str, &str); 4] = [
     ("", "ReplicationController"),
     ("apps", "Deployment"),
     ("apps", "ReplicaSet"),
@@ -60,52 +60,54 @@ const SCALED: [(&str, &str); 4] = [
 /// Normalizes objects for one operation. Drops bookkeeping, the target's `ignore` fields, and
 /// fields that others write through a subresource and that the operation does not set.
 #[derive(Clone, Debug, Default)]
-pub struct Lens {
+pub struct Normalizer {
     ignore: Vec<Pointer>,
-    left: Vec<Steps>,
+    external_fields: Vec<FieldPath>,
 }
 
-impl Lens {
+impl Normalizer {
     /// The normalizer for an operation and its live object (`None` if absent).
-    pub fn of(target: &KubernetesTarget, action: &Action, live: Option<&Value>) -> Self {
+    pub fn new(target: &KubernetesTarget, action: &Action, live: Option<&Value>) -> Self {
         let resource = action.resource();
-        let ignore = resource.map(|resource| ignored(target, &resource)).unwrap_or_default();
-        let left = live.map(|live| left_to_others(action, live)).unwrap_or_default();
-        Self { ignore, left }
+        let ignore = resource.map(|resource| ignored_fields(target, &resource)).unwrap_or_default();
+        let left = live.map(|live| subresource_fields(action, live)).unwrap_or_default();
+        Self { ignore, external_fields: left }
     }
 
     /// Includes or excludes the replica count. The caller decides, because an object only reveals
     /// its autoscaler once it has been scaled.
     #[must_use]
     pub fn with_replicas(mut self, seen: bool, action: &Action, live: &Value) -> Self {
-        if let Some(steps) = replicas(action, live) {
-            self.left.retain(|left| *left != steps);
+        if let Some(steps) = unset_replicas_path(action, live) {
+            self.external_fields.retain(|left| *left != steps);
             if !seen {
-                self.left.push(steps);
+                self.external_fields.push(steps);
             }
         }
         self
     }
 
     /// Whether an operation sets the replicas of a kind that can be scaled.
-    pub(super) fn has_replicas(action: &Action) -> bool {
+    pub(super) fn sets_replicas(action: &Action) -> bool {
         let Some(resource) = action.resource() else { return false };
-        let steps =
-            field_path::steps(&Pointer::default().join("spec").join("replicas"), &Value::Null);
-        SCALED.contains(&(resource.group(), resource.kind.as_str()))
-            && field_path::sets(action, &steps, &Value::Null)
+        let steps = field_path::from_pointer(
+            &Pointer::default().join("spec").join("replicas"),
+            &Value::Null,
+        );
+        SCALABLE_KINDS.contains(&(resource.group(), resource.kind.as_str()))
+            && field_path::sets_field(action, &steps, &Value::Null)
     }
 
     /// Whether the replica count can be left to an autoscaler, because the operation neither sets
     /// nor releases it.
-    pub(super) fn may_leave_replicas(action: &Action, live: &Packed) -> bool {
+    pub(super) fn may_leave_replicas(action: &Action, live: &CompactObject) -> bool {
         // Most bodies set the count, which saves parsing the live object.
         if matches!(action, Action::Apply(body) if body.pointer(REPLICAS).is_some()) {
             return false;
         }
-        let live = &live.open();
+        let live = &live.to_value();
         let gives_up = || match action {
-            Action::Apply(_) => ineffective_removals::given_up(action, live)
+            Action::Apply(_) => ineffective_removals::released_fields(action, live)
                 .iter()
                 .any(|at| at.as_str() == REPLICAS),
             Action::Patch(_)
@@ -114,17 +116,17 @@ impl Lens {
             | Action::Module(_)
             | Action::Edit(_) => false,
         };
-        replicas(action, live).is_some() && !gives_up()
+        unset_replicas_path(action, live).is_some() && !gives_up()
     }
 
     /// Returns the normalized object.
-    pub fn look(&self, object: &Value) -> Value {
-        let mut seen = normalised(object);
+    pub fn normalize(&self, object: &Value) -> Value {
+        let mut seen = strip_bookkeeping(object);
         for pointer in &self.ignore {
             field_path::remove(&mut seen, pointer);
         }
-        for steps in &self.left {
-            if let Some(pointer) = field_path::pointer(steps, &seen) {
+        for steps in &self.external_fields {
+            if let Some(pointer) = field_path::to_pointer(steps, &seen) {
                 field_path::remove(&mut seen, &pointer);
             }
         }
@@ -132,15 +134,15 @@ impl Lens {
     }
 
     /// Whether a field is left out as ignored or externally written.
-    pub(super) fn passes_over(&self, pointer: &Pointer, object: &Value) -> bool {
-        let steps = field_path::steps(pointer, object);
+    pub(super) fn ignores(&self, pointer: &Pointer, object: &Value) -> bool {
+        let steps = field_path::from_pointer(pointer, object);
         self.ignore.iter().any(|ignored| pointer.is_within(ignored))
-            || self.left.iter().any(|left| steps.starts_with(left))
+            || self.external_fields.iter().any(|left| steps.starts_with(left))
     }
 }
 
 /// The fields that a target ignores for a kind. Keys are `Kind` (in any group) or `group/Kind`.
-pub(super) fn ignored(target: &KubernetesTarget, resource: &ResourceRef) -> Vec<Pointer> {
+pub(super) fn ignored_fields(target: &KubernetesTarget, resource: &ResourceRef) -> Vec<Pointer> {
     let (group, kind) = (resource.group(), resource.kind.as_str());
     let names = |key: &str| match key.rsplit_once('/') {
         Some((of_group, of_kind)) => (of_group, of_kind) == (group, kind),
@@ -152,7 +154,7 @@ pub(super) fn ignored(target: &KubernetesTarget, resource: &ResourceRef) -> Vec<
 
 /// Fields that others write through a subresource (such as an autoscaler through `scale`) and that
 /// the operation does not set.
-fn left_to_others(action: &Action, live: &Value) -> Vec<Steps> {
+fn subresource_fields(action: &Action, live: &Value) -> Vec<FieldPath> {
     let through = |entry: &Value| {
         let subresource = entry.get("subresource").and_then(Value::as_str).unwrap_or_default();
         let fields = entry.get("fieldsV1").and_then(Value::as_object);
@@ -160,14 +162,14 @@ fn left_to_others(action: &Action, live: &Value) -> Vec<Steps> {
             && fields.is_some_and(|fields| fields.keys().any(|member| member != "f:status"))
     };
     let entries = live.pointer("/metadata/managedFields").and_then(Value::as_array);
-    let mut left: Vec<Steps> = scaled(action, live).into_iter().collect();
+    let mut left: Vec<FieldPath> = unowned_replicas(action, live).into_iter().collect();
     if !entries.into_iter().flatten().any(through) {
         return left;
     }
-    for entry in Managed::of(live).entries {
+    for entry in ManagedFields::from_object(live).entries {
         for field in entry.fields.iter().filter(|_| !entry.subresource.is_empty()) {
-            let steps = field_path::steps(field, live);
-            if may_be_left(field, live) && !field_path::sets(action, &steps, live) {
+            let steps = field_path::from_pointer(field, live);
+            if may_be_hidden(field, live) && !field_path::sets_field(action, &steps, live) {
                 left.push(steps);
             }
         }
@@ -179,25 +181,25 @@ fn left_to_others(action: &Action, live: &Value) -> Vec<Steps> {
 
 /// The replicas field, if it has no owner and the operation does not set it. The server records no
 /// manager when an unowned replica count is scaled.
-fn scaled(action: &Action, live: &Value) -> Option<Steps> {
+fn unowned_replicas(action: &Action, live: &Value) -> Option<FieldPath> {
     let owns = |entry: &Value| entry.pointer("/fieldsV1/f:spec/f:replicas").is_some();
     let entries = live.pointer("/metadata/managedFields").and_then(Value::as_array);
     let owned = entries.into_iter().flatten().any(owns);
-    replicas(action, live).filter(|_| !owned)
+    unset_replicas_path(action, live).filter(|_| !owned)
 }
 
 /// The path of the replicas field, if the kind is scalable and the operation does not set it.
-fn replicas(action: &Action, live: &Value) -> Option<Steps> {
+fn unset_replicas_path(action: &Action, live: &Value) -> Option<FieldPath> {
     let resource = action.resource()?;
     let place = Pointer::default().join("spec").join("replicas");
-    let steps = field_path::steps(&place, live);
-    let scaled = SCALED.contains(&(resource.group(), resource.kind.as_str()));
-    (scaled && !field_path::sets(action, &steps, live)).then_some(steps)
+    let steps = field_path::from_pointer(&place, live);
+    let scaled = SCALABLE_KINDS.contains(&(resource.group(), resource.kind.as_str()));
+    (scaled && !field_path::sets_field(action, &steps, live)).then_some(steps)
 }
 
 /// A subresource write may only hide a single `spec` value or annotation, never a whole map, a
 /// label, an owner or a finalizer.
-fn may_be_left(field: &Pointer, live: &Value) -> bool {
+fn may_be_hidden(field: &Pointer, live: &Value) -> bool {
     let segments: Vec<String> = field.segments().collect();
     let segments: Vec<&str> = segments.iter().map(String::as_str).collect();
     let within = matches!(segments.as_slice(), ["spec", _, ..] | ["metadata", "annotations", _]);

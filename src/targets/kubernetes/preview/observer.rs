@@ -4,20 +4,22 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::connection::Reach;
+use super::connection::ClusterConnection;
 use super::dry_run;
 use super::error::ObserveError;
 use super::external_writers;
-use super::resolve::{Makes, Standing, subject};
+use super::resolve::{ApiAvailability, PlannedPrerequisites, resolve_operation};
 use crate::config::KubernetesTarget;
 use crate::custody::vault::Vault;
 use crate::document::ids::Label;
 use crate::document::operation::Operation;
 use crate::objects::observed::ObservedChange;
-use crate::targets::kubernetes::client::{Cluster, Failure, Packed, Place, Refused, Unanswered};
+use crate::targets::kubernetes::client::{
+    ApiError, Cluster, CompactObject, NoResponseError, ObjectRef, StatusError,
+};
 
 /// Maximum number of requests in flight.
-pub(super) const WIDTH: usize = 16;
+pub(super) const MAX_CONCURRENCY: usize = 16;
 
 /// A cluster connection with its target and vault. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -39,7 +41,10 @@ impl Observer {
     ///
     /// # Errors
     /// See [`ClusterConnection::cluster`].
-    pub fn of(target: &KubernetesTarget, reach: &Reach) -> Result<Self, ObserveError> {
+    pub fn connect(
+        target: &KubernetesTarget,
+        reach: &ClusterConnection,
+    ) -> Result<Self, ObserveError> {
         let cluster = reach.cluster(target)?.clone();
         let inner = Inner {
             context: reach.context().to_owned(),
@@ -79,38 +84,44 @@ impl Observer {
     ///
     /// # Errors
     /// [`ObserveError`].
-    pub async fn change(&self, operation: &Arc<Operation>) -> Result<ObservedChange, ObserveError> {
-        let kinds = self.cluster.kinds().await.map_err(|failure| self.failed(failure))?;
-        let makes = Makes::default();
-        let mut subject = subject(operation, &kinds, &makes, self.target(), self.name())?;
-        match subject.standing.clone() {
-            Standing::Served(place) => {
+    pub async fn preview_operation(
+        &self,
+        operation: &Arc<Operation>,
+    ) -> Result<ObservedChange, ObserveError> {
+        let kinds = self.cluster.kinds().await.map_err(|failure| self.redact_error(failure))?;
+        let makes = PlannedPrerequisites::default();
+        let mut subject = resolve_operation(operation, &kinds, &makes, self.target(), self.name())?;
+        match subject.availability.clone() {
+            ApiAvailability::Served(place) => {
                 let live = self.read(&place).await?;
-                let there = live.iter().map(|live| (place.clone(), Packed::of(live))).collect();
-                external_writers::look(self, &kinds, std::slice::from_mut(&mut subject), &there)
+                let there =
+                    live.iter().map(|live| (place.clone(), CompactObject::new(live))).collect();
+                external_writers::detect(self, &kinds, std::slice::from_mut(&mut subject), &there)
                     .await?;
                 dry_run::preview(self, &subject, &place, live).await
             }
-            Standing::Deferred(deferral) => dry_run::deferred(self, &subject, &deferral, None),
+            ApiAvailability::Deferred(deferral) => {
+                dry_run::preview_deferred(self, &subject, &deferral, None)
+            }
         }
     }
 
     /// Reads one live object.
-    pub(super) async fn read(&self, place: &Place) -> Result<Option<Value>, ObserveError> {
-        self.cluster.get(place).await.map_err(|failure| self.failed(failure))
+    pub(super) async fn read(&self, place: &ObjectRef) -> Result<Option<Value>, ObserveError> {
+        self.cluster.get(place).await.map_err(|failure| self.redact_error(failure))
     }
 
     /// Converts a failed request into an error, with secrets redacted.
-    pub(super) fn failed(&self, failure: Failure) -> ObserveError {
+    pub(super) fn redact_error(&self, failure: ApiError) -> ObserveError {
         let failure = match failure {
-            Failure::Refused(refused) => {
-                let message = self.vault().filter(&refused.message);
-                let refused = Refused { message, causes: Vec::new(), ..*refused };
-                Failure::Refused(Box::new(refused))
+            ApiError::Refused(refused) => {
+                let message = self.vault().redact(&refused.message);
+                let refused = StatusError { message, causes: Vec::new(), ..*refused };
+                ApiError::Refused(Box::new(refused))
             }
-            Failure::Unanswered(unanswered) => {
-                let message = self.vault().filter(&unanswered.message);
-                Failure::Unanswered(Box::new(Unanswered { message, ..*unanswered }))
+            ApiError::Unanswered(unanswered) => {
+                let message = self.vault().redact(&unanswered.message);
+                ApiError::Unanswered(Box::new(NoResponseError { message, ..*unanswered }))
             }
         };
         ObserveError::Failure(Box::new(failure))

@@ -8,11 +8,16 @@ use serde_json::Value;
 use super::field_path;
 use crate::document::effect::Forced;
 use crate::document::operation::Action;
-use crate::targets::kubernetes::client::{FIELD_MANAGER, Managed, ManagedEntry};
+use crate::targets::kubernetes::client::{FIELD_MANAGER, ManagedEntry, ManagedFields};
 
 /// Other managers' fields that differ between `before` and `after`, sorted and deduplicated. Empty
 /// unless the action is a patch. Owners are read from `live`; `before` is its form in the plan.
-pub fn overwritten(action: &Action, live: &Value, before: &Value, after: &Value) -> Vec<Forced> {
+pub fn overwritten_fields(
+    action: &Action,
+    live: &Value,
+    before: &Value,
+    after: &Value,
+) -> Vec<Forced> {
     match action {
         Action::Patch(_) => {}
         Action::Apply(_)
@@ -24,11 +29,11 @@ pub fn overwritten(action: &Action, live: &Value, before: &Value, after: &Value)
         }
     }
     let mut found = BTreeSet::new();
-    for entry in Managed::of(live).entries.into_iter().filter(is_of_another) {
+    for entry in ManagedFields::from_object(live).entries.into_iter().filter(is_other_manager) {
         for field in entry.fields {
-            let steps = field_path::steps(&field, live);
+            let steps = field_path::from_pointer(&field, live);
             let at = |object: &Value| {
-                let place = field_path::pointer(&steps, object)?;
+                let place = field_path::to_pointer(&steps, object)?;
                 object.pointer(place.as_str()).cloned()
             };
             if at(before) != at(after) {
@@ -40,6 +45,6 @@ pub fn overwritten(action: &Action, live: &Value, before: &Value, after: &Value)
 }
 
 /// Excludes subresource entries, whose fields a patch of the object does not write.
-fn is_of_another(entry: &ManagedEntry) -> bool {
+fn is_other_manager(entry: &ManagedEntry) -> bool {
     entry.manager != FIELD_MANAGER && entry.subresource.is_empty()
 }

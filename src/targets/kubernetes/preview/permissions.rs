@@ -3,45 +3,48 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::error::{ObserveError, Rights};
+use super::error::{MissingPermissions, ObserveError};
 use super::observer::Observer;
-use super::resolve::Subject;
+use super::resolve::ResolvedOperation;
 use crate::document::operation::Action;
-use crate::targets::kubernetes::client::{Kind, Permission, Place};
+use crate::targets::kubernetes::client::{Kind, ObjectRef, Permission};
 
 /// With more objects of one kind and namespace, a list replaces individual reads.
-const SINGLY: usize = 3;
+const MAX_SINGLE_READS: usize = 3;
 
 /// Permissions that not every operation needs.
 #[derive(Debug, Default)]
-pub(super) struct May {
+pub(super) struct OptionalPermissions {
     /// Kinds and namespaces whose objects are read by a list.
     pub(super) list: BTreeSet<(Kind, String)>,
     /// Kinds and namespaces in which not every object may be created.
-    not_create: BTreeSet<(Kind, String)>,
+    restricted_create: BTreeSet<(Kind, String)>,
 }
 
 /// Objects per verb, kind and namespace.
-type Needs = BTreeMap<(&'static str, Kind, String), BTreeSet<String>>;
+type RequiredAccess = BTreeMap<(&'static str, Kind, String), BTreeSet<String>>;
 
 /// Checks the permissions that the operations need.
 ///
 /// # Errors
 /// [`ObserveError::Permissions`], listing all that are missing.
-pub(super) async fn check(observer: &Observer, subjects: &[Subject]) -> Result<May, ObserveError> {
-    let mut needs = Needs::new();
-    let mut need = |verb, place: &Place| {
-        let key = (verb, place.kind.clone(), scope_of(place));
+pub(super) async fn check(
+    observer: &Observer,
+    subjects: &[ResolvedOperation],
+) -> Result<OptionalPermissions, ObserveError> {
+    let mut needs = RequiredAccess::new();
+    let mut need = |verb, place: &ObjectRef| {
+        let key = (verb, place.kind.clone(), authorization_namespace(place));
         needs.entry(key).or_default().insert(place.name.clone());
     };
     let mut creating = BTreeSet::new();
     for subject in subjects {
-        let Some(place) = subject.standing.place() else { continue };
+        let Some(place) = subject.availability.object_ref() else { continue };
         need("get", place);
         match &subject.operation.action {
             Action::Apply(_) => {
                 need("patch", place);
-                creating.insert((place.kind.clone(), scope_of(place)));
+                creating.insert((place.kind.clone(), authorization_namespace(place)));
             }
             Action::Patch(_) => need("patch", place),
             Action::Delete(_) => need("delete", place),
@@ -51,7 +54,7 @@ pub(super) async fn check(observer: &Observer, subjects: &[Subject]) -> Result<M
     let listed: BTreeSet<(Kind, String)> = needs
         .iter()
         .filter(|((verb, kind, _), names)| {
-            *verb == "get" && names.len() > SINGLY && kind.listable && !is_namespace(kind)
+            *verb == "get" && names.len() > MAX_SINGLE_READS && kind.listable && !is_namespace(kind)
         })
         .map(|((_, kind, namespace), _)| (kind.clone(), namespace.clone()))
         .collect();
@@ -64,8 +67,8 @@ pub(super) async fn check(observer: &Observer, subjects: &[Subject]) -> Result<M
         .map(|(verb, kind, namespace)| whole(&(kind.clone(), namespace.clone()), *verb));
     let optional = listed.iter().map(|key| whole(key, "list"));
     let creations = creating.iter().map(|key| whole(key, "create"));
-    let lacking = ask(observer, keys.chain(optional).chain(creations).collect()).await?;
-    let mut may = May { list: listed, ..May::default() };
+    let lacking = find_missing(observer, keys.chain(optional).chain(creations).collect()).await?;
+    let mut may = OptionalPermissions { list: listed, ..OptionalPermissions::default() };
     let mut by_name = Vec::new();
     for one in lacking {
         let Permission { verb, kind, namespace, name: _ } = one;
@@ -74,7 +77,7 @@ pub(super) async fn check(observer: &Observer, subjects: &[Subject]) -> Result<M
                 may.list.remove(&(kind, namespace));
             }
             "create" => {
-                may.not_create.insert((kind, namespace));
+                may.restricted_create.insert((kind, namespace));
             }
             _ => {
                 let names = needs.get(&(verb, kind.clone(), namespace.clone()));
@@ -87,7 +90,7 @@ pub(super) async fn check(observer: &Observer, subjects: &[Subject]) -> Result<M
             }
         }
     }
-    refuse(observer, ask(observer, by_name).await?)?;
+    ensure_none_missing(observer, find_missing(observer, by_name).await?)?;
     Ok(may)
 }
 
@@ -97,38 +100,47 @@ pub(super) async fn check(observer: &Observer, subjects: &[Subject]) -> Result<M
 /// As [`check`].
 pub(super) async fn check_creations(
     observer: &Observer,
-    may: &May,
-    absent: impl Iterator<Item = &Place>,
+    may: &OptionalPermissions,
+    absent: impl Iterator<Item = &ObjectRef>,
 ) -> Result<(), ObserveError> {
-    let doubtful = |place: &&Place| may.not_create.contains(&(place.kind.clone(), scope_of(place)));
+    let doubtful = |place: &&ObjectRef| {
+        may.restricted_create.contains(&(place.kind.clone(), authorization_namespace(place)))
+    };
     let wanted: Vec<Permission> =
-        absent.filter(doubtful).map(|place| to("create", place)).collect();
-    refuse(observer, ask(observer, wanted).await?)
+        absent.filter(doubtful).map(|place| for_object("create", place)).collect();
+    ensure_none_missing(observer, find_missing(observer, wanted).await?)
 }
 
 /// Checks `create` for one object.
 ///
 /// # Errors
 /// As [`check`].
-pub(super) async fn check_creation(observer: &Observer, place: &Place) -> Result<(), ObserveError> {
-    refuse(observer, ask(observer, vec![to("create", place)]).await?)
+pub(super) async fn check_creation(
+    observer: &Observer,
+    place: &ObjectRef,
+) -> Result<(), ObserveError> {
+    ensure_none_missing(observer, find_missing(observer, vec![for_object("create", place)]).await?)
 }
 
-async fn ask(
+async fn find_missing(
     observer: &Observer,
     wanted: Vec<Permission>,
 ) -> Result<Vec<Permission>, ObserveError> {
     if wanted.is_empty() {
         return Ok(Vec::new());
     }
-    observer.cluster().lacking(wanted).await.map_err(|failure| observer.failed(failure))
+    observer
+        .cluster()
+        .missing_permissions(wanted)
+        .await
+        .map_err(|failure| observer.redact_error(failure))
 }
 
 /// Fails if any permissions are missing.
 ///
 /// # Errors
 /// [`ObserveError::Permissions`].
-pub(super) fn refuse(
+pub(super) fn ensure_none_missing(
     observer: &Observer,
     mut lacking: Vec<Permission>,
 ) -> Result<(), ObserveError> {
@@ -137,7 +149,7 @@ pub(super) fn refuse(
     }
     lacking.sort();
     let context = observer.context().to_owned();
-    Err(ObserveError::Rights(Box::new(Rights { context, lacking })))
+    Err(ObserveError::Permissions(Box::new(MissingPermissions { context, lacking })))
 }
 
 fn is_namespace(kind: &Kind) -> bool {
@@ -145,13 +157,13 @@ fn is_namespace(kind: &Kind) -> bool {
 }
 
 /// The permission to use a verb on one object.
-pub(super) fn to(verb: &'static str, place: &Place) -> Permission {
-    let (kind, namespace) = (place.kind.clone(), scope_of(place));
+pub(super) fn for_object(verb: &'static str, place: &ObjectRef) -> Permission {
+    let (kind, namespace) = (place.kind.clone(), authorization_namespace(place));
     Permission { verb, kind, namespace, name: place.name.clone() }
 }
 
 /// The namespace in which a request is authorized. The API server treats a request for a Namespace
 /// as being inside that namespace.
-fn scope_of(place: &Place) -> String {
+fn authorization_namespace(place: &ObjectRef) -> String {
     if is_namespace(&place.kind) { place.name.clone() } else { place.namespace.clone() }
 }

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::local_preview::as_asked;
-use super::normalize::{Lens, REPLICAS};
+use super::local_preview::estimate_result;
+use super::normalize::{Normalizer, REPLICAS};
 use super::observer::Observer;
-use super::patch_conflicts::overwritten;
-use super::request::{NOT_THERE, Version};
-use super::resolve::Subject;
+use super::patch_conflicts::overwritten_fields;
+use super::request::{ABSENT_VERSION, ObjectVersion};
+use super::resolve::ResolvedOperation;
 use super::{
     ObserveError, field_path, gitops_owner, ineffective_removals, secrets, server_generated,
 };
@@ -18,69 +18,70 @@ use crate::document::effect::{Because, Forced, Preview, PreviewState};
 use crate::document::ids::Pointer;
 use crate::document::operation::{Action, Consent};
 use crate::objects::observed::ObservedChange;
-use crate::targets::kubernetes::client::{Managed, Place};
+use crate::targets::kubernetes::client::{ManagedFields, ObjectRef};
 use crate::targets::kubernetes::model::is_kubectl;
 
 /// An error that names the operation and its object.
-pub(super) fn refuse(subject: &Subject, message: &str) -> ObserveError {
-    let message = format!("{}: {message}", subject.words());
+pub(super) fn operation_error(subject: &ResolvedOperation, message: &str) -> ObserveError {
+    let message = format!("{}: {message}", subject.display_name());
     ObserveError::Operation { operation: subject.operation.id.clone(), message }
 }
 
-pub(super) fn masked(
+pub(super) fn mask_secrets(
     observer: &Observer,
-    subject: &Subject,
+    subject: &ResolvedOperation,
     object: Value,
 ) -> Result<Value, ObserveError> {
     let action = &subject.operation.action;
-    secrets::shown(observer.vault(), action, &subject.resource, object)
-        .map_err(|message| refuse(subject, &message))
+    secrets::mask_object(observer.vault(), action, &subject.resource, object)
+        .map_err(|message| operation_error(subject, &message))
 }
 
 /// A change without conflicts, warnings or a guard.
-pub(super) fn change(
-    subject: &Subject,
+pub(super) fn plain_change(
+    subject: &ResolvedOperation,
     before: Arc<Value>,
     after: Value,
     preview: Preview,
 ) -> ObservedChange {
     let resource = subject.resource.clone();
-    ObservedChange::plain(&subject.operation.id, resource, (before, after), preview)
+    ObservedChange::new(&subject.operation.id, resource, (before, after), preview)
 }
 
-pub(super) fn plain(state: PreviewState) -> Preview {
+pub(super) fn plain_preview(state: PreviewState) -> Preview {
     Preview { state, because: Because::Evaluated, by: String::new() }
 }
 
 /// Builds the change for one preview attempt on one object.
-pub(super) struct Scene<'s> {
+pub(super) struct PreviewBuilder<'s> {
     pub(super) observer: &'s Observer,
-    pub(super) subject: &'s Subject,
-    pub(super) place: &'s Place,
+    pub(super) subject: &'s ResolvedOperation,
+    pub(super) place: &'s ObjectRef,
     pub(super) live: Option<&'s Value>,
-    lens: Lens,
+    lens: Normalizer,
     /// The live object, normalized and masked.
     before: Arc<Value>,
 }
 
-impl<'s> Scene<'s> {
+impl<'s> PreviewBuilder<'s> {
     /// Masks the object before anything is sent, because its values must be known before they can
     /// be redacted from server messages.
-    pub(super) fn of(
+    pub(super) fn new(
         observer: &'s Observer,
-        subject: &'s Subject,
-        place: &'s Place,
+        subject: &'s ResolvedOperation,
+        place: &'s ObjectRef,
         live: Option<&'s Value>,
     ) -> Result<Self, ObserveError> {
         let action = &subject.operation.action;
         let lens = match live {
-            Some(live) if subject.aside.scaled => {
-                Lens::of(observer.target(), action, Some(live)).with_replicas(false, action, live)
+            Some(live) if subject.external_writers.scaled => {
+                Normalizer::new(observer.target(), action, Some(live))
+                    .with_replicas(false, action, live)
             }
-            live => Lens::of(observer.target(), action, live),
+            live => Normalizer::new(observer.target(), action, live),
         };
         let before = match live {
-            Some(live) => masked(observer, subject, lens.look(live))?,
+            Some(live) => mask_secrets(observer, subject, lens.normalize(live))?,
             None => Value::Null,
         };
         let before = before.into();
@@ -91,42 +92,43 @@ impl<'s> Scene<'s> {
         &self.subject.operation.action
     }
 
-    fn masked(&self, object: Value) -> Result<Value, ObserveError> {
-        masked(self.observer, self.subject, object)
+    fn mask(&self, object: Value) -> Result<Value, ObserveError> {
+        mask_secrets(self.observer, self.subject, object)
     }
 
     /// Returns the normalized object.
-    pub(super) fn look(&self, object: &Value) -> Value {
-        self.lens.look(object)
+    pub(super) fn normalize(&self, object: &Value) -> Value {
+        self.lens.normalize(object)
     }
 
     /// The change from the live object to `after`.
-    pub(super) fn becoming(
+    pub(super) fn change_to(
         &self,
         after: Value,
         preview: Preview,
     ) -> Result<ObservedChange, ObserveError> {
-        let after = self.masked(after)?;
-        Ok(change(self.subject, self.before.clone(), after, preview).guarded(self.live))
+        let after = self.mask(after)?;
+        Ok(plain_change(self.subject, self.before.clone(), after, preview)
+            .with_uid_guard(self.live))
     }
 
     /// A change whose result is estimated locally, because the cluster gave none.
     pub(super) fn without_result(&self, preview: Preview) -> Result<ObservedChange, ObserveError> {
-        self.becoming(as_asked(self.action(), self.live, &self.lens), preview)
+        self.change_to(estimate_result(self.action(), self.live, &self.lens), preview)
     }
 
     /// The requested body alone.
     pub(super) fn body(&self) -> Value {
-        as_asked(self.action(), None, &self.lens)
+        estimate_result(self.action(), None, &self.lens)
     }
 
     pub(super) fn blocked(&self, because: &str) -> Result<ObservedChange, ObserveError> {
-        let preview = Preview { because: because.into(), ..plain(PreviewState::Blocked) };
+        let preview = Preview { because: because.into(), ..plain_preview(PreviewState::Blocked) };
         self.without_result(preview)
     }
 
     /// The change that a dry run showed.
-    pub(super) fn result(
+    pub(super) fn with_result(
         &self,
         object: &Value,
         again: Option<&Value>,
@@ -135,25 +137,27 @@ impl<'s> Scene<'s> {
     ) -> Result<ObservedChange, ObserveError> {
         let (operation, lens) = (&self.subject.operation, &self.lens);
         let warnings: BTreeSet<String> =
-            warnings.iter().map(|text| self.observer.vault().filter(text)).collect();
+            warnings.iter().map(|text| self.observer.vault().redact(text)).collect();
         let warnings: Vec<String> = warnings.into_iter().collect();
-        let preview = |fields: &[Forced]| match self.obstacle(fields) {
-            Some(because) => Preview { because: because.into(), ..plain(PreviewState::Blocked) },
-            None => plain(PreviewState::Server),
+        let preview = |fields: &[Forced]| match self.force_required_reason(fields) {
+            Some(because) => {
+                Preview { because: because.into(), ..plain_preview(PreviewState::Blocked) }
+            }
+            None => plain_preview(PreviewState::Server),
         };
         let before = self.before.clone();
         if matches!(operation.action, Action::Delete(_)) {
-            let change = change(self.subject, before, Value::Null, preview(&[]));
-            return Ok(ObservedChange { warnings, ..change.guarded(self.live) });
+            let change = plain_change(self.subject, before, Value::Null, preview(&[]));
+            return Ok(ObservedChange { warnings, ..change.with_uid_guard(self.live) });
         }
         for object in [Some(object), again].into_iter().flatten() {
-            self.only_previewed(object)?;
+            self.ensure_not_persisted(object)?;
         }
-        let mut after = lens.look(object);
-        let again = again.map(|object| lens.look(object));
-        let old = self.live.map(|live| lens.look(live)).unwrap_or_default();
+        let mut after = lens.normalize(object);
+        let again = again.map(|object| lens.normalize(object));
+        let old = self.live.map(|live| lens.normalize(live)).unwrap_or_default();
         let resource = &self.subject.resource;
-        let unknown = match server_generated::made_up(
+        let unknown = match server_generated::find_fields(
             &operation.action,
             resource,
             &old,
@@ -161,31 +165,31 @@ impl<'s> Scene<'s> {
             again.as_ref(),
         ) {
             Ok(unknown) => unknown,
-            Err(place) => return self.blocked(&server_generated::unstable(&place)),
+            Err(place) => return self.blocked(&server_generated::unstable_reason(&place)),
         };
         let without_effect = match self.live {
-            Some(live) => ineffective_removals::without_effect(live, object, lens),
+            Some(live) => ineffective_removals::find(live, object, lens),
             None => Vec::new(),
         };
         for pointer in &unknown {
             field_path::remove(&mut after, pointer);
         }
-        let after = self.masked(after)?;
-        let warnings = self.undone(&after).into_iter().chain(warnings).collect();
-        let mut fields = forced(taken, object);
+        let after = self.mask(after)?;
+        let warnings = self.autoscaler_warning(&after).into_iter().chain(warnings).collect();
+        let mut fields = resolve_conflicts(taken, object);
         if let Some(live) = self.live {
-            fields.extend(overwritten(&operation.action, live, &before, &after));
+            fields.extend(overwritten_fields(&operation.action, live, &before, &after));
         }
         let preview = preview(&fields);
         let force = if preview.state == PreviewState::Server { fields } else { Vec::new() };
-        let change = change(self.subject, before, after, preview);
+        let change = plain_change(self.subject, before, after, preview);
         let change = ObservedChange { unknown, force, warnings, without_effect, ..change };
-        Ok(change.guarded(self.live))
+        Ok(change.with_uid_guard(self.live))
     }
 
     /// Warns that an autoscaler will undo a scale. Autoscalers are inactive at zero replicas.
-    fn undone(&self, after: &Value) -> Option<String> {
-        let scaler = self.subject.aside.scaler.as_ref()?;
+    fn autoscaler_warning(&self, after: &Value) -> Option<String> {
+        let scaler = self.subject.external_writers.scaler.as_ref()?;
         let (was, is) = (self.before.pointer(REPLICAS), after.pointer(REPLICAS)?);
         let changes = self.live.is_some() && was != Some(is) && is.as_i64() != Some(0);
         changes.then(|| format!("{scaler}, and will undo a scale to {is}"))
@@ -196,38 +200,42 @@ impl<'s> Scene<'s> {
     ///
     /// # Errors
     /// [`ObserveError::DryRunIgnored`].
-    fn only_previewed(&self, object: &Value) -> Result<(), ObserveError> {
-        let sent =
-            self.live.and_then(Version::of).map_or(NOT_THERE, |found| found.resource_version);
+    fn ensure_not_persisted(&self, object: &Value) -> Result<(), ObserveError> {
+        let sent = self
+            .live
+            .and_then(ObjectVersion::from_object)
+            .map_or(ABSENT_VERSION, |found| found.resource_version);
         let version = object.pointer("/metadata/resourceVersion").and_then(Value::as_str);
         if version.is_none_or(|version| version.is_empty() || version == sent) {
             return Ok(());
         }
-        let (operation, object) = (self.subject.operation.id.clone(), self.subject.words());
-        Err(ObserveError::Meant { operation, object })
+        let (operation, object) = (self.subject.operation.id.clone(), self.subject.display_name());
+        Err(ObserveError::DryRunIgnored { operation, object })
     }
 
     /// Why the operation needs `force: allowed`, if it does and lacks it.
-    pub(super) fn obstacle(&self, fields: &[Forced]) -> Option<String> {
+    pub(super) fn force_required_reason(&self, fields: &[Forced]) -> Option<String> {
         if self.subject.operation.force == Consent::Allowed {
             return None;
         }
         let operation = &self.subject.operation;
-        if let Some(because) = self.live.and_then(|live| gitops_owner::kept(operation, live)) {
+        if let Some(because) =
+            self.live.and_then(|live| gitops_owner::gitops_conflict(operation, live))
+        {
             return Some(because);
         }
         let fields: Vec<&Forced> =
             fields.iter().filter(|field| !is_kubectl(&field.manager)).collect();
-        (!fields.is_empty()).then(|| conflict(&fields))
+        (!fields.is_empty()).then(|| describe_conflicts(&fields))
     }
 }
 
 /// Resolves conflicting fields to pointers into the forced result, sorted and deduplicated.
-pub fn forced(taken: &[(String, String)], object: &Value) -> Vec<Forced> {
+pub fn resolve_conflicts(taken: &[(String, String)], object: &Value) -> Vec<Forced> {
     let fields: BTreeSet<Forced> = taken
         .iter()
         .map(|(field, manager)| Forced {
-            path: Managed::pointer(field, object),
+            path: ManagedFields::pointer(field, object),
             manager: manager.clone(),
         })
         .collect();
@@ -236,8 +244,8 @@ pub fn forced(taken: &[(String, String)], object: &Value) -> Vec<Forced> {
 
 impl ObservedChange {
     /// Ties the change to the uid of the object that was read.
-    fn guarded(mut self, live: Option<&Value>) -> Self {
-        if let Some(version) = live.and_then(Version::of) {
+    fn with_uid_guard(mut self, live: Option<&Value>) -> Self {
+        if let Some(version) = live.and_then(ObjectVersion::from_object) {
             self.guard.insert("uid".to_owned(), version.uid.to_owned());
         }
         self
@@ -245,31 +253,31 @@ impl ObservedChange {
 }
 
 /// The immutable paths, sorted; the whole object if the cluster names none.
-pub(super) fn fixed(paths: &[Pointer]) -> Vec<Pointer> {
+pub(super) fn immutable_paths(paths: &[Pointer]) -> Vec<Pointer> {
     let paths: BTreeSet<Pointer> = paths.iter().cloned().collect();
     if paths.is_empty() { vec![Pointer::default()] } else { paths.into_iter().collect() }
 }
 
 /// How many items a message lists; the rest are counted.
-const NAMED: usize = 3;
+const MAX_LISTED: usize = 3;
 
-fn conflict(fields: &[&Forced]) -> String {
+fn describe_conflicts(fields: &[&Forced]) -> String {
     let one = |field: &&Forced| format!("{} is held by {}", field.path, field.manager);
-    let mut words: Vec<String> = fields.iter().take(NAMED).map(one).collect();
-    let rest = fields.len().saturating_sub(NAMED);
+    let mut words: Vec<String> = fields.iter().take(MAX_LISTED).map(one).collect();
+    let rest = fields.len().saturating_sub(MAX_LISTED);
     if rest > 0 {
         words.push(format!("{rest} more"));
     }
     format!("conflict: {}; the operation lacks `force: allowed`", words.join(", "))
 }
 
-pub(super) fn named(paths: &[Pointer]) -> String {
+pub(super) fn format_paths(paths: &[Pointer]) -> String {
     let one = |path: &Pointer| match path.as_str() {
         "" => "the object".to_owned(),
         path => path.to_owned(),
     };
-    let mut words: Vec<String> = paths.iter().take(NAMED).map(one).collect();
-    let rest = paths.len().saturating_sub(NAMED);
+    let mut words: Vec<String> = paths.iter().take(MAX_LISTED).map(one).collect();
+    let rest = paths.len().saturating_sub(MAX_LISTED);
     if rest > 0 {
         words.push(format!("{rest} more"));
     }

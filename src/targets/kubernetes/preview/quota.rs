@@ -6,21 +6,21 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::connection::Reach;
+use super::connection::ClusterConnection;
 use super::error::ObserveError;
 use super::observer::Observer;
 use crate::config::KubernetesTarget;
 use crate::document::effect::Change;
 use crate::document::operation::ResourceRef;
-use crate::manifest::subset::amount;
-use crate::targets::kubernetes::client::{Kinds, Reason};
+use crate::manifest::subset::quantity_in_nanos;
+use crate::targets::kubernetes::client::{ServedKinds, StatusReason};
 
 /// Amounts by quota resource name, in the unit of [`amount`].
 type Amounts = BTreeMap<String, i128>;
 
 /// What the plan adds to a namespace.
 #[derive(Default)]
-struct Added {
+struct UsageIncrease {
     amounts: Amounts,
     /// The number of changes that increase usage.
     changes: usize,
@@ -36,40 +36,44 @@ struct Added {
 pub fn exceeded_quotas(
     changes: &[Change],
     target: &KubernetesTarget,
-    reach: &Reach,
+    reach: &ClusterConnection,
 ) -> Result<Vec<String>, ObserveError> {
-    let observer = Observer::of(target, reach)?;
+    let observer = Observer::connect(target, reach)?;
     let cluster = observer.cluster().clone();
     let asked = cluster.clone();
-    let kinds = cluster.run(async move { asked.kinds().await }).ok_or(ObserveError::BrokenOff)?;
-    let kinds = kinds.map_err(|failure| observer.failed(failure))?;
+    let kinds = cluster.run(async move { asked.kinds().await }).ok_or(ObserveError::Internal)?;
+    let kinds = kinds.map_err(|failure| observer.redact_error(failure))?;
     // A single object was already checked by its dry run.
-    let added: BTreeMap<String, Added> =
-        added(changes, &kinds).into_iter().filter(|(_, one)| one.pods || one.changes > 1).collect();
+    let added: BTreeMap<String, UsageIncrease> = usage_increases(changes, &kinds)
+        .into_iter()
+        .filter(|(_, one)| one.pods || one.changes > 1)
+        .collect();
     let Some(quotas) = kinds.find("v1", "ResourceQuota") else { return Ok(Vec::new()) };
     let mut exceeded = BTreeSet::new();
     for (namespace, added) in &added {
         let (asked, kind, namespace) = (cluster.clone(), quotas.clone(), namespace.clone());
         let found = cluster.run(async move { asked.list(&kind, &namespace).await });
-        match found.ok_or(ObserveError::BrokenOff)? {
-            Ok(found) => exceeded.extend(found.iter().filter_map(|one| over(one, &added.amounts))),
-            Err(failure) if failure.reason() == Some(&Reason::Forbidden) => {}
-            Err(failure) => return Err(observer.failed(failure)),
+        match found.ok_or(ObserveError::Internal)? {
+            Ok(found) => {
+                exceeded.extend(found.iter().filter_map(|one| describe_excess(one, &added.amounts)))
+            }
+            Err(failure) if failure.reason() == Some(&StatusReason::Forbidden) => {}
+            Err(failure) => return Err(observer.redact_error(failure)),
         }
     }
     Ok(exceeded.into_iter().collect())
 }
 
 /// What the changes add to each namespace.
-fn added(changes: &[Change], kinds: &Kinds) -> BTreeMap<String, Added> {
-    let mut added: BTreeMap<String, Added> = BTreeMap::new();
+fn usage_increases(changes: &[Change], kinds: &ServedKinds) -> BTreeMap<String, UsageIncrease> {
+    let mut added: BTreeMap<String, UsageIncrease> = BTreeMap::new();
     for Change { resource, before, after, .. } in changes {
         let Some(kind) = kinds.find(&resource.api_version, &resource.kind) else { continue };
         if resource.namespace.is_empty() || before == after {
             continue;
         }
-        let (mut more, pods) = uses(resource, &kind.plural, after);
-        for (name, amount) in uses(resource, &kind.plural, before).0 {
+        let (mut more, pods) = quota_usage(resource, &kind.plural, after);
+        for (name, amount) in quota_usage(resource, &kind.plural, before).0 {
             *more.entry(name).or_default() -= amount;
         }
         let of = added.entry(resource.namespace.clone()).or_default();
@@ -86,7 +90,7 @@ fn added(changes: &[Change], kinds: &Kinds) -> BTreeMap<String, Added> {
 }
 
 /// Describes the first limit of a quota that the plan would exceed.
-fn over(quota: &Value, added: &Amounts) -> Option<String> {
+fn describe_excess(quota: &Value, added: &Amounts) -> Option<String> {
     let scoped = ["/spec/scopes", "/spec/scopeSelector"];
     if scoped.iter().any(|at| quota.pointer(at).is_some()) {
         return None;
@@ -95,9 +99,9 @@ fn over(quota: &Value, added: &Amounts) -> Option<String> {
     let used = quota.pointer("/status/used");
     let of = |name: &str| used.and_then(|used| used.get(name));
     let over = hard.iter().find(|(name, hard)| {
-        let used = of(name).and_then(amount).unwrap_or(0);
-        let more = added.get(spelled(name)).copied().unwrap_or(0);
-        more > 0 && amount(hard).is_some_and(|hard| used.saturating_add(more) > hard)
+        let used = of(name).and_then(quantity_in_nanos).unwrap_or(0);
+        let more = added.get(full_resource_name(name)).copied().unwrap_or(0);
+        more > 0 && quantity_in_nanos(hard).is_some_and(|hard| used.saturating_add(more) > hard)
     });
     let (name, hard) = over?;
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -111,7 +115,7 @@ fn over(quota: &Value, added: &Amounts) -> Option<String> {
 }
 
 /// The full name of a quota resource.
-fn spelled(name: &str) -> &str {
+fn full_resource_name(name: &str) -> &str {
     match name {
         "cpu" => "requests.cpu",
         "memory" => "requests.memory",
@@ -119,10 +123,10 @@ fn spelled(name: &str) -> &str {
     }
 }
 
-const ONE: i128 = 1_000_000_000;
+const NANOS_PER_UNIT: i128 = 1_000_000_000;
 
 /// Resources that a quota can also count without the `count/` prefix.
-const PLAIN: [&str; 7] = [
+const LEGACY_COUNT_NAMES: [&str; 7] = [
     "configmaps",
     "persistentvolumeclaims",
     "pods",
@@ -133,7 +137,7 @@ const PLAIN: [&str; 7] = [
 ];
 
 /// An object's quota usage, and whether it includes pods that the object creates.
-fn uses(resource: &ResourceRef, plural: &str, object: &Value) -> (Amounts, bool) {
+fn quota_usage(resource: &ResourceRef, plural: &str, object: &Value) -> (Amounts, bool) {
     let mut amounts = Amounts::new();
     if object.is_null() {
         return (amounts, false);
@@ -143,12 +147,14 @@ fn uses(resource: &ResourceRef, plural: &str, object: &Value) -> (Amounts, bool)
     };
     match resource.group() {
         "" => {
-            amounts.insert(format!("count/{plural}"), ONE);
-            amounts.extend(PLAIN.contains(&plural).then(|| (plural.to_owned(), ONE)));
+            amounts.insert(format!("count/{plural}"), NANOS_PER_UNIT);
+            amounts.extend(
+                LEGACY_COUNT_NAMES.contains(&plural).then(|| (plural.to_owned(), NANOS_PER_UNIT)),
+            );
         }
-        group => drop(amounts.insert(format!("count/{plural}.{group}"), ONE)),
+        group => drop(amounts.insert(format!("count/{plural}.{group}"), NANOS_PER_UNIT)),
     }
-    let storage = object.pointer("/spec/resources/requests/storage").and_then(amount);
+    let storage = object.pointer("/spec/resources/requests/storage").and_then(quantity_in_nanos);
     if let (Some(storage), "persistentvolumeclaims") = (storage, plural) {
         amounts.insert("requests.storage".to_owned(), storage);
     }
@@ -163,7 +169,7 @@ fn uses(resource: &ResourceRef, plural: &str, object: &Value) -> (Amounts, bool)
     let makes = resource.kind != "Pod";
     if makes {
         for name in ["pods", "count/pods"] {
-            amounts.insert(name.to_owned(), count.saturating_mul(ONE));
+            amounts.insert(name.to_owned(), count.saturating_mul(NANOS_PER_UNIT));
         }
     }
     let containers = template.and_then(|spec| spec.get("containers")).and_then(Value::as_array);
@@ -177,7 +183,7 @@ fn uses(resource: &ResourceRef, plural: &str, object: &Value) -> (Amounts, bool)
         for (sort, all) in [("requests", requests), ("limits", of("limits").collect())] {
             for (name, value) in all {
                 let sum = amounts.entry(format!("{sort}.{name}")).or_default();
-                let more = amount(value).unwrap_or(0).saturating_mul(count);
+                let more = quantity_in_nanos(value).unwrap_or(0).saturating_mul(count);
                 *sum = sum.saturating_add(more);
             }
         }
@@ -192,14 +198,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pods_of_a_workload_count_with_what_they_ask_for() {
+    fn workload_pods_count_with_their_requests() {
         let deployment = json!({
             "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "a"},
             "spec": {"replicas": 3, "template": {"spec": {"containers": [
                 {"name": "a", "resources": {"requests": {"cpu": "500m"}, "limits": {"cpu": "1"}}}]}}},
         });
-        let resource = ResourceRef::of(&deployment).unwrap();
-        let (found, pods) = uses(&resource, "deployments", &deployment);
+        let resource = ResourceRef::from_object(&deployment).unwrap();
+        let (found, pods) = quota_usage(&resource, "deployments", &deployment);
         assert!(pods);
         let quota = |hard: Value, used: Value| json!({"metadata": {"name": "q"}, "spec": {"hard": hard}, "status": {"used": used}});
         for (hard, used, expected) in [
@@ -210,7 +216,7 @@ mod tests {
             (json!({"count/deployments.apps": "1"}), json!({}), None),
             (json!({"configmaps": "0"}), json!({"configmaps": "9"}), None),
         ] {
-            let told = over(&quota(hard.clone(), used), &found);
+            let told = describe_excess(&quota(hard.clone(), used), &found);
             let same = match (&told, expected) {
                 (Some(told), Some(part)) => told.contains(part),
                 (None, None) => true,

@@ -6,16 +6,16 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::error::{ObserveError, plural};
-use super::normalize::normalised;
-use super::observer::{Observer, WIDTH};
+use super::error::{ObserveError, qualified_plural};
+use super::normalize::strip_bookkeeping;
+use super::observer::{MAX_CONCURRENCY, Observer};
 use crate::document::ids::ResourceId;
 use crate::document::operation::{ResourceRef, is_secret_kind};
-use crate::objects::observed::{ResourceList, Surroundings};
-use crate::targets::kubernetes::client::{Failure, Kind, Kinds, Reason};
+use crate::objects::observed::{RelatedObjects, ResourceList};
+use crate::targets::kubernetes::client::{ApiError, Kind, ServedKinds, StatusReason};
 
 /// Kinds that `*` excludes: they are short-lived, and deleting them loses nothing.
-const PASSING: [(&str, &str); 2] = [("", "Event"), ("events.k8s.io", "Event")];
+const EPHEMERAL_KINDS: [(&str, &str); 2] = [("", "Event"), ("events.k8s.io", "Event")];
 
 /// The member of a VolumeSnapshot's status that names its content.
 const BOUND: &str = "boundVolumeSnapshotContentName";
@@ -24,33 +24,33 @@ const BOUND: &str = "boundVolumeSnapshotContentName";
 ///
 /// # Errors
 /// [`ObserveError`] if discovery fails.
-pub(super) async fn around(
+pub(super) async fn list(
     observer: &Observer,
     wanted: BTreeSet<ResourceList>,
     known: &Arc<BTreeSet<ResourceId>>,
-) -> Result<Surroundings, ObserveError> {
+) -> Result<RelatedObjects, ObserveError> {
     let cluster = observer.cluster();
-    let kinds = cluster.kinds().await.map_err(|failure| observer.failed(failure))?;
-    let lists: Vec<(Kind, String)> = expanded(&wanted, &kinds).into_iter().collect();
+    let kinds = cluster.kinds().await.map_err(|failure| observer.redact_error(failure))?;
+    let lists: Vec<(Kind, String)> = expand_lists(&wanted, &kinds).into_iter().collect();
     let results = cluster
-        .side_by_side(lists, WIDTH, {
+        .map_concurrently(lists, MAX_CONCURRENCY, {
             let known = Arc::clone(known);
             move |cluster, (kind, namespace)| {
                 let known = Arc::clone(&known);
                 async move {
-                    let keep = |object: Value| kept(&object, &known);
-                    let found = cluster.list_of(&kind, &namespace, keep).await;
+                    let keep = |object: Value| trim_object(&object, &known);
+                    let found = cluster.list_filter_map(&kind, &namespace, keep).await;
                     (kind, namespace, found)
                 }
             }
         })
         .await;
-    let mut surroundings = unavailable(&wanted, &kinds);
+    let mut surroundings = unavailable_lists(&wanted, &kinds);
     for (kind, namespace, found) in results {
         match found {
             Ok(objects) => surroundings.objects.extend(objects),
             Err(failure) => {
-                surroundings.unresolved.insert(unresolved(&kind, &namespace, &failure));
+                surroundings.unresolved.insert(describe_failed_list(&kind, &namespace, &failure));
                 let Kind { group, kind, .. } = kind;
                 surroundings.unread.insert(ResourceList { group, kind, namespace });
             }
@@ -62,15 +62,15 @@ pub(super) async fn around(
 /// Expands `wanted` into the kinds and namespaces to list. `*` means every kind in a namespace, or
 /// in a group if no namespace is given. Skips kinds that are not served, and namespaces that a
 /// cluster-wide list already covers.
-fn expanded(wanted: &BTreeSet<ResourceList>, kinds: &Kinds) -> BTreeSet<(Kind, String)> {
+fn expand_lists(wanted: &BTreeSet<ResourceList>, kinds: &ServedKinds) -> BTreeSet<(Kind, String)> {
     let mut lists = BTreeSet::new();
     for ResourceList { group, kind, namespace } in wanted {
         if kind == "*" {
-            let all = kinds.each().filter(|kind| {
+            let all = kinds.iter_preferred().filter(|kind| {
                 let of = (kind.group.as_str(), kind.kind.as_str());
                 let meant =
                     if namespace.is_empty() { kind.group == *group } else { kind.namespaced };
-                meant && kind.listable && !PASSING.contains(&of)
+                meant && kind.listable && !EPHEMERAL_KINDS.contains(&of)
             });
             lists.extend(all.map(|kind| (kind.clone(), namespace.clone())));
         } else if let Some(kind) = kinds.preferred(group, kind).filter(|kind| kind.listable) {
@@ -88,8 +88,8 @@ fn expanded(wanted: &BTreeSet<ResourceList>, kinds: &Kinds) -> BTreeSet<(Kind, S
 }
 
 /// Marks as unread the lists that may include kinds of an unavailable API server.
-fn unavailable(wanted: &BTreeSet<ResourceList>, kinds: &Kinds) -> Surroundings {
-    let mut surroundings = Surroundings::default();
+fn unavailable_lists(wanted: &BTreeSet<ResourceList>, kinds: &ServedKinds) -> RelatedObjects {
+    let mut surroundings = RelatedObjects::default();
     for api_version in kinds.unavailable() {
         let (group, _) = api_version.split_once('/').unwrap_or(("", api_version));
         let unknown = |list: &&ResourceList| match list.kind.as_str() {
@@ -107,12 +107,12 @@ fn unavailable(wanted: &BTreeSet<ResourceList>, kinds: &Kinds) -> Surroundings {
 
 /// Normalizes an object, but keeps its uid (for owner references) and its snapshot binding. Secret
 /// values are removed.
-fn kept(object: &Value, known: &BTreeSet<ResourceId>) -> Option<(ResourceId, Value)> {
-    let id = ResourceRef::of(object)?.id();
+fn trim_object(object: &Value, known: &BTreeSet<ResourceId>) -> Option<(ResourceId, Value)> {
+    let id = ResourceRef::from_object(object)?.id();
     if known.contains(&id) {
         return None;
     }
-    let mut seen = normalised(object);
+    let mut seen = strip_bookkeeping(object);
     if let (Some(uid), Some(metadata)) =
         (object.pointer("/metadata/uid"), seen.get_mut("metadata").and_then(Value::as_object_mut))
     {
@@ -133,18 +133,18 @@ fn kept(object: &Value, known: &BTreeSet<ResourceId>) -> Option<(ResourceId, Val
 }
 
 /// `list deployments.apps in shop: forbidden`.
-fn unresolved(kind: &Kind, namespace: &str, failure: &Failure) -> String {
+fn describe_failed_list(kind: &Kind, namespace: &str, failure: &ApiError) -> String {
     let within = match (kind.namespaced, namespace) {
         (true, "") => " in all namespaces".to_owned(),
         (true, namespace) => format!(" in {namespace}"),
         (false, _) => String::new(),
     };
     let why = match failure.reason() {
-        Some(Reason::Forbidden) => "forbidden",
+        Some(StatusReason::Forbidden) => "forbidden",
         Some(_) => "refused",
         None => "no answer",
     };
-    format!("list {}{within}: {why}", plural(&kind.plural, &kind.group))
+    format!("list {}{within}: {why}", qualified_plural(&kind.plural, &kind.group))
 }
 
 #[cfg(test)]
@@ -157,11 +157,11 @@ mod tests {
             "metadata": {"namespace": "shop", "name": "db", "uid": "u", "resourceVersion": "7",
                 "annotations": {"kubectl.kubernetes.io/last-applied-configuration": "canary"}},
             "data": {"password": "Y2FuYXJ5"}});
-        let (id, seen) = kept(&secret, &BTreeSet::new()).unwrap();
+        let (id, seen) = trim_object(&secret, &BTreeSet::new()).unwrap();
         assert_eq!(id.to_string(), "/Secret/shop/db");
         assert_eq!(seen["data"], json!({"password": null}));
         assert_eq!(seen["metadata"], json!({"namespace": "shop", "name": "db", "uid": "u"}));
         assert!(!seen.to_string().contains("canary"));
-        assert_eq!(kept(&secret, &BTreeSet::from([id])), None);
+        assert_eq!(trim_object(&secret, &BTreeSet::from([id])), None);
     }
 }

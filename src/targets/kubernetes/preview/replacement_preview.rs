@@ -7,75 +7,76 @@ use serde_json::{Map, Value};
 
 use super::error::ObserveError;
 use super::field_path;
-use super::preview_builder::{Scene, refuse};
+use super::preview_builder::{PreviewBuilder, operation_error};
 use super::request;
 use super::server_generated;
 use crate::document::effect::Preview;
 use crate::document::ids::Digest;
 use crate::objects::observed::ObservedChange;
-use crate::targets::kubernetes::client::{Answer, Call, Change, Failure};
+use crate::targets::kubernetes::client::{ApiError, ApiResponse, Mutation, ObjectRequest};
 
 /// How many digest digits make the temporary name unique.
-const DIGITS: usize = 24;
+const NAME_DIGEST_LENGTH: usize = 24;
 
 /// The change for an object that is deleted and recreated. If the new object cannot be previewed
 /// while the old one exists, the result is the requested body, with a warning.
 ///
 /// # Errors
 /// [`ObserveError`].
-pub(super) async fn change(
-    scene: &Scene<'_>,
+pub(super) async fn preview_replacement(
+    scene: &PreviewBuilder<'_>,
     preview: Preview,
 ) -> Result<ObservedChange, ObserveError> {
-    let Scene { observer, subject, place, .. } = *scene;
+    let PreviewBuilder { observer, subject, place, .. } = *scene;
     let vault = observer.vault();
-    let call = request::call(scene.action(), place, None, false, vault);
-    let call = call.map_err(|message| refuse(subject, &message))?;
+    let call = request::operation_request(scene.action(), place, None, false, vault);
+    let call = call.map_err(|message| operation_error(subject, &message))?;
     let digest = Digest::of(subject.resource.id().to_string().as_bytes()).to_string();
-    let other = format!("countersign-{}", digest.chars().take(DIGITS).collect::<String>());
-    let call = under(call, &other);
+    let other =
+        format!("countersign-{}", digest.chars().take(NAME_DIGEST_LENGTH).collect::<String>());
+    let call = with_name(call, &other);
     let own = |text: &str| text.replace(&other, &place.name);
     let (mut objects, mut warnings) = (Vec::new(), BTreeSet::new());
     for _ in 0..2 {
-        match observer.cluster().dry_run().ask(call.clone()).await {
-            Ok(Answer { object, warnings: said }) => {
-                objects.push(scene.look(&named(&object, &own)));
-                warnings.extend(said.iter().map(|text| own(&vault.filter(text))));
+        match observer.cluster().dry_run().send(call.clone()).await {
+            Ok(ApiResponse { object, warnings: said }) => {
+                objects.push(scene.normalize(&restore_name(&object, &own)));
+                warnings.extend(said.iter().map(|text| own(&vault.redact(text))));
             }
-            Err(Failure::Refused(refused)) => {
-                let why = own(&vault.filter(&refused.to_string()));
+            Err(ApiError::Refused(refused)) => {
+                let why = own(&vault.redact(&refused.to_string()));
                 let warning = format!(
                     "the new object could not be previewed beside the old one ({why}): what the \
                      cluster fills in is not shown, and it may refuse the creation"
                 );
                 return Ok(ObservedChange {
                     warnings: vec![warning],
-                    ..scene.becoming(scene.body(), preview)?
+                    ..scene.change_to(scene.body(), preview)?
                 });
             }
-            Err(failure @ Failure::Unanswered(_)) => return Err(observer.failed(failure)),
+            Err(failure @ ApiError::Unanswered(_)) => return Err(observer.redact_error(failure)),
         }
     }
     let (Some(again), Some(mut after)) = (objects.pop(), objects.pop()) else {
-        return scene.becoming(scene.body(), preview);
+        return scene.change_to(scene.body(), preview);
     };
     let (action, resource) = (scene.action(), &subject.resource);
     let unknown =
-        match server_generated::made_up(action, resource, &Value::Null, &after, Some(&again)) {
+        match server_generated::find_fields(action, resource, &Value::Null, &after, Some(&again)) {
             Ok(unknown) => unknown,
-            Err(place) => return scene.blocked(&server_generated::unstable(&place)),
+            Err(place) => return scene.blocked(&server_generated::unstable_reason(&place)),
         };
     for pointer in &unknown {
         field_path::remove(&mut after, pointer);
     }
     let warnings = warnings.into_iter().collect();
-    Ok(ObservedChange { unknown, warnings, ..scene.becoming(after, preview)? })
+    Ok(ObservedChange { unknown, warnings, ..scene.change_to(after, preview)? })
 }
 
 /// The same request for a different object name.
-fn under(mut call: Call, name: &str) -> Call {
+fn with_name(mut call: ObjectRequest, name: &str) -> ObjectRequest {
     name.clone_into(&mut call.place.name);
-    if let Change::Apply { body, .. } = &mut call.change
+    if let Mutation::Apply { body, .. } = &mut call.change
         && let Some(own) = body.pointer_mut("/metadata/name")
     {
         *own = name.into();
@@ -84,12 +85,12 @@ fn under(mut call: Call, name: &str) -> Call {
 }
 
 /// Restores the real name throughout an object; the cluster also copies names into labels.
-fn named(value: &Value, own: &impl Fn(&str) -> String) -> Value {
+fn restore_name(value: &Value, own: &impl Fn(&str) -> String) -> Value {
     match value {
         Value::String(text) => own(text).into(),
-        Value::Array(items) => items.iter().map(|item| named(item, own)).collect(),
+        Value::Array(items) => items.iter().map(|item| restore_name(item, own)).collect(),
         Value::Object(members) => {
-            let member = |(name, value): (&String, &Value)| (own(name), named(value, own));
+            let member = |(name, value): (&String, &Value)| (own(name), restore_name(value, own));
             Value::Object(members.iter().map(member).collect::<Map<_, _>>())
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => value.clone(),

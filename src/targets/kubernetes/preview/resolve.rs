@@ -17,40 +17,40 @@ use crate::document::effect::Because;
 use crate::document::ids::{Label, ResourceId};
 use crate::document::operation::{Action, Operation, ResourceRef};
 use crate::manifest::object;
-use crate::target::all_or;
-use crate::targets::kubernetes::client::{Kind, Kinds, Place};
-use crate::targets::kubernetes::model::unshown;
+use crate::target::ok_or_combine;
+use crate::targets::kubernetes::client::{Kind, ObjectRef, ServedKinds};
+use crate::targets::kubernetes::model::find_omitted_field;
 
 /// An operation with its object resolved against the cluster's API.
 #[derive(Clone, Debug)]
-pub(super) struct Subject {
+pub(super) struct ResolvedOperation {
     pub(super) operation: Arc<Operation>,
     pub(super) resource: ResourceRef,
-    pub(super) standing: Standing,
-    pub(super) aside: ExternalWriters,
+    pub(super) availability: ApiAvailability,
+    pub(super) external_writers: ExternalWriters,
     /// The CRD of its kind, if the plan also applies that.
-    pub(super) definition: Option<Arc<Definition>>,
+    pub(super) definition: Option<Arc<PlannedCrd>>,
 }
 
-impl Subject {
+impl ResolvedOperation {
     /// The object's name in messages.
-    pub(super) fn words(&self) -> String {
-        object::words(&self.resource.id())
+    pub(super) fn display_name(&self) -> String {
+        object::display_id(&self.resource.id())
     }
 }
 
 /// Whether the cluster can preview an object yet.
 #[derive(Clone, Debug)]
-pub(super) enum Standing {
+pub(super) enum ApiAvailability {
     /// Its kind is served.
-    Served(Place),
+    Served(ObjectRef),
     /// The plan must first create its CRD or namespace.
     Deferred(Deferral),
 }
 
-impl Standing {
+impl ApiAvailability {
     /// Where to read the object, if the cluster serves any version of its kind.
-    pub(super) fn place(&self) -> Option<&Place> {
+    pub(super) fn object_ref(&self) -> Option<&ObjectRef> {
         match self {
             Self::Served(place) => Some(place),
             Self::Deferred(deferral) => deferral.older.as_ref(),
@@ -66,16 +66,16 @@ pub(super) struct Deferral {
     /// The object in the plan that provides it.
     pub(super) by: ResourceId,
     /// The object in another version of its kind, which the cluster serves already.
-    pub(super) older: Option<Place>,
+    pub(super) older: Option<ObjectRef>,
 }
 
 /// One version of a custom kind, as an operation of the plan defines it.
 #[derive(Clone, Debug)]
-pub(super) struct Definition {
+pub(super) struct PlannedCrd {
     /// The CustomResourceDefinition.
     pub(super) id: ResourceId,
     /// Where to read the CRD; `None` if the cluster does not serve CRDs.
-    pub(super) place: Option<Place>,
+    pub(super) place: Option<ObjectRef>,
     /// The entry of `spec.versions`.
     pub(super) version: Value,
     namespaced: bool,
@@ -83,26 +83,33 @@ pub(super) struct Definition {
 
 /// The CRDs and namespaces that a plan applies, which its other operations may need.
 #[derive(Debug, Default)]
-pub(super) struct Makes {
+pub(super) struct PlannedPrerequisites {
     /// By group, version and kind.
-    kinds: BTreeMap<(String, String, String), Arc<Definition>>,
+    kinds: BTreeMap<(String, String, String), Arc<PlannedCrd>>,
     /// By name.
     namespaces: BTreeMap<String, ResourceId>,
 }
 
-impl Makes {
-    pub(super) fn of<'o>(operations: impl Iterator<Item = &'o Operation>, kinds: &Kinds) -> Self {
+impl PlannedPrerequisites {
+    pub(super) fn from_operations<'o>(
+        operations: impl Iterator<Item = &'o Operation>,
+        kinds: &ServedKinds,
+    ) -> Self {
         let mut makes = Self::default();
         for operation in operations {
             let Action::Apply(body) = &operation.action else { continue };
-            let Some(resource) = ResourceRef::of(body) else { continue };
+            let Some(resource) = ResourceRef::from_object(body) else { continue };
             match (resource.group(), resource.kind.as_str()) {
                 ("", "Namespace") => {
                     makes.namespaces.insert(resource.name.clone(), resource.id());
                 }
                 ("apiextensions.k8s.io", "CustomResourceDefinition") => {
                     let served = kinds.find(&resource.api_version, &resource.kind);
-                    makes.define(body, &resource.id(), served.map(|kind| place(kind, &resource)));
+                    makes.add_crd(
+                        body,
+                        &resource.id(),
+                        served.map(|kind| object_ref(kind, &resource)),
+                    );
                 }
                 _ => {}
             }
@@ -110,7 +117,7 @@ impl Makes {
         makes
     }
 
-    fn define(&mut self, body: &Value, id: &ResourceId, place: Option<Place>) {
+    fn add_crd(&mut self, body: &Value, id: &ResourceId, place: Option<ObjectRef>) {
         let text = |at: &str| body.pointer(at).and_then(Value::as_str).map(str::to_owned);
         let (Some(group), Some(kind)) = (text("/spec/group"), text("/spec/names/kind")) else {
             return;
@@ -122,12 +129,12 @@ impl Makes {
             if let Some(name) = version.get("name").and_then(Value::as_str).filter(|_| served) {
                 let key = (group.clone(), name.to_owned(), kind.clone());
                 let (id, place, version) = (id.clone(), place.clone(), version.clone());
-                self.kinds.insert(key, Definition { id, place, version, namespaced }.into());
+                self.kinds.insert(key, PlannedCrd { id, place, version, namespaced }.into());
             }
         }
     }
 
-    fn kind(&self, resource: &ResourceRef) -> Option<&Arc<Definition>> {
+    fn crd_for(&self, resource: &ResourceRef) -> Option<&Arc<PlannedCrd>> {
         let version = resource.api_version.rsplit('/').next().unwrap_or_default();
         let key = (resource.group().to_owned(), version.to_owned(), resource.kind.clone());
         self.kinds.get(&key)
@@ -144,20 +151,20 @@ impl Makes {
 ///
 /// # Errors
 /// [`ObserveError`].
-pub(super) fn place_in(
+pub(super) fn apply_default_namespace(
     operations: &mut [Operation],
     namespace: &Label,
     observer: &Observer,
 ) -> Result<(), ObserveError> {
     let cluster = observer.cluster().clone();
     let asked = cluster.clone();
-    let kinds = cluster.run(async move { asked.kinds().await }).ok_or(ObserveError::BrokenOff)?;
-    let kinds = kinds.map_err(|failure| observer.failed(failure))?;
-    let makes = Makes::of(operations.iter(), &kinds);
+    let kinds = cluster.run(async move { asked.kinds().await }).ok_or(ObserveError::Internal)?;
+    let kinds = kinds.map_err(|failure| observer.redact_error(failure))?;
+    let makes = PlannedPrerequisites::from_operations(operations.iter(), &kinds);
     for operation in operations {
         let Some(resource) = operation.action.resource() else { continue };
         let served = kinds.find(&resource.api_version, &resource.kind).map(|kind| kind.namespaced);
-        let defined = || makes.kind(&resource).map(|definition| definition.namespaced);
+        let defined = || makes.crd_for(&resource).map(|definition| definition.namespaced);
         if !resource.namespace.is_empty() || served.or_else(defined) != Some(true) {
             continue;
         }
@@ -180,20 +187,20 @@ pub(super) fn place_in(
 ///
 /// # Errors
 /// The errors of all invalid operations.
-pub(super) fn subjects(
+pub(super) fn resolve_operations(
     operations: &[Arc<Operation>],
-    (kinds, makes): (&Kinds, &Makes),
+    (kinds, makes): (&ServedKinds, &PlannedPrerequisites),
     target: &KubernetesTarget,
     name: &Label,
-) -> Result<Vec<Subject>, ObserveError> {
+) -> Result<Vec<ResolvedOperation>, ObserveError> {
     let mut seen: BTreeMap<ResourceId, &Label> = BTreeMap::new();
     let (mut found, mut wrong) = (Vec::with_capacity(operations.len()), Vec::new());
     for operation in operations {
-        match subject(operation, kinds, makes, target, name) {
+        match resolve_operation(operation, kinds, makes, target, name) {
             Ok(subject) => {
                 let id = subject.resource.id();
                 if let Some(first) = seen.insert(id.clone(), &operation.id) {
-                    let id = subject.words();
+                    let id = subject.display_name();
                     let message =
                         format!("{id} is already changed by operation {first}; merge the two");
                     wrong
@@ -204,35 +211,35 @@ pub(super) fn subjects(
             Err(error) => wrong.push(error),
         }
     }
-    all_or(wrong, found, ObserveError::Several)
+    ok_or_combine(wrong, found, ObserveError::Several)
 }
 
 /// Resolves one operation.
 ///
 /// # Errors
 /// [`ObserveError::Operation`], [`ObserveError::Scope`].
-pub(super) fn subject(
+pub(super) fn resolve_operation(
     operation: &Arc<Operation>,
-    kinds: &Kinds,
-    makes: &Makes,
+    kinds: &ServedKinds,
+    makes: &PlannedPrerequisites,
     target: &KubernetesTarget,
     name: &Label,
-) -> Result<Subject, ObserveError> {
+) -> Result<ResolvedOperation, ObserveError> {
     let refuse =
         |message: String| ObserveError::Operation { operation: operation.id.clone(), message };
     let named = operation.action.resource().ok_or_else(|| refuse(NO_OBJECT.to_owned()))?;
     let resource = object::check(named).map_err(|error| refuse(error.to_string()))?;
     let id = resource.id();
-    let words = object::words(&id);
+    let words = object::display_id(&id);
     let served = kinds.find(&resource.api_version, &resource.kind);
-    let definition = makes.kind(&resource).cloned();
+    let definition = makes.crd_for(&resource).cloned();
     let (namespaced, standing) = match (served, &definition) {
-        (Some(kind), _) => (kind.namespaced, Standing::Served(place(kind, &resource))),
+        (Some(kind), _) => (kind.namespaced, ApiAvailability::Served(object_ref(kind, &resource))),
         (None, Some(definition)) if matches!(operation.action, Action::Apply(_)) => {
             let older = kinds.preferred(resource.group(), &resource.kind);
-            let older = older.map(|kind| place(kind, &resource));
+            let older = older.map(|kind| object_ref(kind, &resource));
             let deferral = Deferral { because: Because::Kind, by: definition.id.clone(), older };
-            (definition.namespaced, Standing::Deferred(deferral))
+            (definition.namespaced, ApiAvailability::Deferred(deferral))
         }
         (None, _) if kinds.is_unavailable(&resource.api_version) => {
             return Err(refuse(format!(
@@ -260,23 +267,37 @@ pub(super) fn subject(
         let (operation, target) = (operation.id.clone(), name.clone());
         return Err(ObserveError::Scope { operation, id: Box::new(id), target });
     }
-    if let Some(pointer) = unshown(&operation.action) {
+    if let Some(pointer) = find_omitted_field(&operation.action) {
         return Err(refuse(format!(
             "{words}: {pointer} is omitted from plans, so an operation may not set it"
         )));
     }
-    for pointer in normalize::ignored(target, &resource) {
+    for pointer in normalize::ignored_fields(target, &resource) {
         let live = Value::Null;
-        if field_path::sets(&operation.action, &field_path::steps(&pointer, &live), &live) {
+        if field_path::sets_field(
+            &operation.action,
+            &field_path::from_pointer(&pointer, &live),
+            &live,
+        ) {
             return Err(refuse(format!(
                 "{words}: target {name} leaves {pointer} to others (`ignore`), and the operation sets it"
             )));
         }
     }
     let (operation, aside) = (Arc::clone(operation), ExternalWriters::default());
-    Ok(Subject { operation, resource, standing, aside, definition })
+    Ok(ResolvedOperation {
+        operation,
+        resource,
+        availability: standing,
+        external_writers: aside,
+        definition,
+    })
 }
 
-fn place(kind: &Kind, resource: &ResourceRef) -> Place {
-    Place { kind: kind.clone(), namespace: resource.namespace.clone(), name: resource.name.clone() }
+fn object_ref(kind: &Kind, resource: &ResourceRef) -> ObjectRef {
+    ObjectRef {
+        kind: kind.clone(),
+        namespace: resource.namespace.clone(),
+        name: resource.name.clone(),
+    }
 }

@@ -8,7 +8,7 @@ use crate::document::operation::{Action, Patch, ResourceRef};
 use crate::error_chain;
 
 /// The body of an apply or a patch.
-fn asked(action: &Action) -> Option<&Value> {
+fn requested_body(action: &Action) -> Option<&Value> {
     match action {
         Action::Apply(body) => Some(body),
         Action::Patch(body) => match &body.patch {
@@ -22,11 +22,15 @@ fn asked(action: &Action) -> Option<&Value> {
 ///
 /// # Errors
 /// The vault's error message.
-pub(super) fn filled(vault: &Vault, resource: &ResourceRef, body: &Value) -> Result<Value, String> {
+pub(super) fn fill_body(
+    vault: &Vault,
+    resource: &ResourceRef,
+    body: &Value,
+) -> Result<Value, String> {
     if !resource.is_secret() {
         return Ok(body.clone());
     }
-    let filled = vault.fill(resource, body).map_err(|error| error_chain::line(&error))?;
+    let filled = vault.substitute(resource, body).map_err(|error| error_chain::to_line(&error))?;
     Ok(filled.body().clone())
 }
 
@@ -34,7 +38,7 @@ pub(super) fn filled(vault: &Vault, resource: &ResourceRef, body: &Value) -> Res
 ///
 /// # Errors
 /// The vault's error message.
-pub fn shown(
+pub fn mask_object(
     vault: &Vault,
     action: &Action,
     resource: &ResourceRef,
@@ -43,5 +47,7 @@ pub fn shown(
     if !resource.is_secret() {
         return Ok(object);
     }
-    vault.masked(resource, &object, asked(action)).map_err(|error| error_chain::line(&error))
+    vault
+        .mask_object(resource, &object, requested_body(action))
+        .map_err(|error| error_chain::to_line(&error))
 }

@@ -11,7 +11,7 @@ use crate::document::operation::{Action, ResourceRef};
 
 /// Server-generated fields by group and kind; `*` matches any list item.
 /// Source: the strategies and allocators of Kubernetes 1.36.
-const KNOWN: [(&str, &str, &[&str]); 3] = [
+const GENERATED_FIELDS: [(&str, &str, &[&str]); 3] = [
     (
         "",
         "Service",
@@ -41,7 +41,7 @@ const KNOWN: [(&str, &str, &[&str]); 3] = [
 /// # Errors
 /// The first differing field that is not an item name, label or annotation. Accepting it would
 /// approve a value that no reviewer has seen.
-pub(super) fn made_up(
+pub(super) fn find_fields(
     action: &Action,
     resource: &ResourceRef,
     before: &Value,
@@ -50,22 +50,24 @@ pub(super) fn made_up(
 ) -> Result<Vec<Pointer>, Pointer> {
     let mut found = BTreeSet::new();
     let kind = (resource.group(), resource.kind.as_str());
-    for (group, known, patterns) in &KNOWN {
+    for (group, known, patterns) in &GENERATED_FIELDS {
         for pattern in patterns.iter().filter(|_| (*group, *known) == kind) {
             let segments: Vec<&str> = pattern.split('/').collect();
-            matching(after, &segments, &Pointer::default(), &mut found);
+            collect_matches(after, &segments, &Pointer::default(), &mut found);
         }
     }
-    found.retain(|place| before.pointer(place.as_str()).is_none() && !is_none(after, place));
+    found.retain(|place| before.pointer(place.as_str()).is_none() && !is_headless(after, place));
     let mut differ = BTreeSet::new();
     if let Some(again) = again {
-        differing(after, again, &Pointer::default(), &mut differ);
+        collect_differences(after, again, &Pointer::default(), &mut differ);
     }
-    let sets = |place: &Pointer| field_path::sets(action, &field_path::steps(place, after), after);
+    let sets = |place: &Pointer| {
+        field_path::sets_field(action, &field_path::from_pointer(place, after), after)
+    };
     let known = |place: &Pointer| found.iter().any(|known| place.is_within(known));
     let harmless = |place: &Pointer| {
         let text = |object: &Value| object.pointer(place.as_str()).is_some_and(Value::is_string);
-        text(after) && again.is_some_and(text) && is_name_or_note(place)
+        text(after) && again.is_some_and(text) && is_name_or_metadata(place)
     };
     if let Some(place) =
         differ.iter().find(|place| !known(place) && (sets(place) || !harmless(place)))
@@ -78,13 +80,13 @@ pub(super) fn made_up(
 }
 
 /// The reason for blocking an object whose dry runs disagree.
-pub(super) fn unstable(place: &Pointer) -> String {
+pub(super) fn unstable_reason(place: &Pointer) -> String {
     let place = if place.as_str().is_empty() { "the object" } else { place.as_str() };
     format!("unstable: two dry runs gave two answers, at {place}")
 }
 
 /// A list item's name (a pod's token volume gets a random one), a label or an annotation.
-fn is_name_or_note(place: &Pointer) -> bool {
+fn is_name_or_metadata(place: &Pointer) -> bool {
     let segments: Vec<String> = place.segments().collect();
     let is_index = |text: &str| text.bytes().all(|digit| digit.is_ascii_digit());
     match segments.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
@@ -95,7 +97,7 @@ fn is_name_or_note(place: &Pointer) -> bool {
 }
 
 /// A headless Service (`None`) gets no generated address.
-fn is_none(object: &Value, place: &Pointer) -> bool {
+fn is_headless(object: &Value, place: &Pointer) -> bool {
     match object.pointer(place.as_str()) {
         Some(Value::Array(items)) => items.iter().all(|item| item == "None"),
         Some(value) => value == "None",
@@ -103,7 +105,7 @@ fn is_none(object: &Value, place: &Pointer) -> bool {
     }
 }
 
-fn matching(value: &Value, pattern: &[&str], at: &Pointer, found: &mut BTreeSet<Pointer>) {
+fn collect_matches(value: &Value, pattern: &[&str], at: &Pointer, found: &mut BTreeSet<Pointer>) {
     let Some((first, rest)) = pattern.split_first() else {
         found.insert(at.clone());
         return;
@@ -111,13 +113,13 @@ fn matching(value: &Value, pattern: &[&str], at: &Pointer, found: &mut BTreeSet<
     match value {
         Value::Array(items) if *first == "*" => {
             for (index, item) in items.iter().enumerate() {
-                matching(item, rest, &at.join(&index.to_string()), found);
+                collect_matches(item, rest, &at.join(&index.to_string()), found);
             }
         }
         Value::Object(map) => {
             let member = first.replace("~1", "/");
             if let Some(inner) = map.get(&member) {
-                matching(inner, rest, &at.join(&member), found);
+                collect_matches(inner, rest, &at.join(&member), found);
             }
         }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) => {}
@@ -126,7 +128,7 @@ fn matching(value: &Value, pattern: &[&str], at: &Pointer, found: &mut BTreeSet<
 
 /// Collects the deepest paths at which two values differ. Lists of scalars, and lists of different
 /// lengths, differ as a whole.
-fn differing(a: &Value, b: &Value, at: &Pointer, found: &mut BTreeSet<Pointer>) {
+fn collect_differences(a: &Value, b: &Value, at: &Pointer, found: &mut BTreeSet<Pointer>) {
     match (a, b) {
         _ if a == b => {}
         (Value::Object(one), Value::Object(other)) => {
@@ -134,14 +136,14 @@ fn differing(a: &Value, b: &Value, at: &Pointer, found: &mut BTreeSet<Pointer>) 
             for name in names {
                 let null = Value::Null;
                 let (a, b) = (one.get(name).unwrap_or(&null), other.get(name).unwrap_or(&null));
-                differing(a, b, &at.join(name), found);
+                collect_differences(a, b, &at.join(name), found);
             }
         }
         (Value::Array(one), Value::Array(other))
             if one.len() == other.len() && one.iter().chain(other).all(Value::is_object) =>
         {
             for (index, (a, b)) in one.iter().zip(other).enumerate() {
-                differing(a, b, &at.join(&index.to_string()), found);
+                collect_differences(a, b, &at.join(&index.to_string()), found);
             }
         }
         _ => {
@@ -156,11 +158,11 @@ mod tests {
 
     use super::*;
 
-    fn found(body: Value, after: &Value, again: Option<&Value>) -> Vec<String> {
-        let resource = ResourceRef::of(after).unwrap();
-        match made_up(&Action::Apply(body), &resource, &Value::Null, after, again) {
+    fn generated_fields(body: Value, after: &Value, again: Option<&Value>) -> Vec<String> {
+        let resource = ResourceRef::from_object(after).unwrap();
+        match find_fields(&Action::Apply(body), &resource, &Value::Null, after, again) {
             Ok(places) => places.iter().map(ToString::to_string).collect(),
-            Err(place) => vec![unstable(&place)],
+            Err(place) => vec![unstable_reason(&place)],
         }
     }
 
@@ -169,34 +171,36 @@ mod tests {
     }
 
     #[test]
-    fn addresses_and_ports_of_a_service_are_made_up_unless_they_are_asked_for() {
+    fn service_addresses_and_ports_are_generated_unless_requested() {
         let after = service(json!({"clusterIP": "10.0.0.1", "clusterIPs": ["10.0.0.1"],
             "ports": [{"port": 80, "nodePort": 30001}, {"port": 81, "nodePort": 30002}]}));
         let asked = service(json!({"ports": [{"port": 80, "nodePort": 30001}, {"port": 81}]}));
         assert_eq!(
-            found(asked, &after, None),
+            generated_fields(asked, &after, None),
             ["/spec/clusterIP", "/spec/clusterIPs", "/spec/ports/1/nodePort"]
         );
         let headless = service(json!({"clusterIP": "None", "clusterIPs": ["None"]}));
-        assert!(found(service(json!({"clusterIP": "None"})), &headless, None).is_empty());
+        assert!(
+            generated_fields(service(json!({"clusterIP": "None"})), &headless, None).is_empty()
+        );
     }
 
     #[test]
-    fn where_two_dry_runs_differ_is_made_up_at_the_innermost_place() {
+    fn dry_run_differences_are_reported_at_the_deepest_path() {
         let pod = |volume: &str| {
             json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a",
                 "annotations": {"at": volume}}, "spec": {"volumes": [{"name": volume}], "same": 1}})
         };
         let (one, two) = (pod("token-1"), pod("token-2"));
         assert_eq!(
-            found(json!({}), &one, Some(&two)),
+            generated_fields(json!({}), &one, Some(&two)),
             ["/metadata/annotations/at", "/spec/volumes/0/name"]
         );
-        assert!(found(json!({}), &one, Some(&one)).is_empty());
+        assert!(generated_fields(json!({}), &one, Some(&one)).is_empty());
     }
 
     #[test]
-    fn nothing_but_names_and_notes_may_come_out_otherwise_each_time() {
+    fn only_names_and_metadata_may_differ_between_dry_runs() {
         let pod = |container: Value| {
             json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"},
                 "spec": {"containers": [container]}})
@@ -209,19 +213,19 @@ mod tests {
             (json!({"name": "web", "image": "a", "args": ["1"]}), "0/stdin"),
         ] {
             let said = format!("unstable: two dry runs gave two answers, at /spec/containers/{at}");
-            assert_eq!(found(json!({}), &web, Some(&pod(other))), [said]);
+            assert_eq!(generated_fields(json!({}), &web, Some(&pod(other))), [said]);
         }
         let mut more = web.clone();
         more["spec"]["containers"] = json!([{"name": "web"}, {"name": "miner"}]);
         assert_eq!(
-            found(json!({}), &web, Some(&more)),
+            generated_fields(json!({}), &web, Some(&more)),
             ["unstable: two dry runs gave two answers, at /spec/containers"]
         );
         // Requested fields must not vary.
         let named = json!({"spec": {"containers": [{"name": "web"}]}});
         let other = pod(json!({"name": "bew", "image": "a", "args": ["1"], "stdin": true}));
         assert_eq!(
-            found(named, &web, Some(&other)),
+            generated_fields(named, &web, Some(&other)),
             ["unstable: two dry runs gave two answers, at /spec/containers/0/name"]
         );
     }

@@ -2,33 +2,34 @@
 
 use serde_json::Value;
 
-use super::Reach;
+use super::ClusterConnection;
 use super::error::ObserveError;
-use super::observer::{Observer, WIDTH};
+use super::observer::{MAX_CONCURRENCY, Observer};
 use crate::config::KubernetesTarget;
 use crate::document::operation::ResourceRef;
 use crate::target::SetMembers;
-use crate::targets::kubernetes::client::{Kind, Reason};
+use crate::targets::kubernetes::client::{Kind, StatusReason};
 
 /// Kinds whose labels are copied from other objects.
-const COPIES: [&str; 2] = ["Endpoints", "EndpointSlice"];
+const LABEL_COPYING_KINDS: [&str; 2] = ["Endpoints", "EndpointSlice"];
 
 /// Searches every listable kind in the target's namespaces.
-pub(super) fn members(
+pub(super) fn list_members(
     target: &KubernetesTarget,
-    reach: &Reach,
+    reach: &ClusterConnection,
     selector: String,
 ) -> Result<SetMembers, ObserveError> {
-    let observer = Observer::of(target, reach)?;
+    let observer = Observer::connect(target, reach)?;
     let cluster = observer.cluster().clone();
     let (namespaces, everywhere) = (target.namespaces.clone(), target.cluster_scoped);
     let asked = observer.clone();
     let found = cluster.run(async move {
         let cluster = asked.cluster().clone();
-        let kinds = cluster.kinds().await.map_err(|failure| asked.failed(failure))?;
+        let kinds = cluster.kinds().await.map_err(|failure| asked.redact_error(failure))?;
         let mut lists: Vec<(Kind, String)> = Vec::new();
-        let listable = |kind: &&Kind| kind.listable && !COPIES.contains(&kind.kind.as_str());
-        for kind in kinds.each().filter(listable) {
+        let listable =
+            |kind: &&Kind| kind.listable && !LABEL_COPYING_KINDS.contains(&kind.kind.as_str());
+        for kind in kinds.iter_preferred().filter(listable) {
             // One version of a kind has all of its objects.
             if kinds.preferred(&kind.group, &kind.kind) != Some(kind) {
                 continue;
@@ -40,7 +41,7 @@ pub(super) fn members(
             }
         }
         let answers = cluster
-            .side_by_side(lists, WIDTH, {
+            .map_concurrently(lists, MAX_CONCURRENCY, {
                 move |cluster, (kind, namespace)| {
                     let selector = selector.clone();
                     async move {
@@ -54,12 +55,12 @@ pub(super) fn members(
         for (kind, found) in answers {
             match found {
                 Ok(items) => {
-                    members.found.extend(items.iter().filter_map(|one| member(&kind, one)))
+                    members.found.extend(items.iter().filter_map(|one| to_member(&kind, one)))
                 }
-                Err(failure) if failure.reason() == Some(&Reason::Forbidden) => {
+                Err(failure) if failure.reason() == Some(&StatusReason::Forbidden) => {
                     members.unread.insert(kind.plural);
                 }
-                Err(failure) => return Err(asked.failed(failure)),
+                Err(failure) => return Err(asked.redact_error(failure)),
             }
         }
         Ok(members)
@@ -68,7 +69,7 @@ pub(super) fn members(
 }
 
 /// Returns an object's reference and uid, unless it has an owner, which means a controller made it.
-fn member(kind: &Kind, item: &Value) -> Option<(ResourceRef, String)> {
+fn to_member(kind: &Kind, item: &Value) -> Option<(ResourceRef, String)> {
     let text = |name: &str| item.pointer(name).and_then(Value::as_str).map(str::to_owned);
     if item.pointer("/metadata/ownerReferences").is_some() {
         return None;

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::set_members::members;
-use super::{Reach, exceeded_quotas, gather, observe, surroundings};
+use super::set_members::list_members;
+use super::{ClusterConnection, exceeded_quotas, gather, list_related_objects, observe};
 use crate::config::KubernetesTarget;
 use crate::document::effect::Effect;
 use crate::document::ids::ResourceId;
 use crate::document::proposal::Proposal;
-use crate::evidence::{Gathered, Question};
-use crate::objects::observed::{ResourceList, Surroundings};
+use crate::evidence::{FactSet, Question};
+use crate::objects::observed::{RelatedObjects, ResourceList};
 use crate::target::{ObserveError, Observed, Preview, SetMembers};
 
 /// A Kubernetes target and its connection.
@@ -19,41 +19,41 @@ pub struct ClusterTarget<'a> {
     /// The target, from the trusted configuration.
     pub target: &'a KubernetesTarget,
     /// The connection to its cluster.
-    pub reach: Reach,
+    pub connection: ClusterConnection,
 }
 
 impl Preview for ClusterTarget<'_> {
     fn identify(&self) -> Result<(), ObserveError> {
-        self.reach.cluster(self.target)?;
+        self.connection.cluster(self.target)?;
         Ok(())
     }
 
     fn observe(&self, proposal: Proposal) -> Result<Observed, ObserveError> {
-        Ok(observe(proposal, self.target, &self.reach)?)
+        Ok(observe(proposal, self.target, &self.connection)?)
     }
 
     fn members(&self, selector: &str) -> Result<SetMembers, ObserveError> {
-        Ok(members(self.target, &self.reach, selector.to_owned())?)
+        Ok(list_members(self.target, &self.connection, selector.to_owned())?)
     }
 
-    fn has_lists(&self) -> bool {
+    fn can_list_related(&self) -> bool {
         true
     }
 
-    fn lists(
+    fn list_related(
         &self,
         wanted: &BTreeSet<ResourceList>,
         known: &Arc<BTreeSet<ResourceId>>,
-    ) -> Result<Surroundings, ObserveError> {
-        Ok(surroundings(wanted, known, self.target, &self.reach)?)
+    ) -> Result<RelatedObjects, ObserveError> {
+        Ok(list_related_objects(wanted, known, self.target, &self.connection)?)
     }
 
-    fn evidence(&self, question: &Question) -> Result<Gathered, ObserveError> {
-        Ok(gather(question, self.target, &self.reach)?)
+    fn evidence(&self, question: &Question) -> Result<FactSet, ObserveError> {
+        Ok(gather(question, self.target, &self.connection)?)
     }
 
     fn notes(&self, effect: &Effect) -> Vec<String> {
-        exceeded_quotas(&effect.changes, self.target, &self.reach)
+        exceeded_quotas(&effect.changes, self.target, &self.connection)
             .unwrap_or_else(|error| vec![format!("Quotas were not read: {error}.")])
     }
 }

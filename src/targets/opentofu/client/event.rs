@@ -49,7 +49,7 @@ pub struct Address {
 
 impl Event {
     /// Parses a line; `None` if it is not an event.
-    pub(super) fn read(line: &[u8]) -> Option<Self> {
+    pub(super) fn parse(line: &[u8]) -> Option<Self> {
         serde_json::from_slice(line).ok()
     }
 }

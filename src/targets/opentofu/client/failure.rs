@@ -7,17 +7,17 @@ use thiserror::Error;
 
 /// The category of a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Why {
+pub enum TofuErrorKind {
     /// The module or its inputs are invalid.
     Configuration,
     /// A provider is missing from the lock file or does not match it.
-    Unlocked,
+    UnlockedProvider,
     /// The state is locked.
-    Locked,
+    StateLocked,
     /// The state changed after the plan file was created.
-    Outdated,
+    StalePlan,
     /// The state could not be stored.
-    Unsaved,
+    StateNotSaved,
     /// `prevent_destroy`, a precondition or a postcondition blocks the change.
     Blocked,
     /// The run was interrupted.
@@ -33,13 +33,13 @@ pub enum Why {
 /// A failed OpenTofu or Terraform command.
 #[derive(Clone, Debug, Error)]
 #[error("{program} {command} failed{}", told(.problems))]
-pub struct Failure {
+pub struct TofuError {
     /// The program.
     pub program: &'static str,
     /// The subcommand.
     pub command: &'static str,
     /// The category of the failure.
-    pub why: Why,
+    pub why: TofuErrorKind,
     /// The error messages, in order.
     pub problems: Vec<String>,
     /// Whether it ran in a sandbox, which hides most of the machine.
@@ -113,7 +113,7 @@ impl Diagnostic {
 }
 
 /// Parses plain-text output, in which each error starts with `Error: `.
-pub(super) fn of_text(text: &str) -> Vec<Diagnostic> {
+pub(super) fn parse_diagnostics(text: &str) -> Vec<Diagnostic> {
     let mut found: Vec<Diagnostic> = Vec::new();
     for line in text.lines() {
         let line = line.trim_start_matches(['│', '╷', '╵', ' ']);
@@ -133,27 +133,27 @@ pub(super) fn of_text(text: &str) -> Vec<Diagnostic> {
 }
 
 /// Classifies errors by phrases that OpenTofu and Terraform both use.
-pub(super) fn why(errors: &[Diagnostic]) -> Why {
-    const WORDS: [(&str, Why); 15] = [
-        ("Error acquiring the state lock", Why::Locked),
-        ("Saved plan is stale", Why::Outdated),
-        ("Saved plan does not match the given state", Why::Outdated),
-        ("Failed to save state", Why::Unsaved),
-        ("Failed to persist state", Why::Unsaved),
-        ("Inconsistent dependency lock file", Why::Unlocked),
-        ("Provider dependency changes detected", Why::Unlocked),
-        ("Required plugins are not installed", Why::Unlocked),
-        ("Dependency lock file", Why::Unlocked),
-        ("does not match any of the checksums", Why::Unlocked),
-        ("doesn't match any of the checksums", Why::Unlocked),
-        ("nstance cannot be destroyed", Why::Blocked),
-        ("Resource precondition failed", Why::Blocked),
-        ("Resource postcondition failed", Why::Blocked),
-        ("Module output value precondition failed", Why::Blocked),
+pub(super) fn classify(errors: &[Diagnostic]) -> TofuErrorKind {
+    const PHRASES: [(&str, TofuErrorKind); 15] = [
+        ("Error acquiring the state lock", TofuErrorKind::StateLocked),
+        ("Saved plan is stale", TofuErrorKind::StalePlan),
+        ("Saved plan does not match the given state", TofuErrorKind::StalePlan),
+        ("Failed to save state", TofuErrorKind::StateNotSaved),
+        ("Failed to persist state", TofuErrorKind::StateNotSaved),
+        ("Inconsistent dependency lock file", TofuErrorKind::UnlockedProvider),
+        ("Provider dependency changes detected", TofuErrorKind::UnlockedProvider),
+        ("Required plugins are not installed", TofuErrorKind::UnlockedProvider),
+        ("Dependency lock file", TofuErrorKind::UnlockedProvider),
+        ("does not match any of the checksums", TofuErrorKind::UnlockedProvider),
+        ("doesn't match any of the checksums", TofuErrorKind::UnlockedProvider),
+        ("nstance cannot be destroyed", TofuErrorKind::Blocked),
+        ("Resource precondition failed", TofuErrorKind::Blocked),
+        ("Resource postcondition failed", TofuErrorKind::Blocked),
+        ("Module output value precondition failed", TofuErrorKind::Blocked),
     ];
     let says = |words: &str| {
         errors.iter().any(|one| one.summary.contains(words) || one.detail.contains(words))
     };
-    let found = WORDS.iter().find(|(words, _)| says(words)).map(|(_, why)| *why);
-    found.unwrap_or(Why::Configuration)
+    let found = PHRASES.iter().find(|(words, _)| says(words)).map(|(_, why)| *why);
+    found.unwrap_or(TofuErrorKind::Configuration)
 }

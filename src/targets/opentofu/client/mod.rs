@@ -13,9 +13,9 @@ mod settings;
 mod write;
 
 pub use event::{Event, Hook};
-pub use failure::{Diagnostic, Failure, Why};
-pub use program::{PlanOptions, Program, in_path};
-pub use work_dir::Room;
+pub use failure::{Diagnostic, TofuError, TofuErrorKind};
+pub use program::{PlanOptions, Program, find_in_path};
 pub use sandbox::{BUBBLEWRAP, Sandbox};
-pub use settings::{Installation, command_line_settings, imports, local_backend, quoted};
+pub use settings::{ProviderSource, cli_config, import_blocks, local_backend, quote_hcl};
+pub use work_dir::WorkDir;
 pub use write::Writer;

@@ -10,8 +10,8 @@ use std::sync::atomic::AtomicBool;
 use serde_json::Value;
 
 use super::event::Event;
-use super::failure::{self, Diagnostic, Failure, Why};
-use super::run::{Ended, Runner};
+use super::failure::{self, Diagnostic, TofuError, TofuErrorKind};
+use super::run::{ProgramExit, Runner};
 use super::sandbox::Sandbox;
 
 /// An OpenTofu or Terraform executable, bound to a working directory.
@@ -27,7 +27,7 @@ pub struct PlanOptions {
     /// Where to write the plan file.
     pub out: PathBuf,
     /// Seconds to wait for the state lock; `None` disables locking.
-    pub lock: Option<u32>,
+    pub lock_timeout: Option<u32>,
     /// Variable files. Later ones take precedence.
     pub variables: Vec<PathBuf>,
     /// Resources to replace.
@@ -44,7 +44,7 @@ impl Program {
         folder: PathBuf,
         interrupted: Arc<AtomicBool>,
     ) -> Option<Self> {
-        let path = in_path(name, &environment)?;
+        let path = find_in_path(name, &environment)?;
         let sandbox = None;
         Some(Self { name, runner: Runner { path, environment, folder, interrupted, sandbox } })
     }
@@ -53,17 +53,17 @@ impl Program {
     ///
     /// # Errors
     /// [`TofuError`] if the program does not run in the sandbox.
-    pub fn within(
+    pub fn with_sandbox(
         mut self,
         mut sandbox: Sandbox,
         (keys, project): (&Path, &Path),
-    ) -> Result<Self, Failure> {
-        sandbox.let_read_named(&self.runner.environment, (keys, project));
-        sandbox.let_read(&self.runner.path);
+    ) -> Result<Self, TofuError> {
+        sandbox.allow_environment_paths(&self.runner.environment, (keys, project));
+        sandbox.allow_read(&self.runner.path);
         self.runner.sandbox = Some(sandbox);
-        self.text("version", &words(&["version"]))
+        self.capture_output("version", &to_arguments(&["version"]))
             .map(|_| self)
-            .map_err(|failure| Failure { why: Why::Sandbox, ..failure })
+            .map_err(|failure| TofuError { why: TofuErrorKind::Sandbox, ..failure })
     }
 
     /// Its name.
@@ -75,39 +75,44 @@ impl Program {
     ///
     /// # Errors
     /// [`TofuError`].
-    pub fn init(&self, backend: &BTreeMap<String, String>) -> Result<(), Failure> {
-        let mut arguments =
-            words(&["init", "-input=false", "-no-color", "-lockfile=readonly", "-reconfigure"]);
+    pub fn init(&self, backend: &BTreeMap<String, String>) -> Result<(), TofuError> {
+        let mut arguments = to_arguments(&[
+            "init",
+            "-input=false",
+            "-no-color",
+            "-lockfile=readonly",
+            "-reconfigure",
+        ]);
         arguments.extend(
             backend
                 .iter()
                 .map(|(key, value)| OsString::from(format!("-backend-config={key}={value}"))),
         );
-        self.text("init", &arguments).map(drop)
+        self.capture_output("init", &arguments).map(drop)
     }
 
     /// Creates a plan file and returns the warnings.
     ///
     /// # Errors
     /// [`TofuError`]. The file may exist anyway.
-    pub fn plan(&self, options: &PlanOptions) -> Result<Vec<Diagnostic>, Failure> {
-        let mut arguments = words(&["plan", "-input=false", "-no-color", "-json"]);
-        arguments.push(match options.lock {
+    pub fn plan(&self, options: &PlanOptions) -> Result<Vec<Diagnostic>, TofuError> {
+        let mut arguments = to_arguments(&["plan", "-input=false", "-no-color", "-json"]);
+        arguments.push(match options.lock_timeout {
             Some(seconds) => format!("-lock-timeout={seconds}s").into(),
             None => "-lock=false".into(),
         });
-        arguments.push(joined("-out=", &options.out));
-        arguments.extend(options.variables.iter().map(|file| joined("-var-file=", file)));
+        arguments.push(path_argument("-out=", &options.out));
+        arguments.extend(options.variables.iter().map(|file| path_argument("-var-file=", file)));
         arguments.extend(options.replace.iter().map(|one| format!("-replace={one}").into()));
         arguments.extend(options.destroy.then(|| "-destroy".into()));
         let mut said = Vec::new();
         let ended = self.runner.run(&arguments, &mut |line| {
-            said.extend(line.and_then(|line| Event::read(&line)?.diagnostic));
+            said.extend(line.and_then(|line| Event::parse(&line)?.diagnostic));
         });
-        let ended = self.ended("plan", ended)?;
+        let ended = self.check_started("plan", ended)?;
         match ended.status.success() {
             true => Ok(said),
-            false => Err(self.failure("plan", &ended, said)),
+            false => Err(self.exit_error("plan", &ended, said)),
         }
     }
 
@@ -115,26 +120,26 @@ impl Program {
     ///
     /// # Errors
     /// [`TofuError`].
-    pub fn show_plan(&self, file: &Path) -> Result<Value, Failure> {
-        let mut arguments = words(&["show", "-no-color", "-json"]);
+    pub fn show_plan(&self, file: &Path) -> Result<Value, TofuError> {
+        let mut arguments = to_arguments(&["show", "-no-color", "-json"]);
         arguments.push(file.into());
-        self.document("show", &arguments)
+        self.capture_json("show", &arguments)
     }
 
     /// Returns the state as JSON, decoded with the provider schemas. The result contains secrets.
     ///
     /// # Errors
     /// [`TofuError`].
-    pub fn show_state(&self) -> Result<Value, Failure> {
-        self.document("show", &words(&["show", "-no-color", "-json"]))
+    pub fn show_state(&self) -> Result<Value, TofuError> {
+        self.capture_json("show", &to_arguments(&["show", "-no-color", "-json"]))
     }
 
     /// Lineage of the state; empty if there is none.
     ///
     /// # Errors
     /// [`TofuError`].
-    pub fn lineage(&self) -> Result<String, Failure> {
-        let state = self.text("state pull", &words(&["state", "pull"]))?;
+    pub fn lineage(&self) -> Result<String, TofuError> {
+        let state = self.capture_output("state pull", &to_arguments(&["state", "pull"]))?;
         let state: Value = serde_json::from_slice(&state).unwrap_or_default();
         Ok(state.get("lineage").and_then(Value::as_str).unwrap_or_default().to_owned())
     }
@@ -143,16 +148,20 @@ impl Program {
     ///
     /// # Errors
     /// [`TofuError`].
-    pub fn schemas(&self) -> Result<Value, Failure> {
-        self.document("providers schema", &words(&["providers", "schema", "-json"]))
+    pub fn schemas(&self) -> Result<Value, TofuError> {
+        self.capture_json("providers schema", &to_arguments(&["providers", "schema", "-json"]))
     }
 
-    fn document(&self, command: &'static str, arguments: &[OsString]) -> Result<Value, Failure> {
-        let text = self.text(command, arguments)?;
-        serde_json::from_slice(&text).map_err(|error| Failure {
+    fn capture_json(
+        &self,
+        command: &'static str,
+        arguments: &[OsString],
+    ) -> Result<Value, TofuError> {
+        let text = self.capture_output(command, arguments)?;
+        serde_json::from_slice(&text).map_err(|error| TofuError {
             program: self.name,
             command,
-            why: Why::Configuration,
+            why: TofuErrorKind::Configuration,
             problems: vec![format!("its answer cannot be read: {error}")],
             sandboxed: self.runner.sandbox.is_some(),
             quoted: Vec::new(),
@@ -160,29 +169,29 @@ impl Program {
     }
 
     /// Runs a command and returns its standard output.
-    pub(super) fn text(
+    pub(super) fn capture_output(
         &self,
         command: &'static str,
         arguments: &[OsString],
-    ) -> Result<Vec<u8>, Failure> {
+    ) -> Result<Vec<u8>, TofuError> {
         let mut text = Vec::new();
         let ended = self.runner.run(arguments, &mut |line| text.extend(line.unwrap_or_default()));
-        let ended = self.ended(command, ended)?;
+        let ended = self.check_started(command, ended)?;
         match ended.status.success() {
             true => Ok(text),
-            false => Err(self.failure(command, &ended, Vec::new())),
+            false => Err(self.exit_error(command, &ended, Vec::new())),
         }
     }
 
-    pub(super) fn ended(
+    pub(super) fn check_started(
         &self,
         command: &'static str,
-        ended: std::io::Result<Ended>,
-    ) -> Result<Ended, Failure> {
-        ended.map_err(|error| Failure {
+        ended: std::io::Result<ProgramExit>,
+    ) -> Result<ProgramExit, TofuError> {
+        ended.map_err(|error| TofuError {
             program: self.name,
             command,
-            why: Why::Start,
+            why: TofuErrorKind::Start,
             problems: vec![error.to_string()],
             sandboxed: self.runner.sandbox.is_some(),
             quoted: Vec::new(),
@@ -190,42 +199,42 @@ impl Program {
     }
 
     /// Builds the error for a failed run from its diagnostics.
-    pub(super) fn failure(
+    pub(super) fn exit_error(
         &self,
         command: &'static str,
-        ended: &Ended,
+        ended: &ProgramExit,
         said: Vec<Diagnostic>,
-    ) -> Failure {
+    ) -> TofuError {
         let mut errors: Vec<Diagnostic> = said.into_iter().filter(Diagnostic::is_error).collect();
         if errors.is_empty() {
-            errors = failure::of_text(&ended.words);
+            errors = failure::parse_diagnostics(&ended.stderr);
         }
         let why = match (ended.stopped, ended.status.signal()) {
-            (_, Some(_)) => Why::Killed,
-            (true, None) => Why::Interrupted,
-            (false, None) => failure::why(&errors),
+            (_, Some(_)) => TofuErrorKind::Killed,
+            (true, None) => TofuErrorKind::Interrupted,
+            (false, None) => failure::classify(&errors),
         };
         let problems = errors.iter().map(Diagnostic::line).collect();
         let quoted = errors.iter().flat_map(Diagnostic::values);
         let quoted = quoted.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         let sandboxed = self.runner.sandbox.is_some();
-        Failure { program: self.name, command, why, problems, sandboxed, quoted }
+        TofuError { program: self.name, command, why, problems, sandboxed, quoted }
     }
 }
 
 /// Looks up a program in the `PATH` of `environment`.
-pub fn in_path(name: &str, environment: &[(OsString, OsString)]) -> Option<PathBuf> {
+pub fn find_in_path(name: &str, environment: &[(OsString, OsString)]) -> Option<PathBuf> {
     let path = environment.iter().find(|(name, _)| name == "PATH");
     let path = path.map_or(OsStr::new(""), |(_, value)| value);
     let folders = std::env::split_paths(path).filter(|folder| folder.is_absolute());
     folders.map(|folder| folder.join(name)).find(|file| file.is_file())
 }
 
-pub(super) fn words(all: &[&str]) -> Vec<OsString> {
+pub(super) fn to_arguments(all: &[&str]) -> Vec<OsString> {
     all.iter().map(OsString::from).collect()
 }
 
-fn joined(option: &str, path: &Path) -> OsString {
+fn path_argument(option: &str, path: &Path) -> OsString {
     let mut whole = OsString::from(option);
     whole.push(path);
     whole

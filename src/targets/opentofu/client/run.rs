@@ -16,9 +16,9 @@ use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use super::sandbox::Sandbox;
 
 /// How often to check for an interrupt.
-const ASK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How much of standard error is kept.
-const MOST_WORDS: u64 = 256 << 10;
+const MAX_STDERR_BYTES: u64 = 256 << 10;
 
 /// What every run has in common.
 #[derive(Clone, Debug)]
@@ -33,10 +33,10 @@ pub(super) struct Runner {
 
 /// How a run ended.
 #[derive(Debug)]
-pub(super) struct Ended {
+pub(super) struct ProgramExit {
     pub(super) status: ExitStatus,
     /// What it wrote to its standard error.
-    pub(super) words: String,
+    pub(super) stderr: String,
     /// Whether it was asked to stop.
     pub(super) stopped: bool,
 }
@@ -48,7 +48,7 @@ impl Runner {
         &self,
         arguments: &[OsString],
         line: &mut dyn FnMut(Option<Vec<u8>>),
-    ) -> std::io::Result<Ended> {
+    ) -> std::io::Result<ProgramExit> {
         let mut command = match &self.sandbox {
             Some(sandbox) => sandbox.command(&self.path, &self.folder),
             None => Command::new(&self.path),
@@ -77,36 +77,36 @@ impl Runner {
         let words = thread::spawn(move || {
             let Some(mut from) = words else { return String::new() };
             let mut said = Vec::new();
-            let _as_far_as_it_came = from.by_ref().take(MOST_WORDS).read_to_end(&mut said);
+            let _as_far_as_it_came = from.by_ref().take(MAX_STDERR_BYTES).read_to_end(&mut said);
             // Drain the rest, or the program would block on a full pipe.
             let _dropped = std::io::copy(&mut from, &mut std::io::sink());
             String::from_utf8_lossy(&said).into_owned()
         });
         let mut stopped = false;
         loop {
-            match heard.recv_timeout(ASK) {
+            match heard.recv_timeout(POLL_INTERVAL) {
                 Ok(bytes) => line(Some(bytes)),
                 Err(RecvTimeoutError::Timeout) => line(None),
                 Err(RecvTimeoutError::Disconnected) => break,
             }
-            self.ask_to_stop(&child, &mut stopped);
+            self.forward_interrupt(&child, &mut stopped);
         }
         let status = loop {
             if let Some(status) = child.try_wait()? {
                 break status;
             }
-            self.ask_to_stop(&child, &mut stopped);
+            self.forward_interrupt(&child, &mut stopped);
             thread::sleep(Duration::from_millis(2));
         };
         if status.code().is_none() {
             // A killed program leaves its providers running. The group may already be gone.
             let _gone = kill_process_group(Pid::from_child(&child), Signal::KILL);
         }
-        Ok(Ended { status, words: words.join().unwrap_or_default(), stopped })
+        Ok(ProgramExit { status, stderr: words.join().unwrap_or_default(), stopped })
     }
 
     /// Sends SIGINT once, so that the program finishes running operations and saves the state.
-    fn ask_to_stop(&self, child: &Child, stopped: &mut bool) {
+    fn forward_interrupt(&self, child: &Child, stopped: &mut bool) {
         if !*stopped && self.interrupted.load(Ordering::SeqCst) {
             *stopped = true;
             let _gone = kill_process(Pid::from_child(child), Signal::INT);

@@ -10,7 +10,7 @@ use std::process::Command;
 pub const BUBBLEWRAP: &str = "bwrap";
 
 /// System files that programs need. None contains secrets.
-const SYSTEM: [&str; 23] = [
+const SYSTEM_PATHS: [&str; 23] = [
     "/usr",
     "/bin",
     "/sbin",
@@ -37,14 +37,14 @@ const SYSTEM: [&str; 23] = [
 ];
 
 /// Variables that name the user's folders. Passing them on would expose those folders.
-const FOLDERS: [&str; 4] = ["HOME", "TMPDIR", "TMP", "TEMP"];
+const USER_DIR_VARIABLES: [&str; 4] = ["HOME", "TMPDIR", "TMP", "TEMP"];
 
 /// The configuration of a bubblewrap sandbox.
 #[derive(Clone, Debug)]
 pub struct Sandbox {
     bubblewrap: PathBuf,
     /// The only writable host folder.
-    room: PathBuf,
+    work_dir: PathBuf,
     /// Paths that are readable in addition to the system files.
     readable: Vec<PathBuf>,
 }
@@ -52,23 +52,23 @@ pub struct Sandbox {
 impl Sandbox {
     /// Creates a sandbox in which only `room` is writable.
     pub fn new(bubblewrap: PathBuf, room: PathBuf) -> Self {
-        Self { bubblewrap, room, readable: Vec::new() }
+        Self { bubblewrap, work_dir: room, readable: Vec::new() }
     }
 
     /// Whether an environment variable may be passed into the sandbox.
-    pub fn takes(name: &str) -> bool {
-        !FOLDERS.contains(&name) && !name.starts_with("XDG_")
+    pub fn allows_variable(name: &str) -> bool {
+        !USER_DIR_VARIABLES.contains(&name) && !name.starts_with("XDG_")
     }
 
     /// Makes a file or folder readable, if it exists.
-    pub fn let_read(&mut self, path: &Path) {
+    pub fn allow_read(&mut self, path: &Path) {
         // Exclude sockets: an agent listening on one would sign anything.
         if !path.is_absolute() || !(path.is_file() || path.is_dir()) {
             return;
         }
         // A path through a symlink needs both ends mounted. Never mount over a symlink.
         for path in [path.to_owned(), path.canonicalize().unwrap_or_default()] {
-            let system = SYSTEM.iter().map(Path::new);
+            let system = SYSTEM_PATHS.iter().map(Path::new);
             let mut there = system.chain(self.readable.iter().map(PathBuf::as_path));
             if path.is_absolute() && !there.any(|known| path.starts_with(known)) {
                 self.readable.push(path);
@@ -79,7 +79,7 @@ impl Sandbox {
     /// Makes the paths named in environment variables readable, such as credential files and `PATH`
     /// entries. Skips paths inside the keys folder or `.git`, and paths that contain the keys
     /// folder or the project.
-    pub fn let_read_named(
+    pub fn allow_environment_paths(
         &mut self,
         environment: &[(OsString, OsString)],
         (keys, project): (&Path, &Path),
@@ -97,11 +97,11 @@ impl Sandbox {
         // `TF_*` variables hold values from the untrusted proposal.
         let others = environment.iter().filter(|(name, _)| {
             let name = name.to_string_lossy();
-            Self::takes(&name) && !name.starts_with("TF_")
+            Self::allows_variable(&name) && !name.starts_with("TF_")
         });
         for path in others.flat_map(|(_, value)| std::env::split_paths(value)) {
             if !hides(&path) {
-                self.let_read(&path);
+                self.allow_read(&path);
             }
         }
     }
@@ -124,13 +124,13 @@ impl Sandbox {
         let mut bind = |how: &str, path: &Path| {
             command.args([OsStr::new(how), path.as_os_str(), path.as_os_str()]);
         };
-        SYSTEM.iter().for_each(|path| bind("--ro-bind-try", Path::new(path)));
+        SYSTEM_PATHS.iter().for_each(|path| bind("--ro-bind-try", Path::new(path)));
         command.args(["--proc", "/proc", "--dev", "/dev", "--tmpfs", "/tmp"]);
         let mut bind = |how: &str, path: &Path| {
             command.args([OsStr::new(how), path.as_os_str(), path.as_os_str()]);
         };
         self.readable.iter().for_each(|path| bind("--ro-bind-try", path));
-        bind("--bind", &self.room);
+        bind("--bind", &self.work_dir);
         command.arg("--chdir").arg(folder).arg("--").arg(program);
         command
     }

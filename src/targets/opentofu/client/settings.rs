@@ -5,7 +5,7 @@ use std::path::Path;
 
 /// Where providers are installed from.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Installation {
+pub enum ProviderSource {
     /// Their registries.
     Registry,
     /// A filesystem or network mirror.
@@ -16,18 +16,18 @@ pub enum Installation {
 /// implicit search paths, including the module's `terraform.d/plugins`.
 ///
 /// `cache` is the folder where providers are cached between runs.
-pub fn command_line_settings(from: &Installation, cache: Option<&Path>) -> String {
+pub fn cli_config(from: &ProviderSource, cache: Option<&Path>) -> String {
     let (cache, inner) = match from {
-        Installation::Registry => {
-            let cache = cache.map(|cache| quoted(&cache.display().to_string()));
+        ProviderSource::Registry => {
+            let cache = cache.map(|cache| quote_hcl(&cache.display().to_string()));
             let cache = cache.map(|cache| format!("plugin_cache_dir = {cache}\n"));
             (cache.unwrap_or_default(), "direct {}".to_owned())
         }
-        Installation::Mirror(place) if place.starts_with("https://") => {
-            (String::new(), format!("network_mirror {{\n    url = {}\n  }}", quoted(place)))
+        ProviderSource::Mirror(place) if place.starts_with("https://") => {
+            (String::new(), format!("network_mirror {{\n    url = {}\n  }}", quote_hcl(place)))
         }
-        Installation::Mirror(place) => {
-            (String::new(), format!("filesystem_mirror {{\n    path = {}\n  }}", quoted(place)))
+        ProviderSource::Mirror(place) => {
+            (String::new(), format!("filesystem_mirror {{\n    path = {}\n  }}", quote_hcl(place)))
         }
     };
     format!("disable_checkpoint = true\n{cache}provider_installation {{\n  {inner}\n}}\n")
@@ -35,22 +35,23 @@ pub fn command_line_settings(from: &Installation, cache: Option<&Path>) -> Strin
 
 /// Generates a backend block that points a copied module at its local state.
 pub fn local_backend(state: &Path, workspaces: &Path) -> String {
-    let [state, workspaces] = [state, workspaces].map(|path| quoted(&path.display().to_string()));
+    let [state, workspaces] =
+        [state, workspaces].map(|path| quote_hcl(&path.display().to_string()));
     format!(
         "terraform {{\n  backend \"local\" {{\n    path          = {state}\n    workspace_dir = {workspaces}\n  }}\n}}\n"
     )
 }
 
 /// Generates `import` blocks from a map of addresses to IDs.
-pub fn imports(all: &BTreeMap<String, String>) -> String {
+pub fn import_blocks(all: &BTreeMap<String, String>) -> String {
     let one = |(address, id): (&String, &String)| {
-        format!("import {{\n  to = {address}\n  id = {}\n}}\n", quoted(id))
+        format!("import {{\n  to = {address}\n  id = {}\n}}\n", quote_hcl(id))
     };
     all.iter().map(one).collect()
 }
 
 /// Quotes a string as an HCL literal.
-pub fn quoted(text: &str) -> String {
+pub fn quote_hcl(text: &str) -> String {
     let json = serde_json::Value::from(text).to_string();
     json.replace("${", "$${").replace("%{", "%%{")
 }

@@ -5,8 +5,8 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 
 use super::event::Event;
-use super::failure::{Diagnostic, Failure};
-use super::program::{Program, words};
+use super::failure::{Diagnostic, TofuError};
+use super::program::{Program, to_arguments};
 
 /// Runs `apply` and `state push`.
 #[derive(Debug)]
@@ -16,7 +16,7 @@ pub struct Writer<'p> {
 
 impl<'p> Writer<'p> {
     /// Creates a writer that uses this program.
-    pub fn of(program: &'p Program) -> Self {
+    pub fn new(program: &'p Program) -> Self {
         Self { program }
     }
 
@@ -30,23 +30,23 @@ impl<'p> Writer<'p> {
         plan: &Path,
         lock: u32,
         each: &mut dyn FnMut(Option<Event>),
-    ) -> Result<(), Failure> {
-        let mut arguments = words(&["apply", "-input=false", "-no-color", "-json"]);
+    ) -> Result<(), TofuError> {
+        let mut arguments = to_arguments(&["apply", "-input=false", "-no-color", "-json"]);
         arguments.push(format!("-lock-timeout={lock}s").into());
         arguments.push(plan.into());
         let mut said: Vec<Diagnostic> = Vec::new();
         let ended = self.program.runner.run(&arguments, &mut |line| {
             let Some(line) = line else { return each(None) };
-            if let Some(event) = Event::read(&line) {
+            if let Some(event) = Event::parse(&line) {
                 said.extend(event.diagnostic.clone());
                 each(Some(event));
             }
         });
-        let ended = self.program.ended("apply", ended)?;
+        let ended = self.program.check_started("apply", ended)?;
         // A successful exit after an interrupt means that nothing was left to do.
         match ended.status.success() && ended.status.signal().is_none() {
             true => Ok(()),
-            false => Err(self.program.failure("apply", &ended, said)),
+            false => Err(self.program.exit_error("apply", &ended, said)),
         }
     }
 
@@ -54,9 +54,9 @@ impl<'p> Writer<'p> {
     ///
     /// # Errors
     /// [`TofuError`].
-    pub fn push_state(&self, file: &Path) -> Result<(), Failure> {
-        let mut arguments: Vec<OsString> = words(&["state", "push"]);
+    pub fn push_state(&self, file: &Path) -> Result<(), TofuError> {
+        let mut arguments: Vec<OsString> = to_arguments(&["state", "push"]);
         arguments.push(file.into());
-        self.program.text("state push", &arguments).map(drop)
+        self.program.capture_output("state push", &arguments).map(drop)
     }
 }

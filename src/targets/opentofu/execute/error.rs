@@ -2,37 +2,37 @@
 
 use thiserror::Error;
 
-use crate::targets::opentofu::client::{Failure, quoted};
+use crate::targets::opentofu::client::{TofuError, quote_hcl};
 
 /// Why a module did not reach the planned state.
 #[derive(Debug, Error)]
 pub enum ModuleError {
     /// No plan file was kept when the module was planned again.
     #[error("nothing was applied: there is no plan file")]
-    Forgotten,
+    NoPlanFile,
     /// The plan file was modified after it was created.
     #[error("nothing was applied: the plan file was changed")]
-    Changed,
+    PlanFileChanged,
     /// The program failed.
     #[error(transparent)]
-    Failed(Failure),
+    Failed(TofuError),
     /// The state cannot be read after the apply.
     #[error("the state cannot be read, so the result cannot be verified")]
-    Unread(#[source] Failure),
+    StateUnreadable(#[source] TofuError),
     /// The state could not be stored.
     #[error("the state could not be stored; it is kept in {place}, and `--resume` stores it")]
-    Unsaved {
+    StateNotSaved {
         /// The path of the preserved state file.
         place: String,
         /// Why.
-        source: Failure,
+        source: TofuError,
     },
     /// Objects were created but are missing from the state.
     #[error(
         "objects were made and are not in the state; import them and plan again:\n{}",
         imports(.0)
     )]
-    Lost(Vec<(String, String)>),
+    Orphaned(Vec<(String, String)>),
     /// The module or its inputs have changed.
     #[error("the rest cannot be applied: {}", .0.join("; "))]
     Drifted(Vec<String>),
@@ -41,7 +41,7 @@ pub enum ModuleError {
 /// Formats `import` blocks for pairs of address and ID.
 fn imports(lost: &[(String, String)]) -> String {
     let block = |(address, id): &(String, String)| {
-        format!("import {{\n  to = {address}\n  id = {}\n}}", quoted(id))
+        format!("import {{\n  to = {address}\n  id = {}\n}}", quote_hcl(id))
     };
     lost.iter().map(block).collect::<Vec<_>>().join("\n")
 }

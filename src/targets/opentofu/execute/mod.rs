@@ -14,11 +14,11 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::client::{Failure, Why, Writer};
-use super::model::remaining::Progress;
-use super::preview::{ModuleTarget, Prepared};
-use crate::apply::report::{Report, Stop};
-use crate::apply::{Execute, Run};
+use super::client::{TofuError, TofuErrorKind, Writer};
+use super::model::remaining::ChangeProgress;
+use super::preview::{ModuleTarget, PreparedModule};
+use crate::apply::report::{Report, StopReason};
+use crate::apply::{Execute, ExecuteContext};
 use crate::document::canonical;
 use crate::document::effect::Change;
 use crate::document::ids::{Digest, ResourceId};
@@ -28,47 +28,48 @@ use crate::files;
 use crate::ledger::Ledger;
 use crate::plan::{self, Plan};
 
-use tracker::Followed;
+use tracker::ApplyTracker;
 
 pub use error::ModuleError;
 pub use send::Order;
 
 impl Execute for ModuleTarget<'_> {
-    fn execute(&self, plan: &Plan, run: &Run<'_>) -> Report {
-        let mut report = untouched(plan);
-        let work = Work { plan, run, target: self };
-        if let Err(stop) = work.go(&mut report) {
-            report.stopped(stop);
+    fn execute(&self, plan: &Plan, run: &ExecuteContext<'_>) -> Report {
+        let mut report = initial_report(plan);
+        let work = ModuleExecutor { plan, run, target: self };
+        if let Err(stop) = work.execute(&mut report) {
+            report.set_stop(stop);
         }
         report
     }
 
-    fn abandoned(&self, plan: &Plan, attempts: &[ApprovalId], ledger: &Ledger) -> Report {
-        let mut report = untouched(plan);
-        let found = resume::made(attempts, ledger)
-            .and_then(|made| resume::progress(plan, self, &made).map(|(progress, _)| progress));
+    fn report_abandoned(&self, plan: &Plan, attempts: &[ApprovalId], ledger: &Ledger) -> Report {
+        let mut report = initial_report(plan);
+        let found = resume::created_ids(attempts, ledger).and_then(|made| {
+            resume::check_progress(plan, self, &made).map(|(progress, _)| progress)
+        });
         match found {
             Ok(progress) => {
-                for (at, change) in acting(plan).enumerate() {
+                for (at, change) in effective_changes(plan).enumerate() {
                     match progress.get(&change.id) {
-                        Some(Progress::Done) => report.wrote(at, digest(change)),
-                        Some(Progress::ToDo) | None => {}
-                        Some(Progress::Forgotten(id)) => {
+                        Some(ChangeProgress::Done) => report.mark_written(at, digest(change)),
+                        Some(ChangeProgress::Pending) | None => {}
+                        Some(ChangeProgress::Orphaned(id)) => {
                             let because =
                                 format!("it was made as {id}, and the state does not know it");
-                            report.failed(at, None, because);
-                            report.took_effect();
+                            report.mark_failed(at, None, because);
+                            report.mark_changed();
                         }
-                        Some(Progress::Other(why)) => {
-                            report.failed(at, None, why.clone());
-                            report.took_effect();
+                        Some(ChangeProgress::Diverged(why)) => {
+                            report.mark_failed(at, None, why.clone());
+                            report.mark_changed();
                         }
                     }
                 }
             }
             Err(stop) => {
-                report.unseen(&stop);
-                report.stopped(stop);
+                report.mark_all_unread(&stop);
+                report.set_stop(stop);
             }
         }
         report
@@ -76,17 +77,17 @@ impl Execute for ModuleTarget<'_> {
 }
 
 /// The changes that have actions, in report order.
-fn acting(plan: &Plan) -> impl Iterator<Item = &Change> {
+fn effective_changes(plan: &Plan) -> impl Iterator<Item = &Change> {
     plan.document().effect.changes.iter().filter(|change| !change.actions.is_empty())
 }
 
 /// Whether a change affects only the state and no real object.
-fn is_noted(change: &Change) -> bool {
+fn is_state_only(change: &Change) -> bool {
     [OUTPUT, CHECK, EXTERNAL].contains(&change.resource.kind.as_str())
 }
 
-fn untouched(plan: &Plan) -> Report {
-    Report::new(acting(plan).map(|change| change.id.to_string()))
+fn initial_report(plan: &Plan) -> Report {
+    Report::new(effective_changes(plan).map(|change| change.id.to_string()))
 }
 
 /// The digest of the object after the change, excluding values that are unknown until apply.
@@ -95,33 +96,36 @@ fn digest(change: &Change) -> Option<Digest> {
     there.then(|| canonical::to_jcs(&change.after).ok()).flatten().map(|bytes| Digest::of(&bytes))
 }
 
-fn module(error: ModuleError) -> Stop {
-    Stop::Stack(Box::new(error))
+fn module_error(error: ModuleError) -> StopReason {
+    StopReason::Stack(Box::new(error))
 }
 
 /// One attempt to apply a plan.
-struct Work<'w> {
+struct ModuleExecutor<'w> {
     plan: &'w Plan,
-    run: &'w Run<'w>,
+    run: &'w ExecuteContext<'w>,
     target: &'w ModuleTarget<'w>,
 }
 
-impl Work<'_> {
-    fn go(&self, report: &mut Report) -> Result<(), Stop> {
+impl ModuleExecutor<'_> {
+    fn execute(&self, report: &mut Report) -> Result<(), StopReason> {
         let (prepared, progress) = match self.run.resumes() {
-            true => resume::rest(self, report)?,
+            true => resume::plan_remaining(self, report)?,
             false => {
-                let prepared = self.target.take().ok_or_else(|| module(ModuleError::Forgotten))?;
+                let prepared = self
+                    .target
+                    .take_prepared()
+                    .ok_or_else(|| module_error(ModuleError::NoPlanFile))?;
                 (prepared, BTreeMap::new())
             }
         };
-        let open: Vec<(usize, &Change)> = acting(self.plan)
+        let open: Vec<(usize, &Change)> = effective_changes(self.plan)
             .enumerate()
-            .filter(|(_, change)| progress.get(&change.id) != Some(&Progress::Done))
+            .filter(|(_, change)| progress.get(&change.id) != Some(&ChangeProgress::Done))
             .collect();
-        for (at, change) in acting(self.plan).enumerate() {
-            if progress.get(&change.id) == Some(&Progress::Done) {
-                report.already_written(at, digest(change));
+        for (at, change) in effective_changes(self.plan).enumerate() {
+            if progress.get(&change.id) == Some(&ChangeProgress::Done) {
+                report.mark_already_written(at, digest(change));
             }
         }
         if open.is_empty() {
@@ -131,27 +135,27 @@ impl Work<'_> {
         match ended {
             Ok(()) => {
                 for (at, change) in &open {
-                    report.wrote(*at, digest(change));
+                    report.mark_written(*at, digest(change));
                 }
-                verify::compare(self, &prepared, &open, report)
+                verify::verify_state(self, &prepared, &open, report)
             }
-            Err(failure) => self.failed(failure, (&followed, prepared), &open, report),
+            Err(failure) => self.report_failure(failure, (&followed, prepared), &open, report),
         }
     }
 
     /// Records every change in the ledger, then applies the plan file.
     fn apply(
         &self,
-        prepared: &Prepared,
+        prepared: &PreparedModule,
         open: &[(usize, &Change)],
-    ) -> Result<(Followed<'_>, Result<(), Failure>), Stop> {
+    ) -> Result<(ApplyTracker<'_>, Result<(), TofuError>), StopReason> {
         let (file, wanted) = &prepared.plan;
         let now = files::read_path(file, u64::MAX).map(|bytes| Digest::of(&bytes));
         if now.ok() != Some(*wanted) {
-            return Err(module(ModuleError::Changed));
+            return Err(module_error(ModuleError::PlanFileChanged));
         }
-        self.run.may_begin()?;
-        let ledger = |error| Stop::Ledger(Box::new(error));
+        self.run.ensure_may_write()?;
+        let ledger = |error| StopReason::Ledger(Box::new(error));
         let ids: Vec<String> = open.iter().map(|(_, change)| change.id.to_string()).collect();
         let items = ids.iter().zip(open).map(|(id, (_, change))| {
             let before =
@@ -159,111 +163,117 @@ impl Work<'_> {
             (id.as_str(), before.map(|bytes| Digest::of(&bytes)), digest(change))
         });
         let recorded = self.run.ledger.begin_all(self.run.spent, items).map_err(ledger)?;
-        let order = Order::apply(recorded).ok_or_else(|| module(ModuleError::Forgotten))?;
-        let steps = open.iter().filter(|(_, change)| !is_noted(change));
+        let order = Order::apply(recorded).ok_or_else(|| module_error(ModuleError::NoPlanFile))?;
+        let steps = open.iter().filter(|(_, change)| !is_state_only(change));
         let steps = steps.map(|(_, change)| change.actions.len()).sum();
-        let mut followed = Followed::new(self, prepared, steps);
+        let mut followed = ApplyTracker::new(self, prepared, steps);
         let lock = self.target.target.lock_seconds;
-        let sent = send::apply(order, &Writer::of(&prepared.program), (file, lock), &mut |event| {
-            followed.event(event);
-        });
-        followed.end();
+        let sent =
+            send::apply(order, &Writer::new(&prepared.program), (file, lock), &mut |event| {
+                followed.on_event(event);
+            });
+        followed.finish();
         let ended = match sent {
             Ok(written) => {
                 for one in written {
                     // The change is complete even if this journal write fails.
-                    let _noted = self.run.ledger.done(self.run.spent, one);
+                    let _noted = self.run.ledger.record_done(self.run.spent, one);
                 }
                 Ok(())
             }
-            Err(failure) => Err(self.filtered(failure)),
+            Err(failure) => Err(self.redact(failure)),
         };
         Ok((followed, ended))
     }
 
-    fn filtered(&self, failure: Failure) -> Failure {
-        super::preview::filtered(failure, &self.target.vault, &self.target.target.not_secret)
+    fn redact(&self, failure: TofuError) -> TofuError {
+        super::preview::redact_error(failure, &self.target.vault, &self.target.target.not_secret)
     }
 
     /// Reports each change's outcome after the program failed.
-    fn failed(
+    fn report_failure(
         &self,
-        failure: Failure,
-        (followed, prepared): (&Followed, Prepared),
+        failure: TofuError,
+        (followed, prepared): (&ApplyTracker, PreparedModule),
         open: &[(usize, &Change)],
         report: &mut Report,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), StopReason> {
         for (at, change) in open {
-            match followed.fate(change) {
-                tracker::Fate::Done => report.wrote(*at, digest(change)),
-                tracker::Fate::Untouched => {}
-                tracker::Fate::Failed(why) => {
-                    report.failed(*at, None, self.target.vault.filter(&why));
-                    report.took_effect();
+            match followed.outcome(change) {
+                tracker::ChangeOutcome::Done => report.mark_written(*at, digest(change)),
+                tracker::ChangeOutcome::Untouched => {}
+                tracker::ChangeOutcome::Failed(why) => {
+                    report.mark_failed(*at, None, self.target.vault.redact(&why));
+                    report.mark_changed();
                 }
-                tracker::Fate::Unknown if failure.why == Why::Killed => {
-                    report.failed(*at, None, "whether it was changed is not known".to_owned());
-                    report.lost_sight();
+                tracker::ChangeOutcome::Unknown if failure.why == TofuErrorKind::Killed => {
+                    report.mark_failed(*at, None, "whether it was changed is not known".to_owned());
+                    report.mark_indeterminate();
                 }
                 // The program exited on its own and saved what it knows.
-                tracker::Fate::Unknown => {
-                    report.failed(*at, None, "it was begun, and failed".to_owned());
-                    report.took_effect();
+                tracker::ChangeOutcome::Unknown => {
+                    report.mark_failed(*at, None, "it was begun, and failed".to_owned());
+                    report.mark_changed();
                 }
             }
         }
-        if failure.why == Why::Killed && followed.has_begun() {
-            report.lost_sight();
+        if failure.why == TofuErrorKind::Killed && followed.any_started() {
+            report.mark_indeterminate();
         }
-        if failure.why == Why::Unsaved || prepared.room.folder().join("errored.tfstate").is_file() {
-            return self.unsaved(failure, &prepared, open, report);
+        if failure.why == TofuErrorKind::StateNotSaved
+            || prepared.work_dir.module_dir().join("errored.tfstate").is_file()
+        {
+            return self.recover_state(failure, &prepared, open, report);
         }
-        if failure.why == Why::Interrupted {
-            return Err(Stop::Interrupted);
+        if failure.why == TofuErrorKind::Interrupted {
+            return Err(StopReason::Interrupted);
         }
         // Release the working directory, which only one run can use at a time.
         drop(prepared);
-        if followed.has_begun() && !followed.has_done() && self.is_as_before() {
+        if followed.any_started() && !followed.any_completed() && self.is_plan_unchanged() {
             // The failure changed nothing, so the whole approved plan still applies.
-            *report = untouched(self.plan);
+            *report = initial_report(self.plan);
         }
-        Err(module(ModuleError::Failed(failure)))
+        Err(module_error(ModuleError::Failed(failure)))
     }
 
     /// Whether planning again yields the approved plan.
-    fn is_as_before(&self) -> bool {
+    fn is_plan_unchanged(&self) -> bool {
         let proposal = self.plan.document().proposal.clone();
         plan::plan(proposal, self.target).is_ok_and(|again| again.digest() == self.plan.digest())
     }
 
     /// Pushes the state that the program failed to save, or preserves it if that fails too.
-    fn unsaved(
+    fn recover_state(
         &self,
-        failure: Failure,
-        prepared: &Prepared,
+        failure: TofuError,
+        prepared: &PreparedModule,
         open: &[(usize, &Change)],
         report: &mut Report,
-    ) -> Result<(), Stop> {
-        let ledger = |error| Stop::Ledger(Box::new(error));
-        let state = prepared.room.folder().join("errored.tfstate");
+    ) -> Result<(), StopReason> {
+        let ledger = |error| StopReason::Ledger(Box::new(error));
+        let state = prepared.work_dir.module_dir().join("errored.tfstate");
         let recorded =
             self.run.ledger.begin(self.run.spent, "state", None, None).map_err(ledger)?;
-        let pushed = send::push(recorded, &Writer::of(&prepared.program), &state);
+        let pushed = send::push_state(recorded, &Writer::new(&prepared.program), &state);
         if let Ok(written) = pushed {
-            let _noted = self.run.ledger.done(self.run.spent, written);
+            let _noted = self.run.ledger.record_done(self.run.spent, written);
             let _gone = std::fs::remove_file(&state);
             let all = open
                 .iter()
                 .all(|(at, _)| report.fate(*at) == Some(crate::document::statement::Fate::Written));
             return match all {
-                true => verify::compare(self, prepared, open, report),
-                false => Err(module(ModuleError::Failed(failure))),
+                true => verify::verify_state(self, prepared, open, report),
+                false => Err(module_error(ModuleError::Failed(failure))),
             };
         }
-        report.lost_sight();
-        prepared.room.keep_errored();
-        let place = prepared.room.errored().map(|path| path.display().to_string());
-        Err(module(ModuleError::Unsaved { place: place.unwrap_or_default(), source: failure }))
+        report.mark_indeterminate();
+        prepared.work_dir.preserve_errored_state();
+        let place = prepared.work_dir.errored_state().map(|path| path.display().to_string());
+        Err(module_error(ModuleError::StateNotSaved {
+            place: place.unwrap_or_default(),
+            source: failure,
+        }))
     }
 }
 

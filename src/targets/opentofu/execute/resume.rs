@@ -3,33 +3,36 @@
 use std::collections::BTreeMap;
 
 use super::error::ModuleError;
-use super::{Objects, Prepared, Work, module, send};
-use crate::apply::report::{Report, Stop};
+use super::{ModuleExecutor, Objects, PreparedModule, module_error, send};
+use crate::apply::report::{Report, StopReason};
 use crate::document::ids::ResourceId;
 use crate::document::root_module::address_of;
 use crate::document::statement::ApprovalId;
 use crate::error_chain;
-use crate::ledger::{Ledger, Line};
+use crate::ledger::{JournalLine, Ledger};
 use crate::manifest::object;
 use crate::plan::{self, Plan};
 use crate::targets::opentofu::client::Writer;
 use crate::targets::opentofu::model::changed_code;
-use crate::targets::opentofu::model::remaining::{Now, Progress, remaining};
+use crate::targets::opentofu::model::remaining::{
+    ChangeProgress, LiveModule, compare_with_approved,
+};
 use crate::targets::opentofu::preview::{self, ModuleTarget};
 
 /// The progress of each approved change.
-type Approved = BTreeMap<ResourceId, Progress>;
+type ProgressByChange = BTreeMap<ResourceId, ChangeProgress>;
 
 /// The IDs of objects created by earlier attempts, according to their journals.
-pub(super) fn made(
+pub(super) fn created_ids(
     attempts: &[ApprovalId],
     ledger: &Ledger,
-) -> Result<BTreeMap<ResourceId, String>, Stop> {
+) -> Result<BTreeMap<ResourceId, String>, StopReason> {
     let mut found = BTreeMap::new();
     for attempt in attempts {
-        let lines = ledger.journal_lines(attempt).map_err(|error| Stop::Ledger(Box::new(error)))?;
+        let lines =
+            ledger.journal_lines(attempt).map_err(|error| StopReason::Ledger(Box::new(error)))?;
         for line in lines {
-            if let Line::Made { item, id } = line
+            if let JournalLine::Made { item, id } = line
                 && let Ok(item) = item.parse()
             {
                 found.insert(item, id);
@@ -40,82 +43,89 @@ pub(super) fn made(
 }
 
 /// Plans the module as it is now, and compares that with what was approved.
-pub(super) fn progress(
+pub(super) fn check_progress(
     plan: &Plan,
     target: &ModuleTarget<'_>,
     made: &BTreeMap<ResourceId, String>,
-) -> Result<(Approved, Prepared), Stop> {
+) -> Result<(ProgressByChange, PreparedModule), StopReason> {
     let item = || "the module".to_owned();
-    let stale = |error: &(dyn std::error::Error + 'static)| Stop::Stale {
+    let stale = |error: &(dyn std::error::Error + 'static)| StopReason::Stale {
         item: item(),
-        found: error_chain::line(error),
+        found: error_chain::to_line(error),
     };
-    let kept = target.take().and_then(|mut kept| Some((kept.observed.take()?, kept)));
+    let kept = target.take_prepared().and_then(|mut kept| Some((kept.observed.take()?, kept)));
     let (observed, prepared) = match kept {
         Some(kept) => kept,
         None => {
             let proposal = plan.document().proposal.clone();
-            target.looked(proposal).map_err(|error| stale(&error))?
+            target.plan_module(proposal).map_err(|error| stale(&error))?
         }
     };
-    let now = plan::plan_of(observed, target).map_err(|error| stale(&error))?;
+    let now = plan::plan_from_observed(observed, target).map_err(|error| stale(&error))?;
     let (approved, effect) = (&plan.document().effect, &now.document().effect);
     let differences = changed_code(approved, effect);
     if !differences.is_empty() {
-        return Err(module(ModuleError::Drifted(differences)));
+        return Err(module_error(ModuleError::Drifted(differences)));
     }
-    let live: Objects = preview::live(&prepared.document, &prepared.mask, &approved.changes)
-        .map_err(|error| stale(&error))?;
-    let found = remaining(approved, &Now { effect, live: &live, made });
+    let live: Objects =
+        preview::objects_from_plan(&prepared.document, &prepared.mask, &approved.changes)
+            .map_err(|error| stale(&error))?;
+    let found = compare_with_approved(approved, &LiveModule { effect, live: &live, created: made });
     Ok((found.into_iter().collect(), prepared))
 }
 
 /// Returns the plan file for the remaining changes, and each change's progress.
-pub(super) fn rest(work: &Work<'_>, report: &mut Report) -> Result<(Prepared, Approved), Stop> {
-    let Work { plan, run, target } = work;
+pub(super) fn plan_remaining(
+    work: &ModuleExecutor<'_>,
+    report: &mut Report,
+) -> Result<(PreparedModule, ProgressByChange), StopReason> {
+    let ModuleExecutor { plan, run, target } = work;
     // The effect of earlier attempts is unknown until it has been checked.
-    report.lost_sight();
-    let made = made(run.spent.resumes(), run.ledger)?;
-    store_state(work)?;
-    let (found, prepared) = progress(plan, target, &made)?;
+    report.mark_indeterminate();
+    let made = created_ids(run.spent.resumes(), run.ledger)?;
+    push_errored_state(work)?;
+    let (found, prepared) = check_progress(plan, target, &made)?;
     let mut lost = Vec::new();
     for (id, progress) in &found {
         match progress {
-            Progress::Done | Progress::ToDo => {}
-            Progress::Forgotten(object) => {
+            ChangeProgress::Done | ChangeProgress::Pending => {}
+            ChangeProgress::Orphaned(object) => {
                 lost.push((address_of(id).unwrap_or_default(), object.clone()));
             }
-            Progress::Other(found) => {
-                return Err(Stop::Stale { item: object::words(id), found: found.clone() });
+            ChangeProgress::Diverged(found) => {
+                return Err(StopReason::Stale {
+                    item: object::display_id(id),
+                    found: found.clone(),
+                });
             }
         }
     }
     if !lost.is_empty() {
-        return Err(module(ModuleError::Lost(lost)));
+        return Err(module_error(ModuleError::Orphaned(lost)));
     }
-    report.in_sight();
+    report.clear_indeterminate();
     Ok((prepared, found))
 }
 
 /// Pushes the state that an earlier attempt on this machine failed to save.
-fn store_state(work: &Work<'_>) -> Result<(), Stop> {
-    let Work { run, target, .. } = work;
-    let Some(kept) = target.take() else { return Ok(()) };
-    let Some(state) = kept.room.errored().map(ToOwned::to_owned) else {
-        target.put_back(kept);
+fn push_errored_state(work: &ModuleExecutor<'_>) -> Result<(), StopReason> {
+    let ModuleExecutor { run, target, .. } = work;
+    let Some(kept) = target.take_prepared() else { return Ok(()) };
+    let Some(state) = kept.work_dir.errored_state().map(ToOwned::to_owned) else {
+        target.store_prepared(kept);
         return Ok(());
     };
-    run.may_begin()?;
+    run.ensure_may_write()?;
     let recorded = run.ledger.begin(run.spent, "state", None, None);
-    let recorded = recorded.map_err(|error| Stop::Ledger(Box::new(error)))?;
-    let pushed = send::push(recorded, &Writer::of(&kept.program), &state);
+    let recorded = recorded.map_err(|error| StopReason::Ledger(Box::new(error)))?;
+    let pushed = send::push_state(recorded, &Writer::new(&kept.program), &state);
     let written = pushed.map_err(|failure| {
         let place = state.display().to_string();
-        module(ModuleError::Unsaved { place, source: work.filtered(failure) })
+        module_error(ModuleError::StateNotSaved { place, source: work.redact(failure) })
     })?;
-    let _noted = run.ledger.done(run.spent, written);
-    let removed = kept.room.forget_errored();
+    let _noted = run.ledger.record_done(run.spent, written);
+    let removed = kept.work_dir.remove_errored_state();
     // This plan predates the pushed state, so discard it.
     drop(kept);
-    removed.map_err(|source| Stop::File { path: state.display().to_string(), source })
+    removed.map_err(|source| StopReason::File { path: state.display().to_string(), source })
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::ledger::{Recorded, Written};
-use crate::targets::opentofu::client::{Event, Failure, Writer};
+use crate::targets::opentofu::client::{Event, TofuError, Writer};
 
 /// The ledger records that permit applying a plan file.
 #[derive(Debug)]
@@ -34,17 +34,17 @@ pub(super) fn apply(
     writer: &Writer<'_>,
     (plan, lock): (&Path, u32),
     each: &mut dyn FnMut(Option<Event>),
-) -> Result<Vec<Written>, Failure> {
+) -> Result<Vec<Written>, TofuError> {
     writer.apply(plan, lock, each)?;
     Ok(order.0.into_iter().map(Recorded::written).collect())
 }
 
 /// Pushes a state file that an apply failed to save.
-pub(super) fn push(
+pub(super) fn push_state(
     recorded: Recorded,
     writer: &Writer<'_>,
     state: &Path,
-) -> Result<Written, Failure> {
+) -> Result<Written, TofuError> {
     writer.push_state(state)?;
     Ok(recorded.written())
 }

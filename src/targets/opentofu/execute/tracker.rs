@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 
-use super::Prepared;
-use super::Work;
+use super::ModuleExecutor;
+use super::PreparedModule;
 use crate::document::effect::{Change, Step};
 use crate::document::root_module::{address_of, resource};
 use crate::ledger::{Ledger, Spent};
@@ -13,11 +13,11 @@ use crate::targets::opentofu::client::Event;
 use crate::targets::opentofu::model::remaining::DEPOSED;
 
 /// How many created IDs are buffered before they are written to the ledger.
-const MOST: usize = 64;
+const MAX_BUFFERED_IDS: usize = 64;
 
 /// The outcome of a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum ChangeOutcome {
     /// It completed.
     Done,
     /// It never started.
@@ -29,40 +29,40 @@ pub(super) enum Fate {
 }
 
 /// The progress of a running apply.
-pub(super) struct Followed<'f> {
+pub(super) struct ApplyTracker<'f> {
     ledger: &'f Ledger,
     spent: &'f Spent,
-    tell: &'f dyn Fn(&str),
-    work: &'f Work<'f>,
+    progress: &'f dyn Fn(&str),
+    executor: &'f ModuleExecutor<'f>,
     /// The plan file, which is deleted once the program has read it.
     plan: Option<PathBuf>,
-    all: usize,
-    begun: BTreeSet<(String, String)>,
+    total_steps: usize,
+    started: BTreeSet<(String, String)>,
     done: BTreeSet<(String, String)>,
     failed: BTreeMap<String, String>,
     /// IDs of created objects that are not in the ledger yet.
-    made: Vec<(String, String)>,
+    created: Vec<(String, String)>,
 }
 
-impl<'f> Followed<'f> {
-    pub(super) fn new(work: &'f Work<'f>, prepared: &Prepared, all: usize) -> Self {
+impl<'f> ApplyTracker<'f> {
+    pub(super) fn new(work: &'f ModuleExecutor<'f>, prepared: &PreparedModule, all: usize) -> Self {
         Self {
             ledger: work.run.ledger,
             spent: work.run.spent,
-            tell: work.run.progress,
-            work,
+            progress: work.run.progress,
+            executor: work,
             plan: Some(prepared.plan.0.clone()),
-            all,
-            begun: BTreeSet::new(),
+            total_steps: all,
+            started: BTreeSet::new(),
             done: BTreeSet::new(),
             failed: BTreeMap::new(),
-            made: Vec::new(),
+            created: Vec::new(),
         }
     }
 
     /// Handles an event. `None` means that the program is idle.
-    pub(super) fn event(&mut self, event: Option<Event>) {
-        let Some(event) = event else { return self.note() };
+    pub(super) fn on_event(&mut self, event: Option<Event>) {
+        let Some(event) = event else { return self.flush_created() };
         if let Some(diagnostic) = event.diagnostic.filter(|one| one.is_error()) {
             if !diagnostic.address.is_empty() {
                 self.failed.entry(diagnostic.address.clone()).or_insert_with(|| diagnostic.line());
@@ -77,22 +77,25 @@ impl<'f> Followed<'f> {
                     // The file contains secrets, and the program has read it by now.
                     let _gone = std::fs::remove_file(plan);
                 }
-                let at = self.begun.len() + 1;
-                (self.tell)(&format!("{} {} ({at} of {})", hook.action, key.0, self.all));
-                self.begun.insert(key);
+                let at = self.started.len() + 1;
+                (self.progress)(&format!(
+                    "{} {} ({at} of {})",
+                    hook.action, key.0, self.total_steps
+                ));
+                self.started.insert(key);
             }
             "apply_progress" => {
                 let time = hook.elapsed_seconds;
-                (self.tell)(&format!("{} {} for {time} s", hook.action, key.0));
+                (self.progress)(&format!("{} {} for {time} s", hook.action, key.0));
             }
             "apply_complete" => {
                 if let Some(id) = hook.id().filter(|_| hook.action == "create") {
                     let item = resource(&hook.resource.resource_type, &key.0).id();
-                    self.made.push((item.to_string(), id.to_owned()));
+                    self.created.push((item.to_string(), id.to_owned()));
                 }
                 self.done.insert(key);
-                if self.made.len() >= MOST {
-                    self.note();
+                if self.created.len() >= MAX_BUFFERED_IDS {
+                    self.flush_created();
                 }
             }
             "apply_errored" => {
@@ -103,34 +106,34 @@ impl<'f> Followed<'f> {
     }
 
     /// Writes the buffered IDs to the ledger. Interrupts the program if that fails.
-    fn note(&mut self) {
-        if self.made.is_empty() {
+    fn flush_created(&mut self) {
+        if self.created.is_empty() {
             return;
         }
-        let made = std::mem::take(&mut self.made);
-        if self.ledger.made(self.spent, &made).is_err() {
-            self.work.target.interrupted.store(true, Ordering::SeqCst);
+        let made = std::mem::take(&mut self.created);
+        if self.ledger.record_created(self.spent, &made).is_err() {
+            self.executor.target.interrupted.store(true, Ordering::SeqCst);
         }
     }
 
     /// Flushes the remaining IDs after the program exits.
-    pub(super) fn end(&mut self) {
-        self.note();
+    pub(super) fn finish(&mut self) {
+        self.flush_created();
     }
 
     /// Whether any action started.
-    pub(super) fn has_begun(&self) -> bool {
-        !self.begun.is_empty()
+    pub(super) fn any_started(&self) -> bool {
+        !self.started.is_empty()
     }
 
     /// Whether any action completed.
-    pub(super) fn has_done(&self) -> bool {
+    pub(super) fn any_completed(&self) -> bool {
         !self.done.is_empty()
     }
 
     /// Returns a change's outcome. State-only changes count as not started: the state is saved
     /// last.
-    pub(super) fn fate(&self, change: &Change) -> Fate {
+    pub(super) fn outcome(&self, change: &Change) -> ChangeOutcome {
         let address = address_of(&change.id).unwrap_or_default();
         let address = address.split(DEPOSED).next().unwrap_or_default().to_owned();
         let is = |all: &BTreeSet<(String, String)>, step: &Step| {
@@ -142,17 +145,17 @@ impl<'f> Followed<'f> {
             all.contains(&(address.clone(), action.to_owned()))
         };
         if let Some(why) = self.failed.get(&address) {
-            return Fate::Failed(why.clone());
+            return ChangeOutcome::Failed(why.clone());
         }
         if change.actions.iter().all(|step| is(&self.done, step)) {
-            return Fate::Done;
+            return ChangeOutcome::Done;
         }
-        if change.actions.iter().any(|step| is(&self.begun, step) && !is(&self.done, step)) {
-            return Fate::Unknown;
+        if change.actions.iter().any(|step| is(&self.started, step) && !is(&self.done, step)) {
+            return ChangeOutcome::Unknown;
         }
         match change.actions.iter().any(|step| is(&self.done, step)) {
-            true => Fate::Failed("it was begun, and not brought to its end".to_owned()),
-            false => Fate::Untouched,
+            true => ChangeOutcome::Failed("it was begun, and not brought to its end".to_owned()),
+            false => ChangeOutcome::Untouched,
         }
     }
 }

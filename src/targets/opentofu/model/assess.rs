@@ -10,12 +10,13 @@ use crate::document::ids::ResourceId;
 use crate::document::root_module::{
     CHECK, EXTERNAL, OUTPUT, PlannedChange, RootModule, address_of,
 };
-use crate::objects::assessment::{Assessment, Case};
+use crate::objects::assessment::{Assessment, ChangeView};
 use crate::objects::class::rule_context::Findings;
-use crate::targets::opentofu::resource_types::{self, Holds};
+use crate::targets::opentofu::resource_types::{self, StoredContent};
 
 /// Attributes that identify an object outside the state.
-const NAMES: [&str; 7] = ["arn", "bucket", "fqdn", "id", "identifier", "name", "self_link"];
+const IDENTIFYING_ATTRIBUTES: [&str; 7] =
+    ["arn", "bucket", "fqdn", "id", "identifier", "name", "self_link"];
 
 /// Whether a change may interrupt a resource, which makes its dependents relevant.
 pub(crate) fn may_interrupt(kind: &str, planned: &PlannedChange) -> bool {
@@ -24,7 +25,7 @@ pub(crate) fn may_interrupt(kind: &str, planned: &PlannedChange) -> bool {
 }
 
 /// Rule inputs shared by all changes.
-struct Around<'m> {
+struct ModuleRuleContext<'m> {
     module: &'m RootModule,
     planned: BTreeMap<&'m ResourceId, &'m PlannedChange>,
     unpinned: BTreeSet<&'m str>,
@@ -33,19 +34,20 @@ struct Around<'m> {
 }
 
 /// Returns the module's facts and an assessment of each change, in the order of `cases`.
-pub(super) fn judge(
-    cases: &[Case<'_>],
+pub(super) fn assess_changes(
+    cases: &[ChangeView<'_>],
     module: &RootModule,
     program: &str,
 ) -> (Facts, Vec<Assessment>) {
-    let around = Around {
+    let around = ModuleRuleContext {
         module,
         planned: module.planned.iter().map(|one| (&one.resource, one)).collect(),
-        unpinned: files::unpinned(module),
-        overridden: files::overridden(module, program),
-        renamed: renamed(cases),
+        unpinned: files::unpinned_modules(module),
+        overridden: files::overridden_modules(module, program),
+        renamed: find_renamed(cases),
     };
-    let judgements: Vec<Assessment> = cases.iter().map(|case| judge_one(case, &around)).collect();
+    let judgements: Vec<Assessment> =
+        cases.iter().map(|case| assess_change(case, &around)).collect();
     let mut edges = BTreeSet::new();
     for (case, judged) in cases.iter().zip(&judgements) {
         let dependents =
@@ -62,7 +64,7 @@ pub(super) fn judge(
     (Facts { edges: edges.into_iter().collect(), ..Facts::default() }, judgements)
 }
 
-fn judge_one(case: &Case<'_>, around: &Around<'_>) -> Assessment {
+fn assess_change(case: &ChangeView<'_>, around: &ModuleRuleContext<'_>) -> Assessment {
     let Some(planned) = around.planned.get(&case.id) else { return Assessment::unknown() };
     let mut out = Findings::default();
     match case.resource.kind.as_str() {
@@ -73,8 +75,8 @@ fn judge_one(case: &Case<'_>, around: &Around<'_>) -> Assessment {
             out.flag(Flag::RunsCommands, "module.external", says);
         }
         _ => {
-            lifecycle(case, planned, around.module, &mut out);
-            code(case, planned, around, &mut out);
+            check_lifecycle(case, planned, around.module, &mut out);
+            check_code(case, planned, around, &mut out);
         }
     }
     let least = match case.actions {
@@ -95,7 +97,12 @@ fn judge_one(case: &Case<'_>, around: &Around<'_>) -> Assessment {
 }
 
 /// Classifies a change by its actions.
-fn lifecycle(case: &Case<'_>, planned: &PlannedChange, module: &RootModule, out: &mut Findings) {
+fn check_lifecycle(
+    case: &ChangeView<'_>,
+    planned: &PlannedChange,
+    module: &RootModule,
+    out: &mut Findings,
+) {
     let sure = Certainty::Certain;
     if planned.forgets() {
         out.flag(Flag::Forgets, "module.forgotten", "stays, and nothing manages it any more");
@@ -117,11 +124,11 @@ fn lifecycle(case: &Case<'_>, planned: &PlannedChange, module: &RootModule, out:
             let stops = changed.iter().find(|one| {
                 one.segments
                     .first()
-                    .is_some_and(|name| resource_types::restarts(&case.resource.kind, name))
+                    .is_some_and(|name| resource_types::causes_restart(&case.resource.kind, name))
             });
             if let Some(one) = stops {
                 let says = "stops while this is changed";
-                out.at(
+                out.add_at(
                     &one.pointer,
                     Class::Disruptive,
                     Certainty::Possible,
@@ -130,13 +137,15 @@ fn lifecycle(case: &Case<'_>, planned: &PlannedChange, module: &RootModule, out:
                 );
             }
         }
-        _ => gone(case, planned, module, out),
+        _ => check_deletion(case, planned, module, out),
     }
     for one in &case.difference.changed {
         let [name] = one.segments.as_slice() else { continue };
         let is = |side: Option<&Value>, on: bool| side.and_then(Value::as_bool) == Some(on);
-        let off = resource_types::protects(name) && is(one.before, true) && !is(one.after, true);
-        let lost = resource_types::gives_up(name) && is(one.after, true) && !is(one.before, true);
+        let off =
+            resource_types::is_protection(name) && is(one.before, true) && !is(one.after, true);
+        let lost =
+            resource_types::allows_data_loss(name) && is(one.after, true) && !is(one.before, true);
         if off || lost {
             out.flag(Flag::GuardRemoved, "module.protection", "loses a protection");
         }
@@ -144,28 +153,35 @@ fn lifecycle(case: &Case<'_>, planned: &PlannedChange, module: &RootModule, out:
 }
 
 /// Classifies a deletion or replacement.
-fn gone(case: &Case<'_>, planned: &PlannedChange, module: &RootModule, out: &mut Findings) {
+fn check_deletion(
+    case: &ChangeView<'_>,
+    planned: &PlannedChange,
+    module: &RootModule,
+    out: &mut Findings,
+) {
     let replaced = case.actions.len() > 1;
     let kind = &case.resource.kind;
-    let kept = resource_types::kept(case.before);
+    let kept = resource_types::retention_reason(case.before);
     let lost = if replaced { "is recreated, and empty" } else { "loses what it stores" };
-    match (resource_types::holds(kind), kept) {
-        (Holds::Data | Holds::Unknown, Some(says)) => {
+    match (resource_types::stored_content(kind), kept) {
+        (StoredContent::Data | StoredContent::Unknown, Some(says)) => {
             out.add(Class::DataLoss, Certainty::Possible, "module.kept", says);
         }
-        (Holds::Data, None) => out.add(Class::DataLoss, Certainty::Certain, "module.data", lost),
-        (Holds::Unknown, None) if module.holds.contains_key(kind) => {
+        (StoredContent::Data, None) => {
+            out.add(Class::DataLoss, Certainty::Certain, "module.data", lost)
+        }
+        (StoredContent::Unknown, None) if module.holds.contains_key(kind) => {
             out.add(Class::DataLoss, Certainty::Certain, "module.schema", lost);
         }
-        (Holds::Unknown, None) => {
+        (StoredContent::Unknown, None) => {
             let says = "may lose what it stores: no table has its type";
             out.add(Class::DataLoss, Certainty::Unknown, "module.unknown", says);
         }
-        (Holds::Nothing, _) if replaced && planned.creates_first() => {
+        (StoredContent::Nothing, _) if replaced && planned.creates_first() => {
             let says = "is recreated; the new one is there first";
             out.add(Class::Disruptive, Certainty::Certain, "module.replaced", says);
         }
-        (Holds::Nothing, _) => {
+        (StoredContent::Nothing, _) => {
             let says = if replaced { "is recreated" } else { "others cannot use it any more" };
             out.add(Class::Outage, Certainty::Certain, "module.gone", says);
         }
@@ -173,17 +189,22 @@ fn gone(case: &Case<'_>, planned: &PlannedChange, module: &RootModule, out: &mut
 }
 
 /// Flags the code that runs for a change, and where it comes from.
-fn code(case: &Case<'_>, planned: &PlannedChange, around: &Around<'_>, out: &mut Findings) {
+fn check_code(
+    case: &ChangeView<'_>,
+    planned: &PlannedChange,
+    around: &ModuleRuleContext<'_>,
+    out: &mut Findings,
+) {
     if case.actions.is_empty() {
         return;
     }
     let address = address_of(&case.id).unwrap_or_default();
     let made = case.actions != [Step::Update];
-    if made && around.module.commands.contains(&files::without_keys(&address)) {
+    if made && around.module.commands.contains(&files::strip_instance_keys(&address)) {
         let says = "runs programs on this machine or another one";
         out.flag(Flag::RunsCommands, "module.provisioner", says);
     }
-    let modules = files::modules_of(&address);
+    let modules = files::enclosing_modules(&address);
     if modules.iter().any(|name| around.unpinned.contains(name.as_str())) {
         out.flag(Flag::UnpinnedModule, "module.unpinned", "its module has no fixed commit");
     }
@@ -210,13 +231,13 @@ fn code(case: &Case<'_>, planned: &PlannedChange, around: &Around<'_>, out: &mut
 }
 
 /// Finds objects of the same type and name that are deleted at one address and created at another.
-fn renamed(cases: &[Case<'_>]) -> BTreeSet<ResourceId> {
-    let named = |case: &Case<'_>, object: &Value| -> Vec<(String, &'static str, String)> {
+fn find_renamed(cases: &[ChangeView<'_>]) -> BTreeSet<ResourceId> {
+    let named = |case: &ChangeView<'_>, object: &Value| -> Vec<(String, &'static str, String)> {
         let of = |name: &'static str| {
             let text = object.get(name)?.as_str().filter(|text| !text.is_empty())?;
             Some((case.resource.kind.clone(), name, text.to_owned()))
         };
-        NAMES.into_iter().filter_map(of).collect()
+        IDENTIFYING_ATTRIBUTES.into_iter().filter_map(of).collect()
     };
     let side = |step: Step| cases.iter().filter(move |case| case.actions == [step]);
     let mut comes: BTreeMap<_, Vec<&ResourceId>> = BTreeMap::new();

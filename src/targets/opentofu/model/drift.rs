@@ -12,30 +12,33 @@ use crate::manifest::object;
 pub(super) fn differences(planned: &Effect, now: &Effect) -> Vec<String> {
     let mut found = Vec::new();
     let (Some(was), Some(is)) = (&planned.module, &now.module) else { return found };
-    state(&planned.target, &now.target, &mut found);
-    of_code(was, is, &mut found);
+    compare_lineage(&planned.target, &now.target, &mut found);
+    compare_code(was, is, &mut found);
     let ids = |effect: &Effect| -> BTreeSet<ResourceId> {
         effect.changes.iter().map(|change| change.id.clone()).collect()
     };
     let (then, later) = (ids(planned), ids(now));
     for id in later.difference(&then) {
-        found.push(format!("{} would change too, and would not when planned", object::words(id)));
+        found.push(format!(
+            "{} would change too, and would not when planned",
+            object::display_id(id)
+        ));
     }
     for id in then.difference(&later) {
-        found.push(format!("{} would not change any more", object::words(id)));
+        found.push(format!("{} would not change any more", object::display_id(id)));
     }
     for (one, other) in was.planned.iter().filter_map(|one| {
         let other = is.planned.iter().find(|other| other.resource == one.resource)?;
         (one.actions != other.actions).then_some((one, other))
     }) {
         let (would, was) = (other.actions.join(" and "), one.actions.join(" and "));
-        let id = object::words(&one.resource);
+        let id = object::display_id(&one.resource);
         found.push(format!("{id}: the program would {would} it, and {was} when planned"));
     }
     found
 }
 
-fn state(then: &TargetIdentity, now: &TargetIdentity, found: &mut Vec<String>) {
+fn compare_lineage(then: &TargetIdentity, now: &TargetIdentity, found: &mut Vec<String>) {
     let lineage = |target: &TargetIdentity| match target {
         TargetIdentity::Opentofu { lineage, .. } => lineage.clone(),
         TargetIdentity::Directory { .. }
@@ -54,29 +57,29 @@ fn state(then: &TargetIdentity, now: &TargetIdentity, found: &mut Vec<String>) {
 pub(crate) fn changed_code(planned: &Effect, now: &Effect) -> Vec<String> {
     let mut found = Vec::new();
     if let (Some(was), Some(is)) = (&planned.module, &now.module) {
-        of_code(was, is, &mut found);
+        compare_code(was, is, &mut found);
     }
     found
 }
 
-fn of_code(was: &RootModule, is: &RootModule, found: &mut Vec<String>) {
+fn compare_code(was: &RootModule, is: &RootModule, found: &mut Vec<String>) {
     if was.version != is.version {
         found.push(format!(
             "the program is version {}, was {} when planned",
             is.version, was.version
         ));
     }
-    each(&was.files, &is.files, found, ToString::to_string);
-    each(&was.modules, &is.modules, found, |name| format!("module {name}"));
-    each(&was.providers, &is.providers, found, |name| format!("provider {name}"));
-    each(&was.variables, &is.variables, found, |name| format!("variable {name}"));
+    compare_entries(&was.files, &is.files, found, ToString::to_string);
+    compare_entries(&was.modules, &is.modules, found, |name| format!("module {name}"));
+    compare_entries(&was.providers, &is.providers, found, |name| format!("provider {name}"));
+    compare_entries(&was.variables, &is.variables, found, |name| format!("variable {name}"));
     if was.backend != is.backend {
         found.push("the backend has other settings than when planned".to_owned());
     }
 }
 
 /// Reports every entry that was added, removed or changed.
-fn each<K: Ord + Display, V: PartialEq>(
+fn compare_entries<K: Ord + Display, V: PartialEq>(
     was: &BTreeMap<K, V>,
     is: &BTreeMap<K, V>,
     found: &mut Vec<String>,

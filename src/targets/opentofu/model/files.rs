@@ -6,7 +6,7 @@ use crate::document::root_module::{ModuleSource, RootModule};
 
 /// The names of the modules in an address, outermost first. For
 /// `module.web["a"].module.db.aws_instance.x` they are `web` and `web.db`.
-pub(super) fn modules_of(address: &str) -> Vec<String> {
+pub(super) fn enclosing_modules(address: &str) -> Vec<String> {
     let mut found: Vec<String> = Vec::new();
     let mut rest = address;
     while let Some(after) = rest.strip_prefix("module.") {
@@ -16,13 +16,13 @@ pub(super) fn modules_of(address: &str) -> Vec<String> {
             Some(outer) => format!("{outer}.{name}"),
             None => name.to_owned(),
         });
-        rest = after_key(more).trim_start_matches('.');
+        rest = skip_instance_key(more).trim_start_matches('.');
     }
     found
 }
 
 /// Skips a leading instance key, which may contain any character in quotes.
-fn after_key(text: &str) -> &str {
+fn skip_instance_key(text: &str) -> &str {
     let Some(inner) = text.strip_prefix('[') else { return text };
     let (mut quoted, mut escaped) = (false, false);
     for (at, letter) in inner.char_indices() {
@@ -38,12 +38,12 @@ fn after_key(text: &str) -> &str {
 }
 
 /// Strips instance keys, giving the address as written in the configuration.
-pub(crate) fn without_keys(address: &str) -> String {
+pub(crate) fn strip_instance_keys(address: &str) -> String {
     let (mut out, mut rest) = (String::new(), address);
     while let Some(start) = rest.find('[') {
         let (before, key) = rest.split_at(start);
         out.push_str(before);
-        rest = after_key(key);
+        rest = skip_instance_key(key);
     }
     out + rest
 }
@@ -58,13 +58,13 @@ fn is_pinned(module: &ModuleSource) -> bool {
 }
 
 /// External modules whose source is not pinned to a commit.
-pub(super) fn unpinned(module: &RootModule) -> BTreeSet<&str> {
+pub(super) fn unpinned_modules(module: &RootModule) -> BTreeSet<&str> {
     let all = module.modules.iter().filter(|(_, source)| !is_pinned(source));
     all.map(|(name, _)| name.as_str()).collect()
 }
 
 /// Modules in which one file overrides another. The root module has the empty name.
-pub(super) fn overridden<'m>(module: &'m RootModule, program: &str) -> BTreeSet<&'m str> {
+pub(super) fn overridden_modules<'m>(module: &'m RootModule, program: &str) -> BTreeSet<&'m str> {
     let own = module.folders.iter().filter(|(_, folder)| has_override(module, folder, program));
     own.map(|(name, _)| name.as_str()).collect()
 }
@@ -92,9 +92,9 @@ mod tests {
     #[test]
     fn an_address_is_read_whatever_its_keys_hold() {
         let address = "module.web[\"a.b]\\\"[\"].module.db[0].aws_instance.x[\"module.y\"]";
-        assert_eq!(modules_of(address), ["web", "web.db"]);
-        assert_eq!(without_keys(address), "module.web.module.db.aws_instance.x");
-        assert_eq!(modules_of("aws_instance.module"), [""; 0]);
+        assert_eq!(enclosing_modules(address), ["web", "web.db"]);
+        assert_eq!(strip_instance_keys(address), "module.web.module.db.aws_instance.x");
+        assert_eq!(enclosing_modules("aws_instance.module"), [""; 0]);
     }
 
     #[test]

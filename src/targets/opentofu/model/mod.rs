@@ -10,17 +10,17 @@ mod validate;
 
 use crate::document::effect::{Effect, Facts, TargetIdentity};
 use crate::document::ids::ResourceId;
-use crate::objects::assessment::{Assessment, Case};
+use crate::objects::assessment::{Assessment, ChangeView};
 use crate::objects::observed::ObservedChange;
 use crate::objects::validate::{DeriveError, ValidatedChange};
-use crate::target::{self, Basis, Part};
+use crate::target::{self, DescriptionPart, ModelInput};
 
 #[cfg(feature = "opentofu")]
 pub(crate) use assess::may_interrupt;
 #[cfg(feature = "opentofu")]
 pub(crate) use drift::changed_code;
 #[cfg(feature = "opentofu")]
-pub(crate) use files::without_keys;
+pub(crate) use files::strip_instance_keys;
 
 /// The target model for OpenTofu and Terraform root modules.
 #[derive(Debug)]
@@ -29,11 +29,11 @@ pub struct Model;
 impl target::Model for Model {
     fn validate<'s>(
         &self,
-        basis: Basis<'_>,
+        basis: ModelInput<'_>,
         changes: &'s [ObservedChange],
     ) -> Result<Vec<ValidatedChange<'s>>, DeriveError> {
         match basis.module.filter(|_| basis.files.is_empty()) {
-            Some(module) => validate::pairs(basis.proposal, module, changes),
+            Some(module) => validate::validate_changes(basis.proposal, module, changes),
             None => Err(DeriveError::Target),
         }
     }
@@ -41,13 +41,13 @@ impl target::Model for Model {
     /// The rules need nothing but the plan's module data.
     fn assess(
         &self,
-        basis: Basis<'_>,
-        cases: &[Case<'_>],
+        basis: ModelInput<'_>,
+        cases: &[ChangeView<'_>],
         facts: Facts,
     ) -> (Facts, Vec<Assessment>) {
         match (basis.module, basis.target) {
             (Some(module), TargetIdentity::Opentofu { program, .. }) => {
-                assess::judge(cases, module, program)
+                assess::assess_changes(cases, module, program)
             }
             _ => (facts, cases.iter().map(|_| Assessment::unknown()).collect()),
         }
@@ -55,30 +55,30 @@ impl target::Model for Model {
 
     /// Returns a single wave, because the program orders the changes itself.
     fn order(&self, changes: &[ValidatedChange<'_>]) -> Result<Vec<Vec<ResourceId>>, DeriveError> {
-        Ok(ValidatedChange::at_once(changes))
+        Ok(ValidatedChange::single_wave(changes))
     }
 
     fn differences(&self, planned: &Effect, now: &Effect) -> Vec<String> {
         drift::differences(planned, now)
     }
 
-    fn describe(&self, target: &TargetIdentity) -> Vec<Part> {
+    fn describe(&self, target: &TargetIdentity) -> Vec<DescriptionPart> {
         let TargetIdentity::Opentofu { program, path, workspace, lineage } = target else {
             return Vec::new();
         };
         let mut parts = vec![
-            Part::name(program),
-            Part::words(", module "),
-            Part::name(path),
-            Part::words(if lineage.is_empty() { " (no state yet)" } else { "" }),
+            DescriptionPart::name(program),
+            DescriptionPart::text(", module "),
+            DescriptionPart::name(path),
+            DescriptionPart::text(if lineage.is_empty() { " (no state yet)" } else { "" }),
         ];
         if workspace != "default" {
-            parts.extend([Part::words(", workspace "), Part::name(workspace)]);
+            parts.extend([DescriptionPart::text(", workspace "), DescriptionPart::name(workspace)]);
         }
         parts
     }
 
-    fn item(&self) -> &'static str {
+    fn item_noun(&self) -> &'static str {
         "resource"
     }
 }

@@ -12,29 +12,32 @@ use crate::manifest::object;
 
 /// The progress of one approved change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Progress {
+pub(crate) enum ChangeProgress {
     /// The change is complete.
     Done,
     /// All or part of the change remains to be applied.
-    ToDo,
+    Pending,
     /// The object was created with this ID but is missing from the state.
-    Forgotten(String),
+    Orphaned(String),
     /// The object matches neither its old nor its approved state, or the new plan differs.
-    Other(String),
+    Diverged(String),
 }
 
 /// The current state of the module.
-pub(crate) struct Now<'n> {
+pub(crate) struct LiveModule<'n> {
     /// What a new plan would do.
     pub(crate) effect: &'n Effect,
     /// The objects in the state, masked.
     pub(crate) live: &'n BTreeMap<ResourceId, Value>,
     /// The IDs of objects created by earlier attempts, according to the journal.
-    pub(crate) made: &'n BTreeMap<ResourceId, String>,
+    pub(crate) created: &'n BTreeMap<ResourceId, String>,
 }
 
 /// Compares the approved changes with a new plan. Unapproved changes are listed last.
-pub(crate) fn remaining(approved: &Effect, now: &Now<'_>) -> Vec<(ResourceId, Progress)> {
+pub(crate) fn compare_with_approved(
+    approved: &Effect,
+    now: &LiveModule<'_>,
+) -> Vec<(ResourceId, ChangeProgress)> {
     let planned = |module: &Option<RootModule>| -> BTreeMap<ResourceId, PlannedChange> {
         let all = module.iter().flat_map(|module| &module.planned);
         all.map(|one| (one.resource.clone(), one.clone())).collect()
@@ -48,12 +51,16 @@ pub(crate) fn remaining(approved: &Effect, now: &Now<'_>) -> Vec<(ResourceId, Pr
         let progress = match (other, was.get(&change.id), is.get(&change.id)) {
             // Outputs derive from the other changes and are known once those are done.
             _ if change.id.kind == OUTPUT => match other {
-                Some(_) => Progress::ToDo,
-                None => Progress::Done,
+                Some(_) => ChangeProgress::Pending,
+                None => ChangeProgress::Done,
             },
-            (None, _, _) => settled(change, now.live.get(&change.id)),
-            (Some(other), Some(was), Some(is)) => open(change, other, (was, is), now.made),
-            (Some(_), _, _) => Progress::Other("nothing says what is done with it".to_owned()),
+            (None, _, _) => check_completed(change, now.live.get(&change.id)),
+            (Some(other), Some(was), Some(is)) => {
+                check_pending(change, other, (was, is), now.created)
+            }
+            (Some(_), _, _) => {
+                ChangeProgress::Diverged("nothing says what is done with it".to_owned())
+            }
         };
         found.push((change.id.clone(), progress));
     }
@@ -61,13 +68,14 @@ pub(crate) fn remaining(approved: &Effect, now: &Now<'_>) -> Vec<(ResourceId, Pr
         if let Some(new) = replaced_by(id, change, &was, approved) {
             let replaced = found.iter_mut().filter(|(id, _)| *id == new);
             replaced.for_each(|(_, progress)| {
-                if *progress == Progress::Done {
-                    *progress = Progress::ToDo;
+                if *progress == ChangeProgress::Done {
+                    *progress = ChangeProgress::Pending;
                 }
             });
         } else if !change.actions.is_empty() {
-            let what = format!("{} would change, and no approved plan says so", object::words(id));
-            found.push((id.clone(), Progress::Other(what)));
+            let what =
+                format!("{} would change, and no approved plan says so", object::display_id(id));
+            found.push((id.clone(), ChangeProgress::Diverged(what)));
         }
     }
     found
@@ -75,26 +83,26 @@ pub(crate) fn remaining(approved: &Effect, now: &Now<'_>) -> Vec<(ResourceId, Pr
 
 /// Checks a change that the new plan omits: the module is unchanged and needs nothing more for it.
 /// Values are not compared, because some providers store different values than they planned.
-fn settled(change: &Change, live: Option<&Value>) -> Progress {
+fn check_completed(change: &Change, live: Option<&Value>) -> ChangeProgress {
     match live.is_some() != change.after.is_null() || change.actions.is_empty() {
-        true => Progress::Done,
-        false => Progress::Other("it is neither as it was nor as approved".to_owned()),
+        true => ChangeProgress::Done,
+        false => ChangeProgress::Diverged("it is neither as it was nor as approved".to_owned()),
     }
 }
 
 /// Checks a change that the new plan still contains.
-fn open(
+fn check_pending(
     change: &Change,
     now: &Change,
     (was, is): (&PlannedChange, &PlannedChange),
     made: &BTreeMap<ResourceId, String>,
-) -> Progress {
+) -> ChangeProgress {
     if is.reason == "replace_because_tainted" && was.reason != is.reason {
-        return Progress::Other(
+        return ChangeProgress::Diverged(
             "it was made and failed afterwards, and would be replaced".to_owned(),
         );
     }
-    let same = is_within(&change.after, &now.after, &change.unknown);
+    let same = matches_approved(&change.after, &now.after, &change.unknown);
     // In a delete-then-create replacement, the old object may already be gone.
     let half = was.actions == ["delete", "create"] && is.actions == ["create"];
     let creates = is.actions == ["create"];
@@ -102,12 +110,12 @@ fn open(
         && same
         && let Some(id) = made.get(&change.id)
     {
-        return Progress::Forgotten(id.clone());
+        return ChangeProgress::Orphaned(id.clone());
     }
     if same && (half || (is.actions == was.actions && now.before == change.before)) {
-        return Progress::ToDo;
+        return ChangeProgress::Pending;
     }
-    Progress::Other(match is.actions == was.actions {
+    ChangeProgress::Diverged(match is.actions == was.actions {
         true => "it is not as it was when planned".to_owned(),
         false => format!("the program would {} it now", is.actions.join(" and ")),
     })
@@ -131,17 +139,21 @@ fn replaced_by(
 pub(crate) const DEPOSED: &str = " deposed ";
 
 /// Whether an object matches the approved one. Unknown paths may have any value.
-pub(crate) fn is_within(approved: &Value, now: &Value, unknown: &[Pointer]) -> bool {
-    difference(approved, now, unknown).is_none()
+pub(crate) fn matches_approved(approved: &Value, now: &Value, unknown: &[Pointer]) -> bool {
+    first_difference(approved, now, unknown).is_none()
 }
 
 /// Returns the first path at which an object differs from the approved one, ignoring unknown paths.
-pub(crate) fn difference(approved: &Value, now: &Value, unknown: &[Pointer]) -> Option<Pointer> {
+pub(crate) fn first_difference(
+    approved: &Value,
+    now: &Value,
+    unknown: &[Pointer],
+) -> Option<Pointer> {
     let open: BTreeSet<&str> = unknown.iter().map(Pointer::as_str).collect();
-    differs(Some(approved), Some(now), &Pointer::default(), &open)
+    difference_at(Some(approved), Some(now), &Pointer::default(), &open)
 }
 
-fn differs(
+fn difference_at(
     approved: Option<&Value>,
     now: Option<&Value>,
     at: &Pointer,
@@ -155,11 +167,11 @@ fn differs(
             let names: BTreeSet<&String> = a.keys().chain(b.keys()).collect();
             names
                 .into_iter()
-                .find_map(|name| differs(a.get(name), b.get(name), &at.join(name), open))
+                .find_map(|name| difference_at(a.get(name), b.get(name), &at.join(name), open))
         }
         (Some(Value::Array(a)), Some(Value::Array(b))) if a.len() == b.len() => {
             a.iter().zip(b).enumerate().find_map(|(index, (a, b))| {
-                differs(Some(a), Some(b), &at.join(&index.to_string()), open)
+                difference_at(Some(a), Some(b), &at.join(&index.to_string()), open)
             })
         }
         (approved, now) => {
@@ -192,17 +204,17 @@ mod tests {
             json!({"name": "web", "ports": [80, null], "tags": {"a": "1"}, "none": null});
         let open: Vec<Pointer> = vec!["/id".parse().unwrap(), "/ports/1".parse().unwrap()];
         let now = json!({"id": "i-1", "name": "web", "ports": [80, 81], "tags": {"a": "1"}});
-        assert!(is_within(&approved, &now, &open));
+        assert!(matches_approved(&approved, &now, &open));
         // As a provider stores what is not set.
         let full = json!({"id": "i-1", "name": "web", "ports": [80, 81], "tags": {"a": "1"}, "none": "",
             "encrypted": false, "iops": 0, "rules": [], "labels": {}});
-        assert!(is_within(&approved, &full, &open));
+        assert!(matches_approved(&approved, &full, &open));
         for other in [
             json!({"id": "i-1", "name": "other", "ports": [80, 81], "tags": {"a": "1"}}),
             json!({"id": "i-1", "name": "web", "ports": [80], "tags": {"a": "1"}}),
             json!({"id": "i-1", "name": "web", "ports": [80, 81], "tags": {"a": "1", "b": "2"}}),
         ] {
-            assert!(!is_within(&approved, &other, &open), "{other}");
+            assert!(!matches_approved(&approved, &other, &open), "{other}");
         }
     }
 }

@@ -14,12 +14,12 @@ pub(crate) fn is_secret(name: &str, value: &Value, plain: &BTreeSet<String>) -> 
 }
 
 /// Whether a string's content looks like a secret, such as a private key or a URL with a password.
-pub(crate) fn holds_secret(text: &str) -> bool {
-    secret_text::is_in(text)
+pub(crate) fn contains_secret(text: &str) -> bool {
+    secret_text::contains_secret(text)
 }
 
 /// Returns the path of the first secret string that is not masked.
-pub(crate) fn unmasked(value: &Value, plain: &BTreeSet<String>) -> Option<Pointer> {
+pub(crate) fn find_unmasked(value: &Value, plain: &BTreeSet<String>) -> Option<Pointer> {
     search((value, &Pointer::default()), "", false, plain)
 }
 
@@ -32,7 +32,7 @@ fn search(
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) => None,
         Value::String(text) => {
-            let secret = within || is_secret(name, value, plain) || holds_secret(text);
+            let secret = within || is_secret(name, value, plain) || contains_secret(text);
             (secret && !text.is_empty() && !is_masked(value)).then(|| at.clone())
         }
         Value::Array(items) => items.iter().enumerate().find_map(|(index, item)| {

@@ -5,19 +5,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::secret_names::unmasked;
+use super::secret_names::find_unmasked;
 use crate::custody::vault::is_masked;
 use crate::document::effect::Step;
 use crate::document::ids::{Pointer, ResourceId};
 use crate::document::operation::{Action, Operation};
 use crate::document::proposal::Proposal;
 use crate::document::root_module::{PlannedChange, RootModule};
-use crate::objects::class::Difference;
+use crate::objects::class::ObjectDiff;
 use crate::objects::observed::ObservedChange;
-use crate::objects::validate::{DeriveError, ValidatedChange, wrong};
+use crate::objects::validate::{DeriveError, ValidatedChange, mismatch_error};
 
 /// Validates each change against its entry in the program's plan.
-pub(super) fn pairs<'s>(
+pub(super) fn validate_changes<'s>(
     proposal: &Proposal,
     module: &RootModule,
     changes: &'s [ObservedChange],
@@ -26,16 +26,19 @@ pub(super) fn pairs<'s>(
         return Err(DeriveError::Stack("a plan of a module has one operation".to_owned()));
     };
     if !matches!(operation.action, Action::Module(_)) {
-        return Err(wrong(operation, "a root module takes `module` alone"));
+        return Err(mismatch_error(operation, "a root module takes `module` alone"));
     }
     if !module.planned.is_sorted_by(|a, b| a.resource < b.resource) {
-        return Err(wrong(operation, "what is said of it is not in order, or stands twice"));
+        return Err(mismatch_error(
+            operation,
+            "what is said of it is not in order, or stands twice",
+        ));
     }
-    let hidden = |value: &Value| unmasked(value, &module.not_secret);
+    let hidden = |value: &Value| find_unmasked(value, &module.not_secret);
     if let Some(at) = module.variables.iter().find_map(|(name, value)| {
         hidden(&Value::Object([(name.clone(), value.clone())].into_iter().collect()))
     }) {
-        return Err(wrong(
+        return Err(mismatch_error(
             operation,
             &format!("variable {at} holds a secret value, and a plan holds masks only"),
         ));
@@ -48,24 +51,27 @@ pub(super) fn pairs<'s>(
             return Err(DeriveError::Pairing(seen.operation.clone()));
         }
         let id = seen.resource.id();
-        let planned =
-            left.remove(&id).ok_or_else(|| wrong(operation, &format!("{id} is in no plan")))?;
-        found.push(one(operation, seen, planned, module)?);
+        let planned = left
+            .remove(&id)
+            .ok_or_else(|| mismatch_error(operation, &format!("{id} is in no plan")))?;
+        found.push(validate_change(operation, seen, planned, module)?);
     }
     match left.into_keys().next() {
-        Some(id) => Err(wrong(operation, &format!("{id} changes, and the plan does not say it"))),
+        Some(id) => {
+            Err(mismatch_error(operation, &format!("{id} changes, and the plan does not say it")))
+        }
         None => Ok(found),
     }
 }
 
-fn one<'s>(
+fn validate_change<'s>(
     operation: &Operation,
     seen: &'s ObservedChange,
     planned: &PlannedChange,
     module: &RootModule,
 ) -> Result<ValidatedChange<'s>, DeriveError> {
     let id = seen.resource.id();
-    let refuse = |message: &str| Err(wrong(operation, &format!("{id}: {message}")));
+    let refuse = |message: &str| Err(mismatch_error(operation, &format!("{id}: {message}")));
     let Some(actions) = planned.steps() else { return refuse("no plan can show its actions") };
     let sides = (seen.before.is_null(), seen.after.is_null());
     let fits = match actions.as_slice() {
@@ -82,19 +88,19 @@ fn one<'s>(
     }
     let mut sensitive = BTreeSet::new();
     for object in [&seen.before, &seen.after] {
-        if let Some(at) = unmasked(object, &module.not_secret) {
+        if let Some(at) = find_unmasked(object, &module.not_secret) {
             return refuse(&format!("{at} holds a secret value, and a plan holds masks only"));
         }
-        masks(object, &Pointer::default(), &mut sensitive);
+        collect_masked_paths(object, &Pointer::default(), &mut sensitive);
     }
-    let difference = Difference::between(&seen.resource, &seen.before, &seen.after);
-    let plain = ValidatedChange::plain(operation, seen, difference.into(), actions);
+    let difference = ObjectDiff::between(&seen.resource, &seen.before, &seen.after);
+    let plain = ValidatedChange::new(operation, seen, difference.into(), actions);
     let replace_paths = seen.replace_paths.clone();
     Ok(ValidatedChange { sensitive: sensitive.into_iter().collect(), replace_paths, ..plain })
 }
 
 /// Collects the paths of all masks.
-fn masks(value: &Value, at: &Pointer, found: &mut BTreeSet<Pointer>) {
+fn collect_masked_paths(value: &Value, at: &Pointer, found: &mut BTreeSet<Pointer>) {
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
         Value::String(_) => {
@@ -104,11 +110,13 @@ fn masks(value: &Value, at: &Pointer, found: &mut BTreeSet<Pointer>) {
         }
         Value::Array(items) => {
             for (index, item) in items.iter().enumerate() {
-                masks(item, &at.join(&index.to_string()), found);
+                collect_masked_paths(item, &at.join(&index.to_string()), found);
             }
         }
         Value::Object(members) => {
-            members.iter().for_each(|(name, item)| masks(item, &at.join(name), found));
+            members
+                .iter()
+                .for_each(|(name, item)| collect_masked_paths(item, &at.join(name), found));
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::document::root_module::Backend;
 use crate::files;
 
 /// Settings that appear in a plan. All others are omitted, because they may contain credentials.
-const SHOWN: [&str; 22] = [
+const PUBLIC_SETTINGS: [&str; 22] = [
     "address",
     "bucket",
     "container_name",
@@ -39,7 +39,7 @@ const SHOWN: [&str; 22] = [
 pub(super) const REMOTE: [&str; 2] = ["cloud", "remote"];
 
 /// Reads the backend type and settings that `init` saved; `None` if the module has no backend.
-pub(super) fn noted(data: &Path) -> Option<(String, Map<String, Value>)> {
+pub(super) fn read_config(data: &Path) -> Option<(String, Map<String, Value>)> {
     let bytes = files::read_path(&data.join("terraform.tfstate"), 16 << 20).ok()?;
     let noted: Value = serde_json::from_slice(&bytes).ok()?;
     let backend = noted.get("backend")?;
@@ -50,7 +50,7 @@ pub(super) fn noted(data: &Path) -> Option<(String, Map<String, Value>)> {
 
 /// Returns the local state file and workspace folder of the module in `folder`; `None` if the
 /// backend is not local.
-pub(super) fn local(
+pub(super) fn local_state_paths(
     noted: Option<&(String, Map<String, Value>)>,
     folder: &Path,
 ) -> Option<(PathBuf, PathBuf)> {
@@ -68,14 +68,15 @@ pub(super) fn local(
 }
 
 /// Describes the backend for a plan. A local state's path is machine-specific, so it is omitted.
-pub(super) fn shown(noted: Option<&(String, Map<String, Value>)>) -> Backend {
+pub(super) fn describe(noted: Option<&(String, Map<String, Value>)>) -> Backend {
     let Some((kind, settings)) = noted.filter(|(kind, _)| kind != "local") else {
         return Backend { kind: "local".to_owned(), settings: BTreeMap::new() };
     };
-    let plain =
-        settings.iter().filter(|(name, value)| SHOWN.contains(&name.as_str()) && !value.is_null());
+    let plain = settings
+        .iter()
+        .filter(|(name, value)| PUBLIC_SETTINGS.contains(&name.as_str()) && !value.is_null());
     let without_login = |value: &Value| match value.as_str() {
-        Some(text) => Value::from(address(text)),
+        Some(text) => Value::from(strip_credentials(text)),
         None => value.clone(),
     };
     let settings = plain.map(|(name, value)| (name.clone(), without_login(value))).collect();
@@ -83,7 +84,7 @@ pub(super) fn shown(noted: Option<&(String, Map<String, Value>)>) -> Backend {
 }
 
 /// Removes the user, password and query from a URL.
-fn address(text: &str) -> String {
+fn strip_credentials(text: &str) -> String {
     let Some((scheme, rest)) = text.split_once("://") else { return text.to_owned() };
     let rest = rest.split(['?', '#']).next().unwrap_or_default();
     let (host, path) = rest.split_once('/').map_or((rest, None), |(host, path)| (host, Some(path)));
@@ -103,7 +104,7 @@ mod tests {
             "username": "user", "conn_str": "postgres://a:b@c/d", "lock_address": null,
         });
         let noted = ("http".to_owned(), settings.as_object().unwrap().clone());
-        let shown = serde_json::to_value(super::shown(Some(&noted))).unwrap();
+        let shown = serde_json::to_value(super::describe(Some(&noted))).unwrap();
         assert_eq!(
             shown,
             json!({"kind": "http", "settings": {"address": "https://state.example/shop"}})

@@ -22,7 +22,7 @@ pub(super) struct Configuration {
 
 impl Configuration {
     /// Reads `configuration`.
-    pub(super) fn of(document: &Value) -> Self {
+    pub(super) fn from_plan_json(document: &Value) -> Self {
         let mut found = Self::default();
         let Some(root) = document.pointer("/configuration/root_module") else { return found };
         for (name, variable) in
@@ -37,11 +37,11 @@ impl Configuration {
                 found.ephemeral.insert(name.clone());
             }
         }
-        found.module(root, "");
+        found.add_module(root, "");
         found
     }
 
-    fn module(&mut self, module: &Value, prefix: &str) {
+    fn add_module(&mut self, module: &Value, prefix: &str) {
         for resource in module.get("resources").and_then(Value::as_array).into_iter().flatten() {
             let text = |name: &str| resource.get(name).and_then(Value::as_str).unwrap_or_default();
             let address = format!("{prefix}{}", text("address"));
@@ -59,14 +59,14 @@ impl Configuration {
         let calls = module.get("module_calls").and_then(Value::as_object);
         for (name, call) in calls.into_iter().flatten() {
             if let Some(inner) = call.get("module") {
-                self.module(inner, &format!("{prefix}module.{name}."));
+                self.add_module(inner, &format!("{prefix}module.{name}."));
             }
         }
     }
 }
 
 /// Visits every constant in the configuration, with the name it is assigned to.
-pub(super) fn constants<'v>(
+pub(super) fn for_each_constant<'v>(
     value: &'v Value,
     name: &'v str,
     each: &mut dyn FnMut(&'v str, &'v Value),
@@ -77,11 +77,11 @@ pub(super) fn constants<'v>(
                 match member.as_str() {
                     "constant_value" | "default" => each(name, item),
                     "references" => {}
-                    other => constants(item, other, each),
+                    other => for_each_constant(item, other, each),
                 }
             }
         }
-        Value::Array(items) => items.iter().for_each(|item| constants(item, name, each)),
+        Value::Array(items) => items.iter().for_each(|item| for_each_constant(item, name, each)),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
 }

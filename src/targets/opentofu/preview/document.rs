@@ -7,17 +7,17 @@ use serde_json::{Map, Value};
 
 use super::configuration::Configuration;
 use super::error::ObserveError;
-use super::mask::{Mask, Place, union};
-use super::projection::text;
+use super::mask::{ModuleMasker, ValueLocation, merge_marks};
+use super::projection::str_field;
 use crate::custody::vault;
 use crate::document::ids::Pointer;
 use crate::document::root_module::{OUTPUT, resource};
 
 /// Fields without resource values, which are copied unchanged.
-const PLAIN: [&str; 5] =
+const METADATA_FIELDS: [&str; 5] =
     ["format_version", "terraform_version", "applyable", "complete", "errored"];
 /// Configuration fields that hold identifiers.
-const NAMES: [&str; 12] = [
+const IDENTIFIER_FIELDS: [&str; 12] = [
     "address",
     "full_name",
     "mode",
@@ -33,24 +33,24 @@ const NAMES: [&str; 12] = [
 ];
 
 /// Returns the masked document to store in a plan.
-pub(super) fn masked(
+pub(super) fn mask_plan_json(
     document: &Value,
     configuration: &Configuration,
-    mask: &Mask,
+    mask: &ModuleMasker,
 ) -> Result<Value, ObserveError> {
     let none = Value::Null;
     let mut out = Map::new();
-    for name in PLAIN {
+    for name in METADATA_FIELDS {
         out.extend(document.get(name).map(|value| (name.to_owned(), value.clone())));
     }
-    let of = View { mask };
+    let of = PlanJsonMasker { mask };
     let mut changes = Vec::new();
     let mut planned = BTreeMap::new();
     for one in document.get("resource_changes").and_then(Value::as_array).into_iter().flatten() {
         let shown = of.resource(one)?;
         if shown.get("deposed").is_none() {
             planned.insert(
-                text(one, "address").to_owned(),
+                str_field(one, "address").to_owned(),
                 shown.get("change").cloned().unwrap_or_default(),
             );
         }
@@ -62,11 +62,11 @@ pub(super) fn masked(
         document.get("output_changes").and_then(Value::as_object).into_iter().flatten()
     {
         let id = resource(OUTPUT, &format!("output.{name}")).id();
-        let place = Place {
+        let place = ValueLocation {
             name: name.clone(),
             at: Pointer::default().join("value"),
-            whole: true,
-            ..Place::of(&id)
+            keep_nulls: true,
+            ..ValueLocation::root(&id)
         };
         outputs.insert(name.clone(), of.change(one, &place)?);
     }
@@ -76,18 +76,22 @@ pub(super) fn masked(
         if configuration.ephemeral.contains(name) {
             continue;
         }
-        let id = vault::module();
+        let id = vault::module_id();
         let mark = Value::Bool(configuration.sensitive.contains(name));
-        let place =
-            Place { name: name.clone(), at: vault::variable(name), whole: true, ..Place::of(&id) };
-        let value = mask.object(one.get("value").unwrap_or(&none), &mark, &place)?;
+        let place = ValueLocation {
+            name: name.clone(),
+            at: vault::variable_pointer(name),
+            keep_nulls: true,
+            ..ValueLocation::root(&id)
+        };
+        let value = mask.mask_secrets(one.get("value").unwrap_or(&none), &mark, &place)?;
         variables.insert(name.clone(), Map::from_iter([("value".to_owned(), value)]).into());
     }
     out.insert("variables".to_owned(), variables.into());
     // `planned_values` has wrong sensitivity marks for replaced resources, so rebuild it.
     let root = document.pointer("/planned_values/root_module").unwrap_or(&none);
-    let later = rebuilt(root, &mut |one| {
-        let change = planned.get(text(one, "address"))?;
+    let later = map_resources(root, &mut |one| {
+        let change = planned.get(str_field(one, "address"))?;
         let mut shown = one.as_object()?.clone();
         shown.insert("values".to_owned(), change.get("after").cloned().unwrap_or_default());
         shown.insert(
@@ -101,12 +105,13 @@ pub(super) fn masked(
         Map::from_iter([("root_module".to_owned(), later)]).into(),
     );
     let root = document.pointer("/prior_state/values/root_module").unwrap_or(&none);
-    let read = rebuilt(root, &mut |one| {
-        (text(one, "mode") == "data").then(|| {
-            let id = resource(text(one, "type"), text(one, "address")).id();
-            let place = Place { whole: true, ..Place::of(&id) };
+    let read = map_resources(root, &mut |one| {
+        (str_field(one, "mode") == "data").then(|| {
+            let id = resource(str_field(one, "type"), str_field(one, "address")).id();
+            let place = ValueLocation { keep_nulls: true, ..ValueLocation::root(&id) };
             let marks = one.get("sensitive_values").unwrap_or(&Value::Null);
-            let values = mask.object(one.get("values").unwrap_or(&Value::Null), marks, &place)?;
+            let values =
+                mask.mask_secrets(one.get("values").unwrap_or(&Value::Null), marks, &place)?;
             let mut shown = one.as_object().cloned().unwrap_or_default();
             shown.insert("values".to_owned(), values);
             Ok(shown.into())
@@ -119,37 +124,41 @@ pub(super) fn masked(
     );
     for name in ["configuration", "checks"] {
         if let Some(value) = document.get(name) {
-            let id = vault::module();
-            let place = Place { at: Pointer::default().join(name), whole: true, ..Place::of(&id) };
+            let id = vault::module_id();
+            let place = ValueLocation {
+                at: Pointer::default().join(name),
+                keep_nulls: true,
+                ..ValueLocation::root(&id)
+            };
             out.insert(name.to_owned(), of.constants(value, &place)?);
         }
     }
     Ok(out.into())
 }
 
-struct View<'v> {
-    mask: &'v Mask,
+struct PlanJsonMasker<'v> {
+    mask: &'v ModuleMasker,
 }
 
-impl View<'_> {
+impl PlanJsonMasker<'_> {
     fn resource(&self, one: &Value) -> Result<Value, ObserveError> {
-        let id = resource(text(one, "type"), text(one, "address")).id();
+        let id = resource(str_field(one, "type"), str_field(one, "address")).id();
         let mut shown = one.as_object().cloned().unwrap_or_default();
         if let Some(change) = one.get("change") {
-            let place = Place { whole: true, ..Place::of(&id) };
+            let place = ValueLocation { keep_nulls: true, ..ValueLocation::root(&id) };
             shown.insert("change".to_owned(), self.change(change, &place)?);
         }
         Ok(shown.into())
     }
 
-    fn change(&self, change: &Value, place: &Place<'_>) -> Result<Value, ObserveError> {
+    fn change(&self, change: &Value, place: &ValueLocation<'_>) -> Result<Value, ObserveError> {
         let none = Value::Null;
         let part = |name: &str| change.get(name).unwrap_or(&none);
-        let marks = union(part("before_sensitive"), part("after_sensitive"));
+        let marks = merge_marks(part("before_sensitive"), part("after_sensitive"));
         let mut shown = change.as_object().cloned().unwrap_or_default();
         for side in ["before", "after"] {
             if let Some(value) = change.get(side) {
-                shown.insert(side.to_owned(), self.mask.object(value, &marks, place)?);
+                shown.insert(side.to_owned(), self.mask.mask_secrets(value, &marks, place)?);
             }
         }
         if let Some(Value::Array(paths)) = shown.get_mut("replace_paths") {
@@ -159,20 +168,22 @@ impl View<'_> {
     }
 
     /// Masks the configuration's constants that are assigned to secret names.
-    fn constants(&self, value: &Value, place: &Place<'_>) -> Result<Value, ObserveError> {
+    fn constants(&self, value: &Value, place: &ValueLocation<'_>) -> Result<Value, ObserveError> {
         match value {
             Value::Object(members) => {
                 let mut shown = Map::new();
                 for (name, item) in members {
                     let at = place.at.join(name);
                     let item = match name.as_str() {
-                        "constant_value" | "default" => {
-                            self.mask.object(item, &Value::Null, &Place { at, ..place.clone() })?
-                        }
-                        name if NAMES.contains(&name) => item.clone(),
+                        "constant_value" | "default" => self.mask.mask_secrets(
+                            item,
+                            &Value::Null,
+                            &ValueLocation { at, ..place.clone() },
+                        )?,
+                        name if IDENTIFIER_FIELDS.contains(&name) => item.clone(),
                         name => {
                             let name = name.to_owned();
-                            self.constants(item, &Place { at, name, ..place.clone() })?
+                            self.constants(item, &ValueLocation { at, name, ..place.clone() })?
                         }
                     };
                     shown.insert(name.clone(), item);
@@ -182,19 +193,19 @@ impl View<'_> {
             Value::Array(items) => {
                 let item = |(index, item): (usize, &Value)| {
                     let at = place.at.join(&index.to_string());
-                    self.constants(item, &Place { at, ..place.clone() })
+                    self.constants(item, &ValueLocation { at, ..place.clone() })
                 };
                 items.iter().enumerate().map(item).collect::<Result<Vec<_>, _>>().map(Value::Array)
             }
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {
-                Ok(self.mask.object(value, &Value::Null, place)?)
+                Ok(self.mask.mask_secrets(value, &Value::Null, place)?)
             }
         }
     }
 }
 
 /// Maps the resources in a module tree, dropping those for which `each` returns `None`.
-fn rebuilt(
+fn map_resources(
     module: &Value,
     each: &mut dyn FnMut(&Value) -> Option<Result<Value, ObserveError>>,
 ) -> Result<Value, ObserveError> {
@@ -205,7 +216,7 @@ fn rebuilt(
     out.insert("resources".to_owned(), resources.into());
     let mut inner = Vec::new();
     for module in list("child_modules") {
-        inner.push(rebuilt(module, each)?);
+        inner.push(map_resources(module, each)?);
     }
     if !inner.is_empty() {
         out.insert("child_modules".to_owned(), inner.into());

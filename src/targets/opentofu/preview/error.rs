@@ -11,17 +11,17 @@ use crate::error_chain;
 use crate::files::FileError;
 use crate::git::GitError;
 use crate::target::TargetError;
-use crate::targets::opentofu::client::{BUBBLEWRAP, Failure, Why};
+use crate::targets::opentofu::client::{BUBBLEWRAP, TofuError, TofuErrorKind};
 
 /// Why a module cannot produce a plan that could be applied.
 #[derive(Debug, Error)]
-pub enum Refused {
+pub enum ModuleRefusal {
     /// A provider is missing from the lock file or does not match it.
     #[error("unlocked-provider: the lock file does not have what the module needs")]
-    Unlocked(#[source] Failure),
+    Unlocked(#[source] TofuError),
     /// `prevent_destroy`, a precondition or a postcondition blocks the change.
     #[error("blocked: the module itself refuses")]
-    Blocked(#[source] Failure),
+    Blocked(#[source] TofuError),
     /// The plan covers only part of the module.
     #[error("targeted: the plan would have a part of the module only")]
     Targeted,
@@ -43,7 +43,7 @@ pub enum Refused {
     NoSandbox,
     /// The program does not run in the sandbox.
     #[error("no-sandbox: the program cannot be run apart from everything else")]
-    Sandbox(#[source] Failure),
+    Sandbox(#[source] TofuError),
     /// A path for the sandbox resolves outside the project, or is not a state file.
     #[error("no-sandbox: {path} does not lie in the project, or is no state", path = .0.display())]
     Outside(PathBuf),
@@ -98,13 +98,13 @@ pub enum ObserveError {
     Vault(#[source] Box<VaultError>),
     /// The program's output cannot be parsed.
     #[error("{0}")]
-    Answer(String),
+    InvalidOutput(String),
     /// The program failed.
     #[error("the module cannot be planned")]
-    Failure(#[source] Failure),
+    Failure(#[source] TofuError),
     /// The module cannot produce a plan that could be applied.
     #[error(transparent)]
-    Refused(Box<Refused>),
+    Refused(Box<ModuleRefusal>),
     /// The credentials do not belong to the pinned account.
     #[error("{entry} is {}, and the target is pinned to {pinned:?}", said(.found))]
     OtherAccount {
@@ -125,7 +125,7 @@ pub enum ObserveError {
     },
     /// A variable has changed in the trusted configuration since planning.
     #[error("countersign.toml gives variable {0} another value than when planned")]
-    OtherVariable(String),
+    VariableChanged(String),
 }
 
 fn said(found: &Option<String>) -> String {
@@ -144,45 +144,45 @@ impl From<VaultError> for ObserveError {
     }
 }
 
-impl From<Refused> for ObserveError {
-    fn from(refused: Refused) -> Self {
+impl From<ModuleRefusal> for ObserveError {
+    fn from(refused: ModuleRefusal) -> Self {
         Self::Refused(Box::new(refused))
     }
 }
 
 impl ObserveError {
     /// Converts a program error that has already been redacted.
-    pub(super) fn of(failure: Failure) -> Self {
+    pub(super) fn from_program_error(failure: TofuError) -> Self {
         match failure.why {
-            Why::Unlocked => Refused::Unlocked(failure).into(),
-            Why::Blocked => Refused::Blocked(failure).into(),
-            Why::Sandbox => Refused::Sandbox(failure).into(),
-            Why::Configuration
-            | Why::Locked
-            | Why::Outdated
-            | Why::Unsaved
-            | Why::Interrupted
-            | Why::Killed
-            | Why::Start => Self::Failure(failure),
+            TofuErrorKind::UnlockedProvider => ModuleRefusal::Unlocked(failure).into(),
+            TofuErrorKind::Blocked => ModuleRefusal::Blocked(failure).into(),
+            TofuErrorKind::Sandbox => ModuleRefusal::Sandbox(failure).into(),
+            TofuErrorKind::Configuration
+            | TofuErrorKind::StateLocked
+            | TofuErrorKind::StalePlan
+            | TofuErrorKind::StateNotSaved
+            | TofuErrorKind::Interrupted
+            | TofuErrorKind::Killed
+            | TofuErrorKind::Start => Self::Failure(failure),
         }
     }
 
     /// The underlying program error, if any.
-    pub(crate) fn failure(&self) -> Option<&Failure> {
+    pub(crate) fn program_error(&self) -> Option<&TofuError> {
         match self {
             Self::Failure(failure) => Some(failure),
             Self::Refused(refused) => match &**refused {
-                Refused::Unlocked(failure)
-                | Refused::Blocked(failure)
-                | Refused::Sandbox(failure) => Some(failure),
-                Refused::NoSandbox
-                | Refused::Outside(_)
-                | Refused::Targeted
-                | Refused::Deferred
-                | Refused::Unstable { .. }
-                | Refused::Bundled(_)
-                | Refused::Remote(_)
-                | Refused::Format(_) => None,
+                ModuleRefusal::Unlocked(failure)
+                | ModuleRefusal::Blocked(failure)
+                | ModuleRefusal::Sandbox(failure) => Some(failure),
+                ModuleRefusal::NoSandbox
+                | ModuleRefusal::Outside(_)
+                | ModuleRefusal::Targeted
+                | ModuleRefusal::Deferred
+                | ModuleRefusal::Unstable { .. }
+                | ModuleRefusal::Bundled(_)
+                | ModuleRefusal::Remote(_)
+                | ModuleRefusal::Format(_) => None,
             },
             Self::NoProgram(_)
             | Self::NoModule(_)
@@ -192,39 +192,39 @@ impl ObserveError {
             | Self::File(_)
             | Self::Git(_)
             | Self::Vault(_)
-            | Self::Answer(_)
+            | Self::InvalidOutput(_)
             | Self::OtherAccount { .. }
             | Self::OtherState { .. }
-            | Self::OtherVariable(_) => None,
+            | Self::VariableChanged(_) => None,
         }
     }
 }
 
 impl TargetError for ObserveError {
     fn lines(&self) -> Vec<String> {
-        match self.failure().map(|failure| failure.problems.as_slice()) {
+        match self.program_error().map(|failure| failure.problems.as_slice()) {
             Some(problems @ [_, _, ..]) => problems.to_vec(),
-            Some(_) | None => vec![error_chain::line(self)],
+            Some(_) | None => vec![error_chain::to_line(self)],
         }
     }
 
-    fn is_of_another_target(&self) -> bool {
+    fn is_target_mismatch(&self) -> bool {
         matches!(self, Self::OtherAccount { .. } | Self::OtherState { .. })
     }
 
-    fn is_of_the_state(&self) -> bool {
-        matches!(self, Self::OtherVariable(_) | Self::Operation { .. })
+    fn is_state_conflict(&self) -> bool {
+        matches!(self, Self::VariableChanged(_) | Self::Operation { .. })
     }
 
-    fn is_of_an_operation(&self) -> bool {
+    fn is_operation_error(&self) -> bool {
         matches!(self, Self::Operation { .. })
     }
 
     fn code(&self) -> Code {
         match self {
             Self::Refused(_) => Code::NotApplyable,
-            Self::Failure(failure) if failure.why == Why::Locked => Code::LockHeld,
-            Self::Failure(failure) if failure.why == Why::Outdated => Code::PlanStale,
+            Self::Failure(failure) if failure.why == TofuErrorKind::StateLocked => Code::LockHeld,
+            Self::Failure(failure) if failure.why == TofuErrorKind::StalePlan => Code::PlanStale,
             Self::Failure(_)
             | Self::NoProgram(_)
             | Self::NoModule(_)
@@ -234,16 +234,16 @@ impl TargetError for ObserveError {
             | Self::File(_)
             | Self::Git(_)
             | Self::Vault(_)
-            | Self::Answer(_)
+            | Self::InvalidOutput(_)
             | Self::OtherAccount { .. }
             | Self::OtherState { .. }
-            | Self::OtherVariable(_) => Code::Error,
+            | Self::VariableChanged(_) => Code::Error,
         }
     }
 
     fn hint(&self) -> &'static str {
         let says = |text: &str| {
-            let problems = self.failure().map(|failure| failure.problems.as_slice());
+            let problems = self.program_error().map(|failure| failure.problems.as_slice());
             problems.unwrap_or_default().iter().any(|one| one.contains(text))
         };
         match self {
@@ -256,72 +256,74 @@ impl TargetError for ObserveError {
                 "`countersign init` makes a masking key; a pipeline sets COUNTERSIGN_MASKING_KEY"
             }
             Self::Refused(refused) => match &**refused {
-                Refused::Unlocked(_) => {
+                ModuleRefusal::Unlocked(_) => {
                     "run the program's own `init` in the folder, and commit .terraform.lock.hcl; `providers lock -platform=...` adds other machines"
                 }
-                Refused::Blocked(_) => {
+                ModuleRefusal::Blocked(_) => {
                     "first remove `prevent_destroy` or the condition in a separate plan"
                 }
-                Refused::Outside(_) => {
+                ModuleRefusal::Outside(_) => {
                     "the sandbox can read only files in the project; keep the state in a shared backend"
                 }
-                Refused::NoSandbox => "install it: `apt-get install bubblewrap`",
-                Refused::Sandbox(_) => {
+                ModuleRefusal::NoSandbox => "install it: `apt-get install bubblewrap`",
+                ModuleRefusal::Sandbox(_) => {
                     "bubblewrap needs user namespaces: on Ubuntu, `sysctl kernel.apparmor_restrict_unprivileged_userns=0` allows them; the program must be the real executable, not a version manager's shim"
                 }
-                Refused::Targeted => {
+                ModuleRefusal::Targeted => {
                     "remove resource targeting; to destroy a part, remove it from the module"
                 }
-                Refused::Deferred => "apply the first part in a separate plan",
-                Refused::Unstable { .. } => {
+                ModuleRefusal::Deferred => "apply the first part in a separate plan",
+                ModuleRefusal::Unstable { .. } => {
                     "use a fixed value instead of `plantimestamp()` or the data source, or name the attribute in `ignore`"
                 }
-                Refused::Bundled(_) => {
+                ModuleRefusal::Bundled(_) => {
                     "name their folder as `providers` of the target, so that the lock file is enforced"
                 }
-                Refused::Remote(_) => {
+                ModuleRefusal::Remote(_) => {
                     "keep the state in another backend, or use the service's own approvals"
                 }
-                Refused::Format(_) => "use a version of the program that docs/opentofu.md lists",
+                ModuleRefusal::Format(_) => {
+                    "use a version of the program that docs/opentofu.md lists"
+                }
             },
             Self::Failure(failure) => match failure.why {
-                Why::Locked => {
+                TofuErrorKind::StateLocked => {
                     "wait until the other run has ended; if it crashed, release the lock with the program's `force-unlock ID`"
                 }
-                Why::Configuration if says("No value for required variable") => {
+                TofuErrorKind::Configuration if says("No value for required variable") => {
                     "set it in `variables` of the target, or in a Proposal; files that git ignores are not read"
                 }
-                Why::Configuration
+                TofuErrorKind::Configuration
                     if says("no file exists at") || says("Unreadable module directory") =>
                 {
                     "name the file or folder in `files` of the target: the program sees only what the module names"
                 }
-                Why::Configuration if failure.sandboxed => {
+                TofuErrorKind::Configuration if failure.sandboxed => {
                     "the sandbox has only the module's committed files, the network and the variables in the target's `environment`"
                 }
-                Why::Configuration if says("workspace") && says("does not exist") => {
+                TofuErrorKind::Configuration if says("workspace") && says("does not exist") => {
                     "create it first with the program's `workspace new NAME`"
                 }
-                Why::Configuration
-                | Why::Unlocked
-                | Why::Outdated
-                | Why::Unsaved
-                | Why::Blocked
-                | Why::Interrupted
-                | Why::Killed
-                | Why::Start
-                | Why::Sandbox => "",
+                TofuErrorKind::Configuration
+                | TofuErrorKind::UnlockedProvider
+                | TofuErrorKind::StalePlan
+                | TofuErrorKind::StateNotSaved
+                | TofuErrorKind::Blocked
+                | TofuErrorKind::Interrupted
+                | TofuErrorKind::Killed
+                | TofuErrorKind::Start
+                | TofuErrorKind::Sandbox => "",
             },
             Self::OtherAccount { .. } => "use the credentials of the pinned account",
             Self::OtherState { .. } => {
                 "use the backend and workspace of the pinned state, or change `lineage`"
             }
-            Self::OtherVariable(_) => "plan again",
+            Self::VariableChanged(_) => "plan again",
             Self::NoOperation
             | Self::Operation { .. }
             | Self::File(_)
             | Self::Git(_)
-            | Self::Answer(_) => "",
+            | Self::InvalidOutput(_) => "",
         }
     }
 }

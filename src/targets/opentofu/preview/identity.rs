@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 /// Returns the first pinned entry whose value is different or missing, with the actual value.
-pub(super) fn other(
+pub(super) fn find_mismatch(
     pinned: &BTreeMap<String, String>,
     prior: &Value,
 ) -> Option<(String, Option<String>)> {

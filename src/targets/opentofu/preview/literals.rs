@@ -8,7 +8,7 @@ use serde_json::Value;
 
 /// The folder that a path literal is relative to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Base {
+pub(super) enum PathBase {
     /// Either the module's folder or the working directory.
     Any,
     /// `path.module`.
@@ -22,7 +22,7 @@ pub(super) enum Base {
 pub(super) struct Literal {
     /// The attribute, variable or function that receives it; empty if there is none on its line.
     pub(super) name: String,
-    pub(super) base: Base,
+    pub(super) base: PathBase,
     /// The text up to the first unresolved interpolation.
     pub(super) text: String,
     /// Whether an unresolved interpolation follows.
@@ -30,11 +30,11 @@ pub(super) struct Literal {
 }
 
 /// Returns a file's string literals in order.
-pub(super) fn of(name: &str, text: &str) -> Vec<Literal> {
+pub(super) fn extract(name: &str, text: &str) -> Vec<Literal> {
     if name.ends_with(".json") {
         let mut found = Vec::new();
         if let Ok(value) = serde_json::from_str::<Value>(text) {
-            of_value("", &value, &mut found);
+            extract_from_json("", &value, &mut found);
         }
         return found;
     }
@@ -43,16 +43,16 @@ pub(super) fn of(name: &str, text: &str) -> Vec<Literal> {
     let mut name = String::new();
     while let Some(letter) = letters.next() {
         match letter {
-            '"' => found.push(template(&name, &mut letters)),
+            '"' => found.push(parse_string(&name, &mut letters)),
             '#' => skip_line(&mut letters),
             '/' if letters.peek() == Some(&'/') => skip_line(&mut letters),
             '/' if letters.peek() == Some(&'*') => skip_comment(&mut letters),
             '<' if letters.peek() == Some(&'<') => skip_heredoc(&mut letters),
             '\n' => name.clear(),
-            letter if is_part(letter) => {
+            letter if is_identifier_char(letter) => {
                 name.clear();
                 name.push(letter);
-                while let Some(next) = letters.next_if(|next| is_part(*next)) {
+                while let Some(next) = letters.next_if(|next| is_identifier_char(*next)) {
                     name.push(next);
                 }
             }
@@ -62,28 +62,28 @@ pub(super) fn of(name: &str, text: &str) -> Vec<Literal> {
     found
 }
 
-fn is_part(letter: char) -> bool {
+fn is_identifier_char(letter: char) -> bool {
     letter.is_alphanumeric() || matches!(letter, '_' | '-')
 }
 
-fn of_value(name: &str, value: &Value, found: &mut Vec<Literal>) {
+fn extract_from_json(name: &str, value: &Value, found: &mut Vec<Literal>) {
     match value {
         Value::String(text) => {
             let closed = format!("{}\"", text.replace('\\', "\\\\").replace('"', "\\\""));
-            found.push(template(name, &mut closed.chars().peekable()));
+            found.push(parse_string(name, &mut closed.chars().peekable()));
         }
-        Value::Array(items) => items.iter().for_each(|item| of_value(name, item, found)),
+        Value::Array(items) => items.iter().for_each(|item| extract_from_json(name, item, found)),
         Value::Object(members) => {
-            members.iter().for_each(|(name, item)| of_value(name, item, found));
+            members.iter().for_each(|(name, item)| extract_from_json(name, item, found));
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
 }
 
 /// Parses a string after its opening quote.
-fn template(name: &str, letters: &mut Peekable<Chars<'_>>) -> Literal {
+fn parse_string(name: &str, letters: &mut Peekable<Chars<'_>>) -> Literal {
     let mut found =
-        Literal { name: name.to_owned(), base: Base::Any, text: String::new(), open: false };
+        Literal { name: name.to_owned(), base: PathBase::Any, text: String::new(), open: false };
     while let Some(letter) = letters.next() {
         let mut add = |letter| {
             if !found.open {
@@ -100,10 +100,12 @@ fn template(name: &str, letters: &mut Peekable<Chars<'_>>) -> Literal {
             },
             '$' | '%' if letters.peek() == Some(&'{') => {
                 letters.next();
-                let inner = expression(letters);
+                let inner = read_interpolation(letters);
                 match inner.trim() {
-                    "path.module" if found.text.is_empty() => found.base = Base::Module,
-                    "path.root" | "path.cwd" if found.text.is_empty() => found.base = Base::Root,
+                    "path.module" if found.text.is_empty() => found.base = PathBase::Module,
+                    "path.root" | "path.cwd" if found.text.is_empty() => {
+                        found.base = PathBase::Root
+                    }
                     _ => found.open = true,
                 }
             }
@@ -114,7 +116,7 @@ fn template(name: &str, letters: &mut Peekable<Chars<'_>>) -> Literal {
 }
 
 /// Reads an interpolation after its opening brace.
-fn expression(letters: &mut Peekable<Chars<'_>>) -> String {
+fn read_interpolation(letters: &mut Peekable<Chars<'_>>) -> String {
     let (mut depth, mut text) = (1_u32, String::new());
     while let Some(letter) = letters.next() {
         match letter {
@@ -126,7 +128,7 @@ fn expression(letters: &mut Peekable<Chars<'_>>) -> String {
                 }
             }
             '"' => {
-                let _inner = template("", letters);
+                let _inner = parse_string("", letters);
             }
             _ => {}
         }
@@ -155,7 +157,7 @@ fn skip_heredoc(letters: &mut Peekable<Chars<'_>>) {
     letters.next();
     letters.next_if_eq(&'-');
     let mut end = String::new();
-    while let Some(letter) = letters.next_if(|letter| is_part(*letter)) {
+    while let Some(letter) = letters.next_if(|letter| is_identifier_char(*letter)) {
         end.push(letter);
     }
     if end.is_empty() {
@@ -193,7 +195,7 @@ mod tests {
               odd      = "a\"b${"}"}c"
             }
         "#;
-        let found = of("main.tf", text);
+        let found = extract("main.tf", text);
         let shown: Vec<_> = found
             .iter()
             .map(|one| (one.name.as_str(), one.base, one.text.as_str(), one.open))
@@ -201,20 +203,20 @@ mod tests {
         assert_eq!(
             shown,
             [
-                ("module", Base::Any, "vpc", false),
-                ("source", Base::Any, "../modules/vpc", false),
-                ("resource", Base::Any, "x", false),
-                ("resource", Base::Any, "y", false),
-                ("templatefile", Base::Module, "/tpl/", true),
-                ("a", Base::Any, "b", false),
-                ("file", Base::Root, "/run.sh", false),
-                ("password", Base::Any, "hunter2-hunter2", false),
-                ("odd", Base::Any, "a\"b", true),
+                ("module", PathBase::Any, "vpc", false),
+                ("source", PathBase::Any, "../modules/vpc", false),
+                ("resource", PathBase::Any, "x", false),
+                ("resource", PathBase::Any, "y", false),
+                ("templatefile", PathBase::Module, "/tpl/", true),
+                ("a", PathBase::Any, "b", false),
+                ("file", PathBase::Root, "/run.sh", false),
+                ("password", PathBase::Any, "hunter2-hunter2", false),
+                ("odd", PathBase::Any, "a\"b", true),
             ]
         );
         let json = r#"{"module": {"vpc": {"source": "./vpc", "file": "${path.module}/a"}}}"#;
-        let found = of("main.tf.json", json);
-        assert_eq!(found[0].base, Base::Module);
+        let found = extract("main.tf.json", json);
+        assert_eq!(found[0].base, PathBase::Module);
         assert_eq!((found[1].name.as_str(), found[1].text.as_str()), ("source", "./vpc"));
     }
 }

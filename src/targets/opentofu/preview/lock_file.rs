@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::document::root_module::Provider;
 
 /// Returns the providers by address. `bundled` means they are installed from a project folder.
-pub(super) fn providers(text: &str, bundled: bool) -> BTreeMap<String, Provider> {
+pub(super) fn parse_providers(text: &str, bundled: bool) -> BTreeMap<String, Provider> {
     let mut found: BTreeMap<String, Provider> = BTreeMap::new();
     let mut open: Option<String> = None;
     for line in text.lines().map(str::trim) {
@@ -38,7 +38,7 @@ mod tests {
     #[test]
     fn a_provider_without_a_digest_is_not_locked() {
         let text = "provider \"a/b/c\" {\n  version     = \"1.2.3\"\n  constraints = \"~> 1\"\n  hashes = [\n    \"h1:x=\",\n  ]\n}\n\nprovider \"a/b/d\" {\n  version = \"2.0.0\"\n}\n";
-        let found = providers(text, false);
+        let found = parse_providers(text, false);
         let shown: Vec<_> = found
             .iter()
             .map(|(address, one)| (address.as_str(), one.version.as_str(), one.locked))

@@ -21,9 +21,9 @@ mod sources;
 mod stability;
 mod target;
 
-pub use error::{ObserveError, Refused};
-pub use observe::survey;
-pub use target::{ModuleTarget, Prepared};
+pub use error::{ModuleRefusal, ObserveError};
+pub use observe::inspect_state;
+pub use target::{ModuleTarget, PreparedModule};
 
-pub(crate) use projection::{live, state};
-pub(crate) use secrets::{filtered, outputs};
+pub(crate) use projection::{objects_from_plan, objects_from_state};
+pub(crate) use secrets::{redact_error, redacted_outputs};

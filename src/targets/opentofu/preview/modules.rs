@@ -9,21 +9,21 @@ use super::error::ObserveError;
 use crate::document::canonical;
 use crate::document::ids::Digest;
 use crate::document::root_module::ModuleSource;
-use crate::files::{self, Folder, FoundKind};
+use crate::files::{self, Folder, RawEntryKind};
 
 /// The size limit for one file.
-const MOST: u64 = 256 << 20;
+const MAX_FILE_BYTES: u64 = 256 << 20;
 
 /// The contents of `modules.json`.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct List {
-    modules: Vec<Installed>,
+struct ModulesManifest {
+    modules: Vec<InstalledModule>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Installed {
+struct InstalledModule {
     key: String,
     #[serde(default)]
     source: String,
@@ -37,19 +37,25 @@ pub(super) type Modules = (BTreeMap<String, String>, BTreeMap<String, ModuleSour
 
 /// Lists the installed modules. `data` is `TF_DATA_DIR`, `folder` the root module's folder, and
 /// `tree` the root of the copied files.
-pub(super) fn installed(data: &Path, folder: &Path, tree: &Path) -> Result<Modules, ObserveError> {
+pub(super) fn list_installed(
+    data: &Path,
+    folder: &Path,
+    tree: &Path,
+) -> Result<Modules, ObserveError> {
     let (mut own, mut others) = Modules::default();
     let root = folder.strip_prefix(tree).unwrap_or(Path::new(""));
     own.insert(String::new(), root.to_string_lossy().trim_end_matches('/').to_owned());
     let Some(list) = files::open_folder(&data.join("modules")).ok() else {
         return Ok((own, others));
     };
-    let Some(list) = list.read_if_there("modules.json", MOST)? else { return Ok((own, others)) };
-    let list: List = serde_json::from_slice(&list).map_err(|error| {
-        ObserveError::Answer(format!("its list of modules cannot be read: {error}"))
+    let Some(list) = list.read_if_exists("modules.json", MAX_FILE_BYTES)? else {
+        return Ok((own, others));
+    };
+    let list: ModulesManifest = serde_json::from_slice(&list).map_err(|error| {
+        ObserveError::InvalidOutput(format!("its list of modules cannot be read: {error}"))
     })?;
-    for Installed { key, source, version, dir } in list.modules {
-        let place = normal(&folder.join(dir));
+    for InstalledModule { key, source, version, dir } in list.modules {
+        let place = normalize_path(&folder.join(dir));
         if let Ok(inner) = place.strip_prefix(tree) {
             if !key.is_empty() {
                 own.insert(key, inner.to_string_lossy().into_owned());
@@ -63,7 +69,7 @@ pub(super) fn installed(data: &Path, folder: &Path, tree: &Path) -> Result<Modul
         let mut list = Vec::new();
         // Do not follow symlinks: code that could write this list could also have created them.
         let package = files::open_folder(data)?.folder("modules")?.folder(&key)?;
-        digests(&package, "", &mut list)?;
+        collect_digests(&package, "", &mut list)?;
         list.sort();
         let digest = Digest::of(&canonical::to_jcs(&list).unwrap_or_default());
         others.insert(key, ModuleSource { source, version, digest });
@@ -72,7 +78,7 @@ pub(super) fn installed(data: &Path, folder: &Path, tree: &Path) -> Result<Modul
 }
 
 /// Resolves `.` and `..` without accessing the file system.
-fn normal(path: &Path) -> PathBuf {
+fn normalize_path(path: &Path) -> PathBuf {
     let mut found = PathBuf::new();
     for part in path.components() {
         match part {
@@ -87,21 +93,27 @@ fn normal(path: &Path) -> PathBuf {
 }
 
 /// Collects the path and digest of every file outside `.git`, which differs between clones.
-fn digests(folder: &Folder, prefix: &str, list: &mut Vec<[String; 2]>) -> Result<(), ObserveError> {
-    for found in folder.everything()? {
+fn collect_digests(
+    folder: &Folder,
+    prefix: &str,
+    list: &mut Vec<[String; 2]>,
+) -> Result<(), ObserveError> {
+    for found in folder.raw_entries()? {
         let path = format!("{prefix}{}", found.name);
         match found.kind {
-            FoundKind::Folder if found.name == ".git" => {}
-            FoundKind::Folder => digests(&folder.folder(&found.name)?, &format!("{path}/"), list)?,
-            FoundKind::File => {
-                let bytes = folder.read(&found.name, MOST)?;
+            RawEntryKind::Folder if found.name == ".git" => {}
+            RawEntryKind::Folder => {
+                collect_digests(&folder.folder(&found.name)?, &format!("{path}/"), list)?
+            }
+            RawEntryKind::File => {
+                let bytes = folder.read(&found.name, MAX_FILE_BYTES)?;
                 list.push([path, Digest::of(&bytes).to_string()]);
             }
-            FoundKind::Symlink => {
-                let to = folder.link_text(&found.name)?;
+            RawEntryKind::Symlink => {
+                let to = folder.read_link(&found.name)?;
                 list.push([path, format!("-> {to}")]);
             }
-            FoundKind::Other => {}
+            RawEntryKind::Other => {}
         }
     }
     Ok(())

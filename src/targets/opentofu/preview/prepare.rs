@@ -8,117 +8,125 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::backend;
-use super::error::{ObserveError as Error, Refused};
-use super::observe::Run;
+use super::error::{ModuleRefusal, ObserveError as Error};
+use super::observe::ModuleObserver;
 use super::sources::Sources;
 use crate::custody::vault;
 use crate::document::root_module::Backend;
 use crate::files;
 use crate::targets::opentofu::client::{
-    BUBBLEWRAP, Installation, Program, Room, Sandbox, command_line_settings, imports, in_path,
+    BUBBLEWRAP, Program, ProviderSource, Sandbox, WorkDir, cli_config, find_in_path, import_blocks,
     local_backend,
 };
 use crate::targets::opentofu::model::secret_names::is_secret;
 
 /// The size limit for a state file.
-const MOST_STATE: u64 = 1 << 30;
+const MAX_STATE_BYTES: u64 = 1 << 30;
 
-impl Run<'_> {
+impl ModuleObserver<'_> {
     /// Copies the sources and runs `init` to set up modules, providers and the backend.
-    pub(super) fn prepared(
+    pub(super) fn initialize(
         &self,
         sources: &Sources,
-        room: &Room,
+        room: &WorkDir,
     ) -> Result<(Program, Backend), Error> {
-        let own = self.of.project.join(self.target().path.as_str());
+        let own = self.module_target.project.join(self.target().path.as_str());
         if own.join("terraform.d/plugins").is_dir() {
-            return Err(Refused::Bundled(format!("{}/terraform.d", self.target().path)).into());
+            return Err(
+                ModuleRefusal::Bundled(format!("{}/terraform.d", self.target().path)).into()
+            );
         }
         for (path, file) in &sources.files {
             room.copy(path, &file.bytes, file.executable)?;
         }
-        let from = self.installation();
-        let cache = self.of.private.join("providers");
-        let cache_folder = files::open_private_folder_made(&cache)?;
+        let from = self.provider_source();
+        let cache = self.module_target.work_root.join("providers");
+        let cache_folder = files::open_or_create_private_folder(&cache)?;
         // Sandboxed code must not write to a cache that other runs use.
-        let cache = Some(cache.as_path()).filter(|_| !self.of.sandboxed);
-        let settings = room.put("settings", &command_line_settings(&from, cache))?;
-        let data = room.place("data");
+        let cache = Some(cache.as_path()).filter(|_| !self.module_target.sandboxed);
+        let settings = room.write_support_file("settings", &cli_config(&from, cache))?;
+        let data = room.path("data");
         let environment = self.environment(&settings, &data, room)?;
-        let interrupted = Arc::clone(&self.of.interrupted);
+        let interrupted = Arc::clone(&self.module_target.interrupted);
         let name = self.target().program.name();
-        let program = Program::find(name, environment, room.folder(), interrupted);
+        let program = Program::find(name, environment, room.module_dir(), interrupted);
         let mut program = program.ok_or(Error::NoProgram(name))?;
-        if self.of.sandboxed {
-            program = self.sandboxed(program, &from, room)?;
+        if self.module_target.sandboxed {
+            program = self.wrap_in_sandbox(program, &from, room)?;
         }
         let init = |program: &Program| {
             // The provider cache does not support concurrent installs.
             let _hold = match from {
-                Installation::Registry => Some(cache_folder.hold("lock")?),
-                Installation::Mirror(_) => None,
+                ProviderSource::Registry => Some(cache_folder.lock("lock")?),
+                ProviderSource::Mirror(_) => None,
             };
             let done = program.init(&self.target().backend);
-            done.map_err(|failure| self.failed(failure, program, None))
+            done.map_err(|failure| self.command_error(failure, program, None))
         };
         init(&program)?;
-        let noted = backend::noted(&data);
+        let noted = backend::read_config(&data);
         if let Some((kind, _)) = &noted
             && backend::REMOTE.contains(&kind.as_str())
         {
-            return Err(Refused::Remote(kind.clone()).into());
+            return Err(ModuleRefusal::Remote(kind.clone()).into());
         }
-        if let Some((state, workspaces)) = backend::local(noted.as_ref(), &own) {
-            let name = sources.free_name("countersign_override");
-            let (state, workspaces) = match self.of.sandboxed {
-                true => self.copied_state((state, workspaces), room)?,
+        if let Some((state, workspaces)) = backend::local_state_paths(noted.as_ref(), &own) {
+            let name = sources.unused_name("countersign_override");
+            let (state, workspaces) = match self.module_target.sandboxed {
+                true => self.copy_state((state, workspaces), room)?,
                 false => (state, workspaces),
             };
-            room.add(&name, &local_backend(&state, &workspaces))?;
+            room.write_module_file(&name, &local_backend(&state, &workspaces))?;
             init(&program)?;
         }
         if !self.body.import.is_empty() {
-            room.add(&sources.free_name("countersign_import"), &imports(&self.body.import))?;
+            room.write_module_file(
+                &sources.unused_name("countersign_import"),
+                &import_blocks(&self.body.import),
+            )?;
         }
-        Ok((program, backend::shown(noted.as_ref())))
+        Ok((program, backend::describe(noted.as_ref())))
     }
 
     /// Puts the program in a sandbox with read access to the filesystem mirror, if any.
-    fn sandboxed(
+    fn wrap_in_sandbox(
         &self,
         program: Program,
-        from: &Installation,
-        room: &Room,
+        from: &ProviderSource,
+        room: &WorkDir,
     ) -> Result<Program, Error> {
-        let bubblewrap = in_path(BUBBLEWRAP, &self.of.environment).ok_or(Refused::NoSandbox)?;
-        let mut sandbox = Sandbox::new(bubblewrap, room.place(""));
-        if let Installation::Mirror(place) = from
+        let bubblewrap = find_in_path(BUBBLEWRAP, &self.module_target.environment)
+            .ok_or(ModuleRefusal::NoSandbox)?;
+        let mut sandbox = Sandbox::new(bubblewrap, room.path(""));
+        if let ProviderSource::Mirror(place) = from
             && !place.starts_with("https://")
         {
             let place = Path::new(place);
             // A pull request may have put a symlink there.
-            if place.starts_with(self.of.project) && !self.is_in_project(place) {
-                return Err(Refused::Outside(place.to_owned()).into());
+            if place.starts_with(self.module_target.project) && !self.is_in_project(place) {
+                return Err(ModuleRefusal::Outside(place.to_owned()).into());
             }
-            sandbox.let_read(place);
+            sandbox.allow_read(place);
         }
-        let keys = self.of.private.parent().unwrap_or(&self.of.private);
-        program.within(sandbox, (keys, self.of.project)).map_err(|failure| self.filtered(failure))
+        let keys = self.module_target.work_root.parent().unwrap_or(&self.module_target.work_root);
+        program
+            .with_sandbox(sandbox, (keys, self.module_target.project))
+            .map_err(|failure| self.redacted_error(failure))
     }
 
     /// Whether a path resolves to a location inside the project and outside `.git`.
     fn is_in_project(&self, path: &Path) -> bool {
-        let real = (path.canonicalize().ok()).zip(self.of.project.canonicalize().ok());
+        let real = (path.canonicalize().ok()).zip(self.module_target.project.canonicalize().ok());
         let inner = real.as_ref().and_then(|(path, project)| path.strip_prefix(project).ok());
         inner.is_some_and(|path| !path.components().any(|part| part.as_os_str() == ".git"))
     }
 
     /// Copies the workspace's local state into the working directory. It must be inside the
     /// project, because the untrusted module chooses the path.
-    fn copied_state(
+    fn copy_state(
         &self,
         (state, workspaces): (PathBuf, PathBuf),
-        room: &Room,
+        room: &WorkDir,
     ) -> Result<(PathBuf, PathBuf), Error> {
         let workspace = &self.target().workspace;
         let (from, to) = match workspace.as_str() {
@@ -129,25 +137,27 @@ impl Run<'_> {
             ),
         };
         if from.exists() {
-            let outside = || Error::from(Refused::Outside(from.clone()));
+            let outside = || Error::from(ModuleRefusal::Outside(from.clone()));
             let real = from.canonicalize().ok().filter(|real| self.is_in_project(real));
-            let bytes = files::read_path(&real.ok_or_else(outside)?, MOST_STATE)?;
+            let bytes = files::read_path(&real.ok_or_else(outside)?, MAX_STATE_BYTES)?;
             let text = String::from_utf8(bytes).map_err(|_| outside())?;
             let is_state = serde_json::from_str::<Value>(&text)
                 .is_ok_and(|state| state.get("lineage").is_some_and(Value::is_string));
             if !is_state {
                 return Err(outside());
             }
-            room.put(&to, &text)?;
+            room.write_support_file(&to, &text)?;
         }
-        Ok((room.place("state/terraform.tfstate"), room.place("state/workspaces")))
+        Ok((room.path("state/terraform.tfstate"), room.path("state/workspaces")))
     }
 
-    fn installation(&self) -> Installation {
+    fn provider_source(&self) -> ProviderSource {
         match &self.target().providers {
-            None => Installation::Registry,
-            Some(place) if place.starts_with("https://") => Installation::Mirror(place.clone()),
-            Some(place) => Installation::Mirror(self.of.project.join(place).display().to_string()),
+            None => ProviderSource::Registry,
+            Some(place) if place.starts_with("https://") => ProviderSource::Mirror(place.clone()),
+            Some(place) => {
+                ProviderSource::Mirror(self.module_target.project.join(place).display().to_string())
+            }
         }
     }
 
@@ -156,18 +166,18 @@ impl Run<'_> {
         &self,
         settings: &Path,
         data: &Path,
-        room: &Room,
+        room: &WorkDir,
     ) -> Result<Vec<(OsString, OsString)>, Error> {
         let mut given: BTreeMap<OsString, OsString> = BTreeMap::new();
-        given.insert("HOME".into(), room.place("").into());
-        for (name, value) in &self.of.environment {
+        given.insert("HOME".into(), room.path("").into());
+        for (name, value) in &self.module_target.environment {
             let text = name.to_string_lossy();
-            let is_hidden = self.of.sandboxed && !Sandbox::takes(&text);
-            if name == "PATH" || (self.target().takes(&text) && !is_hidden) {
+            let is_hidden = self.module_target.sandboxed && !Sandbox::allows_variable(&text);
+            if name == "PATH" || (self.target().passes_env_var(&text) && !is_hidden) {
                 given.insert(name.clone(), value.clone());
                 let value = value.to_string_lossy();
                 if value.len() >= 8 && is_secret(&text, &Value::from(&*value), &BTreeSet::new()) {
-                    self.of.vault.seen(value.as_bytes());
+                    self.module_target.vault.register_value(value.as_bytes());
                 }
             }
         }
@@ -182,7 +192,7 @@ impl Run<'_> {
             set("TF_WORKSPACE", OsStr::new(&self.target().workspace));
         }
         for (name, value) in &self.body.variables {
-            let value = match self.secret(name, value)? {
+            let value = match self.resolve_secret(name, value)? {
                 Some(secret) => secret,
                 None => value.as_str().map_or_else(|| value.to_string(), str::to_owned),
             };
@@ -192,14 +202,25 @@ impl Run<'_> {
     }
 
     /// The value of a variable that comes from `[secrets]`.
-    pub(super) fn secret(&self, name: &str, value: &Value) -> Result<Option<String>, Error> {
+    pub(super) fn resolve_secret(
+        &self,
+        name: &str,
+        value: &Value,
+    ) -> Result<Option<String>, Error> {
         let entry = match vault::reference(value) {
             None => return Ok(None),
             Some(Ok(entry)) => entry,
-            Some(Err(error)) => return Err(self.refuse(format!("variable {name}: {error}"))),
+            Some(Err(error)) => {
+                return Err(self.operation_error(format!("variable {name}: {error}")));
+            }
         };
-        let bytes = self.of.vault.value(&entry, &vault::module(), &vault::variable(name))?;
+        let bytes = self.module_target.vault.value(
+            &entry,
+            &vault::module_id(),
+            &vault::variable_pointer(name),
+        )?;
         let text = String::from_utf8(bytes.to_vec());
-        text.map(Some).map_err(|_| self.refuse(format!("variable {name}: its secret is no text")))
+        text.map(Some)
+            .map_err(|_| self.operation_error(format!("variable {name}: its secret is no text")))
     }
 }

@@ -7,7 +7,9 @@ use serde_json::{Value, json};
 
 use super::configuration::Configuration;
 use super::error::ObserveError;
-use super::mask::{Mask, Place, mirror, pointers, union};
+use super::mask::{
+    ModuleMasker, ValueLocation, collect_marked_paths, marks_from_paths, merge_marks,
+};
 use crate::config::OpentofuTarget;
 use crate::document::effect::{Because, Change, Preview, PreviewState};
 use crate::document::ids::{Label, Pointer, ResourceId};
@@ -15,7 +17,7 @@ use crate::document::operation::ResourceRef;
 use crate::document::root_module::{CHECK, EXTERNAL, OUTPUT, PlannedChange, address_of, resource};
 use crate::objects::observed::ObservedChange;
 use crate::targets::opentofu::model::remaining::DEPOSED;
-use crate::targets::opentofu::model::{may_interrupt, without_keys};
+use crate::targets::opentofu::model::{may_interrupt, strip_instance_keys};
 
 /// The changes and dependents extracted from a JSON plan.
 #[derive(Debug, Default)]
@@ -27,57 +29,62 @@ pub(super) struct Projection {
 
 /// Returns all resources in a JSON state, including those of child modules.
 pub(super) fn resources(values: &Value) -> Vec<&Value> {
-    fn within<'v>(module: &'v Value, found: &mut Vec<&'v Value>) {
+    fn collect_resources<'v>(module: &'v Value, found: &mut Vec<&'v Value>) {
         found.extend(module.get("resources").and_then(Value::as_array).into_iter().flatten());
         for inner in module.get("child_modules").and_then(Value::as_array).into_iter().flatten() {
-            within(inner, found);
+            collect_resources(inner, found);
         }
     }
     let mut found = Vec::new();
     if let Some(root) = values.pointer("/values/root_module") {
-        within(root, &mut found);
+        collect_resources(root, &mut found);
     }
     found
 }
 
-pub(super) fn text<'v>(value: &'v Value, name: &str) -> &'v str {
+pub(super) fn str_field<'v>(value: &'v Value, name: &str) -> &'v str {
     value.get(name).and_then(Value::as_str).unwrap_or_default()
 }
 
 /// Identifies an object. A deposed object shares its successor's address, so its key is appended.
-fn named(one: &Value) -> ResourceRef {
-    let key =
-        ["deposed", "deposed_key"].iter().map(|name| text(one, name)).find(|key| !key.is_empty());
+fn resource_ref(one: &Value) -> ResourceRef {
+    let key = ["deposed", "deposed_key"]
+        .iter()
+        .map(|name| str_field(one, name))
+        .find(|key| !key.is_empty());
     let address = match key {
-        Some(key) => format!("{}{DEPOSED}{key}", text(one, "address")),
-        None => text(one, "address").to_owned(),
+        Some(key) => format!("{}{DEPOSED}{key}", str_field(one, "address")),
+        None => str_field(one, "address").to_owned(),
     };
-    resource(text(one, "type"), &address)
+    resource(str_field(one, "type"), &address)
 }
 
 /// Extracts the changes from a JSON plan.
-pub(super) fn of(
+pub(super) fn from_plan_json(
     document: &Value,
     configuration: &Configuration,
     operation: &Label,
-    (mask, target): (&Mask, &OpentofuTarget),
+    (mask, target): (&ModuleMasker, &OpentofuTarget),
 ) -> Result<Projection, ObserveError> {
     let mut found = Projection::default();
-    let of = Reader { operation, mask, target };
+    let of = PlanJsonReader { operation, mask, target };
     for one in document.get("resource_changes").and_then(Value::as_array).into_iter().flatten() {
-        of.resource(one, &mut found)?;
+        of.add_resource(one, &mut found)?;
     }
     for (name, one) in
         document.get("output_changes").and_then(Value::as_object).into_iter().flatten()
     {
-        of.output(name, one, &mut found)?;
+        of.add_output(name, one, &mut found)?;
     }
     for one in document.get("checks").and_then(Value::as_array).into_iter().flatten() {
-        of.check(one, &mut found)?;
+        of.add_failed_check(one, &mut found)?;
     }
     for address in &configuration.external {
         let same = json!({"type": "external"});
-        found.add(of.change(resource(EXTERNAL, address), (same.clone(), same)), planned(&["read"]));
+        found.add(
+            of.change(resource(EXTERNAL, address), (same.clone(), same)),
+            planned_change(&["read"]),
+        );
     }
     found.changes.sort_by_cached_key(|change| change.resource.id());
     found.planned.sort_by(|a, b| a.resource.cmp(&b.resource));
@@ -92,7 +99,7 @@ impl Projection {
     }
 }
 
-fn planned(actions: &[&str]) -> PlannedChange {
+fn planned_change(actions: &[&str]) -> PlannedChange {
     PlannedChange {
         // A placeholder that `Projection::add` replaces.
         resource: resource(OUTPUT, OUTPUT).id(),
@@ -105,42 +112,43 @@ fn planned(actions: &[&str]) -> PlannedChange {
     }
 }
 
-struct Reader<'r> {
+struct PlanJsonReader<'r> {
     operation: &'r Label,
-    mask: &'r Mask,
+    mask: &'r ModuleMasker,
     target: &'r OpentofuTarget,
 }
 
-impl Reader<'_> {
+impl PlanJsonReader<'_> {
     fn change(&self, resource: ResourceRef, (before, after): (Value, Value)) -> ObservedChange {
         let preview =
             Preview { state: PreviewState::Server, because: Because::Evaluated, by: String::new() };
-        ObservedChange::plain(self.operation, resource, (before, after), preview)
+        ObservedChange::new(self.operation, resource, (before, after), preview)
     }
 
-    fn resource(&self, one: &Value, found: &mut Projection) -> Result<(), ObserveError> {
+    fn add_resource(&self, one: &Value, found: &mut Projection) -> Result<(), ObserveError> {
         let none = Value::Null;
         let change = one.get("change").unwrap_or(&none);
         let part = |name: &str| change.get(name).unwrap_or(&none);
         let actions: Vec<&str> =
             part("actions").as_array().into_iter().flatten().filter_map(Value::as_str).collect();
         let said = PlannedChange {
-            provider: text(one, "provider_name").to_owned(),
-            reason: text(one, "action_reason").to_owned(),
-            moved_from: text(one, "previous_address").to_owned(),
-            imports: text(part("importing"), "id").to_owned(),
-            ..planned(&actions)
+            provider: str_field(one, "provider_name").to_owned(),
+            reason: str_field(one, "action_reason").to_owned(),
+            moved_from: str_field(one, "previous_address").to_owned(),
+            imports: str_field(part("importing"), "id").to_owned(),
+            ..planned_change(&actions)
         };
-        if text(one, "mode") != "managed"
+        if str_field(one, "mode") != "managed"
             || (actions == ["no-op"] && said.steps().is_some_and(|steps| steps.is_empty()))
         {
             return Ok(());
         }
-        let reference = named(one);
+        let reference = resource_ref(one);
         let id = reference.id();
-        let marks = union(part("before_sensitive"), part("after_sensitive"));
-        let mut before = self.mask.object(part("before"), &marks, &Place::of(&id))?;
-        let mut after = self.mask.object(part("after"), &marks, &Place::of(&id))?;
+        let marks = merge_marks(part("before_sensitive"), part("after_sensitive"));
+        let mut before =
+            self.mask.mask_secrets(part("before"), &marks, &ValueLocation::root(&id))?;
+        let mut after = self.mask.mask_secrets(part("after"), &marks, &ValueLocation::root(&id))?;
         if said.forgets() {
             match actions.len() {
                 // The object stays as it is.
@@ -149,15 +157,15 @@ impl Reader<'_> {
             }
         }
         let mut unknown = BTreeSet::new();
-        pointers(part("after_unknown"), &Pointer::default(), &mut unknown);
-        for ignored in self.target.ignore.get(text(one, "type")).into_iter().flatten() {
+        collect_marked_paths(part("after_unknown"), &Pointer::default(), &mut unknown);
+        for ignored in self.target.ignore.get(str_field(one, "type")).into_iter().flatten() {
             remove(&mut before, ignored);
             remove(&mut after, ignored);
             unknown.retain(|at| !at.is_within(ignored));
         }
         let paths = part("replace_paths").as_array().into_iter().flatten();
         let paths: BTreeSet<Pointer> = paths.filter_map(pointer).collect();
-        let unmarked = unmarked(change, &unknown);
+        let unmarked = no_longer_sensitive(change, &unknown);
         let seen = ObservedChange {
             unknown: unknown.into_iter().collect(),
             replace_paths: paths.into_iter().collect(),
@@ -167,7 +175,12 @@ impl Reader<'_> {
         Ok(())
     }
 
-    fn output(&self, name: &str, one: &Value, found: &mut Projection) -> Result<(), ObserveError> {
+    fn add_output(
+        &self,
+        name: &str,
+        one: &Value,
+        found: &mut Projection,
+    ) -> Result<(), ObserveError> {
         let none = Value::Null;
         let part = |name: &str| one.get(name).unwrap_or(&none);
         let actions: Vec<&str> =
@@ -177,18 +190,18 @@ impl Reader<'_> {
         }
         let reference = resource(OUTPUT, &format!("output.{name}"));
         let id = reference.id();
-        let marks = union(part("before_sensitive"), part("after_sensitive"));
+        let marks = merge_marks(part("before_sensitive"), part("after_sensitive"));
         let is_unknown = *part("after_unknown") == Value::Bool(true);
         let side = |value: &Value, is_there: bool| -> Result<Value, ObserveError> {
             if !is_there {
                 return Ok(Value::Null);
             }
-            let place = Place {
+            let place = ValueLocation {
                 name: name.to_owned(),
                 at: Pointer::default().join("value"),
-                ..Place::of(&id)
+                ..ValueLocation::root(&id)
             };
-            let shown = self.mask.object(value, &marks, &place)?;
+            let shown = self.mask.mask_secrets(value, &marks, &place)?;
             Ok(if shown.is_null() { json!({}) } else { json!({"value": shown}) })
         };
         let before = side(part("before"), actions != ["create"])?;
@@ -196,13 +209,13 @@ impl Reader<'_> {
         let at = || Pointer::default().join("value");
         let unknown = is_unknown.then(at).into_iter().collect();
         let seen = ObservedChange { unknown, ..self.change(reference, (before, after)) };
-        found.add(seen, planned(&actions));
+        found.add(seen, planned_change(&actions));
         Ok(())
     }
 
     /// Adds a failed check. The program does not stop for these.
-    fn check(&self, one: &Value, found: &mut Projection) -> Result<(), ObserveError> {
-        let status = text(one, "status");
+    fn add_failed_check(&self, one: &Value, found: &mut Projection) -> Result<(), ObserveError> {
+        let status = str_field(one, "status");
         if !matches!(status, "fail" | "error") {
             return Ok(());
         }
@@ -214,8 +227,8 @@ impl Reader<'_> {
         let problems = instances.filter_map(|one| one.get("problems")?.as_array()).flatten();
         let problems: Vec<Value> = problems.filter_map(|one| one.get("message").cloned()).collect();
         let said = json!({"status": status, "problems": problems});
-        let said = self.mask.object(&said, &Value::Null, &Place::of(&id))?;
-        found.add(self.change(reference, (said.clone(), said)), planned(&["no-op"]));
+        let said = self.mask.mask_secrets(&said, &Value::Null, &ValueLocation::root(&id))?;
+        found.add(self.change(reference, (said.clone(), said)), planned_change(&["no-op"]));
         Ok(())
     }
 }
@@ -239,10 +252,14 @@ fn pointer(path: &Value) -> Option<Pointer> {
 }
 
 /// The paths of values that remain but are no longer marked sensitive.
-fn unmarked(change: &Value, unknown: &BTreeSet<Pointer>) -> Vec<Pointer> {
+fn no_longer_sensitive(change: &Value, unknown: &BTreeSet<Pointer>) -> Vec<Pointer> {
     let sides = ["before_sensitive", "after_sensitive"].map(|name| {
         let mut found = BTreeSet::new();
-        pointers(change.get(name).unwrap_or(&Value::Null), &Pointer::default(), &mut found);
+        collect_marked_paths(
+            change.get(name).unwrap_or(&Value::Null),
+            &Pointer::default(),
+            &mut found,
+        );
         found
     });
     let [before, after] = sides;
@@ -263,7 +280,7 @@ fn dependents(document: &Value, found: &Projection) -> BTreeMap<ResourceId, BTre
             && let Some(address) = address_of(&planned.resource)
         {
             let address = address.split(DEPOSED).next().unwrap_or_default();
-            let address = without_keys(address);
+            let address = strip_instance_keys(address);
             changed.entry(address).or_default().push(&planned.resource);
         }
     }
@@ -272,8 +289,8 @@ fn dependents(document: &Value, found: &Projection) -> BTreeMap<ResourceId, BTre
         return dependents;
     }
     let prior = document.get("prior_state").unwrap_or(&Value::Null);
-    for one in resources(prior).into_iter().filter(|one| text(one, "mode") == "managed") {
-        let from = named(one).id();
+    for one in resources(prior).into_iter().filter(|one| str_field(one, "mode") == "managed") {
+        let from = resource_ref(one).id();
         let on = one.get("depends_on").and_then(Value::as_array).into_iter().flatten();
         for to in on.filter_map(Value::as_str).filter_map(|on| changed.get(on)).flatten() {
             dependents.entry((*to).clone()).or_default().insert(from.clone());
@@ -283,37 +300,37 @@ fn dependents(document: &Value, found: &Projection) -> BTreeMap<ResourceId, BTre
 }
 
 /// The current objects in a JSON plan, masked at the same paths as the approved changes.
-pub(crate) fn live(
+pub(crate) fn objects_from_plan(
     document: &Value,
-    mask: &Mask,
+    mask: &ModuleMasker,
     approved: &[Change],
 ) -> Result<BTreeMap<ResourceId, Value>, ObserveError> {
     let all = document.get("resource_changes").and_then(Value::as_array).into_iter().flatten();
-    let all = all.filter(|one| text(one, "mode") == "managed").filter_map(|one| {
+    let all = all.filter(|one| str_field(one, "mode") == "managed").filter_map(|one| {
         let change = one.get("change")?;
         let before = change.get("before").filter(|before| !before.is_null())?;
-        Some((named(one), before, change.get("before_sensitive").unwrap_or(&Value::Null)))
+        Some((resource_ref(one), before, change.get("before_sensitive").unwrap_or(&Value::Null)))
     });
-    masked(all, mask, approved)
+    mask_objects(all, mask, approved)
 }
 
 /// The objects in a JSON state, masked at the same paths as the approved changes.
-pub(crate) fn state(
+pub(crate) fn objects_from_state(
     document: &Value,
-    mask: &Mask,
+    mask: &ModuleMasker,
     approved: &[Change],
 ) -> Result<BTreeMap<ResourceId, Value>, ObserveError> {
-    let all = resources(document).into_iter().filter(|one| text(one, "mode") == "managed");
+    let all = resources(document).into_iter().filter(|one| str_field(one, "mode") == "managed");
     let all = all.filter_map(|one| {
         let marks = one.get("sensitive_values").unwrap_or(&Value::Null);
-        Some((named(one), one.get("values")?, marks))
+        Some((resource_ref(one), one.get("values")?, marks))
     });
-    masked(all, mask, approved)
+    mask_objects(all, mask, approved)
 }
 
-fn masked<'v>(
+fn mask_objects<'v>(
     all: impl Iterator<Item = (ResourceRef, &'v Value, &'v Value)>,
-    mask: &Mask,
+    mask: &ModuleMasker,
     approved: &[Change],
 ) -> Result<BTreeMap<ResourceId, Value>, ObserveError> {
     let changes: BTreeMap<&ResourceId, &Change> =
@@ -322,15 +339,15 @@ fn masked<'v>(
     for (reference, value, marks) in all {
         let id = reference.id();
         let Some(change) = changes.get(&id) else { continue };
-        let marks = union(marks, &mirror(&change.sensitive));
-        let shown = mask.object(value, &marks, &Place::of(&id))?;
+        let marks = merge_marks(marks, &marks_from_paths(&change.sensitive));
+        let shown = mask.mask_secrets(value, &marks, &ValueLocation::root(&id))?;
         found.insert(id, shown);
     }
     Ok(found)
 }
 
 /// Objects that changed outside of the program since the last apply.
-pub(super) fn drifted(document: &Value) -> Vec<String> {
+pub(super) fn drifted_addresses(document: &Value) -> Vec<String> {
     let all = document.get("resource_drift").and_then(Value::as_array).into_iter().flatten();
-    all.map(|one| text(one, "address").to_owned()).collect()
+    all.map(|one| str_field(one, "address").to_owned()).collect()
 }

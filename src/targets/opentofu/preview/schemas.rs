@@ -7,7 +7,10 @@ use serde_json::Value;
 use crate::targets::opentofu::resource_types;
 
 /// Returns the types that store data, each with the attributes that indicate it.
-pub(super) fn holds(schemas: &Value, kinds: &BTreeSet<&str>) -> BTreeMap<String, BTreeSet<String>> {
+pub(super) fn stateful_types(
+    schemas: &Value,
+    kinds: &BTreeSet<&str>,
+) -> BTreeMap<String, BTreeSet<String>> {
     let mut found = BTreeMap::new();
     let all = schemas.get("provider_schemas").and_then(Value::as_object).into_iter().flatten();
     for types in all.filter_map(|(_, provider)| provider.get("resource_schemas")) {
@@ -15,7 +18,7 @@ pub(super) fn holds(schemas: &Value, kinds: &BTreeSet<&str>) -> BTreeMap<String,
             let attributes = types.get(*kind).and_then(|one| one.pointer("/block/attributes"));
             let names = attributes.and_then(Value::as_object).into_iter().flatten();
             let told: BTreeSet<String> = names
-                .filter(|(name, _)| resource_types::tells(name))
+                .filter(|(name, _)| resource_types::indicates_data(name))
                 .map(|(name, _)| name.clone())
                 .collect();
             if !told.is_empty() {

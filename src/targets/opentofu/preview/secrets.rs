@@ -5,63 +5,67 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::configuration::{Configuration, constants};
-use super::mask::Learned;
+use super::configuration::{Configuration, for_each_constant};
+use super::mask::SecretCollector;
 use super::projection;
 use crate::custody::vault::{self, Vault};
-use crate::targets::opentofu::client::Failure;
+use crate::targets::opentofu::client::TofuError;
 use crate::targets::opentofu::model::secret_names::is_secret;
 
 /// Redacts secrets from a program error.
-pub(crate) fn filtered(failure: Failure, vault: &Vault, plain: &BTreeSet<String>) -> Failure {
+pub(crate) fn redact_error(
+    failure: TofuError,
+    vault: &Vault,
+    plain: &BTreeSet<String>,
+) -> TofuError {
     for (name, value) in &failure.quoted {
         let name = name.rsplit('.').next().unwrap_or_default();
         if value.len() >= 8 && is_secret(name, &Value::from(value.as_str()), plain) {
-            vault.seen(value.as_bytes());
+            vault.register_value(value.as_bytes());
         }
     }
-    let problems = failure.problems.iter().map(|one| vault.filter(one)).collect();
-    Failure { problems, quoted: Vec::new(), ..failure }
+    let problems = failure.problems.iter().map(|one| vault.redact(one)).collect();
+    TofuError { problems, quoted: Vec::new(), ..failure }
 }
 
 /// The outputs of a state, without secret values.
-pub(crate) fn outputs(
+pub(crate) fn redacted_outputs(
     document: &Value,
     vault: &Arc<Vault>,
     plain: &BTreeSet<String>,
 ) -> BTreeMap<String, String> {
-    let mut learned = learn(document, &Configuration::default(), plain);
+    let mut learned = collect_secrets(document, &Configuration::default(), plain);
     let all = document.pointer("/values/outputs").and_then(Value::as_object).into_iter().flatten();
     let all: Vec<_> = all.collect();
     let none = Value::Null;
     for (name, one) in &all {
         let mark = one.get("sensitive").unwrap_or(&none);
-        learned.value(one.get("value").unwrap_or(&none), mark, name, false);
+        learned.add_value(one.get("value").unwrap_or(&none), mark, name, false);
     }
     // Called only to register the secrets with the vault.
-    let _told = learned.mask(vault);
+    let _told = learned.into_masker(vault);
     let shown = |(name, one): (&String, &Value)| {
         let value = one.get("value").unwrap_or(&none);
         let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let secret =
             one.get("sensitive") == Some(&Value::Bool(true)) || is_secret(name, value, plain);
-        let text = if secret { vault::HIDDEN.to_owned() } else { vault.filter(&text) };
+        let text = if secret { vault::HIDDEN.to_owned() } else { vault.redact(&text) };
         (name.clone(), text)
     };
     all.into_iter().map(shown).collect()
 }
 
 /// Collects every value in a document that is marked sensitive or named like a secret.
-pub(super) fn learn<'p>(
+pub(super) fn collect_secrets<'p>(
     document: &Value,
     configuration: &Configuration,
     plain: &'p BTreeSet<String>,
-) -> Learned<'p> {
-    let mut learned = Learned::new(plain);
+) -> SecretCollector<'p> {
+    let mut learned = SecretCollector::new(plain);
     let none = Value::Null;
     for (name, one) in document.get("variables").and_then(Value::as_object).into_iter().flatten() {
         let mark = Value::Bool(configuration.sensitive.contains(name));
-        learned.value(one.get("value").unwrap_or(&none), &mark, name, false);
+        learned.add_value(one.get("value").unwrap_or(&none), &mark, name, false);
     }
     let list = |name: &str| document.get(name).and_then(Value::as_array).into_iter().flatten();
     let changes = list("resource_changes").chain(list("resource_drift"));
@@ -71,17 +75,19 @@ pub(super) fn learn<'p>(
         let part = |name: &str| change.get(name).unwrap_or(&none);
         for side in ["before", "after"] {
             for mark in ["before_sensitive", "after_sensitive"] {
-                learned.value(part(side), part(mark), name, false);
+                learned.add_value(part(side), part(mark), name, false);
             }
         }
     }
     let states = [document.get("prior_state"), Some(document)].into_iter().flatten();
     for one in states.flat_map(projection::resources) {
         let mark = one.get("sensitive_values").unwrap_or(&none);
-        learned.value(one.get("values").unwrap_or(&none), mark, "", false);
+        learned.add_value(one.get("values").unwrap_or(&none), mark, "", false);
     }
     if let Some(code) = document.get("configuration") {
-        constants(code, "", &mut |name, value| learned.value(value, &none, name, false));
+        for_each_constant(code, "", &mut |name, value| {
+            learned.add_value(value, &none, name, false)
+        });
     }
     learned
 }

@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use super::error::ObserveError;
-use super::literals::{self, Base, Literal};
+use super::literals::{self, Literal, PathBase};
 use crate::config::OpentofuTarget;
-use crate::files::{self, Followed, FoundKind};
-use crate::git::{Repository, Surroundings, Within};
+use crate::files::{self, RawEntryKind, ResolvedFile};
+use crate::git::{GitEnvironment, Repository, WorkTreeLocation};
 use crate::manifest::kustomization::{is_within, resolve, split};
 
 /// The dependency lock file, which holds the provider checksums.
@@ -19,7 +19,7 @@ pub(super) const LOCK_FILE: &str = ".terraform.lock.hcl";
 #[derive(Debug, Default)]
 pub(super) struct Sources {
     /// The files, by path from the repository root.
-    pub(super) files: BTreeMap<String, Followed>,
+    pub(super) files: BTreeMap<String, ResolvedFile>,
     /// The root module's path within the repository.
     pub(super) root: String,
     /// The project's path within the repository.
@@ -30,7 +30,7 @@ pub(super) struct Sources {
 
 impl Sources {
     /// Returns a name for a generated file that does not clash with the module's files.
-    pub(super) fn free_name(&self, name: &str) -> String {
+    pub(super) fn unused_name(&self, name: &str) -> String {
         let folder = if self.root.is_empty() { String::new() } else { format!("{}/", self.root) };
         let taken = |name: &String| self.files.contains_key(&format!("{folder}{name}"));
         let names = (0_u32..).map(|number| match number {
@@ -46,15 +46,15 @@ impl Sources {
 pub(super) fn find(
     project: &Path,
     target: &OpentofuTarget,
-    (surroundings, most, committed): (&Surroundings, u64, bool),
+    (surroundings, most, committed): (&GitEnvironment, u64, bool),
 ) -> Result<Sources, ObserveError> {
-    let within = Within::of(project, surroundings)?;
+    let within = WorkTreeLocation::discover(project, surroundings)?;
     let (top, prefix) = match &within {
-        Some(Within { top, prefix }) => (top.as_path(), prefix.clone()),
+        Some(WorkTreeLocation { top, prefix }) => (top.as_path(), prefix.clone()),
         None => (project, String::new()),
     };
     let known = match &within {
-        Some(_) => known(top, surroundings, committed)?,
+        Some(_) => git_files(top, surroundings, committed)?,
         None => None,
     };
     let committed = known.clone().filter(|_| committed);
@@ -63,33 +63,33 @@ pub(super) fn find(
         true => prefix.trim_end_matches('/').to_owned(),
         false => of_project(target.path.as_str()),
     };
-    let mut search = Search {
+    let mut search = SourceFinder {
         top,
         known,
         committed,
         root: root.clone(),
-        most,
+        remaining_bytes: most,
         seen: BTreeSet::new(),
         found: Sources::default(),
     };
-    search.module(&root)?;
+    search.add_module(&root)?;
     if !search.found.files.keys().any(|path| is_configuration(path)) {
         return Err(ObserveError::NoModule(target.path.to_string()));
     }
-    for name in search.beside(&root) {
+    for name in search.list_files(&root) {
         let of_variables = name == "terraform.tfvars"
             || name == "terraform.tfvars.json"
             || name.ends_with(".auto.tfvars")
             || name.ends_with(".auto.tfvars.json");
         if of_variables {
-            search.file(&joined(&root, &name))?;
+            search.add_file(&join_path(&root, &name))?;
         }
     }
     // Module repositories often keep the lock file out of Git, but the program still reads it.
-    search.file(&joined(&root, LOCK_FILE))?;
+    search.add_file(&join_path(&root, LOCK_FILE))?;
     for path in target.variable_files.iter().chain(&target.files) {
         let path = of_project(path.as_str());
-        if !search.file(&path)? && !search.folder(&path, "")? {
+        if !search.add_file(&path)? && !search.add_folder(&path, "")? {
             return Err(ObserveError::NoFile(path));
         }
     }
@@ -100,9 +100,9 @@ pub(super) fn find(
 
 /// Lists the files that Git does not ignore, or only those in `HEAD` if `committed` is set.
 /// Returns `None` before the first commit.
-fn known(
+fn git_files(
     top: &Path,
-    surroundings: &Surroundings,
+    surroundings: &GitEnvironment,
     committed: bool,
 ) -> Result<Option<BTreeSet<String>>, ObserveError> {
     let repository = Repository::open(top, surroundings.clone())?;
@@ -112,7 +112,7 @@ fn known(
     if committed {
         return Ok(Some(paths));
     }
-    for edit in repository.edits(&head, None)? {
+    for edit in repository.work_tree_changes(&head, None)? {
         match edit.after {
             Some(_) => paths.insert(edit.path),
             None => paths.remove(&edit.path),
@@ -121,7 +121,7 @@ fn known(
     Ok(Some(paths))
 }
 
-fn joined(folder: &str, name: &str) -> String {
+fn join_path(folder: &str, name: &str) -> String {
     if folder.is_empty() { name.to_owned() } else { format!("{folder}/{name}") }
 }
 
@@ -130,23 +130,23 @@ pub(super) fn is_configuration(path: &str) -> bool {
     [".tf", ".tofu", ".tf.json", ".tofu.json"].iter().any(|end| path.ends_with(end))
 }
 
-struct Search<'s> {
+struct SourceFinder<'s> {
     top: &'s Path,
     /// The files known to Git; `None` accepts everything on disk.
     known: Option<BTreeSet<String>>,
     /// The only paths that may be read; `None` allows any that the module names.
     committed: Option<BTreeSet<String>>,
     root: String,
-    most: u64,
+    remaining_bytes: u64,
     /// Folders already visited.
     seen: BTreeSet<String>,
     found: Sources,
 }
 
-impl Search<'_> {
+impl SourceFinder<'_> {
     /// Lists the file names in a folder. Skips files that Git ignores, unless the folder itself is
     /// ignored or reached through a symlink.
-    fn beside(&self, folder: &str) -> Vec<String> {
+    fn list_files(&self, folder: &str) -> Vec<String> {
         let prefix = if folder.is_empty() { String::new() } else { format!("{folder}/") };
         let known = self.known.iter().flat_map(|all| all.range(prefix.clone()..));
         let known: Vec<String> = known
@@ -157,14 +157,15 @@ impl Search<'_> {
         if !known.is_empty() {
             return known;
         }
-        self.on_disk(folder, FoundKind::File)
+        self.list_on_disk(folder, RawEntryKind::File)
     }
 
-    fn on_disk(&self, folder: &str, kind: FoundKind) -> Vec<String> {
+    fn list_on_disk(&self, folder: &str, kind: RawEntryKind) -> Vec<String> {
         let real = std::fs::canonicalize(self.top.join(folder));
-        let entries = real.ok().and_then(|real| files::open_folder(&real).ok()?.everything().ok());
-        let is = |found: &files::Found| {
-            found.kind == kind || (kind == FoundKind::File && found.kind == FoundKind::Symlink)
+        let entries = real.ok().and_then(|real| files::open_folder(&real).ok()?.raw_entries().ok());
+        let is = |found: &files::RawEntry| {
+            found.kind == kind
+                || (kind == RawEntryKind::File && found.kind == RawEntryKind::Symlink)
         };
         let entries = entries.into_iter().flatten().filter(is);
         let plain = |name: &String| {
@@ -175,29 +176,33 @@ impl Search<'_> {
     }
 
     /// Adds a file; `false` if there is none.
-    fn file(&mut self, path: &str) -> Result<bool, ObserveError> {
+    fn add_file(&mut self, path: &str) -> Result<bool, ObserveError> {
         if self.found.files.contains_key(path) {
             return Ok(true);
         }
-        let Some(file) = files::read_beneath(self.top, path, self.most)? else { return Ok(false) };
+        let Some(file) = files::read_beneath(self.top, path, self.remaining_bytes)? else {
+            return Ok(false);
+        };
         // Git's own files can hold a token.
-        let is_git = file.place.components().any(|part| part.as_os_str() == ".git");
+        let is_git = file.resolved_path.components().any(|part| part.as_os_str() == ".git");
         let committed = self.committed.as_ref();
-        if is_git || committed.is_some_and(|all| !all.contains(&*file.place.to_string_lossy())) {
+        if is_git
+            || committed.is_some_and(|all| !all.contains(&*file.resolved_path.to_string_lossy()))
+        {
             return Ok(false);
         }
         let size = u64::try_from(file.bytes.len()).unwrap_or(u64::MAX);
-        self.most = self.most.saturating_sub(size);
+        self.remaining_bytes = self.remaining_bytes.saturating_sub(size);
         self.found.files.insert(path.to_owned(), file);
         Ok(true)
     }
 
     /// Adds a folder's entries whose names begin with `start`; `false` if it is missing or visited.
-    fn folder(&mut self, folder: &str, start: &str) -> Result<bool, ObserveError> {
+    fn add_folder(&mut self, folder: &str, start: &str) -> Result<bool, ObserveError> {
         if !self.top.join(folder).is_dir() || !self.seen.insert(format!("{folder}/{start}*")) {
             return Ok(false);
         }
-        let prefix = joined(folder, start);
+        let prefix = join_path(folder, start);
         let known: Vec<String> = self
             .known
             .iter()
@@ -207,37 +212,37 @@ impl Search<'_> {
             .collect();
         if !known.is_empty() {
             for path in known {
-                self.file(&path)?;
+                self.add_file(&path)?;
             }
             return Ok(true);
         }
-        for name in self.on_disk(folder, FoundKind::File) {
+        for name in self.list_on_disk(folder, RawEntryKind::File) {
             if name.starts_with(start) {
-                self.file(&joined(folder, &name))?;
+                self.add_file(&join_path(folder, &name))?;
             }
         }
-        for name in self.on_disk(folder, FoundKind::Folder) {
+        for name in self.list_on_disk(folder, RawEntryKind::Folder) {
             if name.starts_with(start) {
-                self.folder(&joined(folder, &name), "")?;
+                self.add_folder(&join_path(folder, &name), "")?;
             }
         }
         Ok(true)
     }
 
     /// Adds a module's files and everything they refer to.
-    fn module(&mut self, folder: &str) -> Result<(), ObserveError> {
+    fn add_module(&mut self, folder: &str) -> Result<(), ObserveError> {
         if !self.seen.insert(folder.to_owned()) {
             return Ok(());
         }
-        let mut names = self.beside(folder);
+        let mut names = self.list_files(folder);
         names.retain(|name| is_configuration(name));
         for name in names {
-            let path = joined(folder, &name);
-            self.file(&path)?;
+            let path = join_path(folder, &name);
+            self.add_file(&path)?;
             let text = self.found.files.get(&path).map(|file| String::from_utf8_lossy(&file.bytes));
-            let texts = literals::of(&name, &text.unwrap_or_default());
+            let texts = literals::extract(&name, &text.unwrap_or_default());
             for one in &texts {
-                self.named(one, folder)?;
+                self.add_referenced(one, folder)?;
             }
             self.found.literals.extend(texts);
         }
@@ -245,13 +250,13 @@ impl Search<'_> {
     }
 
     /// Adds the file or folder that a literal names, if any.
-    fn named(&mut self, one: &Literal, folder: &str) -> Result<(), ObserveError> {
+    fn add_referenced(&mut self, one: &Literal, folder: &str) -> Result<(), ObserveError> {
         let Literal { name, base, text, open } = one;
         let relative = text.starts_with("./") || text.starts_with("../") || text == "..";
         let about_files = ["file", "path", "dir", "source", "folder", "script", "template"];
         let is_about = |part: &&str| name != "description" && name.to_lowercase().contains(*part);
         let about_files = about_files.iter().any(is_about);
-        let bound = *base != Base::Any;
+        let bound = *base != PathBase::Any;
         // Files that a module writes, such as an archive's `output_path`, are not sources.
         if name.starts_with("output_")
             || text.contains("://")
@@ -262,10 +267,10 @@ impl Search<'_> {
         }
         let root = self.root.clone();
         let bases: &[&str] = match base {
-            Base::Module => &[folder],
-            Base::Root => &[&root],
-            Base::Any if relative => &[folder, &root],
-            Base::Any => &[&root, folder],
+            PathBase::Module => &[folder],
+            PathBase::Root => &[&root],
+            PathBase::Any if relative => &[folder, &root],
+            PathBase::Any => &[&root, folder],
         };
         for base in bases {
             let Some(path) = resolve(base, text.trim_start_matches('/')) else { continue };
@@ -275,22 +280,22 @@ impl Search<'_> {
                     false => split(&path),
                 };
                 // Include a whole folder only if the literal is clearly a path.
-                if (bound || about_files) && self.folder(above, start)? {
+                if (bound || about_files) && self.add_folder(above, start)? {
                     return Ok(());
                 }
                 continue;
             }
             let is_known = self.known.as_ref().is_none_or(|known| known.contains(&path));
-            if (is_known || bound || relative || about_files) && self.file(&path)? {
+            if (is_known || bound || relative || about_files) && self.add_file(&path)? {
                 return Ok(());
             }
             if relative
                 && self.top.join(&path).is_dir()
-                && self.beside(&path).iter().any(|name| is_configuration(name))
+                && self.list_files(&path).iter().any(|name| is_configuration(name))
             {
-                return self.module(&path);
+                return self.add_module(&path);
             }
-            if (bound || about_files) && self.folder(&path, "")? {
+            if (bound || about_files) && self.add_folder(&path, "")? {
                 return Ok(());
             }
         }

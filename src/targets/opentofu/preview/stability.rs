@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::configuration::Configuration;
-use super::error::{ObserveError as Error, Refused};
+use super::error::{ModuleRefusal, ObserveError as Error};
 use super::sources::Sources;
 use crate::document::ids::Pointer;
 use crate::objects::observed::ObservedChange;
 
 /// Whether plans may vary because the module reads the clock, external programs or HTTP data.
-pub(super) fn moves(sources: &Sources, configuration: &Configuration) -> bool {
+pub(super) fn may_be_unstable(sources: &Sources, configuration: &Configuration) -> bool {
     let reads = |text: &[u8], word: &[u8]| text.windows(word.len()).any(|part| part == word);
     let mut code =
         sources.files.iter().filter(|(path, _)| path.contains(".tf") || path.contains(".tofu"));
@@ -25,16 +25,19 @@ pub(super) fn moves(sources: &Sources, configuration: &Configuration) -> bool {
 ///
 /// # Errors
 /// [`ModuleRefusal::Unstable`], with the first path at which they differ.
-pub(super) fn same(first: &[ObservedChange], second: &[ObservedChange]) -> Result<(), Error> {
-    let unstable = |what: String, path: Pointer| Refused::Unstable { what, path }.into();
+pub(super) fn ensure_equal(
+    first: &[ObservedChange],
+    second: &[ObservedChange],
+) -> Result<(), Error> {
+    let unstable = |what: String, path: Pointer| ModuleRefusal::Unstable { what, path }.into();
     for (a, b) in first.iter().zip(second) {
         let id = a.resource.id();
-        let what = crate::manifest::object::words(&id);
+        let what = crate::manifest::object::display_id(&id);
         if id != b.resource.id() {
             return Err(unstable(what, Pointer::default()));
         }
         for (old, new) in [(&a.before, &b.before), (&a.after, &b.after)] {
-            if let Some(path) = differing(old, new, &Pointer::default()) {
+            if let Some(path) = first_difference(old, new, &Pointer::default()) {
                 return Err(unstable(what, path));
             }
         }
@@ -46,14 +49,14 @@ pub(super) fn same(first: &[ObservedChange], second: &[ObservedChange]) -> Resul
 }
 
 /// The first path at which two values differ.
-fn differing(a: &Value, b: &Value, at: &Pointer) -> Option<Pointer> {
+fn first_difference(a: &Value, b: &Value, at: &Pointer) -> Option<Pointer> {
     match (a, b) {
         (a, b) if a == b => None,
         (Value::Object(a), Value::Object(b)) => {
             let names: BTreeSet<&String> = a.keys().chain(b.keys()).collect();
             let none = Value::Null;
             names.into_iter().find_map(|name| {
-                differing(
+                first_difference(
                     a.get(name).unwrap_or(&none),
                     b.get(name).unwrap_or(&none),
                     &at.join(name),

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use serde_json::Value;
 
-use super::mask::Mask;
+use super::mask::ModuleMasker;
 use super::observe;
 use crate::config::OpentofuTarget;
 use crate::custody::vault::Vault;
@@ -16,7 +16,7 @@ use crate::document::effect::Effect;
 use crate::document::ids::Digest;
 use crate::document::proposal::Proposal;
 use crate::target::{self, Observed, Preview};
-use crate::targets::opentofu::client::{Program, Room};
+use crate::targets::opentofu::client::{Program, WorkDir};
 
 /// A root module and everything needed to plan or apply it.
 #[derive(Debug)]
@@ -36,57 +36,57 @@ pub struct ModuleTarget<'a> {
     /// Whether to run in a sandbox because the module is untrusted.
     pub sandboxed: bool,
     /// The parent of the working directories, inside the user's state folder.
-    pub private: PathBuf,
+    pub work_root: PathBuf,
     /// Whether policies evaluate the program's JSON plan.
-    pub has_document: bool,
+    pub includes_plan_json: bool,
     /// The limit on the total size of a module's files.
-    pub most: u64,
+    pub max_source_bytes: u64,
     /// Whether the plan is about to be applied.
-    pub executes: bool,
+    pub will_apply: bool,
     /// The plan file from the last observation.
-    pub(crate) kept: Mutex<Option<Prepared>>,
-    pub(crate) said: Mutex<Vec<String>>,
+    pub(crate) kept: Mutex<Option<PreparedModule>>,
+    pub(crate) warnings: Mutex<Vec<String>>,
 }
 
 /// A plan file that is ready to apply. It is deleted on drop.
 #[derive(Debug)]
-pub struct Prepared {
+pub struct PreparedModule {
     pub(crate) program: Program,
     /// The plan file and its digest.
     pub(crate) plan: (PathBuf, Digest),
     /// The JSON plan. Contains secrets.
     pub(crate) document: Value,
-    pub(crate) mask: Mask,
+    pub(crate) mask: ModuleMasker,
     /// The observation, until it is taken.
     pub(crate) observed: Option<Observed>,
     /// Declared last, so that the directory is deleted after the other fields are dropped.
-    pub(crate) room: Room,
+    pub(crate) work_dir: WorkDir,
 }
 
 impl ModuleTarget<'_> {
     /// Takes the last observation's plan file to apply it; `None` if none was kept.
-    pub(crate) fn take(&self) -> Option<Prepared> {
+    pub(crate) fn take_prepared(&self) -> Option<PreparedModule> {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
     /// Stores a plan file for later use.
-    pub(crate) fn put_back(&self, prepared: Prepared) {
+    pub(crate) fn store_prepared(&self, prepared: PreparedModule) {
         *self.kept.lock().unwrap_or_else(PoisonError::into_inner) = Some(prepared);
     }
 
     /// Plans the module and returns the observation and the plan file.
-    pub(crate) fn looked(
+    pub(crate) fn plan_module(
         &self,
         proposal: Proposal,
-    ) -> Result<(Observed, Prepared), observe::Error> {
+    ) -> Result<(Observed, PreparedModule), observe::Error> {
         // An earlier plan would still hold the working directory.
-        drop(self.take());
+        drop(self.take_prepared());
         observe::observe(proposal, self)
     }
 
-    fn keep(&self, prepared: Prepared) {
-        if self.executes {
-            self.put_back(prepared);
+    fn keep_for_apply(&self, prepared: PreparedModule) {
+        if self.will_apply {
+            self.store_prepared(prepared);
         }
     }
 }
@@ -94,22 +94,22 @@ impl ModuleTarget<'_> {
 impl Preview for ModuleTarget<'_> {
     /// When resuming an apply, plans the remaining changes so that obstacles surface early.
     fn identify(&self) -> Result<(), target::ObserveError> {
-        if !self.executes {
+        if !self.will_apply {
             return Ok(());
         }
-        let (observed, prepared) = self.looked(self.proposal.clone())?;
-        self.keep(Prepared { observed: Some(observed), ..prepared });
+        let (observed, prepared) = self.plan_module(self.proposal.clone())?;
+        self.keep_for_apply(PreparedModule { observed: Some(observed), ..prepared });
         Ok(())
     }
 
     fn observe(&self, proposal: Proposal) -> Result<Observed, target::ObserveError> {
-        let (observed, prepared) = self.looked(proposal)?;
-        self.keep(prepared);
+        let (observed, prepared) = self.plan_module(proposal)?;
+        self.keep_for_apply(prepared);
         Ok(observed)
     }
 
-    fn reads(&self, files: &BTreeSet<String>) -> Result<bool, target::ObserveError> {
-        Ok(observe::reads(self, files)?)
+    fn uses_any_file(&self, files: &BTreeSet<String>) -> Result<bool, target::ObserveError> {
+        Ok(observe::reads_any(self, files)?)
     }
 
     fn edited_since(&self, planned: &Effect) -> Result<Vec<String>, target::ObserveError> {
@@ -118,6 +118,6 @@ impl Preview for ModuleTarget<'_> {
     }
 
     fn notes(&self, _effect: &Effect) -> Vec<String> {
-        self.said.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.warnings.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }

@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::Lists;
-use crate::evidence::object::{number, text, whole};
-use crate::evidence::{Fact, Gathered, Question, Source, Topic};
+use super::ClusterSnapshot;
+use crate::evidence::object::{number, strip_annotations, text};
+use crate::evidence::{Fact, FactSet, Question, Source, Topic};
 
 /// Drops events of type `Normal`.
-pub(super) fn kept(event: Value) -> Option<Value> {
-    if text(&event, "/type") == "Normal" { None } else { whole(event) }
+pub(super) fn keep_warning(event: Value) -> Option<Value> {
+    if text(&event, "/type") == "Normal" { None } else { strip_annotations(event) }
 }
 
-pub(super) fn facts(lists: &Lists, question: &Question, gathered: &mut Gathered) {
+pub(super) fn add_facts(lists: &ClusterSnapshot, question: &Question, gathered: &mut FactSet) {
     let mut groups: BTreeMap<[&str; 4], (u64, &str, &Value)> = BTreeMap::new();
-    for event in lists.of("Event") {
+    for event in lists.of_kind("Event") {
         let key = [
             text(event, "/involvedObject/namespace"),
             text(event, "/involvedObject/kind"),
@@ -40,7 +40,7 @@ pub(super) fn facts(lists: &Lists, question: &Question, gathered: &mut Gathered)
         fact.weight = 5;
         fact.is_quoted = true;
         let owner = lists.pods.iter().find(|pod| pod.namespace == namespace && pod.name == name);
-        fact.is_asked_for = question.names(kind, namespace, name)
+        fact.is_asked_for = question.is_about(kind, namespace, name)
             || (kind == "Pod" && owner.is_some_and(|pod| pod.is_asked_for(question)));
         gathered.facts.push(fact);
     }

@@ -2,38 +2,42 @@
 
 use std::collections::BTreeMap;
 
-use super::Lists;
-use crate::evidence::log_groups::{Group, LogGroups};
-use crate::evidence::{Fact, Gathered, Question, Source, Topic};
-use crate::targets::kubernetes::client::{Cluster, LogOf};
+use super::ClusterSnapshot;
+use crate::evidence::log_groups::{LineGroup, LogGroups};
+use crate::evidence::{Fact, FactSet, Question, Source, Topic};
+use crate::targets::kubernetes::client::{Cluster, LogRequest};
 
 /// How many logs are read in total, and how many concurrently.
-const MOST: usize = 40;
-const WIDTH: usize = 4;
+const MAX_LOGS: usize = 40;
+const MAX_CONCURRENCY: usize = 4;
 /// How many logs are read from pods with the same owner and problem.
-const EACH: usize = 2;
+const MAX_PODS_PER_PROBLEM: usize = 2;
 /// Lines read from the end of each log.
-const LINES: u32 = 5_000;
+const TAIL_LINES: u32 = 5_000;
 /// Groups of lines reported per log.
-const GROUPS: usize = 40;
+const MAX_LINE_GROUPS: usize = 40;
 
-pub(super) async fn read(
-    lists: &Lists,
+pub(super) async fn add_facts(
+    lists: &ClusterSnapshot,
     question: &Question,
     cluster: &Cluster,
-    gathered: &mut Gathered,
+    gathered: &mut FactSet,
 ) {
-    let (chosen, more) = choose(lists, question);
+    let (chosen, more) = select_logs(lists, question);
     if more > 0 {
         let limit = "only the first pods with each problem are read";
-        gathered.lacks(format!("{more} more logs"), limit);
+        gathered.record_failure(format!("{more} more logs"), limit);
     }
     let answers = cluster
-        .side_by_side(chosen, WIDTH, |cluster, (of, weight, is_asked_for)| async move {
-            let mut groups = LogGroups::default();
-            let read = cluster.log(&of, |piece| groups.add(piece, true)).await;
-            (of, weight, is_asked_for, read.map(|()| groups.finish(true)))
-        })
+        .map_concurrently(
+            chosen,
+            MAX_CONCURRENCY,
+            |cluster, (of, weight, is_asked_for)| async move {
+                let mut groups = LogGroups::default();
+                let read = cluster.log(&of, |piece| groups.add(piece, true)).await;
+                (of, weight, is_asked_for, read.map(|()| groups.finish(true)))
+            },
+        )
         .await;
     for (of, weight, is_asked_for, read) in answers {
         let previous = if of.previous { "/previous" } else { "" };
@@ -46,7 +50,7 @@ pub(super) async fn read(
                     id,
                     summary(&groups, lines, of.previous),
                 );
-                let details = groups.iter().take(GROUPS).map(line).collect();
+                let details = groups.iter().take(MAX_LINE_GROUPS).map(format_group).collect();
                 gathered.facts.push(Fact {
                     weight,
                     is_asked_for,
@@ -56,20 +60,23 @@ pub(super) async fn read(
                 });
             }
             Ok(_) => {}
-            Err(failure) => gathered.lacks(id, failure.to_string()),
+            Err(failure) => gathered.record_failure(id, failure.to_string()),
         }
     }
 }
 
 /// Selects a few logs per owner and problem, worst first. Also returns how many exceed the limit.
-fn choose(lists: &Lists, question: &Question) -> (Vec<(LogOf, u8, bool)>, usize) {
+fn select_logs(
+    lists: &ClusterSnapshot,
+    question: &Question,
+) -> (Vec<(LogRequest, u8, bool)>, usize) {
     let mut each: BTreeMap<(&str, &(String, String), String), usize> = BTreeMap::new();
-    let mut chosen: Vec<(LogOf, u8, bool)> = Vec::new();
+    let mut chosen: Vec<(LogRequest, u8, bool)> = Vec::new();
     for pod in &lists.pods {
         let asked = pod.is_asked_for(question);
         for container in &pod.containers {
-            let fault = container.fault.clone().or_else(|| {
-                (!pod.is_ready && !pod.is_finished && pod.fault.is_none())
+            let fault = container.problem.clone().or_else(|| {
+                (!pod.is_ready && !pod.is_finished && pod.problem.is_none())
                     .then(|| "not ready".to_owned())
             });
             let weight = match (&fault, pod.is_ready) {
@@ -81,29 +88,29 @@ fn choose(lists: &Lists, question: &Question) -> (Vec<(LogOf, u8, bool)>, usize)
             let key = (pod.namespace.as_str(), &pod.owner, format!("{} {fault:?}", container.name));
             let known = each.entry(key).or_default();
             *known += 1;
-            if *known > EACH {
+            if *known > MAX_PODS_PER_PROBLEM {
                 continue;
             }
-            let of = LogOf {
+            let of = LogRequest {
                 namespace: pod.namespace.clone(),
                 pod: pod.name.clone(),
                 container: container.name.clone(),
                 previous: container.has_previous && !pod.is_ready,
-                lines: LINES,
+                lines: TAIL_LINES,
             };
             chosen.push((of, weight, asked));
         }
     }
     chosen.sort_by_key(|(_, weight, asked)| (!*asked, 9 - *weight));
-    let more = chosen.len().saturating_sub(MOST);
-    chosen.truncate(MOST);
+    let more = chosen.len().saturating_sub(MAX_LOGS);
+    chosen.truncate(MAX_LOGS);
     (chosen, more)
 }
 
-fn summary(groups: &[Group], lines: u64, previous: bool) -> String {
+fn summary(groups: &[LineGroup], lines: u64, previous: bool) -> String {
     let whose = if previous { "before its last restart, " } else { "" };
-    let faults: u64 = groups.iter().filter(|group| group.is_fault).map(|group| group.count).sum();
-    let shown = groups.len().min(GROUPS);
+    let faults: u64 = groups.iter().filter(|group| group.is_error).map(|group| group.count).sum();
+    let shown = groups.len().min(MAX_LINE_GROUPS);
     format!(
         "{whose}{lines} lines, {faults} of them errors; {shown} of {} different ones:",
         groups.len()
@@ -111,8 +118,8 @@ fn summary(groups: &[Group], lines: u64, previous: bool) -> String {
 }
 
 /// `12 times, 15:00:00 to 15:04:10: connection refused`
-fn line(group: &Group) -> String {
-    let Group { count, first, last, text, is_fault: _ } = group;
+fn format_group(group: &LineGroup) -> String {
+    let LineGroup { count, first, last, text, is_error: _ } = group;
     match count {
         1 => format!("{first}: {text}"),
         _ => format!("{count} times, {first} to {last}: {text}"),

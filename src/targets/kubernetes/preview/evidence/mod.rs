@@ -13,45 +13,45 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use self::pods::Pod;
-use super::connection::Reach;
+use self::pods::PodSummary;
+use super::connection::ClusterConnection;
 use super::error::ObserveError;
-use super::observer::{Observer, WIDTH};
+use super::observer::{MAX_CONCURRENCY, Observer};
 use crate::config::KubernetesTarget;
-use crate::evidence::{Gathered, Question, object};
+use crate::evidence::{FactSet, Question, object};
 use crate::targets::kubernetes::client::{Cluster, Kind};
 
 /// Reduces an object to the fields needed; `None` drops it.
-type Keep = fn(Value) -> Option<Value>;
+type TrimFn = fn(Value) -> Option<Value>;
 
 /// The kinds to list: group, kind, and how to trim each object.
-const READ: [(&str, &str, Keep); 15] = [
-    ("apps", "Deployment", workloads::kept),
-    ("apps", "StatefulSet", workloads::kept),
-    ("apps", "DaemonSet", workloads::kept),
-    ("apps", "ReplicaSet", workloads::kept),
-    ("batch", "Job", workloads::kept),
-    ("autoscaling", "HorizontalPodAutoscaler", object::whole),
-    ("", "Event", events::kept),
-    ("", "Service", object::whole),
-    ("networking.k8s.io", "Ingress", object::whole),
-    ("networking.k8s.io", "NetworkPolicy", object::named),
-    ("gateway.networking.k8s.io", "HTTPRoute", object::whole),
-    ("", "PersistentVolumeClaim", object::whole),
-    ("", "ResourceQuota", object::whole),
-    ("metrics.k8s.io", "PodMetrics", object::whole),
-    ("", "Node", storage::kept_node),
+const LISTED_KINDS: [(&str, &str, TrimFn); 15] = [
+    ("apps", "Deployment", workloads::trim_workload),
+    ("apps", "StatefulSet", workloads::trim_workload),
+    ("apps", "DaemonSet", workloads::trim_workload),
+    ("apps", "ReplicaSet", workloads::trim_workload),
+    ("batch", "Job", workloads::trim_workload),
+    ("autoscaling", "HorizontalPodAutoscaler", object::strip_annotations),
+    ("", "Event", events::keep_warning),
+    ("", "Service", object::strip_annotations),
+    ("networking.k8s.io", "Ingress", object::strip_annotations),
+    ("networking.k8s.io", "NetworkPolicy", object::name_only),
+    ("gateway.networking.k8s.io", "HTTPRoute", object::strip_annotations),
+    ("", "PersistentVolumeClaim", object::strip_annotations),
+    ("", "ResourceQuota", object::strip_annotations),
+    ("metrics.k8s.io", "PodMetrics", object::strip_annotations),
+    ("", "Node", storage::trim_node),
 ];
 
 /// Everything that was read, by kind.
 #[derive(Default)]
-struct Lists {
-    pods: Vec<Pod>,
+struct ClusterSnapshot {
+    pods: Vec<PodSummary>,
     objects: BTreeMap<&'static str, Vec<Value>>,
 }
 
-impl Lists {
-    fn of(&self, kind: &str) -> &[Value] {
+impl ClusterSnapshot {
+    fn of_kind(&self, kind: &str) -> &[Value] {
         self.objects.get(kind).map_or(&[], Vec::as_slice)
     }
 }
@@ -63,47 +63,49 @@ impl Lists {
 pub fn gather(
     question: &Question,
     target: &KubernetesTarget,
-    reach: &Reach,
-) -> Result<Gathered, ObserveError> {
-    let observer = Observer::of(target, reach)?;
+    reach: &ClusterConnection,
+) -> Result<FactSet, ObserveError> {
+    let observer = Observer::connect(target, reach)?;
     let cluster = observer.cluster().clone();
     let (question, target) = (question.clone(), target.clone());
     let found = cluster.run(async move {
-        let mut gathered = Gathered::default();
+        let mut gathered = FactSet::default();
         let cluster = observer.cluster();
-        let lists = read(&target, cluster, &mut gathered).await;
-        let lists = lists.map_err(|failure| observer.failed(failure))?;
-        pods::facts(&lists, &question, &mut gathered);
-        workloads::facts(&lists, &question, &mut gathered);
-        events::facts(&lists, &question, &mut gathered);
-        usage::facts(&lists, &question, &mut gathered);
-        network::facts(&lists, &question, &mut gathered);
-        storage::facts(&lists, &question, &mut gathered);
-        logs::read(&lists, &question, cluster, &mut gathered).await;
+        let lists = read_snapshot(&target, cluster, &mut gathered).await;
+        let lists = lists.map_err(|failure| observer.redact_error(failure))?;
+        pods::add_facts(&lists, &question, &mut gathered);
+        workloads::add_facts(&lists, &question, &mut gathered);
+        events::add_facts(&lists, &question, &mut gathered);
+        usage::add_facts(&lists, &question, &mut gathered);
+        network::add_facts(&lists, &question, &mut gathered);
+        storage::add_facts(&lists, &question, &mut gathered);
+        logs::add_facts(&lists, &question, cluster, &mut gathered).await;
         Ok(gathered)
     });
-    found.ok_or(ObserveError::BrokenOff)?
+    found.ok_or(ObserveError::Internal)?
 }
 
 /// Lists each kind in each namespace of the target, concurrently.
-async fn read(
+async fn read_snapshot(
     target: &KubernetesTarget,
     cluster: &Cluster,
-    gathered: &mut Gathered,
-) -> Result<Lists, crate::targets::kubernetes::client::Failure> {
+    gathered: &mut FactSet,
+) -> Result<ClusterSnapshot, crate::targets::kubernetes::client::ApiError> {
     let kinds = cluster.kinds().await?;
     let namespaces: Vec<String> = target.namespaces.iter().map(ToString::to_string).collect();
-    let mut lists = Lists::default();
+    let mut lists = ClusterSnapshot::default();
     if let Some(kind) = kinds.preferred("", "Pod") {
         for namespace in &namespaces {
-            match cluster.list_of(kind, namespace, pods::kept).await {
+            match cluster.list_filter_map(kind, namespace, pods::summarize_pod).await {
                 Ok(pods) => lists.pods.extend(pods),
-                Err(failure) => gathered.lacks(format!("pods in {namespace}"), failure.to_string()),
+                Err(failure) => {
+                    gathered.record_failure(format!("pods in {namespace}"), failure.to_string())
+                }
             }
         }
     }
     let mut asked: Vec<(usize, Kind, String)> = Vec::new();
-    for (at, (group, name, _)) in READ.iter().enumerate() {
+    for (at, (group, name, _)) in LISTED_KINDS.iter().enumerate() {
         match kinds.preferred(group, name) {
             Some(kind) if kind.namespaced => {
                 asked.extend(namespaces.iter().map(|one| (at, kind.clone(), one.clone())));
@@ -111,27 +113,29 @@ async fn read(
             Some(kind) if target.cluster_scoped => asked.push((at, kind.clone(), String::new())),
             Some(_) => {}
             None if *group == "metrics.k8s.io" => {
-                gathered.lacks("use of CPU and memory", "the cluster has no metrics.k8s.io");
+                gathered
+                    .record_failure("use of CPU and memory", "the cluster has no metrics.k8s.io");
             }
             // A cluster without this API has no such objects.
             None => {}
         }
     }
     let answers = cluster
-        .side_by_side(asked, WIDTH, |cluster, (at, kind, namespace)| async move {
-            let keep = READ.get(at).map_or(object::whole as Keep, |one| one.2);
-            let found = cluster.list_of(&kind, &namespace, keep).await;
+        .map_concurrently(asked, MAX_CONCURRENCY, |cluster, (at, kind, namespace)| async move {
+            let keep =
+                LISTED_KINDS.get(at).map_or(object::strip_annotations as TrimFn, |one| one.2);
+            let found = cluster.list_filter_map(&kind, &namespace, keep).await;
             (at, kind, namespace, found)
         })
         .await;
     for (at, kind, namespace, found) in answers {
-        let Some((_, name, _)) = READ.get(at) else { continue };
+        let Some((_, name, _)) = LISTED_KINDS.get(at) else { continue };
         match found {
             Ok(found) => lists.objects.entry(name).or_default().extend(found),
             Err(failure) => {
                 let place =
                     if namespace.is_empty() { String::new() } else { format!(" in {namespace}") };
-                gathered.lacks(format!("{}{place}", kind.plural), failure.to_string());
+                gathered.record_failure(format!("{}{place}", kind.plural), failure.to_string());
             }
         }
     }

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use super::Lists;
+use super::ClusterSnapshot;
 use super::pods::labels;
-use super::workloads::fact;
+use super::workloads::object_fact;
 use crate::evidence::object::{list, number, text};
-use crate::evidence::{Fact, Gathered, Question, Source, Topic};
+use crate::evidence::{Fact, FactSet, Question, Source, Topic};
 
-pub(super) fn facts(lists: &Lists, question: &Question, gathered: &mut Gathered) {
-    for service in lists.of("Service") {
+pub(super) fn add_facts(lists: &ClusterSnapshot, question: &Question, gathered: &mut FactSet) {
+    for service in lists.of_kind("Service") {
         let kind = text(service, "/spec/type");
         let ports: Vec<String> = list(service, "/spec/ports")
             .iter()
@@ -17,7 +17,7 @@ pub(super) fn facts(lists: &Lists, question: &Question, gathered: &mut Gathered)
             .collect();
         let selector = labels(service, "/spec/selector");
         let namespace = text(service, "/metadata/namespace");
-        let selects = |one: &&super::pods::Pod| {
+        let selects = |one: &&super::pods::PodSummary| {
             one.namespace == namespace
                 && selector.iter().all(|(name, value)| one.labels.get(name) == Some(value))
         };
@@ -29,20 +29,20 @@ pub(super) fn facts(lists: &Lists, question: &Question, gathered: &mut Gathered)
                 0 => "selects no pod, so nothing answers".to_owned(),
                 _ => format!("none of its {chosen} pods is ready, so nothing answers"),
             };
-            let mut fact = fact("Service", service, Topic::Broken, line, question);
+            let mut fact = object_fact("Service", service, Topic::Broken, line, question);
             fact.weight = if chosen == 0 { 4 } else { 7 };
             gathered.facts.push(fact);
         }
         if matches!(kind, "LoadBalancer" | "NodePort") {
             let line = format!("{kind} on ports {}; {chosen} pods behind it", ports.join(", "));
-            let mut fact = fact("Service", service, Topic::Exposed, line, question);
+            let mut fact = object_fact("Service", service, Topic::Exposed, line, question);
             fact.id = format!("exposed/{}", fact.id);
             fact.weight = 2;
             gathered.facts.push(fact);
         }
     }
     for (kind, hosts) in [("Ingress", "/spec/rules"), ("HTTPRoute", "/spec/hostnames")] {
-        for route in lists.of(kind) {
+        for route in lists.of_kind(kind) {
             let hosts: Vec<&str> = list(route, hosts)
                 .iter()
                 .map(|one| one.as_str().unwrap_or_else(|| text(one, "/host")))
@@ -53,15 +53,15 @@ pub(super) fn facts(lists: &Lists, question: &Question, gathered: &mut Gathered)
                 ""
             };
             let line = format!("serves {}{tls}", hosts.join(", "));
-            let mut fact = fact(kind, route, Topic::Exposed, line, question);
+            let mut fact = object_fact(kind, route, Topic::Exposed, line, question);
             fact.weight = 2;
             gathered.facts.push(fact);
         }
     }
     let guarded: BTreeSet<&str> =
-        lists.of("NetworkPolicy").iter().map(|one| text(one, "/metadata/namespace")).collect();
+        lists.of_kind("NetworkPolicy").iter().map(|one| text(one, "/metadata/namespace")).collect();
     let used: BTreeSet<&str> = lists.pods.iter().map(|pod| pod.namespace.as_str()).collect();
-    let is_known = |lists: &Lists| lists.objects.contains_key("NetworkPolicy");
+    let is_known = |lists: &ClusterSnapshot| lists.objects.contains_key("NetworkPolicy");
     for namespace in used.difference(&guarded).filter(|_| is_known(lists)) {
         let id = format!("networkpolicy/{namespace}");
         let line = "no NetworkPolicy: every pod can be reached by every other".to_owned();

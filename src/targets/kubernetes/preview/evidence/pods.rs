@@ -4,16 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::Lists;
-use crate::evidence::object::{list, number, pairs, place, text};
-use crate::evidence::{Fact, Gathered, Question, Source, Topic};
+use super::ClusterSnapshot;
+use crate::evidence::object::{format_pairs, list, namespace_and_name, number, text};
+use crate::evidence::{Fact, FactSet, Question, Source, Topic};
 
 /// How many pod or node names a fact lists.
-const NAMED: usize = 5;
+const MAX_LISTED: usize = 5;
 
 /// The relevant fields of a pod.
 #[derive(Clone, Debug)]
-pub(super) struct Pod {
+pub(super) struct PodSummary {
     pub(super) namespace: String,
     pub(super) name: String,
     /// `Deployment web`, or the pod itself.
@@ -21,22 +21,22 @@ pub(super) struct Pod {
     pub(super) labels: BTreeMap<String, String>,
     /// Claims that it mounts.
     pub(super) claims: Vec<String>,
-    pub(super) containers: Vec<Container>,
+    pub(super) containers: Vec<ContainerSummary>,
     pub(super) is_ready: bool,
     pub(super) is_finished: bool,
     /// The pod-level problem. `message` has the cluster's explanation.
-    pub(super) fault: Option<String>,
+    pub(super) problem: Option<String>,
     pub(super) message: String,
     pub(super) node: String,
 }
 
 /// The relevant fields of a container.
 #[derive(Clone, Debug)]
-pub(super) struct Container {
+pub(super) struct ContainerSummary {
     pub(super) name: String,
     pub(super) restarts: u64,
     /// What is wrong with it, without numbers that differ from pod to pod.
-    pub(super) fault: Option<String>,
+    pub(super) problem: Option<String>,
     /// The explanation from the registry or the cluster.
     pub(super) message: String,
     /// Whether a previous instance terminated and left a log.
@@ -48,8 +48,8 @@ pub(super) struct Container {
 }
 
 /// Extracts the relevant fields of a pod.
-pub(super) fn kept(pod: Value) -> Option<Pod> {
-    let (namespace, name) = place(&pod);
+pub(super) fn summarize_pod(pod: Value) -> Option<PodSummary> {
+    let (namespace, name) = namespace_and_name(&pod);
     let phase = text(&pod, "/status/phase");
     let specs: BTreeMap<&str, &Value> = ["/spec/initContainers", "/spec/containers"]
         .iter()
@@ -57,13 +57,14 @@ pub(super) fn kept(pod: Value) -> Option<Pod> {
         .map(|one| (text(one, "/name"), one))
         .collect();
     let statuses = ["/status/initContainerStatuses", "/status/containerStatuses"];
-    let mut containers: Vec<Container> = statuses
+    let mut containers: Vec<ContainerSummary> = statuses
         .iter()
         .flat_map(|at| list(&pod, at))
-        .map(|status| container(status, specs.get(text(status, "/name")).copied()))
+        .map(|status| summarize_container(status, specs.get(text(status, "/name")).copied()))
         .collect();
     if containers.is_empty() {
-        containers = specs.values().map(|spec| container(&Value::Null, Some(spec))).collect();
+        containers =
+            specs.values().map(|spec| summarize_container(&Value::Null, Some(spec))).collect();
     }
     let condition =
         |kind: &str| list(&pod, "/status/conditions").iter().find(|one| text(one, "/type") == kind);
@@ -78,7 +79,7 @@ pub(super) fn kept(pod: Value) -> Option<Pod> {
         _ => (None, ""),
     };
     let message = message.to_owned();
-    Some(Pod {
+    Some(PodSummary {
         owner: owner(&pod),
         labels: labels(&pod, "/metadata/labels"),
         claims: list(&pod, "/spec/volumes")
@@ -88,7 +89,7 @@ pub(super) fn kept(pod: Value) -> Option<Pod> {
             .collect(),
         is_ready: is("Ready", "True"),
         is_finished: matches!(phase, "Succeeded" | "Failed"),
-        fault,
+        problem: fault,
         message,
         node: text(&pod, "/spec/nodeName").to_owned(),
         namespace: namespace.to_owned(),
@@ -102,7 +103,7 @@ pub(super) fn labels(object: &Value, at: &str) -> BTreeMap<String, String> {
     members.filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned()))).collect()
 }
 
-fn container(status: &Value, spec: Option<&Value>) -> Container {
+fn summarize_container(status: &Value, spec: Option<&Value>) -> ContainerSummary {
     let none = Value::Null;
     let spec = spec.unwrap_or(&none);
     let waits = text(status, "/state/waiting/reason");
@@ -119,16 +120,16 @@ fn container(status: &Value, spec: Option<&Value>) -> Container {
     let faults: Vec<String> = waits.into_iter().chain(ended).collect();
     let limit =
         |name: &str| crate::evidence::object::quantity(spec, &format!("/resources/limits/{name}"));
-    Container {
+    ContainerSummary {
         name: text(spec, "/name").to_owned(),
         restarts: number(status, "/restartCount"),
-        fault: (!faults.is_empty()).then(|| faults.join(", ")),
+        problem: (!faults.is_empty()).then(|| faults.join(", ")),
         message: without_ids(text(status, "/state/waiting/message")),
         has_previous: status.pointer("/lastState/terminated").is_some(),
         memory_limit: limit("memory"),
         cpu_limit: limit("cpu"),
-        requests: pairs(spec, "/resources/requests"),
-        limits: pairs(spec, "/resources/limits"),
+        requests: format_pairs(spec, "/resources/requests"),
+        limits: format_pairs(spec, "/resources/limits"),
     }
 }
 
@@ -154,21 +155,21 @@ fn owner(pod: &Value) -> (String, String) {
     }
 }
 
-impl Pod {
+impl PodSummary {
     /// Whether the question is about it or its owner.
     pub(super) fn is_asked_for(&self, question: &Question) -> bool {
         let (kind, owner) = &self.owner;
-        question.names("Pod", &self.namespace, &self.name)
-            || question.names(kind, &self.namespace, owner)
+        question.is_about("Pod", &self.namespace, &self.name)
+            || question.is_about(kind, &self.namespace, owner)
     }
 
     /// The pod's problems, worded identically for all pods that have them.
-    pub(super) fn faults(&self) -> Vec<String> {
+    pub(super) fn problems(&self) -> Vec<String> {
         let of_containers = self
             .containers
             .iter()
-            .filter_map(|one| Some(format!("container {} {}", one.name, one.fault.as_ref()?)));
-        let mut faults: Vec<String> = self.fault.iter().cloned().chain(of_containers).collect();
+            .filter_map(|one| Some(format!("container {} {}", one.name, one.problem.as_ref()?)));
+        let mut faults: Vec<String> = self.problem.iter().cloned().chain(of_containers).collect();
         if faults.is_empty() && !self.is_ready && !self.is_finished {
             faults.push("not ready".to_owned());
         }
@@ -180,12 +181,12 @@ impl Pod {
 type Group<'p> = (&'p str, &'p (String, String), String);
 
 /// Adds one fact per group of pods with the same owner and problems.
-pub(super) fn facts(lists: &Lists, question: &Question, gathered: &mut Gathered) {
+pub(super) fn add_facts(lists: &ClusterSnapshot, question: &Question, gathered: &mut FactSet) {
     let mut totals: BTreeMap<(&str, &(String, String)), usize> = BTreeMap::new();
-    let mut groups: BTreeMap<Group<'_>, Vec<&Pod>> = BTreeMap::new();
+    let mut groups: BTreeMap<Group<'_>, Vec<&PodSummary>> = BTreeMap::new();
     for pod in &lists.pods {
         *totals.entry((&pod.namespace, &pod.owner)).or_default() += 1;
-        let faults = pod.faults();
+        let faults = pod.problems();
         if !faults.is_empty() {
             groups.entry((&pod.namespace, &pod.owner, faults.join("; "))).or_default().push(pod);
         }
@@ -217,12 +218,12 @@ pub(super) fn facts(lists: &Lists, question: &Question, gathered: &mut Gathered)
         fact.is_quoted = true;
         let said = first.containers.iter().map(|one| &one.message).chain([&first.message]);
         fact.details.extend(said.filter(|one| !one.is_empty()).cloned());
-        let names: Vec<&str> = pods.iter().take(NAMED).map(|pod| pod.name.as_str()).collect();
+        let names: Vec<&str> = pods.iter().take(MAX_LISTED).map(|pod| pod.name.as_str()).collect();
         let nodes: BTreeSet<&str> =
             pods.iter().map(|pod| pod.node.as_str()).filter(|node| !node.is_empty()).collect();
         fact.details.push(format!("pods: {}", names.join(", ")));
         if !nodes.is_empty() {
-            let nodes: Vec<&str> = nodes.into_iter().take(NAMED).collect();
+            let nodes: Vec<&str> = nodes.into_iter().take(MAX_LISTED).collect();
             fact.details.push(format!("on nodes: {}", nodes.join(", ")));
         }
         for one in &first.containers {

@@ -4,28 +4,28 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::Lists;
-use super::workloads::fact;
-use crate::evidence::object::{bad_conditions, text, whole};
-use crate::evidence::{Gathered, Question, Topic};
+use super::ClusterSnapshot;
+use super::workloads::object_fact;
+use crate::evidence::object::{bad_conditions, strip_annotations, text};
+use crate::evidence::{FactSet, Question, Topic};
 
 /// Drops a node's image list, which makes up most of its size.
-pub(super) fn kept_node(node: Value) -> Option<Value> {
-    let mut node = whole(node)?;
+pub(super) fn trim_node(node: Value) -> Option<Value> {
+    let mut node = strip_annotations(node)?;
     if let Some(status) = node.get_mut("status").and_then(Value::as_object_mut) {
         status.remove("images");
     }
     Some(node)
 }
 
-pub(super) fn facts(lists: &Lists, question: &Question, gathered: &mut Gathered) {
+pub(super) fn add_facts(lists: &ClusterSnapshot, question: &Question, gathered: &mut FactSet) {
     let mounted: BTreeSet<(&str, &str)> = lists
         .pods
         .iter()
         .flat_map(|pod| pod.claims.iter().map(|claim| (pod.namespace.as_str(), claim.as_str())))
         .collect();
-    for claim in lists.of("PersistentVolumeClaim") {
-        let (namespace, name) = crate::evidence::object::place(claim);
+    for claim in lists.of_kind("PersistentVolumeClaim") {
+        let (namespace, name) = crate::evidence::object::namespace_and_name(claim);
         let (phase, size) =
             (text(claim, "/status/phase"), text(claim, "/spec/resources/requests/storage"));
         let class = text(claim, "/spec/storageClassName");
@@ -36,11 +36,11 @@ pub(super) fn facts(lists: &Lists, question: &Question, gathered: &mut Gathered)
             }
             _ => (Topic::Broken, 6, format!("{phase}, not bound; {size} of class {class}")),
         };
-        let mut fact = fact("PersistentVolumeClaim", claim, topic, line, question);
+        let mut fact = object_fact("PersistentVolumeClaim", claim, topic, line, question);
         fact.weight = weight;
         gathered.facts.push(fact);
     }
-    for node in lists.of("Node") {
+    for node in lists.of_kind("Node") {
         let pressure = ["MemoryPressure", "DiskPressure", "PIDPressure", "NetworkUnavailable"];
         let wrong = bad_conditions(node, &["Ready"], &pressure);
         let unknown = crate::evidence::object::list(node, "/status/conditions")
@@ -48,7 +48,7 @@ pub(super) fn facts(lists: &Lists, question: &Question, gathered: &mut Gathered)
             .any(|one| text(one, "/type") == "Ready" && text(one, "/status") == "Unknown");
         if !wrong.is_empty() || unknown {
             let line = if wrong.is_empty() { "does not answer" } else { "is unhealthy" };
-            let mut fact = fact("Node", node, Topic::Broken, line.to_owned(), question);
+            let mut fact = object_fact("Node", node, Topic::Broken, line.to_owned(), question);
             fact.weight = 8;
             fact.is_quoted = true;
             fact.details = wrong;

@@ -4,20 +4,20 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::Lists;
-use super::workloads::fact;
+use super::ClusterSnapshot;
+use super::workloads::object_fact;
 use crate::evidence::object::{bad_conditions, list, number, quantity, text};
-use crate::evidence::{Fact, Gathered, Question, Source, Topic};
+use crate::evidence::{Fact, FactSet, Question, Source, Topic};
 
 /// The percentage of a limit that counts as high usage.
-const MUCH: i128 = 85;
+const HIGH_USAGE_PERCENT: i128 = 85;
 /// Quantities are stored in billionths.
-const ONE: i128 = 1_000_000_000;
+const NANOS_PER_UNIT: i128 = 1_000_000_000;
 const MIB: i128 = 1 << 20;
 
-pub(super) fn facts(lists: &Lists, question: &Question, gathered: &mut Gathered) {
-    gathered.facts.extend(use_of_pods(lists, question));
-    for scaler in lists.of("HorizontalPodAutoscaler") {
+pub(super) fn add_facts(lists: &ClusterSnapshot, question: &Question, gathered: &mut FactSet) {
+    gathered.facts.extend(pod_usage_facts(lists, question));
+    for scaler in lists.of_kind("HorizontalPodAutoscaler") {
         let (now, most) =
             (number(scaler, "/status/currentReplicas"), number(scaler, "/spec/maxReplicas"));
         let of = text(scaler, "/spec/scaleTargetRef/name");
@@ -27,21 +27,21 @@ pub(super) fn facts(lists: &Lists, question: &Question, gathered: &mut Gathered)
             continue;
         }
         let line = format!("{now} of at most {most} replicas of {of}");
-        let mut fact = fact("HorizontalPodAutoscaler", scaler, Topic::Slow, line, question);
+        let mut fact = object_fact("HorizontalPodAutoscaler", scaler, Topic::Slow, line, question);
         fact.weight = if at_most { 7 } else { 4 };
         fact.is_quoted = true;
         fact.details = wrong;
         gathered.facts.push(fact);
     }
-    for quota in lists.of("ResourceQuota") {
+    for quota in lists.of_kind("ResourceQuota") {
         let hard = quota.pointer("/status/hard").and_then(Value::as_object).into_iter().flatten();
         for (name, most) in hard {
             let key = name.replace('~', "~0").replace('/', "~1");
             let used = quantity(quota, &format!("/status/used/{key}")).unwrap_or_default();
             let Some(hard) = quantity(quota, &format!("/status/hard/{key}")) else { continue };
-            if hard > 0 && used * 100 >= hard * MUCH {
+            if hard > 0 && used * 100 >= hard * HIGH_USAGE_PERCENT {
                 let line = format!("{name}: {}% of {most} used", used * 100 / hard);
-                let mut fact = fact("ResourceQuota", quota, Topic::Slow, line, question);
+                let mut fact = object_fact("ResourceQuota", quota, Topic::Slow, line, question);
                 fact.id = format!("{}/{name}", fact.id);
                 fact.weight = if used >= hard { 7 } else { 4 };
                 gathered.facts.push(fact);
@@ -51,13 +51,13 @@ pub(super) fn facts(lists: &Lists, question: &Question, gathered: &mut Gathered)
 }
 
 /// The total usage of each owner's pods, and the container closest to a limit.
-fn use_of_pods(lists: &Lists, question: &Question) -> Vec<Fact> {
+fn pod_usage_facts(lists: &ClusterSnapshot, question: &Question) -> Vec<Fact> {
     let metrics: BTreeMap<(&str, &str), &Value> = lists
-        .of("PodMetrics")
+        .of_kind("PodMetrics")
         .iter()
         .map(|one| ((text(one, "/metadata/namespace"), text(one, "/metadata/name")), one))
         .collect();
-    let mut found: BTreeMap<(&str, &str, &str), Used> = BTreeMap::new();
+    let mut found: BTreeMap<(&str, &str, &str), OwnerUsage> = BTreeMap::new();
     for pod in &lists.pods {
         let Some(measured) = metrics.get(&(pod.namespace.as_str(), pod.name.as_str())) else {
             continue;
@@ -86,7 +86,8 @@ fn use_of_pods(lists: &Lists, question: &Question) -> Vec<Fact> {
     found
         .into_iter()
         .map(|((namespace, kind, owner), used)| {
-            let (cpu, memory) = (used.cpu * 1_000 / ONE, used.memory / ONE / MIB);
+            let (cpu, memory) =
+                (used.cpu * 1_000 / NANOS_PER_UNIT, used.memory / NANOS_PER_UNIT / MIB);
             let (part, what) = &used.fullest;
             let full =
                 if *part > 0 { format!("; {part}% of its limit: {what}") } else { String::new() };
@@ -95,7 +96,7 @@ fn use_of_pods(lists: &Lists, question: &Question) -> Vec<Fact> {
             let fact = Fact::new(Topic::Slow, Source::Metrics, id, line);
             let weight = match *part {
                 95.. => 7,
-                MUCH.. => 5,
+                HIGH_USAGE_PERCENT.. => 5,
                 _ => 0,
             };
             Fact { weight, is_asked_for: used.is_asked_for, ..fact }
@@ -104,7 +105,7 @@ fn use_of_pods(lists: &Lists, question: &Question) -> Vec<Fact> {
 }
 
 #[derive(Default)]
-struct Used {
+struct OwnerUsage {
     pods: usize,
     cpu: i128,
     memory: i128,

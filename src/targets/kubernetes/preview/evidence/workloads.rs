@@ -4,61 +4,62 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::Lists;
+use super::ClusterSnapshot;
 use crate::evidence::object::{
-    bad_conditions, containers, list, number, pairs, path, place, text, whole,
+    bad_conditions, describe_containers, format_pairs, list, namespace_and_name, number, path,
+    strip_annotations, text,
 };
-use crate::evidence::{Fact, Gathered, Question, Source, Topic};
+use crate::evidence::{Fact, FactSet, Question, Source, Topic};
 
 /// How many of the newest rollouts are reported.
-const ROLLOUTS: usize = 20;
+const MAX_ROLLOUTS: usize = 20;
 /// Names the revision of a ReplicaSet.
 const REVISION: &str = "/metadata/annotations/deployment.kubernetes.io~1revision";
 
 /// Trims a workload. Of its annotations, only the revision is kept.
-pub(super) fn kept(object: Value) -> Option<Value> {
+pub(super) fn trim_workload(object: Value) -> Option<Value> {
     let revision = text(&object, REVISION).to_owned();
     // Old revisions without pods are only needed to show what changed.
-    let mut object = whole(object)?;
+    let mut object = strip_annotations(object)?;
     if let Some(object) = object.as_object_mut() {
         object.insert("revision".to_owned(), Value::String(revision));
     }
     Some(object)
 }
 
-pub(super) fn facts(lists: &Lists, question: &Question, gathered: &mut Gathered) {
+pub(super) fn add_facts(lists: &ClusterSnapshot, question: &Question, gathered: &mut FactSet) {
     for kind in ["Deployment", "StatefulSet", "DaemonSet"] {
-        for object in lists.of(kind) {
-            gathered.facts.push(of_workload(kind, object, lists, question));
+        for object in lists.of_kind(kind) {
+            gathered.facts.push(workload_fact(kind, object, lists, question));
         }
     }
-    for job in lists.of("Job") {
+    for job in lists.of_kind("Job") {
         let wrong = bad_conditions(job, &[], &["Failed"]);
         if !wrong.is_empty() {
-            let mut fact = fact("Job", job, Topic::Broken, "failed".to_owned(), question);
+            let mut fact = object_fact("Job", job, Topic::Broken, "failed".to_owned(), question);
             fact.weight = 6;
             fact.is_quoted = true;
             fact.details = wrong;
             gathered.facts.push(fact);
         }
     }
-    gathered.facts.extend(rollouts(lists, question));
+    gathered.facts.extend(rollout_facts(lists, question));
 }
 
-pub(super) fn fact(
+pub(super) fn object_fact(
     kind: &str,
     object: &Value,
     topic: Topic,
     line: String,
     question: &Question,
 ) -> Fact {
-    let (namespace, name) = place(object);
+    let (namespace, name) = namespace_and_name(object);
     let id = format!("{}/{}", kind.to_ascii_lowercase(), path(object));
     let fact = Fact::new(topic, Source::Objects, id, line);
-    Fact { is_asked_for: question.names(kind, namespace, name), ..fact }
+    Fact { is_asked_for: question.is_about(kind, namespace, name), ..fact }
 }
 
-fn of_workload(kind: &str, object: &Value, lists: &Lists, question: &Question) -> Fact {
+fn workload_fact(kind: &str, object: &Value, lists: &ClusterSnapshot, question: &Question) -> Fact {
     let (wanted, ready) = match kind {
         "DaemonSet" => (
             number(object, "/status/desiredNumberScheduled"),
@@ -76,9 +77,9 @@ fn of_workload(kind: &str, object: &Value, lists: &Lists, question: &Question) -
         (false, 0) => Topic::Unused,
         (false, _) => Topic::Slow,
     };
-    let scaled = autoscaler(object, kind, lists);
+    let scaled = describe_autoscaler(object, kind, lists);
     let line = format!("{ready} of {wanted} ready{}", scaled.unwrap_or_default());
-    let mut fact = fact(kind, object, topic, line, question);
+    let mut fact = object_fact(kind, object, topic, line, question);
     fact.weight = match () {
         () if lacks && ready == 0 => 8,
         () if lacks => 6,
@@ -87,14 +88,14 @@ fn of_workload(kind: &str, object: &Value, lists: &Lists, question: &Question) -
     // Webhooks and controllers write the messages of conditions.
     fact.is_quoted = !wrong.is_empty();
     fact.details = wrong;
-    fact.details.extend(containers(object));
+    fact.details.extend(describe_containers(object));
     fact
 }
 
 /// Describes the replica range of a workload's autoscaler.
-fn autoscaler(object: &Value, kind: &str, lists: &Lists) -> Option<String> {
-    let (namespace, name) = place(object);
-    let scaler = lists.of("HorizontalPodAutoscaler").iter().find(|one| {
+fn describe_autoscaler(object: &Value, kind: &str, lists: &ClusterSnapshot) -> Option<String> {
+    let (namespace, name) = namespace_and_name(object);
+    let scaler = lists.of_kind("HorizontalPodAutoscaler").iter().find(|one| {
         text(one, "/metadata/namespace") == namespace
             && text(one, "/spec/scaleTargetRef/kind") == kind
             && text(one, "/spec/scaleTargetRef/name") == name
@@ -104,9 +105,9 @@ fn autoscaler(object: &Value, kind: &str, lists: &Lists) -> Option<String> {
 }
 
 /// The newest revisions of Deployments, and what differs from the one before.
-fn rollouts(lists: &Lists, question: &Question) -> Vec<Fact> {
+fn rollout_facts(lists: &ClusterSnapshot, question: &Question) -> Vec<Fact> {
     let mut by_owner: BTreeMap<(String, String), Vec<&Value>> = BTreeMap::new();
-    for set in lists.of("ReplicaSet") {
+    for set in lists.of_kind("ReplicaSet") {
         let owner = list(set, "/metadata/ownerReferences").first();
         if let Some(owner) = owner.filter(|one| text(one, "/kind") == "Deployment") {
             let namespace = text(set, "/metadata/namespace").to_owned();
@@ -126,12 +127,12 @@ fn rollouts(lists: &Lists, question: &Question) -> Vec<Fact> {
             let id = format!("rollout/{namespace}/{name}/{revision}");
             let line = format!("{at} revision {revision} of Deployment {name}: {what}");
             let fact = Fact::new(Topic::Changed, Source::Changes, id, line);
-            let is_asked_for = question.names("Deployment", &namespace, &name);
+            let is_asked_for = question.is_about("Deployment", &namespace, &name);
             found.push((at, Fact { is_asked_for, ..fact }));
         }
     }
     found.sort_by(|a, b| b.0.cmp(&a.0));
-    let newest = found.into_iter().take(ROLLOUTS).enumerate();
+    let newest = found.into_iter().take(MAX_ROLLOUTS).enumerate();
     // The first ones are the newest, and the likeliest to matter.
     newest.map(|(at, (_, fact))| Fact { weight: if at < 3 { 4 } else { 1 }, ..fact }).collect()
 }
@@ -150,7 +151,7 @@ fn differences(before: &Value, after: &Value) -> Vec<String> {
             found.push(format!("image {} -> {}", text(old, "/image"), text(new, "/image")));
         }
         for at in ["/resources/requests", "/resources/limits"] {
-            let (old, new) = (pairs(old, at), pairs(new, at));
+            let (old, new) = (format_pairs(old, at), format_pairs(new, at));
             if old != new {
                 let what = at.rsplit('/').next().unwrap_or_default();
                 found.push(format!("{what} of {name}: {old} -> {new}"));
