@@ -104,7 +104,7 @@ pub struct CreatedPlan {
     pub written: bool,
 }
 
-/// The result of [`plan`].
+/// The result of [`plan()`].
 #[derive(Debug, Default)]
 pub struct PlanOutcome {
     /// The plans that change something, in the order in which they were shown.

@@ -31,7 +31,7 @@ pub(super) const TICK: Duration = Duration::from_millis(200);
 /// error. `past` tells what earlier attempts did to a task.
 ///
 /// # Errors
-/// [`Stop`].
+/// [`StopReason`].
 pub(super) fn check_objects<'p>(
     tasks: &mut [ChangeTask<'p>],
     context: ClusterContext<'_>,
@@ -212,7 +212,7 @@ pub(super) fn is_pending(report: &Report, at: usize) -> bool {
 /// plan may delete those.
 ///
 /// # Errors
-/// [`Stop::Stale`], [`Stop::Cluster`].
+/// [`StopReason::Stale`], [`StopReason::Cluster`].
 pub(super) fn check_namespaces(
     plan: &Plan,
     tasks: &[ChangeTask<'_>],

@@ -48,7 +48,7 @@ struct ReadinessPoller<'w, 'r, 'p> {
 /// Waits for the given objects, if the plan asks for that.
 ///
 /// # Errors
-/// A [`Stop`] for the first object that is not ready in time, or for an interrupt.
+/// A [`StopReason`] for the first object that is not ready in time, or for an interrupt.
 pub(super) fn wait(
     run: &ExecuteContext<'_>,
     context: ClusterContext<'_>,
