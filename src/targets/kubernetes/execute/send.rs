@@ -27,22 +27,22 @@ impl RecordedWrite {
     /// cannot be used twice:
     ///
     /// ```compile_fail,E0061
-    /// use countersign::targets::kubernetes::{client::Call, execute::Ask};
-    /// fn unrecorded(call: Call) {
-    ///     let _ = Ask::of(call);
+    /// use countersign::targets::kubernetes::{client::ObjectRequest, execute::RecordedWrite};
+    /// fn unrecorded(call: ObjectRequest) {
+    ///     let _ = RecordedWrite::of(call);
     /// }
     /// ```
     /// ```compile_fail,E0382
-    /// use countersign::{ledger::Recorded, targets::kubernetes::{client::Call, execute::Ask}};
-    /// fn twice(recorded: Recorded, call: Call) {
-    ///     let _ = Ask::of(recorded, call.clone());
-    ///     let _ = Ask::of(recorded, call);
+    /// use countersign::{ledger::Recorded, targets::kubernetes::{client::ObjectRequest, execute::RecordedWrite}};
+    /// fn twice(recorded: Recorded, call: ObjectRequest) {
+    ///     let _ = RecordedWrite::of(recorded, call.clone());
+    ///     let _ = RecordedWrite::of(recorded, call);
     /// }
     /// ```
     /// ```
-    /// use countersign::{ledger::Recorded, targets::kubernetes::{client::Call, execute::Ask}};
-    /// fn once(recorded: Recorded, call: Call) {
-    ///     let _ = Ask::of(recorded, call);
+    /// use countersign::{ledger::Recorded, targets::kubernetes::{client::ObjectRequest, execute::RecordedWrite}};
+    /// fn once(recorded: Recorded, call: ObjectRequest) {
+    ///     let _ = RecordedWrite::of(recorded, call);
     /// }
     /// ```
     ///

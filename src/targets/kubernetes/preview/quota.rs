@@ -15,7 +15,7 @@ use crate::document::operation::ResourceRef;
 use crate::manifest::subset::quantity_in_nanos;
 use crate::targets::kubernetes::client::{ServedKinds, StatusReason};
 
-/// Amounts by quota resource name, in the unit of [`amount`].
+/// Amounts by quota resource name, in the unit of [`quantity_in_nanos`].
 type Amounts = BTreeMap<String, i128>;
 
 /// What the plan adds to a namespace.
