@@ -157,8 +157,13 @@ fn check_target(target: &Target) -> Result<(), String> {
 pub(super) fn check_endpoint(endpoint: &str) -> Result<(), String> {
     let here = |rest: &str| {
         let host = rest.split(['/', '?', '#']).next().unwrap_or_default();
-        let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
-        ["127.0.0.1", "localhost", "[::1]"].contains(&name)
+        // Only a port may follow: in `localhost:80@example.com` the host is example.com.
+        let is_port =
+            |rest: &str| rest.strip_prefix(':').is_some_and(|port| port.parse::<u16>().is_ok());
+        ["127.0.0.1", "localhost", "[::1]"]
+            .iter()
+            .filter_map(|name| host.strip_prefix(name))
+            .any(|rest| rest.is_empty() || is_port(rest))
     };
     match (endpoint.strip_prefix("https://"), endpoint.strip_prefix("http://")) {
         (Some(rest), _) if !rest.is_empty() => Ok(()),
@@ -222,4 +227,25 @@ pub(super) fn check_reserved_paths(config: &Config) -> Result<(), ConfigError> {
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn plain_http_is_accepted_only_for_loopback() {
+        for url in
+            ["http://localhost", "http://127.0.0.1:11434/v1", "http://[::1]/", "http://[::1]:80"]
+        {
+            assert_eq!(check_endpoint(url), Ok(()), "{url}");
+        }
+        for url in [
+            "http://localhost:80@a.example/",
+            "http://localhost@a.example",
+            "http://127.0.0.1.a.example",
+        ] {
+            assert!(check_endpoint(url).is_err(), "{url}");
+        }
+    }
 }

@@ -81,7 +81,12 @@ impl Client {
             value.set_sensitive(true);
             headers.insert(name, value);
         }
-        let http = reqwest::Client::builder()
+        let mut builder = reqwest::Client::builder();
+        if entry.url.starts_with("http://") {
+            // Plain HTTP is allowed because it stays on loopback. A proxy would see key and evidence.
+            builder = builder.no_proxy();
+        }
+        let http = builder
             // A redirect would forward the key.
             .redirect(Policy::none())
             .default_headers(headers)
@@ -120,17 +125,23 @@ impl Client {
         let started = Instant::now();
         let mut tries = 1;
         loop {
-            let (found, asked) =
+            let (found, advice) =
                 self.send_once(request, interrupted, &|| tell(started.elapsed()))?;
             let (bytes, milliseconds) = (request.bytes.len(), started.elapsed().as_millis());
             let why = found.as_ref().err().map(ToString::to_string);
             tracing::debug!(host = self.host, bytes, milliseconds, tries, why, "asked a model");
             let error = match found {
                 Ok(answer) => return Ok(answer),
-                Err(error) if error.is_transient() && tries < MAX_ATTEMPTS => error,
+                Err(error)
+                    if advice.should_retry.unwrap_or(error.is_transient())
+                        && tries < MAX_ATTEMPTS =>
+                {
+                    error
+                }
                 Err(error) => return Err(error),
             };
-            let pause = asked.unwrap_or(Duration::from_millis(500 << tries)).min(MAX_RETRY_DELAY);
+            let pause =
+                advice.delay.unwrap_or(Duration::from_millis(500 << tries)).min(MAX_RETRY_DELAY);
             if started.elapsed() + pause > RESPONSE_TIMEOUT {
                 return Err(error);
             }
@@ -153,7 +164,7 @@ impl Client {
         request: &Request,
         interrupted: &Arc<AtomicBool>,
         tell: &dyn Fn(),
-    ) -> Result<(Result<Completion, ModelError>, Option<Duration>), ModelError> {
+    ) -> Result<(Result<Completion, ModelError>, RetryAdvice), ModelError> {
         let asked = self.http.post(&self.address).body(request.bytes.clone());
         let (host, wire, sent) = (self.host.clone(), self.entry.wire, request.bytes.len());
         let (say, heard) = std::sync::mpsc::channel();
@@ -177,12 +188,20 @@ impl Client {
     }
 }
 
+/// What the response headers say about sending a request again.
+#[derive(Clone, Copy, Default)]
+struct RetryAdvice {
+    /// Overrides what the status implies.
+    should_retry: Option<bool>,
+    delay: Option<Duration>,
+}
+
 async fn fetch_completion(
     asked: reqwest::RequestBuilder,
     host: &str,
     wire: Wire,
     sent: usize,
-) -> (Result<Completion, ModelError>, Option<Duration>) {
+) -> (Result<Completion, ModelError>, RetryAdvice) {
     let lost = |error: reqwest::Error| {
         // Omit the URL; the error already names the host.
         let why = crate::error_chain::to_line(&error.without_url());
@@ -190,25 +209,29 @@ async fn fetch_completion(
     };
     let mut response = match asked.send().await {
         Ok(response) => response,
-        Err(error) => return (Err(lost(error)), None),
+        Err(error) => return (Err(lost(error)), RetryAdvice::default()),
     };
     let status = response.status();
     if status.is_redirection() {
-        return (Err(ModelError::Redirected { host: host.to_owned() }), None);
+        return (Err(ModelError::Redirected { host: host.to_owned() }), RetryAdvice::default());
     }
-    let pause = retry_after(response.headers());
+    let should_retry = response.headers().get("x-should-retry");
+    let advice = RetryAdvice {
+        should_retry: should_retry.and_then(|value| value.to_str().ok()?.parse().ok()),
+        delay: retry_after(response.headers()),
+    };
     let mut body = Vec::new();
     loop {
         match response.chunk().await {
             Ok(Some(piece)) => body.extend_from_slice(&piece),
             Ok(None) => break,
-            Err(error) => return (Err(lost(error)), pause),
+            Err(error) => return (Err(lost(error)), advice),
         }
         if body.len() > MAX_RESPONSE_BYTES {
-            return (Err(ModelError::TooLarge(MAX_RESPONSE_BYTES)), None);
+            return (Err(ModelError::TooLarge(MAX_RESPONSE_BYTES)), RetryAdvice::default());
         }
     }
-    (wire::parse_response(wire, host, (status.as_u16(), &body), sent), pause)
+    (wire::parse_response(wire, host, (status.as_u16(), &body), sent), advice)
 }
 
 /// Parses the retry delay, given in milliseconds, in seconds or as a date.

@@ -26,6 +26,14 @@ pub enum ModelError {
         /// The provider's message.
         message: String,
     },
+    /// The account has reached its spending limit.
+    #[error("the account at {host} has reached its spending limit: {message}")]
+    QuotaExhausted {
+        /// The host.
+        host: String,
+        /// The provider's message.
+        message: String,
+    },
     /// The endpoint returned a redirect. Following it would leak the key.
     #[error("{host} redirects to another address, which is not followed: it would get the key")]
     Redirected {
@@ -72,7 +80,9 @@ impl ModelError {
             Self::Refused { status: 401 | 403, .. } => {
                 "check the `key` of the model in countersign.toml"
             }
-            Self::Refused { status: 402, .. } => "the account has no money left",
+            Self::Refused { status: 402, .. } | Self::QuotaExhausted { .. } => {
+                "add credit to the account, or raise its spending limit"
+            }
             Self::Refused { status: 404, .. } => {
                 "check `url` and `model` of the model in countersign.toml"
             }
@@ -102,6 +112,7 @@ impl ModelError {
             Self::Unanswered { .. } => true,
             Self::Client(_)
             | Self::Redirected { .. }
+            | Self::QuotaExhausted { .. }
             | Self::Truncated { .. }
             | Self::Declined(_)
             | Self::InvalidResponse(_)

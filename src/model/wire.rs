@@ -9,6 +9,8 @@ use crate::custody::masked::Masked;
 
 /// An upper estimate, used to detect servers that silently truncate the prompt.
 const BYTES_PER_TOKEN: u64 = 6;
+/// Error codes of Anthropic and OpenAI that come with status 429, though waiting does not help.
+const QUOTA_CODES: [&str; 2] = ["enforced_spend_limit_reached", "insufficient_quota"];
 
 /// The entry's URL, with the wire format's path appended if it is missing.
 pub(super) fn endpoint_url(entry: &ModelEntry) -> String {
@@ -62,9 +64,16 @@ pub(super) fn parse_response(
     sent: usize,
 ) -> Result<Completion, ModelError> {
     let parsed: Option<Value> = serde_json::from_slice(body).ok();
-    let error = parsed.as_ref().and_then(|body| body.get("error")).filter(|one| !one.is_null());
+    // Gemini wraps an error in a list.
+    let top = parsed.as_ref().map(|body| body.get(0).unwrap_or(body));
+    let error = top.and_then(|body| body.get("error")).filter(|one| !one.is_null());
     if !(200..300).contains(&status) || error.is_some() {
-        let message = error.map(error_message).unwrap_or_default();
+        // Bedrock and vLLM can put the message at the top level.
+        let message = error.or(top).map(error_message).unwrap_or_default();
+        let details = error.map(Value::to_string).unwrap_or_default();
+        if QUOTA_CODES.iter().any(|code| details.contains(code)) {
+            return Err(ModelError::QuotaExhausted { host: host.to_owned(), message });
+        }
         let named = error.and_then(|error| error.get("code")).and_then(Value::as_u64);
         let status =
             if (200..300).contains(&status) { named.unwrap_or(500) } else { status.into() };
@@ -80,7 +89,7 @@ pub(super) fn parse_response(
         Wire::Messages => parse_messages(&body)?,
     };
     let least = u64::try_from(sent).unwrap_or(u64::MAX) / BYTES_PER_TOKEN;
-    if answer.tokens.0 > 0 && answer.tokens.0 < least / 2 && least > 500 {
+    if answer.tokens.0 > 0 && answer.tokens.0 < least && least > 500 {
         return Err(ModelError::PartlyRead { read: answer.tokens.0, sent });
     }
     Ok(answer)
@@ -237,7 +246,7 @@ mod tests {
     fn a_request_that_was_read_in_part_has_no_answer() {
         let body = json!({"choices": [{"message": {"content": "hi"}, "finish_reason": "stop"}],
             "usage": {"prompt_tokens": 4096}});
-        let found = parse_response(Wire::Chat, "h", (200, body.to_string().as_bytes()), 100_000);
-        assert_eq!(found, Err(ModelError::PartlyRead { read: 4096, sent: 100_000 }));
+        let found = parse_response(Wire::Chat, "h", (200, body.to_string().as_bytes()), 30_000);
+        assert_eq!(found, Err(ModelError::PartlyRead { read: 4096, sent: 30_000 }));
     }
 }

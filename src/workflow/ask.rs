@@ -5,6 +5,7 @@ mod conversation;
 mod input;
 mod key;
 
+use std::cell::Cell;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -137,8 +138,10 @@ impl ModelExchange<'_> {
             self.save_file(&format!("request-{number}.json"), request.bytes(), session)?;
             let (model, teller) = (self.entry.model.clone(), session.progress_callback());
             session.progress(&format!("asking {model}"));
+            let reported = Cell::new(0);
             let tell = |time: Duration| {
-                if time.as_secs() > 0 && time.as_secs().is_multiple_of(10) {
+                if time.as_secs() >= reported.get() + 10 {
+                    reported.set(time.as_secs());
                     teller(&format!("waiting for {model}, {} s", time.as_secs()));
                 }
             };

@@ -64,6 +64,21 @@ fn only_transient_errors_are_retried() {
     let failed =
         |status, fields: &str| Reply::with(status, fields, r#"{"error": {"message": "scripted"}}"#);
     for (replies, requests, code, says) in [
+        (vec![failed(500, "x-should-retry: false\r\n")], 1, 1, "scripted"),
+        (
+            vec![failed(400, "x-should-retry: true\r\nRetry-After: 0\r\n"), chat("Fine.")],
+            2,
+            0,
+            "10 written",
+        ),
+        (
+            vec![Reply::json(429, &json!({"error": {"code": "insufficient_quota"}}))],
+            1,
+            1,
+            "spending limit",
+        ),
+        (vec![Reply::json(400, &json!([{"error": {"message": "in a list"}}]))], 1, 1, "in a list"),
+        (vec![Reply::json(403, &json!({"message": "at the top"}))], 1, 1, "at the top"),
         (vec![failed(401, "")], 1, 1, "`key` of the model"),
         (vec![failed(404, "")], 1, 1, "`url` and `model`"),
         (vec![failed(413, "")], 1, 1, "`context-tokens`"),
@@ -75,7 +90,7 @@ fn only_transient_errors_are_retried() {
             ],
             3,
             0,
-            "3 written",
+            "10 written",
         ),
         (
             vec![failed(503, "Retry-After: Wed, 21 Oct 2015 07:28:00 GMT\r\n"), chat("Fine.")],
@@ -100,7 +115,7 @@ fn only_transient_errors_are_retried() {
     ] {
         let server = Server::replying(replies);
         let run = shop(&server).run(&["ask", "is web fine?"]).exits(code);
-        let says = if code == 0 { "" } else { says };
+
         assert!(run.stderr.contains(says), "{says}: {run:#?}");
         assert_eq!(server.heard().len(), requests, "{run:#?}");
     }
@@ -126,4 +141,22 @@ fn plain_http_leads_only_to_this_machine() {
     let shop = Shop::new();
     configure(&shop, "http://models.example", "chat", "");
     shop.run(&["ask", "is web fine?"]).exits(17).says(&["must use `https://`"]);
+}
+
+#[test]
+fn a_proxy_sees_neither_key_nor_evidence() {
+    let proxy = Server::replying(vec![Reply::with(403, "", ""); 3]);
+    let server = Server::answering(["Fine."]);
+    let ask = |url: &str| {
+        let shop = Shop::new();
+        configure(&shop, url, "chat", r#"send = ["objects", "changes"]"#);
+        shop.exports("ALL_PROXY", &proxy.url());
+        shop.run(&["ask", "is web fine?"])
+    };
+    ask(&server.url()).exits(0);
+    assert_eq!(proxy.heard().len(), 0, "plain HTTP bypasses the proxy");
+
+    ask(&server.url().replace("http:", "https:")).exits(1);
+    let tunnel = &proxy.heard()[0];
+    assert!(tunnel.bytes.starts_with(b"CONNECT ") && tunnel.keys.is_empty(), "{tunnel:?}");
 }
