@@ -115,6 +115,8 @@ impl Masker {
     /// Masks free text, such as a log, message or question. Also hides values that follow names
     /// such as `password`.
     pub fn mask_text(&self, text: &str) -> Masked {
+        // Loggers colour names and values separately, which would hide `password=` from a pattern.
+        let text = &*ANSI_ESCAPE.replace_all(text, "");
         let mut found = self.find_secret_ranges(text);
         for shape in NAMED_VALUE_PATTERNS.iter() {
             let values = shape.captures_iter(text).filter_map(|named| captured_range(&named));
@@ -295,6 +297,10 @@ static NAMED_VALUE_PATTERNS: LazyLock<[Regex; 4]> = LazyLock::new(|| {
     ]
 });
 
+/// A terminal control sequence, raw or escaped as in JSON.
+static ANSI_ESCAPE: LazyLock<Regex> =
+    LazyLock::new(|| pattern(r"(?:\x1b|\\u001[bB]|\\x1[bB])\[[0-9;:?]*[A-Za-z]"));
+
 fn pattern(text: &str) -> Regex {
     // Tests compile every pattern. An invalid one would fail closed and hide all text.
     Regex::new(text).unwrap_or_else(|_| match_all())
@@ -350,6 +356,8 @@ mod tests {
                 "-----BEGIN RSA PRIVATE KEY-----\nmiieowibaakcaqea\nabcd==\n-----END",
                 "-----BEGIN RSA PRIVATE KEY-----<hidden 1>\n-----END",
             ),
+            ("\x1b[36mpassword\x1b[0m=hunter2", "password=<hidden 1>"),
+            (r"\u001b[36mtoken\u001b[0m: hunter2", "token: <hidden 1>"),
             ("password is hunter2", "password is <hidden 1>"),
             ("token=a1b2c3 again token=a1b2c3", "token=<hidden 1> again token=<hidden 1>"),
         ] {

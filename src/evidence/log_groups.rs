@@ -101,6 +101,7 @@ impl LogGroups {
 
     fn add_line(&mut self, line: &[u8], is_timed: bool) {
         let line = line.get(..MAX_LINE_BYTES.min(line.len())).unwrap_or_default();
+        let is_cut = line.len() == MAX_LINE_BYTES;
         let (time, text) = match line.iter().position(|byte| *byte == b' ').filter(|_| is_timed) {
             Some(blank) => line.split_at(blank),
             None => (&[][..], line),
@@ -121,7 +122,7 @@ impl LogGroups {
             self.others += 1;
             return;
         }
-        let text = String::from_utf8_lossy(trim_partial_word(text));
+        let text = String::from_utf8_lossy(if is_cut { trim_partial_word(text) } else { text });
         let lower = text.to_ascii_lowercase();
         let is_fault = ERROR_KEYWORDS.iter().any(|word| lower.contains(word));
         let (first, last) = (time(), time());
@@ -133,9 +134,6 @@ impl LogGroups {
 
 /// Drops the partial last word of a truncated line: masking cannot recognize half a secret.
 fn trim_partial_word(line: &[u8]) -> &[u8] {
-    if line.len() < MAX_LINE_BYTES {
-        return line;
-    }
     let end = line.iter().rposition(|byte| matches!(byte, b' ' | b'\t' | b',' | b';'));
     line.get(..end.unwrap_or_default()).unwrap_or_default()
 }
@@ -236,5 +234,15 @@ mod tests {
         (0..1_000).for_each(|_| all.add(&[b'x'; 10_000], false));
         assert!(all.rest.len() <= MAX_LINE_BYTES);
         assert_eq!(all.finish(false).0.len(), 1);
+    }
+
+    #[test]
+    fn a_timestamped_line_is_not_cut_inside_a_secret() {
+        let padding = "x".repeat(MAX_LINE_BYTES - 50);
+        let line =
+            format!("2026-12-18T15:00:00Z {padding} postgres://app:canary-of-a-password@db\n");
+        let mut all = LogGroups::default();
+        all.add(line.as_bytes(), true);
+        assert_eq!(all.finish(true).0[0].text, padding);
     }
 }
