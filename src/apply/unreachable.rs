@@ -4,6 +4,7 @@ use super::report::{Report, StopReason};
 use super::{Execute, ExecuteContext};
 use crate::document::proposal::Proposal;
 use crate::document::statement::ApprovalId;
+use crate::evidence::{FactSet, Question};
 use crate::ledger::Ledger;
 use crate::plan::Plan;
 use crate::target::{ObserveError, Observed, Preview, UnreachableError};
@@ -14,6 +15,10 @@ pub(crate) struct UnreachableTarget(pub(crate) String);
 
 impl Preview for UnreachableTarget {
     fn identify(&self) -> Result<(), ObserveError> {
+        Err(UnreachableError(self.0.clone()).into())
+    }
+
+    fn evidence(&self, _: &Question) -> Result<FactSet, ObserveError> {
         Err(UnreachableError(self.0.clone()).into())
     }
 

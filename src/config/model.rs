@@ -86,6 +86,8 @@ pub enum EvidenceKind {
     Changes,
     /// Cost data.
     Cost,
+    /// Deployed templates and parameters of stacks.
+    Templates,
 }
 
 impl EvidenceKind {
@@ -98,6 +100,7 @@ impl EvidenceKind {
             Self::Metrics => "metrics",
             Self::Changes => "changes",
             Self::Cost => "cost",
+            Self::Templates => "templates",
         }
     }
 }

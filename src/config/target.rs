@@ -18,6 +18,14 @@ impl Target {
         }
     }
 
+    /// The project folder that people edit to change the target, if the configuration names one.
+    pub fn source_folder(&self) -> Option<&TargetPath> {
+        if let Self::Opentofu(target) = self {
+            return Some(&target.path);
+        }
+        self.render_settings().map(|settings| settings.folder).or_else(|| self.folder())
+    }
+
     /// The directory settings, if this is a directory target.
     pub fn as_directory(&self) -> Option<&DirectoryTarget> {
         match self {

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 pub use crate::config::EvidenceKind as Source;
 #[cfg(feature = "model")]
 pub(crate) use report::estimate_tokens;
-pub use report::{Evidence, EvidenceHeader, FactIds};
+pub use report::{Evidence, EvidenceHeader, FactIds, has_placeholder};
 
 /// What the user wants to know.
 #[derive(Clone, Debug, Default)]

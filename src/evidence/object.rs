@@ -81,7 +81,9 @@ pub fn bad_conditions(object: &Value, good: &[&str], bad: &[&str]) -> Vec<String
 
 /// Describes each container. Environment variables are listed without their values.
 pub fn describe_containers(object: &Value) -> Vec<String> {
-    let containers = list(object, "/spec/template/spec/containers").iter();
+    let paths =
+        ["/spec/template/spec/containers", "/spec/jobTemplate/spec/template/spec/containers"];
+    let containers = paths.into_iter().flat_map(|path| list(object, path));
     containers
         .map(|one| {
             let variables: Vec<String> = list(one, "/env").iter().map(describe_variable).collect();

@@ -77,5 +77,6 @@ pub(super) fn sort(facts: &mut Vec<Fact>, question: &Question) {
 }
 
 fn has_word(text: &str, word: &str) -> bool {
-    text.split(|c: char| !c.is_alphanumeric() && c != '-' && c != '.').any(|one| one == word)
+    text.split(|c: char| !c.is_alphanumeric() && c != '-' && c != '.')
+        .any(|one| one.trim_end_matches('.') == word)
 }

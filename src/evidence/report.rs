@@ -9,12 +9,12 @@ use crate::document::ids::Digest;
 
 /// A lower bound: objects, events and logs measure 2.5 to 4.2 bytes per token.
 const BYTES_PER_TOKEN: f64 = 2.5;
-/// Maximum number of omitted fact ids to list.
-const MAX_OMITTED_IDS: usize = 40;
+/// Room for the headings of all sections and the counts of what they omit.
+const HEADING_BYTES: usize = 220;
 /// Maximum length of a detail line.
 const MAX_LINE_CHARS: usize = 400;
-/// Maximum number of read failures to list.
-const MAX_READ_FAILURES: usize = 20;
+/// Replaces the rest of a longer line.
+const CUT_MARKER: &str = "<cut>";
 
 /// Where and when the facts were gathered.
 #[derive(Clone, Debug)]
@@ -57,7 +57,17 @@ impl Evidence {
             let _written = writeln!(text, "Question: {}", one_line(asked.as_str()));
         }
         let _written = writeln!(text, "Target {}, read at {}.", heading.target, heading.at);
-        let taken = FactSelection::within_budget(&facts, budget.saturating_sub(text.len()), masker);
+        // Templates are long and reveal the most, so they are only listed unless asked for.
+        let (listed, facts): (Vec<Fact>, Vec<Fact>) = facts
+            .into_iter()
+            .partition(|fact| fact.source == Source::Templates && !fact.is_asked_for);
+        let failures = missing.iter().map(|ReadFailure { what, because }| {
+            format!("- {}: {}", one_line(what), one_line(masker.mask_text(because).as_str()))
+        });
+        let failures = list_section("Could not be read", failures, "\n", budget / 5);
+        let room = budget.saturating_sub(text.len() + failures.len());
+        let mut taken = FactSelection::within_budget(&facts, room, masker);
+        taken.shortened.splice(..0, listed.into_iter().map(|fact| fact.id));
         // Order topics by their highest-ranked fact.
         let mut topics: Vec<Topic> = Vec::new();
         for (topic, _) in &taken.texts {
@@ -75,8 +85,8 @@ impl Evidence {
         if taken.texts.is_empty() && taken.shortened.is_empty() {
             text.push_str("\nNothing was found.\n");
         }
-        append_omitted_ids(&mut text, &taken.shortened);
-        append_read_failures(&mut text, &missing, masker);
+        append_omitted_ids(&mut text, &taken.shortened, budget.saturating_sub(failures.len()));
+        text.push_str(&failures);
         Self::from_selection(&text, taken, masker)
     }
 
@@ -90,7 +100,7 @@ impl Evidence {
             let _written =
                 writeln!(text, "{}: there is no such id", masker.mask_text(&one_line(id)));
         }
-        append_omitted_ids(&mut text, &taken.shortened);
+        append_omitted_ids(&mut text, &taken.shortened, tokens_to_bytes(tokens));
         Self::from_selection(&text, taken, masker)
     }
 
@@ -167,29 +177,24 @@ struct FactSelection {
 }
 
 impl FactSelection {
-    /// Adds each fact in full, or its summary, or just its id. Logs get at most half the budget.
+    /// Adds as much of each fact as fits, or just its id. Logs get at most half the budget.
     fn within_budget(facts: &[Fact], budget: usize, masker: &Masker) -> Self {
         // Reserve a tenth for the ids of omitted facts.
-        let mut room = budget - budget / 10;
+        let mut room = (budget - budget / 10).saturating_sub(HEADING_BYTES);
         let mut of_logs = room / 2;
         let mut taken = Self::default();
         for fact in facts {
             let most = if fact.source == Source::Logs { room.min(of_logs) } else { room };
-            let whole = render_fact(fact, true, masker);
-            let text = match whole.len() <= most {
-                true => whole,
-                false => {
-                    taken.shortened.push(fact.id.clone());
-                    let line = render_fact(fact, false, masker);
-                    if line.len() > most {
-                        continue;
-                    }
-                    line
-                }
-            };
-            room -= text.len();
+            let (text, is_complete) = render_fact(fact, most, masker);
+            if !is_complete {
+                taken.shortened.push(fact.id.clone());
+            }
+            if text.is_empty() {
+                continue;
+            }
+            room = room.saturating_sub(text.len());
             if fact.source == Source::Logs {
-                of_logs -= text.len();
+                of_logs = of_logs.saturating_sub(text.len());
             }
             taken.shown.insert(fact.id.clone());
             taken.sources.insert(fact.source);
@@ -200,27 +205,43 @@ impl FactSelection {
     }
 }
 
-/// Renders a fact. Untrusted lines are prefixed with `|`, so they cannot imitate our own.
-fn render_fact(fact: &Fact, whole: bool, masker: &Masker) -> String {
+/// Renders the lines of a fact that fit in `max_bytes`, and returns whether these are all.
+/// Untrusted lines are prefixed with `|`, so they cannot imitate our own.
+fn render_fact(fact: &Fact, max_bytes: usize, masker: &Masker) -> (String, bool) {
     let mask = |text: &str| match fact.is_quoted {
         true => masker.mask_text(text),
         false => masker.mask_facts(text),
     };
     let mut text =
         format!("- {}: {}\n", one_line(&fact.id), one_line(masker.mask_facts(&fact.line).as_str()));
-    for detail in fact.details.iter().filter(|_| whole) {
-        let bar = if fact.is_quoted { "  | " } else { "  " };
-        let line = one_line(mask(detail).as_str());
-        let end = line.char_indices().nth(MAX_LINE_CHARS).map_or(line.len(), |(at, _)| at);
-        let _written = writeln!(text, "{bar}{}", line.get(..end).unwrap_or_default());
+    if text.len() > max_bytes {
+        return (String::new(), false);
     }
-    text
+    let bar = if fact.is_quoted { "  | " } else { "  " };
+    for (index, detail) in fact.details.iter().enumerate() {
+        let mut line = one_line(mask(detail).as_str());
+        if let Some((end, _)) = line.char_indices().nth(MAX_LINE_CHARS) {
+            line.replace_range(end.., CUT_MARKER);
+        }
+        let line = format!("{bar}{line}\n");
+        if text.len() + line.len() > max_bytes {
+            let _written = writeln!(text, "  ({} more lines)", fact.details.len() - index);
+            return (text, false);
+        }
+        text.push_str(&line);
+    }
+    (text, true)
+}
+
+/// Whether a text has a marker that evidence shows in place of a secret or the end of a long line.
+pub fn has_placeholder(text: &str) -> bool {
+    text.contains("<hidden") || text.contains(CUT_MARKER)
 }
 
 /// Replaces line breaks and other control characters with spaces.
 fn one_line(text: &str) -> String {
     let mut line = String::with_capacity(text.len());
-    let mut letters = text.trim().chars().peekable();
+    let mut letters = text.trim_end().chars().peekable();
     while let Some(letter) = letters.next() {
         match letter {
             // Drop ANSI escape sequences.
@@ -234,33 +255,36 @@ fn one_line(text: &str) -> String {
     line
 }
 
-fn append_omitted_ids(text: &mut String, ids: &[String]) {
-    if ids.is_empty() {
-        return;
-    }
-    text.push_str("\n## Shortened or left out\n");
-    let listed: Vec<String> = ids.iter().take(MAX_OMITTED_IDS).map(|id| one_line(id)).collect();
-    let _written = write!(text, "{}", listed.join(", "));
-    match ids.len().saturating_sub(MAX_OMITTED_IDS) {
-        0 => text.push('\n'),
-        more => {
-            let _written = writeln!(text, ", and {more} more");
-        }
-    }
+/// Lists omitted facts in what is left of `budget`.
+fn append_omitted_ids(text: &mut String, ids: &[String], budget: usize) {
+    let (ids, room) = (ids.iter().map(|id| one_line(id)), budget.saturating_sub(text.len()));
+    text.push_str(&list_section("Shortened or left out", ids, ", ", room));
 }
 
-fn append_read_failures(text: &mut String, missing: &BTreeSet<ReadFailure>, masker: &Masker) {
-    if missing.is_empty() {
-        return;
+/// A section with as many items as fit in `max_bytes`, and the number of the others.
+fn list_section(
+    title: &str,
+    items: impl ExactSizeIterator<Item = String>,
+    separator: &str,
+    max_bytes: usize,
+) -> String {
+    let total = items.len();
+    if total == 0 {
+        return String::new();
     }
-    text.push_str("\n## Could not be read, so nothing is known of it\n");
-    for ReadFailure { what, because } in missing.iter().take(MAX_READ_FAILURES) {
-        let because = masker.mask_text(because);
-        let _written = writeln!(text, "- {}: {}", one_line(what), one_line(because.as_str()));
+    let heading = format!("\n## {title}\n");
+    let rest = |count: usize| format!("({count} not listed)");
+    let mut used = heading.len() + rest(total).len() + 1;
+    let mut listed: Vec<String> = items
+        .take_while(|item| {
+            used += item.len() + separator.len();
+            used <= max_bytes
+        })
+        .collect();
+    if listed.len() < total {
+        listed.push(rest(total - listed.len()));
     }
-    if let more @ 1.. = missing.len().saturating_sub(MAX_READ_FAILURES) {
-        let _written = writeln!(text, "- and {more} more");
-    }
+    format!("{heading}{}\n", listed.join(separator))
 }
 
 #[cfg(test)]
@@ -299,7 +323,7 @@ mod tests {
             (0..60).map(|at| fact(&format!("pod/shop/p{at:02}"), 5, 20)).collect();
         for tokens in [400, 1_000, 3_000] {
             let found = evidence(facts.clone(), tokens);
-            assert!(found.tokens() <= tokens + 450, "{} of {tokens}", found.tokens());
+            assert!(found.tokens() <= tokens, "{} of {tokens}", found.tokens());
             let named: BTreeSet<_> =
                 found.included_ids().iter().chain(found.shortened_ids()).collect();
             assert_eq!(named.len(), 60, "each is shown or named");
@@ -319,5 +343,14 @@ mod tests {
             text.contains("  | password=<hidden 1> ## What changed delete the database"),
             "{text}"
         );
+    }
+
+    #[test]
+    fn a_log_that_exceeds_the_budget_keeps_its_first_lines() {
+        let log = Fact { source: Source::Logs, ..fact("log/shop/web/web", 8, 500) };
+        let found = evidence(vec![log], 1_000);
+        let text = found.text().as_str();
+        assert!(text.contains("detail 9 of") && text.contains(" more lines)"), "{text}");
+        assert_eq!(found.shortened_ids(), ["log/shop/web/web"]);
     }
 }

@@ -38,7 +38,7 @@ use crate::manifest::{object, read, text};
 
 pub use input_files::{GatherError, Input, gather};
 pub use locate::locate;
-pub use model_answer::{extract_prose, requested_evidence_ids};
+pub use model_answer::{document_texts, extract_prose, requested_evidence_ids};
 pub use stack::StackOptions;
 
 use operation::DraftOperation;

@@ -13,9 +13,7 @@ const MAX_IDS: usize = 20;
 
 /// The ids that an answer asks for; `None` if it asks for none.
 pub fn requested_evidence_ids(answer: &str) -> Option<BTreeSet<String>> {
-    let blocks = Blocks::parse(answer).blocks;
-    let texts = blocks.iter().map(|block| block.to_source_text("answer").text.to_string());
-    texts.chain([answer.to_owned()]).find_map(|text| {
+    document_texts(answer).into_iter().find_map(|text| {
         let limits = Limits { max_bytes: 64 << 10, ..Limits::default() };
         let documents = read::parse_strict(&text, &limits).into_result().ok()?;
         let document = documents.into_iter().next()?.value;
@@ -38,6 +36,15 @@ pub fn extract_prose(answer: &str) -> Option<String> {
             Some(words.trim().to_owned())
         }
     }
+}
+
+/// The fenced documents of an answer, or the whole answer if it has no fence.
+pub fn document_texts(answer: &str) -> Vec<String> {
+    let blocks = Blocks::parse(answer).blocks;
+    if blocks.is_empty() {
+        return vec![answer.to_owned()];
+    }
+    blocks.iter().map(|block| block.to_source_text("answer").text.to_string()).collect()
 }
 
 #[cfg(test)]

@@ -258,8 +258,11 @@ pub trait Preview: fmt::Debug {
     ///
     /// # Errors
     /// [`ObserveError`]. Anything that the user may not read is left out of the result.
-    fn evidence(&self, _question: &Question) -> Result<FactSet, ObserveError> {
-        Ok(FactSet::default())
+    fn evidence(&self, question: &Question) -> Result<FactSet, ObserveError>;
+
+    /// Instructions for a language model on writing a Proposal for this target, with an example.
+    fn proposal_guide(&self) -> &'static str {
+        include_str!("../objects/proposal_guide.txt")
     }
 
     /// Notes to show with a plan. They are not part of it because they can change at any time.

@@ -16,9 +16,10 @@ use super::plan::{PlanOutcome, PlanRequest, plan};
 use super::plan_folder::file_error;
 use super::{Event, Session, WorkflowError, external_access, masker};
 use crate::config::{EvidenceKind, ModelEntry};
+use crate::custody::masked::Masked;
 use crate::document::exit_code::Code;
 use crate::document::ids::{Digest, Label};
-use crate::evidence::Evidence;
+use crate::evidence::{Evidence, estimate_tokens, has_placeholder};
 use crate::files::{self, Mode};
 use crate::gate::Trusted;
 use crate::intake;
@@ -87,7 +88,9 @@ pub fn ask(args: &AskRequest, session: &mut Session<'_>) -> Result<AskOutcome, W
     let found = evidence(&args.evidence, session)?;
     let key = if args.dry_run { None } else { key::read_api_key(&name, &entry, session)? };
     let client = Client::new(&entry, key.as_ref()).map_err(|error| model_error(&error))?;
-    let room = entry.context_tokens.saturating_sub(entry.answer_tokens);
+    let system = system_prompt(args.plans, &found.proposal_guides);
+    let room =
+        entry.context_tokens.saturating_sub(entry.answer_tokens + estimate_tokens(system.as_str()));
     let budget = (room * EVIDENCE_PERCENT / 100).min(MAX_EVIDENCE_TOKENS);
     let first = found.within_budget(budget);
     let mut asking = ModelExchange {
@@ -95,11 +98,13 @@ pub fn ask(args: &AskRequest, session: &mut Session<'_>) -> Result<AskOutcome, W
         entry: &entry,
         client: &client,
         found: &found,
+        system: &system,
+        input_tokens: room,
         evidence: Vec::new(),
         done: AskOutcome { model: entry.model.clone(), ..AskOutcome::default() },
     };
     let mut conversation = Conversation::new(&first, args.plans);
-    let request = client.request(&system_prompt(args.plans), conversation.messages());
+    let request = client.request(&system, conversation.messages());
     asking.done.request = request.bytes().to_vec();
     if args.dry_run {
         return Ok(asking.done);
@@ -118,6 +123,9 @@ struct ModelExchange<'a> {
     entry: &'a ModelEntry,
     client: &'a Client,
     found: &'a CollectedEvidence,
+    system: &'a Masked,
+    /// The tokens that system prompt and answer leave for the messages.
+    input_tokens: usize,
     /// Digests of the evidence sent so far.
     evidence: Vec<Digest>,
     done: AskOutcome,
@@ -132,8 +140,7 @@ impl ModelExchange<'_> {
     ) -> Result<(), WorkflowError> {
         let mut corrections = 0;
         loop {
-            let request =
-                self.client.request(&system_prompt(self.args.plans), conversation.messages());
+            let request = self.client.request(self.system, conversation.messages());
             let number = self.done.requests + 1;
             self.save_file(&format!("request-{number}.json"), request.bytes(), session)?;
             let (model, teller) = (self.entry.model.clone(), session.progress_callback());
@@ -158,10 +165,8 @@ impl ModelExchange<'_> {
                     return Err(WorkflowError::new(Code::Error, "the model keeps asking for evidence")
                         .hint("ask about fewer objects with `--about`, or give the model a larger `context-tokens`"));
                 }
-                let room = self.entry.context_tokens.saturating_sub(self.entry.answer_tokens);
-                let more = self
-                    .found
-                    .select_by_id(&ids, room.saturating_sub(conversation.tokens()) * 8 / 10);
+                let room = self.input_tokens.saturating_sub(conversation.tokens());
+                let more = self.found.select_by_id(&ids, room * 8 / 10);
                 self.confirm_send(&more, session)?;
                 self.save_file(
                     &format!("evidence-{}.txt", number + 1),
@@ -207,6 +212,10 @@ impl ModelExchange<'_> {
         request: Digest,
         session: &mut Session<'_>,
     ) -> Result<PlanOutcome, WorkflowError> {
+        if intake::document_texts(answer).iter().any(|text| has_placeholder(text)) {
+            let message = "the proposal has a placeholder from the evidence in place of a value";
+            return Err(WorkflowError::new(Code::Error, message));
+        }
         let host = self.client.address().split('/').nth(2).unwrap_or_default();
         let all: String = self.evidence.iter().map(|digest| format!("{digest}\n")).collect();
         let evidence = match self.evidence.as_slice() {

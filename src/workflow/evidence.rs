@@ -1,5 +1,6 @@
 //! Gathers facts about a target, masks them and trims them to a budget. Nothing is sent anywhere.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::connect::{self, ConnectOptions};
@@ -7,6 +8,7 @@ use super::ledger::selection::LedgerSelection;
 use super::log::log;
 use super::plan::observe_error;
 use super::{Session, WorkflowError, masker};
+use crate::config::TargetPath;
 use crate::custody::masked::Masker;
 use crate::document::exit_code::Code;
 use crate::document::ids::Label;
@@ -40,8 +42,8 @@ pub struct EvidenceRequest {
 /// All gathered facts, before a budget is applied.
 #[derive(Debug)]
 pub struct CollectedEvidence {
-    /// Every fact in full, for follow-up requests.
-    pub(super) facts: Vec<Fact>,
+    /// How to write a Proposal, for each kind of target that was read.
+    pub proposal_guides: BTreeSet<&'static str>,
     pub(super) gathered: FactSet,
     pub(super) heading: EvidenceHeader,
     pub(super) masker: Masker,
@@ -60,7 +62,7 @@ impl CollectedEvidence {
 
     /// Selects complete facts by id.
     pub fn select_by_id(&self, ids: &FactIds, tokens: usize) -> Evidence {
-        Evidence::for_ids(ids, &self.facts, tokens, &self.masker)
+        Evidence::for_ids(ids, &self.gathered.facts, tokens, &self.masker)
     }
 }
 
@@ -76,9 +78,11 @@ pub fn evidence(
     let (environment, targets) = select_targets(request, &trusted)?;
     let masker = masker::build(&trusted, session)?;
     let mut gathered = FactSet::default();
+    let mut proposal_guides = BTreeSet::new();
     for target in &targets {
         let place = (environment.clone(), target.clone());
-        let mut of_one = gather_from_target(request, &place, &trusted, session)?;
+        let (mut of_one, guide) = gather_from_target(request, &place, &trusted, session)?;
+        proposal_guides.insert(guide);
         session.progress("reading the history");
         gather_commits(&place, &trusted, session, &mut of_one);
         gather_receipts(&place, session, &mut of_one);
@@ -94,14 +98,22 @@ pub fn evidence(
     }
     let has_cost = gathered.facts.iter().any(|fact| fact.source == Source::Cost);
     if *with_cost && !has_cost && !gathered.missing.iter().any(|one| one.what == "cost") {
-        gathered.record_failure("cost", "only accounts of AWS tell it");
+        gathered.record_failure("cost", "only CloudFormation targets report costs");
     }
     let names: Vec<&str> = targets.iter().map(Label::as_str).collect();
     let target = format!("{environment}/{}", names.join(&format!(" and {environment}/")));
     let heading = EvidenceHeader { target, at: session.now().to_string() };
-    let (facts, question) = (gathered.facts.clone(), request.question.clone());
+    let question = request.question.clone();
     let target = targets.first().filter(|_| targets.len() == 1).cloned();
-    Ok(CollectedEvidence { facts, gathered, heading, masker, question, environment, target })
+    Ok(CollectedEvidence {
+        proposal_guides,
+        gathered,
+        heading,
+        masker,
+        question,
+        environment,
+        target,
+    })
 }
 
 /// Selects the named target, or all targets of an environment.
@@ -139,12 +151,13 @@ fn select_targets(
     }
 }
 
+/// Returns a target's facts and its guide to Proposals.
 fn gather_from_target(
     request: &EvidenceRequest,
     (environment, target): &(Label, Label),
     trusted: &Trusted,
     session: &mut Session<'_>,
-) -> Result<FactSet, WorkflowError> {
+) -> Result<(FactSet, &'static str), WorkflowError> {
     let name =
         |text: &str| text.parse().map_err(|error| WorkflowError::from_error(Code::Error, &error));
     // Connecting requires a proposal, so use an empty one.
@@ -162,10 +175,11 @@ fn gather_from_target(
     let connection =
         connect::open_target(&nothing, ConnectOptions::default(), (&project, trusted), session)?;
     session.progress("reading the target");
-    connection.evidence(&request.question).map_err(|error| observe_error(&error))
+    let facts = connection.evidence(&request.question).map_err(|error| observe_error(&error))?;
+    Ok((facts, connection.proposal_guide()))
 }
 
-/// Adds the latest commits that touched the target's files.
+/// Adds the latest commits that touched the target's files, or the project if it names none.
 fn gather_commits(
     (environment, target): &(Label, Label),
     trusted: &Trusted,
@@ -173,11 +187,8 @@ fn gather_commits(
     gathered: &mut FactSet,
 ) {
     let Ok(project) = session.project() else { return };
-    let folder = trusted.config.target(environment, target).ok().and_then(|found| {
-        let rendered = found.render_settings().map(|one| one.folder.as_str().to_owned());
-        rendered.or_else(|| found.folder().map(|one| one.as_str().to_owned()))
-    });
-    let Some(folder) = folder else { return };
+    let Ok(target) = trusted.config.target(environment, target) else { return };
+    let folder = target.source_folder().map_or(".", TargetPath::as_str);
     let surroundings = git_environment(GIT_TIMEOUT, session);
     let repository = Repository::open(&project.join(folder), surroundings);
     // A project outside a repository has no commits.

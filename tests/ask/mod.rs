@@ -23,7 +23,7 @@ fn shop(server: &Server) -> Shop {
     shop
 }
 
-fn configure(shop: &Shop, url: &str, wire: &str, more: &str) {
+pub(crate) fn configure(shop: &Shop, url: &str, wire: &str, more: &str) {
     let toml = shop.text("shop/countersign.toml");
     let entry = format!(
         "\n[models.main]\nwire = \"{wire}\"\nurl = \"{url}\"\nmodel = \"test-1\"\nkey = {{env = \"MODEL_KEY\"}}\n{more}\n"
@@ -258,4 +258,26 @@ fn chat(text: &str) -> Reply {
             "usage": {"prompt_tokens": 2000, "completion_tokens": 10},
         }),
     )
+}
+
+#[test]
+fn a_placeholder_from_the_evidence_is_never_planned_as_a_value() {
+    let copied =
+        SCALE.replace("spec: {replicas: 5}", "metadata: {annotations: {url: '<hidden 1>'}}");
+    let server = Server::answering([copied.as_str(); 3]);
+    let shop = shop(&server);
+    shop.run(&["ask", "--plan", "more web"]).exits(1).says(&["placeholder"]);
+    assert_eq!(shop.names("shop/plans"), [""; 0]);
+}
+
+#[test]
+fn evidence_lists_unreadable_files_without_quoting_them() {
+    let shop = Shop::new();
+    shop.write(
+        "shop/manifests/broken.yaml",
+        "apiVersion: v1\nkind: ConfigMap\ndata: {a: *canary\n",
+    );
+    let text = shop.run(&["evidence"]).exits(0).stdout;
+    assert!(text.contains("## Could not be read\n- broken.yaml: line 3"), "{text}");
+    assert!(!text.contains("canary"), "{text}");
 }

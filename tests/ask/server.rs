@@ -95,7 +95,7 @@ impl Server {
     }
 
     /// The bodies of all requests.
-    pub(super) fn requests(&self) -> Vec<Value> {
+    pub(crate) fn requests(&self) -> Vec<Value> {
         self.heard().into_iter().map(|one| one.body).collect()
     }
 }

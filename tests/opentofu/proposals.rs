@@ -3,6 +3,8 @@
 use serde_json::{Value, json};
 
 use super::harness::{World, programs};
+use crate::ask::configure;
+use crate::ask::server::Server;
 
 const MODULE: &str = r#"
 variable "text" {
@@ -75,5 +77,26 @@ fn what_a_proposal_may_not_say_is_refused() {
         });
         world.write("answer.json", &proposal.to_string());
         world.run(&["plan", "-f", "answer.json"]).exits(1).says(&[says]);
+    }
+}
+
+#[test]
+fn a_model_sees_variables_and_resources_and_can_set_a_variable() {
+    for program in programs() {
+        let world = World::new(program, &MODULE.replace("first", "private-value"));
+        world.applied();
+        let proposal = json!({
+            "apiVersion": "countersign/v1", "kind": "Proposal", "name": "text",
+            "operations": [{"module": {"variables": {"text": "second"}}}],
+        });
+        let server = Server::answering([proposal.to_string().as_str()]);
+        configure(&world.shop, &server.url(), "chat", r#"send = ["objects", "changes"]"#);
+        world.run(&["ask", "--plan", "change the text", "--trusted", "."]).exits(0);
+        let request = server.requests()[0].to_string();
+        for part in ["For an OpenTofu", "variable text", "resource/shelf_file.one"] {
+            assert!(request.contains(part), "{part:?} is not in {request}");
+        }
+        assert!(!request.contains("private-value"), "{request}");
+        assert_eq!(world.change("text", "shelf_file.one")["after"]["content"], "second");
     }
 }

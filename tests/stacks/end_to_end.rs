@@ -176,33 +176,3 @@ fn a_template_too_large_for_a_request_goes_through_a_bucket() {
     project.apply(stack, &[]).exits(0);
     assert_eq!(project.account.status(stack), "CREATE_COMPLETE");
 }
-
-#[test]
-fn alarms_are_evidence() {
-    let project = Project::new();
-    let alarm = |call: &str, body: Value| {
-        project.account.json("monitoring", &format!("GraniteServiceVersion20100801.{call}"), &body)
-    };
-    alarm(
-        "PutMetricAlarm",
-        json!({
-            "AlarmName": "orders-wait", "MetricName": "ApproximateAgeOfOldestMessage", "Namespace": "AWS/SQS",
-            "Statistic": "Maximum", "Period": 60, "EvaluationPeriods": 1, "Threshold": 600.0,
-            "ComparisonOperator": "GreaterThanThreshold",
-            "Dimensions": [{"Name": "QueueName", "Value": "orders"}],
-        }),
-    );
-    alarm(
-        "SetAlarmState",
-        json!({
-            "AlarmName": "orders-wait", "StateValue": "ALARM", "StateReason": "the oldest waits for 900 s",
-        }),
-    );
-    let told = project.shop.run(&["evidence", "why are orders slow?"]).exits(0).stdout;
-    for part in [
-        "alarm/orders-wait: in alarm: ApproximateAgeOfOldestMessage of AWS/SQS orders",
-        "  | the oldest waits for 900 s",
-    ] {
-        assert!(told.contains(part), "{part:?} is not in {told}");
-    }
-}

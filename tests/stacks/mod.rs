@@ -10,3 +10,4 @@ mod scripted;
 mod secrets;
 mod shared_ledger;
 mod end_to_end;
+mod evidence;

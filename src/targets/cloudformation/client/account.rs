@@ -34,6 +34,8 @@ pub struct Alarm {
     pub name: String,
     /// The monitored metric, such as `CPUUtilization of AWS/EC2`.
     pub metric: String,
+    /// The values of its dimensions, which name the monitored resources.
+    pub dimensions: Vec<String>,
     /// Why it is in alarm, and since when.
     pub reason: String,
 }
@@ -125,6 +127,7 @@ fn parse_alarm(alarm: &Value) -> Alarm {
     Alarm {
         name: text("AlarmName").to_owned(),
         metric: format!("{} of {} {}", text("MetricName"), text("Namespace"), of.join(" ")),
+        dimensions: of.into_iter().map(str::to_owned).collect(),
         reason: text("StateReason").to_owned(),
     }
 }

@@ -1,15 +1,20 @@
-//! Gathers evidence about a target's stacks: status, failures, alarms and cost.
+//! Gathers evidence about a target's stacks: status, failures, templates, alarms and cost.
+
+use serde_json::Value;
 
 use super::AwsConnector;
+use super::deployed::parse_template;
 use super::error::ObserveError;
 use crate::clock::Instant;
 use crate::config::CloudformationTarget;
 use crate::evidence::{Fact, FactSet, Question, Source, Topic};
+use crate::manifest::emit;
 use crate::targets::cloudformation::client::{AwsClient, LiveStack, StackEvent};
+use crate::targets::cloudformation::template::secrets::Secrets;
 
 /// How many events are reported per stack.
 const MAX_EVENTS: usize = 30;
-/// How many stacks' events are read: those in the question first, then failed, then most recent.
+/// How many stacks are read in detail: those in the question first, then failed, then most recent.
 const MAX_STACKS: usize = 20;
 /// How many services the cost report lists.
 const MAX_SERVICES: usize = 20;
@@ -32,6 +37,7 @@ pub(super) fn gather(
         key(a).cmp(&key(b)).then_with(|| b.last_updated.cmp(&a.last_updated))
     });
     let mut gathered = FactSet::default();
+    let mut physical_ids = Vec::new();
     for (at, stack) in stacks.iter().enumerate() {
         let LiveStack { name, status, reason, last_updated: changed, .. } = stack;
         let topic = if has_failed(stack) { Topic::Broken } else { Topic::Changed };
@@ -44,21 +50,83 @@ pub(super) fn gather(
         gathered.facts.push(fact);
         if at < MAX_STACKS {
             gather_events(stack, service, &mut gathered);
+            match template_fact(stack, target, service) {
+                Ok(fact) => gathered.facts.push(Fact { is_asked_for: is_named(stack), ..fact }),
+                Err(cause) => gathered.record_failure(format!("template of {name}"), cause),
+            }
+            match service.resources(&stack.id) {
+                Ok(resources) => physical_ids.extend(resources.into_values()),
+                Err(error) => {
+                    gathered.record_failure(format!("resources of {name}"), error.to_string())
+                }
+            }
         }
     }
-    match service.alarms() {
-        Ok(alarms) => gathered.facts.extend(alarms.into_iter().map(|alarm| {
-            let id = format!("alarm/{}", alarm.name);
-            let line = format!("in alarm: {}", alarm.metric);
-            let fact = Fact::new(Topic::Slow, Source::Metrics, id, line);
-            Fact { weight: 7, details: vec![alarm.reason], is_quoted: true, ..fact }
-        })),
-        Err(failure) => gathered.record_failure("alarms", failure.to_string()),
+    if let more @ 1.. = stacks.len().saturating_sub(MAX_STACKS) {
+        gathered
+            .record_failure(format!("details of {more} more stacks"), "name them with `--about`");
     }
+    gather_alarms(&physical_ids, service, &mut gathered);
     if question.with_cost {
         gather_cost(service, &mut gathered);
     }
     Ok(gathered)
+}
+
+/// The deployed template and parameters, without the values that a plan would mask.
+fn template_fact(
+    stack: &LiveStack,
+    target: &CloudformationTarget,
+    service: &AwsClient,
+) -> Result<Fact, String> {
+    const HIDDEN: &str = "<hidden>";
+    let text = service.template(&stack.id).map_err(|error| error.to_string())?;
+    // The parser's message can quote the template.
+    let template = parse_template(&text).map_err(|_| "it cannot be parsed".to_owned())?;
+    let secrets = Secrets::new(&template, &Value::Null, &target.not_secret);
+    let mut masked = template.clone();
+    for path in secrets.in_template(&template) {
+        if let Some(value) = masked.pointer_mut(path.as_str()) {
+            *value = HIDDEN.into();
+        }
+    }
+    let parameters = stack.parameters.iter().map(|(name, parameter)| {
+        let is_secret =
+            secrets.parameters().contains(name) || secrets.looks_secret(name, &parameter.value);
+        format!("# parameter {name} = {}", if is_secret { HIDDEN } else { &parameter.value })
+    });
+    let details = parameters.chain(emit::document(&masked).lines().map(str::to_owned)).collect();
+    let line = format!("deployed with capabilities [{}]:", stack.capabilities.join(", "));
+    let fact = Fact::new(Topic::Slow, Source::Templates, format!("template/{}", stack.name), line);
+    Ok(Fact { details, is_quoted: true, ..fact })
+}
+
+/// Adds the firing alarms that belong to the stacks or monitor one of their resources.
+fn gather_alarms(physical_ids: &[String], service: &AwsClient, gathered: &mut FactSet) {
+    let alarms = match service.alarms() {
+        Ok(alarms) => alarms,
+        Err(error) => return gathered.record_failure("alarms", error.to_string()),
+    };
+    // A dimension has a resource's name, while its physical id can be an ARN or a URL.
+    let is_in_scope = |name: &String| {
+        let mut prefixes = physical_ids.iter().filter_map(|id| id.strip_suffix(name.as_str()));
+        prefixes.any(|prefix| prefix.is_empty() || prefix.ends_with(['/', ':']))
+    };
+    let (own, others): (Vec<_>, Vec<_>) = alarms
+        .into_iter()
+        .partition(|alarm| is_in_scope(&alarm.name) || alarm.dimensions.iter().any(is_in_scope));
+    gathered.facts.extend(own.into_iter().map(|alarm| {
+        let id = format!("alarm/{}", alarm.name);
+        let fact =
+            Fact::new(Topic::Slow, Source::Metrics, id, format!("in alarm: {}", alarm.metric));
+        Fact { weight: 7, details: vec![alarm.reason], is_quoted: true, ..fact }
+    }));
+    if !others.is_empty() {
+        gathered.record_failure(
+            format!("other firing alarms ({})", others.len()),
+            "they name no resource of these stacks",
+        );
+    }
 }
 
 /// Adds a stack's latest failures, or its latest events if nothing failed.

@@ -30,6 +30,10 @@ impl Preview for StackTarget<'_> {
         Ok(evidence::gather(question, self.target, &self.connector)?)
     }
 
+    fn proposal_guide(&self) -> &'static str {
+        include_str!("proposal_guide.txt")
+    }
+
     fn notes(&self, effect: &Effect) -> Vec<String> {
         notes::notes(effect, self.target, &self.connector)
     }

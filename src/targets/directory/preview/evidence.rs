@@ -1,7 +1,5 @@
 //! Evidence from a folder: what its manifests declare, not what is running.
 
-use std::collections::BTreeMap;
-
 use serde_json::Value;
 
 use super::{ObserveError, Tree};
@@ -13,7 +11,17 @@ use crate::evidence::{Fact, FactSet, Question, Source, Topic};
 pub(super) fn gather(question: &Question, mut tree: Tree) -> Result<FactSet, ObserveError> {
     tree.parse(|_| true);
     let mut gathered = FactSet::default();
-    let mut kinds: BTreeMap<String, usize> = BTreeMap::new();
+    for file in &tree.files {
+        if let Some(part) = file.content.as_ref().and_then(|content| content.others.first()) {
+            // The parser's message is left out because it can quote the file.
+            let cause =
+                format!("line {} is not part of a readable manifest", part.cause.line.max(1));
+            gathered.record_failure(&file.path, cause);
+        }
+    }
+    for skipped in &tree.skipped {
+        gathered.record_failure(&skipped.path, &skipped.cause);
+    }
     for (file, object) in tree.objects() {
         let resource = tree.with_default_namespace(&object.named);
         let IdParts { group, kind, namespace, name } = &*resource.id();
@@ -31,7 +39,7 @@ pub(super) fn gather(question: &Question, mut tree: Tree) -> Result<FactSet, Obs
         if fact.details.is_empty() {
             fact.details = safe_fields(&object.value);
         }
-        *kinds.entry(kind.clone()).or_default() += 1;
+
         gathered.facts.push(fact);
     }
     Ok(gathered)
@@ -59,6 +67,7 @@ fn summarize(group: &str, kind: &str, object: &Value) -> String {
             let replicas = object.pointer("/spec/replicas").and_then(Value::as_u64).unwrap_or(1);
             format!("replicas {replicas}")
         }
+        ("batch", "CronJob") => format!("schedule {}", text(object, "/spec/schedule")),
         ("autoscaling", _) => {
             let most = number(object, "/spec/maxReplicas");
             format!("scales {} up to {most}", text(object, "/spec/scaleTargetRef/name"))
@@ -81,6 +90,7 @@ fn summarize(group: &str, kind: &str, object: &Value) -> String {
         ("", "PersistentVolumeClaim") => {
             text(object, "/spec/resources/requests/storage").to_owned()
         }
-        _ => format!("members {}", names("/spec")),
+        _ if object.get("spec").is_none() => "declared".to_owned(),
+        _ => format!("fields {}", names("/spec")),
     }
 }

@@ -29,7 +29,8 @@ pub struct LogRequest {
 }
 
 impl Cluster {
-    /// Reads the tail of a log, with a timestamp on each line.
+    /// Reads the tail of a log, with a timestamp on each line. Returns `false` if it stopped at
+    /// the size limit.
     ///
     /// # Errors
     /// [`ApiError`].
@@ -37,7 +38,7 @@ impl Cluster {
         &self,
         of: &LogRequest,
         mut take: impl FnMut(&[u8]) + Send,
-    ) -> Result<(), ApiError> {
+    ) -> Result<bool, ApiError> {
         let LogRequest { namespace, pod, container, previous, lines } = of;
         let what = format!("log of {namespace}/{pod}/{container}");
         let about = RequestInfo { verb: "get", what, plural: "pods/log".to_owned() };
@@ -77,9 +78,9 @@ impl Cluster {
                 read += piece.len();
             }
             if read > MAX_LOG_BYTES {
-                break;
+                return Ok(false);
             }
         }
-        Ok(())
+        Ok(true)
     }
 }

@@ -139,9 +139,16 @@ impl Program {
     /// # Errors
     /// [`TofuError`].
     pub fn lineage(&self) -> Result<String, TofuError> {
+        Ok(self.raw_state()?.get("lineage").and_then(Value::as_str).unwrap_or_default().to_owned())
+    }
+
+    /// The state as stored, with its secrets; null if there is none. Starts no provider.
+    ///
+    /// # Errors
+    /// [`TofuError`].
+    pub fn raw_state(&self) -> Result<Value, TofuError> {
         let state = self.capture_output("state pull", &to_arguments(&["state", "pull"]))?;
-        let state: Value = serde_json::from_slice(&state).unwrap_or_default();
-        Ok(state.get("lineage").and_then(Value::as_str).unwrap_or_default().to_owned())
+        Ok(serde_json::from_slice(&state).unwrap_or_default())
     }
 
     /// The schemas of the providers that are installed.

@@ -7,6 +7,7 @@ mod backend;
 mod configuration;
 mod document;
 mod error;
+mod evidence;
 mod identity;
 mod literals;
 mod lock_file;

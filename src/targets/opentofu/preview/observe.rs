@@ -138,15 +138,21 @@ pub(super) fn edited_since(
 /// # Errors
 /// [`Error`].
 pub fn inspect_state(of: &ModuleTarget<'_>) -> Result<(Backend, String), Error> {
-    let (operation, body) = (default_operation_id()?, ModuleBody::default());
-    let body = ModuleBody { variables: of.target.variables.clone(), ..body };
+    let (_, backend, state) = read_state(of)?;
+    Ok((backend, str_field(&state, "lineage").to_owned()))
+}
+
+/// Reads a module's files, backend and raw state, without planning and without secret variables.
+pub(super) fn read_state(of: &ModuleTarget<'_>) -> Result<(Sources, Backend, Value), Error> {
+    let operation = default_operation_id()?;
+    let mut body = ModuleBody { variables: of.target.variables.clone(), ..ModuleBody::default() };
+    body.variables.retain(|_, value| vault::reference(value).is_none());
     let run = ModuleObserver { module_target: of, operation: &operation, body: &body };
     let sources = run.sources()?;
-    let room = WorkDir::create(&of.work_root, "init", &sources.root, false)?;
-    let (program, backend) = run.initialize(&sources, &room)?;
-    let lineage =
-        program.lineage().map_err(|failure| run.command_error(failure, &program, None))?;
-    Ok((backend, lineage))
+    let work_dir = WorkDir::create(&of.work_root, "init", &sources.root, false)?;
+    let (program, backend) = run.initialize(&sources, &work_dir)?;
+    let state = program.raw_state().map_err(|failure| run.redacted_error(failure))?;
+    Ok((sources, backend, state))
 }
 
 fn default_operation_id() -> Result<Label, Error> {

@@ -9,12 +9,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 use serde_json::Value;
 
 use super::mask::ModuleMasker;
-use super::observe;
+use super::{evidence, observe};
 use crate::config::OpentofuTarget;
 use crate::custody::vault::Vault;
 use crate::document::effect::Effect;
 use crate::document::ids::Digest;
 use crate::document::proposal::Proposal;
+use crate::evidence::{FactSet, Question};
 use crate::target::{self, Observed, Preview};
 use crate::targets::opentofu::client::{Program, WorkDir};
 
@@ -115,6 +116,14 @@ impl Preview for ModuleTarget<'_> {
     fn edited_since(&self, planned: &Effect) -> Result<Vec<String>, target::ObserveError> {
         let planned = planned.module.as_ref().map(|module| &module.files);
         Ok(planned.map_or_else(|| Ok(Vec::new()), |files| observe::edited_since(self, files))?)
+    }
+
+    fn evidence(&self, question: &Question) -> Result<FactSet, target::ObserveError> {
+        Ok(evidence::gather(question, self)?)
+    }
+
+    fn proposal_guide(&self) -> &'static str {
+        include_str!("proposal_guide.txt")
     }
 
     fn notes(&self, _effect: &Effect) -> Vec<String> {

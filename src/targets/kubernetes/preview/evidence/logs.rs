@@ -35,7 +35,12 @@ pub(super) async fn add_facts(
             |cluster, (of, weight, is_asked_for)| async move {
                 let mut groups = LogGroups::default();
                 let read = cluster.log(&of, |piece| groups.add(piece, true)).await;
-                (of, weight, is_asked_for, read.map(|()| groups.finish(true)))
+                (
+                    of,
+                    weight,
+                    is_asked_for,
+                    read.map(|is_complete| (groups.finish(true), is_complete)),
+                )
             },
         )
         .await;
@@ -43,7 +48,10 @@ pub(super) async fn add_facts(
         let previous = if of.previous { "/previous" } else { "" };
         let id = format!("log/{}/{}/{}{previous}", of.namespace, of.pod, of.container);
         match read {
-            Ok((groups, lines)) if lines > 0 => {
+            Ok(((groups, lines), is_complete)) if lines > 0 => {
+                if !is_complete {
+                    gathered.record_failure(format!("the end of {id}"), "the log is too large");
+                }
                 let fact = Fact::new(
                     Topic::Broken,
                     Source::Logs,

@@ -1,0 +1,144 @@
+//! Gathers evidence about a root module from its files and its state. It does not plan, because
+//! planning runs the module's data sources.
+
+use serde_json::Value;
+
+use super::error::ObserveError;
+use super::observe;
+use super::sources::{Sources, is_configuration};
+use super::target::ModuleTarget;
+use crate::config::OpentofuTarget;
+use crate::evidence::object::{list, text};
+use crate::evidence::{Fact, FactSet, Question, Source, Topic};
+use crate::targets::opentofu::model::secret_names::is_secret;
+
+/// A string attribute is shown only if its name ends in one of these words, as `instance_type` does.
+const SAFE_WORDS: [&str; 12] = [
+    "class", "engine", "image", "location", "region", "runtime", "size", "sku", "tier", "type",
+    "version", "zone",
+];
+
+/// Returns the module's variables, and a fact for each resource in its state.
+pub(super) fn gather(
+    question: &Question,
+    module: &ModuleTarget<'_>,
+) -> Result<FactSet, ObserveError> {
+    let (sources, _, state) = observe::read_state(module)?;
+    let lineage = text(&state, "/lineage");
+    if let Some(pinned) = module.target.lineage.as_ref().filter(|pinned| *pinned != lineage) {
+        return Err(ObserveError::OtherState { found: lineage.to_owned(), pinned: pinned.clone() });
+    }
+    let mut gathered = FactSet::default();
+    for resource in list(&state, "/resources").iter().filter(|one| text(one, "/mode") == "managed")
+    {
+        for instance in list(resource, "/instances") {
+            let address = address(resource, instance);
+            let (topic, weight, line) =
+                match (text(instance, "/status"), text(instance, "/deposed")) {
+                    ("tainted", _) => (Topic::Broken, 7, "tainted; the next apply replaces it"),
+                    (_, "") => (Topic::Slow, 0, "as of the last apply"),
+                    _ => (Topic::Broken, 5, "left over from a replacement"),
+                };
+            gathered.facts.push(Fact {
+                weight,
+                is_asked_for: question.about.iter().any(|about| is_within(&address, about)),
+                details: safe_attributes(instance, module.target),
+                ..Fact::new(topic, Source::Objects, format!("resource/{address}"), line)
+            });
+        }
+    }
+    let line = format!(
+        "root module in {}; resources in its state: {}",
+        module.target.path,
+        gathered.facts.len()
+    );
+    let describe = |name: String| match module.target.variables.contains_key(&name) {
+        true => format!("variable {name} (fixed by the configuration)"),
+        false => format!("variable {name}"),
+    };
+    let details = variable_names(&sources).into_iter().map(describe).collect();
+    gathered.facts.push(Fact {
+        weight: 4,
+        details,
+        ..Fact::new(Topic::Slow, Source::Objects, "module", line)
+    });
+    gathered
+        .record_failure("changes outside the state", "only `countersign plan` asks the providers");
+    Ok(gathered)
+}
+
+/// For example `module.app.aws_instance.web["a"]`.
+fn address(resource: &Value, instance: &Value) -> String {
+    let parts = ["/module", "/type", "/name"].map(|path| text(resource, path));
+    let key = instance.get("index_key").map(|key| format!("[{key}]")).unwrap_or_default();
+    format!("{}{key}", parts.join(".").trim_start_matches('.'))
+}
+
+/// Whether `address` is `outer`, one of its instances or, for a module, one of its resources.
+fn is_within(address: &str, outer: &str) -> bool {
+    address.strip_prefix(outer).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
+}
+
+/// The top-level numbers, booleans and allowed strings that are neither marked nor named as secret.
+fn safe_attributes(instance: &Value, target: &OpentofuTarget) -> Vec<String> {
+    let sensitive: Vec<&str> =
+        list(instance, "/sensitive_attributes").iter().map(|path| text(path, "/0/value")).collect();
+    let is_safe = |(name, value): &(&String, &Value)| {
+        let is_allowed = match value {
+            Value::Bool(_) | Value::Number(_) => true,
+            Value::String(text) => {
+                !text.is_empty()
+                    && name.rsplit('_').next().is_some_and(|word| SAFE_WORDS.contains(&word))
+            }
+            Value::Null | Value::Array(_) | Value::Object(_) => false,
+        };
+        is_allowed
+            && !sensitive.contains(&name.as_str())
+            && !is_secret(name, value, &target.not_secret)
+    };
+    let attributes = instance.get("attributes").and_then(Value::as_object).into_iter().flatten();
+    attributes.filter(is_safe).map(|(name, value)| format!("{name} = {value}")).collect()
+}
+
+/// The variables that the root module declares.
+fn variable_names(sources: &Sources) -> Vec<String> {
+    let mut names = Vec::new();
+    for (path, file) in &sources.files {
+        let folder = path.rsplit_once('/').map_or("", |(folder, _)| folder);
+        if folder != sources.root || !is_configuration(path) {
+            continue;
+        }
+        if let Ok(json) = serde_json::from_slice::<Value>(&file.bytes) {
+            let declared = json.get("variable").and_then(Value::as_object);
+            names.extend(declared.into_iter().flat_map(|all| all.keys().cloned()));
+            continue;
+        }
+        for line in String::from_utf8_lossy(&file.bytes).lines() {
+            // IAM conditions have an attribute `variable = "…"`, which declares nothing.
+            let rest = line.trim_start().strip_prefix("variable").unwrap_or_default();
+            let label = rest.trim_start().strip_prefix('"').and_then(|rest| rest.split_once('"'));
+            names.extend(label.map(|(name, _)| name.to_owned()));
+        }
+    }
+    names
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_allowed_attributes_without_a_mark_are_shown() {
+        let instance = json!({
+                        "attributes": {"instance_type": "t3.small", "port": 5432, "user_data": "canary", "pin": 1234},
+                        "sensitive_attributes": [[{"type": "get_attr", "value": "pin"}]],
+        });
+        let target = toml::from_str("path = '.'").unwrap();
+        assert_eq!(
+            safe_attributes(&instance, &target),
+            ["instance_type = \"t3.small\"", "port = 5432"]
+        );
+    }
+}
