@@ -154,7 +154,7 @@
       }
       if (notice.dataset.lost) notice.hidden = !delete notice.dataset.lost;
     } catch {
-      notice.textContent = 'The server has ended. `countersign web` starts it again.';
+      notice.textContent = 'The server has stopped. `countersign web` starts it again.';
       notice.dataset.lost = 'yes';
       notice.hidden = false;
       wait = 5000;

@@ -153,7 +153,7 @@ impl DescriptionPart {
 pub struct SetMembers {
     /// The members, with their uids. One object may appear under two kinds.
     pub found: Vec<(ResourceRef, String)>,
-    /// Kinds that the user may not list.
+    /// Kinds that the user may not list, and unavailable APIs.
     pub unread: BTreeSet<String>,
 }
 

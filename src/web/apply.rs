@@ -75,9 +75,13 @@ pub(super) fn show_progress(server: &Arc<Server>, plan: &Label) -> Result<Reply,
     let found = PlanCache::snapshot(server)?;
     let known = find(&found, plan)?;
     let digest = known.status.digest.map(|digest| digest.to_string()).unwrap_or_default();
-    let said =
-        run.as_ref().map(|run| files::read_path(&run.file, MAX_LOG_BYTES).unwrap_or_default());
-    let said = String::from_utf8_lossy(&said.unwrap_or_default()).into_owned();
+    let said = run
+        .as_ref()
+        .map(|run| match files::read_path(&run.file, MAX_LOG_BYTES) {
+            Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
+            Err(error) => format!("The log cannot be shown: {error}"),
+        })
+        .unwrap_or_default();
     // Ignore a successful apply of an earlier plan with the same name.
     let is_past = |run: &ApplyProcess| run.word() == "applied" && run.digest.to_string() != digest;
     let run = run.filter(|run| !is_past(run));

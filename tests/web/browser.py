@@ -132,6 +132,10 @@ def everywhere(page, folder):
                 here.screenshot(path=folder / f"{name}.png")
                 wide = here.evaluate("() => document.documentElement.scrollWidth")
                 assert wide <= width, f"{name} is {wide} pixels wide"
+                overflowing = here.eval_on_selector_all(
+                    ".node", "all => all.filter(one => one.getBBox().width > one.querySelector('rect').getBBox().width)"
+                )
+                assert not overflowing, f"{name}: a label is wider than its box"
                 if width in (320, 1280):
                     found = axe.run(here).response["violations"]
                     told = [(one["id"], one["nodes"][0]["html"][:200], one["nodes"][0]["failureSummary"]) for one in found]

@@ -25,7 +25,7 @@ fn an_approval_asks_what_the_terminal_asks() {
     let shop = Shop::new();
     losing(&shop);
     let web = Web::of(&shop, &[]);
-    web.get("/").has(200, &["drop-orders", "data-loss", "waits for you", "You are alice"]);
+    web.get("/").has(200, &["drop-orders", "data-loss", "waiting for you", "You are alice"]);
     web.get("/plans/drop-orders").has(200, &["NOT APPROVED", "Approve…", "tidy up"]);
     let digest = shop.digest("drop-orders");
     let page = web.get(&format!("/plans/drop-orders/approve?digest={digest}"));
@@ -91,7 +91,7 @@ fn a_plan_that_changed_meanwhile_is_not_signed() {
     // What is applied is what the page showed, too.
     shop.approve().exits(0);
     let fields = [("form", form.as_str()), ("digest", &digest)];
-    web.post("/plans/scale-web/apply", &fields).has(200, &["at work"]);
+    web.post("/plans/scale-web/apply", &fields).has(200, &["running"]);
     let ended = wait(&web);
     assert!(ended.contains("plan_integrity") && ended.contains("refused"), "{ended}");
 }
@@ -101,7 +101,7 @@ fn wait(web: &Web) -> String {
     let began = std::time::Instant::now();
     loop {
         let page = web.get("/plans/scale-web/apply").has(200, &[]).body;
-        if !page.contains("at work") {
+        if !page.contains("running") {
             return page;
         }
         assert!(began.elapsed().as_secs() < 60, "{page}");
@@ -155,7 +155,7 @@ fn apply_needs_the_flag_and_outlives_the_page() {
     web.get("/plans/scale-web").has(200, &["Apply…"]);
     let form = web.get("/plans/scale-web/apply").has(200, &["Apply this plan"]).field("form");
     let fields = [("form", form.as_str()), ("digest", &digest)];
-    web.post("/plans/scale-web/apply", &fields).has(200, &["at work"]);
+    web.post("/plans/scale-web/apply", &fields).has(200, &["running"]);
     // Nobody looks any more, and the server ends.
     drop(web);
     let began = std::time::Instant::now();

@@ -17,7 +17,7 @@ use crate::cli::shop::Shop;
 pub(crate) struct Web {
     child: Child,
     pub(crate) port: String,
-    /// The address that works once, if nobody was let in yet.
+    /// The address thrunnings once, if nobody was let in yet.
     pub(crate) address: String,
     /// Begins the path of every page.
     pub(crate) root: String,

@@ -23,7 +23,7 @@ fn plans_that_others_push_come_to_the_list() {
     git(&shop, ".", "clone -q remote.git other");
     let web = Web::of(&shop, &[]);
     let page = web.get("/").has(200, &["scale-web"]);
-    assert!(!page.body.contains("has news"));
+    assert!(!page.body.contains("has updates"));
     drop(web);
 
     shop.write("other/plans/from-bob/plan.json", shop.text("shop/plans/scale-web/plan.json"));
@@ -37,7 +37,7 @@ fn plans_that_others_push_come_to_the_list() {
         assert!(began.elapsed().as_secs() < 60, "nothing was heard");
         std::thread::sleep(Duration::from_millis(50));
     }
-    let page = web.get("/").has(200, &["Branch <b>main</b> has news about <b>from-bob</b>"]);
+    let page = web.get("/").has(200, &["Branch <b>main</b> has updates to <b>from-bob</b>"]);
     assert_eq!(shop.names("shop/plans"), ["scale-web"]);
     web.post("/update", &[("form", &page.field("form"))]).has(303, &[]);
     assert_eq!(shop.names("shop/plans"), ["from-bob", "scale-web"]);

@@ -282,8 +282,20 @@ impl Node {
         elide_middle(&self.kind, 24)
     }
 
+    /// The name as drawn. A long one loses its namespace first, which the tooltip still has.
     fn short_name(&self) -> String {
-        elide_middle(&self.name, 26)
+        const MAX_CHARS: usize = 26;
+        match self.name.split_once('/') {
+            Some((_, name)) if self.name.chars().count() > MAX_CHARS => {
+                format!("…/{}", elide_middle(name, MAX_CHARS - 2))
+            }
+            Some(_) | None => elide_middle(&self.name, MAX_CHARS),
+        }
+    }
+
+    /// Whether the name must be fitted to the box, because it could overflow in a wide font.
+    fn is_name_long(&self) -> bool {
+        self.short_name().chars().count() > 22
     }
 
     /// The whole text of the box.
