@@ -37,7 +37,7 @@ deny contains {"id": "too_many_deletes", "msg": msg} if {
 deny contains {"id": "too_many_outages", "msg": msg} if {
 	outages > settings.max_outages
 	msg := sprintf(
-		"%d changes stop something that runs or lose data, more than %d (settings.max_outages); split the plan",
+		"%d changes cause an outage or lose data, more than %d (settings.max_outages); split the plan",
 		[outages, settings.max_outages],
 	)
 }
@@ -52,9 +52,9 @@ deny contains {"id": "too_many_namespaces", "msg": msg} if {
 
 # Why something stops, and whether that was found out.
 stops := {
-	"certain": "stops something that runs",
-	"possible": "can stop something that runs",
-	"unknown": "may stop something that runs; what could be read does not say",
+	"certain": "causes an outage",
+	"possible": "can cause an outage",
+	"unknown": "may cause an outage; the available data is inconclusive",
 }
 
 outage contains change if {
@@ -64,12 +64,12 @@ outage contains change if {
 
 warn contains {"id": "outage", "change": change.id, "msg": msg} if {
 	some change in outage
-	msg := sprintf("%s: %s; choose the hour", [lib.label(change), stops[change.certainty]])
+	msg := sprintf("%s: %s; pick a suitable time", [lib.label(change), stops[change.certainty]])
 }
 
 require_approval contains {
 	"id": "outage",
-	"msg": "something that runs is stopped",
+	"msg": "the plan causes an outage",
 	"role": settings.outage_role,
 	"count": settings.outage_count,
 } if {

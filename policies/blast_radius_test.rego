@@ -60,7 +60,7 @@ test_an_outage_needs_no_other_people_by_default if {
 }
 
 test_an_outage_needs_the_role_that_is_set if {
-	wanted := {{"id": "outage", "msg": "something that runs is stopped", "role": "sre", "count": 2}}
+	wanted := {{"id": "outage", "msg": "the plan causes an outage", "role": "sre", "count": 2}}
 	blast_radius.require_approval == wanted with input as fixtures.of_change({"class": "outage"})
 		with data.settings.outage_role as "sre"
 		with data.settings.outage_count as 2

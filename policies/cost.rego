@@ -140,7 +140,7 @@ dear contains {"id": "no_price", "msg": msg} if {
 	not has_price(unit, size)
 	held.after[1] > held.before[1]
 	msg := sprintf(
-		"more of %s is held, which has no price; add it to settings.prices",
+		"the plan adds %s, which has no price; add it to settings.prices",
 		[concat(" ", [part | some part in [unit, size]; part != ""])],
 	)
 }

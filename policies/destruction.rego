@@ -30,7 +30,7 @@ warn contains {"id": "data_loss_possible", "change": change.id, "msg": msg} if {
 	some change in input.effect.changes
 	change.class == "data-loss"
 	change.certainty == "possible"
-	msg := sprintf("%s: data can be lost by this; take a copy that you have read back", [lib.label(change)])
+	msg := sprintf("%s: can lose data; make a backup and test it", [lib.label(change)])
 }
 
 # Its data may stay behind, but what serves it goes.
@@ -59,7 +59,7 @@ deny contains {"id": "namespace_in_use", "change": change.id, "msg": msg} if {
 	change.id in namespaces_in_use
 	not disposable
 	not lib.removal_allowed(change)
-	msg := sprintf("%s: is not known to be empty, and takes its contents along; %s", [
+	msg := sprintf("%s: is not known to be empty, and its contents are deleted with it; %s", [
 		lib.label(change),
 		lib.removal_advice(change),
 	])
@@ -85,7 +85,7 @@ deny contains {"id": "definition_in_use", "change": change.id, "msg": msg} if {
 	change.id in definitions_in_use
 	not disposable
 	not lib.removal_allowed(change)
-	msg := sprintf("%s: is not known to be unused, and takes every object of its kind along; %s", [
+	msg := sprintf("%s: is not known to be unused, and every object of its kind is deleted with it; %s", [
 		lib.label(change),
 		lib.removal_advice(change),
 	])
@@ -212,5 +212,5 @@ deny contains {"id": "guard_and_guarded", "change": id, "msg": msg} if {
 warn contains {"id": "irreversible", "change": change.id, "msg": msg} if {
 	some change in input.effect.changes
 	"irreversible" in change.flags
-	msg := sprintf("%s: no later change restores what is there now; keep a copy", [lib.label(change)])
+	msg := sprintf("%s: cannot be undone; keep a copy", [lib.label(change)])
 }

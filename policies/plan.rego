@@ -8,7 +8,7 @@ deny contains {"id": "incomplete", "msg": msg} if {
 	not input.effect.complete
 	msg := concat("", [
 		"the plan is incomplete: something could not be previewed or read; ",
-		"settle what its review shows as blocked or unresolved, then plan again",
+		"fix what its review shows as blocked or unresolved, then plan again",
 	])
 }
 
@@ -36,7 +36,7 @@ warn contains {"id": "force_asked", "msg": msg} if {
 	some operation in input.proposal.operations
 	operation.force == "allowed"
 	msg := sprintf(
-		"operation %s may take fields over from other managers; leave `force` out if it need not",
+		"operation %s may take fields over from other managers; remove `force` if that is not needed",
 		[operation.id],
 	)
 }

@@ -9,7 +9,7 @@ deny contains {"id": "escalation", "change": change.id, "msg": msg} if {
 	"escalation" in change.flags
 	not lib.listed(change.id, settings.escalation_allowed)
 	msg := sprintf(
-		"%s: grants authority that suffices to take over; narrow it, or list %q in settings.escalation_allowed on the trusted side first",
+		"%s: grants enough privileges for a takeover; narrow it, or list %q in settings.escalation_allowed on the trusted side first",
 		[lib.label(change), change.id],
 	)
 }
@@ -49,19 +49,19 @@ notable := {
 	"adopts": "is there already, and managed by this module from now on; see who made it",
 	"admission": "changes what the target accepts or rewrites; it can lock others out",
 	"bundled-provider": "its provider comes with the project; see who changed that folder",
-	"exposure": "can be reached from more places or by more principals; see that this is meant",
+	"exposure": "can be reached from more places or by more principals; check that this is intended",
 	"forgets": "stays, and nobody manages it any more",
 	"guard-removed": "removes or loosens a protection; see who relies on it",
-	"identity": "runs as another identity; see what that one may do",
+	"identity": "runs as another identity; check its permissions",
 	"overridden": "a second file of its module changes what the first one says; read both",
 	"owner": "is tied to an owner, and will be deleted with it",
-	"privilege": "grants authority that nobody had before; see who gets it",
+	"privilege": "grants new permissions; check who gets them",
 	"renamed": "is deleted and created under two addresses, in no order; add a `moved` block",
 	"runs-commands": "runs programs where it is planned or applied; see what they do",
 	"secret-access": "reads a secret that it did not read before",
 	"unlocked-provider": "the lock file has no digest of its provider; add it",
-	"unmarks-secret": "shows what was marked as a secret; see that it is none",
-	"unpinned-reference": "looks a value up without a version, so it can be another one when it is applied",
+	"unmarks-secret": "shows what was marked as a secret; check that it is not secret",
+	"unpinned-reference": "looks a value up without a version, so it can change before the apply",
 }
 
 warn contains {"id": replace(flag, "-", "_"), "change": change.id, "msg": msg} if {
@@ -82,7 +82,7 @@ warn contains {"id": "unpinned_image", "change": change.id, "msg": msg} if {
 
 require_approval contains {
 	"id": "flags",
-	"msg": "a flag asks for more people",
+	"msg": "a flag requires more approvers",
 	"role": settings.flags_role,
 	"count": settings.flags_count,
 } if {
