@@ -10,6 +10,7 @@ use crate::document::canonical;
 use crate::document::ids::Digest;
 use crate::document::root_module::ModuleSource;
 use crate::files::{self, Folder, RawEntryKind};
+use crate::git::redact_urls;
 
 /// The size limit for one file.
 const MAX_FILE_BYTES: u64 = 256 << 20;
@@ -72,7 +73,7 @@ pub(super) fn list_installed(
         collect_digests(&package, "", &mut list)?;
         list.sort();
         let digest = Digest::of(&canonical::to_jcs(&list).unwrap_or_default());
-        others.insert(key, ModuleSource { source, version, digest });
+        others.insert(key, ModuleSource { source: redact_source(&source), version, digest });
     }
     Ok((own, others))
 }
@@ -90,6 +91,18 @@ fn normalize_path(path: &Path) -> PathBuf {
         }
     }
     found
+}
+
+/// Hides a source's credentials, including query parameters such as `sshkey`.
+pub(super) fn redact_source(source: &str) -> String {
+    let Some((url, query)) = source.split_once('?') else { return redact_urls(source) };
+    let parameters = query.split('&').map(|parameter| match parameter.split_once('=') {
+        Some(("ref" | "rev" | "tag" | "digest" | "version" | "depth" | "archive", _)) | None => {
+            parameter.to_owned()
+        }
+        Some((name, _)) => format!("{name}=***"),
+    });
+    format!("{}?{}", redact_urls(url), parameters.collect::<Vec<_>>().join("&"))
 }
 
 /// Collects the path and digest of every file outside `.git`, which differs between clones.
@@ -117,4 +130,21 @@ fn collect_digests(
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_source_keeps_its_revision_but_not_its_credentials() {
+        assert_eq!(
+            redact_source("git::https://u:token@host/x?ref=v1"),
+            "git::https://***@host/x?ref=v1"
+        );
+        assert_eq!(
+            redact_source("git::ssh://git@host/x?sshkey=a"),
+            "git::ssh://git@host/x?sshkey=***"
+        );
+    }
 }
