@@ -49,6 +49,8 @@ fn an_address_counts_once_the_protected_branch_or_a_person_says_so() {
     let said = shop.project.run_interactive("no\n", &["status"]);
     assert!(said.out.contains("Not checked: what is spent or applied"), "{said:?}");
     shop.project.run(&["log"]).assert_message(Code::Error, "not confirmed on this machine");
+    let forget = ["ledger", "forget", "00000000000000000000000000000000"];
+    shop.project.run(&forget).assert_message(Code::Error, "not confirmed on this machine");
     assert!(!was_called(&listener));
 
     // The listener hangs up, so that none of these finds a ledger.

@@ -212,6 +212,9 @@ pub(crate) fn rollback_guard_for(
     ledger: &config::Ledger,
     session: &mut Session<'_>,
 ) -> Result<Result<RollbackGuard, LedgerError>, WorkflowError> {
+    if matches!(ledger, config::Ledger::Git(_) | config::Ledger::ObjectStore(_)) {
+        external_access::ensure_confirmed(config, session)?;
+    }
     let store = match ledger {
         config::Ledger::Local(local) => {
             let place = local_path(config, local, session)?.display().to_string();
