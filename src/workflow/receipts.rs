@@ -41,7 +41,7 @@ pub(crate) fn read_receipts(folder: &PlanFolder, plan: Digest, root: &TrustRoot)
         }
     };
     let mut newest: Option<Receipt> = None;
-    for name in entries.iter().map(|entry| &entry.name).filter(|name| name.ends_with(".json")) {
+    for name in entries.iter().map(|entry| &entry.name).filter(|name| is_receipt_name(name)) {
         let most = u64::try_from(envelope::MAX_BYTES).unwrap_or(u64::MAX);
         let read = inner.read(name, most).map_err(|error| error_chain::to_line(&error));
         match read.and_then(|bytes| verify_receipt(&crlf_to_lf(bytes), plan, root)) {
@@ -60,13 +60,19 @@ pub(crate) fn read_receipts(folder: &PlanFolder, plan: Digest, root: &TrustRoot)
     found
 }
 
+fn is_receipt_name(name: &str) -> bool {
+    name.ends_with(".json") && !name.starts_with('.')
+}
+
 /// Whether the plan's folder has a receipt other than a clean failure. Does not verify signatures.
 pub(crate) fn was_applied(plan: &Folder) -> Result<bool, FileError> {
     if plan.kind("receipts")?.is_none() {
         return Ok(false);
     }
     let receipts = plan.folder("receipts")?;
-    for entry in receipts.entries()?.iter().filter(|entry| !entry.folder) {
+    for entry in
+        receipts.entries()?.iter().filter(|entry| !entry.folder && is_receipt_name(&entry.name))
+    {
         let envelope = receipts.read(&entry.name, envelope::MAX_BYTES as u64)?;
         if ledger::receipt_outcome(&envelope) != Some(Outcome::FailedClean) {
             return Ok(true);
@@ -95,5 +101,22 @@ pub(crate) fn verify_receipt(
     match root.holder_of(verified.key()) {
         Some(holder) if *holder.id() == predicate.principal => Ok(predicate),
         Some(_) | None => Err(format!("{} did not sign it", predicate.principal)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stray_files_do_not_mark_a_plan_as_applied() {
+        let root = tempfile::tempdir().unwrap();
+        let receipts = root.path().join("receipts");
+        std::fs::create_dir(&receipts).unwrap();
+        let plan = crate::files::open_folder(root.path()).unwrap();
+        for (name, applied) in [(".gitkeep", false), ("._a.json", false), ("a.json", true)] {
+            std::fs::write(receipts.join(name), "").unwrap();
+            assert_eq!(was_applied(&plan).unwrap(), applied, "{name}");
+        }
     }
 }
