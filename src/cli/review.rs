@@ -84,12 +84,10 @@ fn render_html(pages: &[Page<'_>], detail: Detail, rules: &PolicySources) -> Str
 
 /// Prints the plans as JSON, without verdicts or approvals.
 fn print_json(args: &ReviewArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
+    let limits = session.trusted(false).map_or(Limits::default(), |trusted| trusted.config.limits);
     let mut plans = Vec::with_capacity(args.plan.len());
     for typed in &args.plan {
-        plans.push(
-            plan_folder::open(typed, Limits::default().max_plan_bytes, &session.workflow())?
-                .plan()?,
-        );
+        plans.push(plan_folder::open(typed, limits.max_plan_bytes, &session.workflow())?.plan()?);
     }
     let all: Vec<_> = plans.iter().map(|plan| review::json(&Page::new(plan, None))).collect();
     session.print_json(&all);

@@ -180,3 +180,14 @@ fn hostile_names_of_files_reach_the_terminal_escaped() {
     let harmless = |c: char| c == '\n' || !c.is_control() && c != '\u{202e}';
     assert!(run.stderr.chars().all(harmless), "{:?}", run.stderr);
 }
+
+#[test]
+fn every_review_format_uses_the_configured_plan_size_limit() {
+    let shop = Shop::planned();
+    let config = shop.text("shop/countersign.toml");
+    shop.write("shop/countersign.toml", format!("{config}\n[limits]\nmax-plan-bytes = 100\n"));
+    for format in ["text", "json"] {
+        let run = shop.run(&["review", "plans/scale-web", "-o", format]);
+        assert_ne!(run.code, Some(0), "{run:#?}");
+    }
+}
