@@ -237,7 +237,7 @@ impl Gitops {
         let name = string_at(manifest, "/metadata/name").unwrap_or_default();
         let generators = manifest.pointer("/spec/generators").and_then(Value::as_array);
         for generator in generators.into_iter().flatten() {
-            let Some(elements) = expand_generator(generator, files) else {
+            let Some(elements) = expand_generator(generator, &self.prefix, files) else {
                 self.unsupported
                     .push(format!("{name} in {file}: its generator is not known to init"));
                 continue;
@@ -338,6 +338,7 @@ impl DeployedFolder {
 /// The parameters of each generated Application; `None` for an unsupported generator.
 fn expand_generator(
     generator: &Value,
+    prefix: &str,
     files: &BTreeSet<String>,
 ) -> Option<Vec<BTreeMap<String, String>>> {
     if let Some(elements) = generator.pointer("/list/elements").and_then(Value::as_array) {
@@ -349,6 +350,8 @@ fn expand_generator(
         return Some(elements.iter().map(element).collect());
     }
     let patterns = generator.pointer("/git/directories").and_then(Value::as_array)?;
+    // Patterns and parameters are relative to the repository root.
+    let files: Vec<String> = files.iter().map(|file| format!("{prefix}{file}")).collect();
     let folders: BTreeSet<&str> = files
         .iter()
         .flat_map(|file| file.match_indices('/').filter_map(|(at, _)| file.get(..at)))
@@ -409,6 +412,12 @@ fn fill_template(template: &Value, parameters: &BTreeMap<String, String>) -> Opt
     })
 }
 
+/// Appends a number to a name, shortening the name if the label would be too long.
+fn numbered_name(name: &Label, number: u32) -> Option<Label> {
+    let name = name.as_str();
+    (1..=name.len()).rev().find_map(|end| format!("{}-{number}", name.get(..end)?).parse().ok())
+}
+
 impl DiscoveredTarget for Gitops {
     fn name(&self) -> Option<Label> {
         None
@@ -418,7 +427,7 @@ impl DiscoveredTarget for Gitops {
         let mut taken = BTreeSet::new();
         let blocks = self.targets.iter().map(|one| {
             let own = label(&one.name).unwrap_or_else(|| first.clone());
-            let numbered = (2_u32..).filter_map(|number| format!("{own}-{number}").parse().ok());
+            let numbered = (2_u32..).filter_map(|number| numbered_name(&own, number));
             let mut names = std::iter::once(own.clone()).chain(numbered);
             let name = names.find(|name| taken.insert(name.clone())).unwrap_or(own.clone());
             one.toml(environment, &name)
@@ -458,5 +467,25 @@ impl DiscoveredTarget for Gitops {
 
     fn instructions(&self) -> &'static str {
         "commit these files, edit what one of the folders is built from, and plan it"
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_name_is_shortened_to_fit_its_number() {
+        let name = numbered_name(&"a".repeat(63).parse().unwrap(), 2).unwrap();
+        assert_eq!(name.as_str(), format!("{}-2", "a".repeat(61)));
+    }
+
+    #[test]
+    fn directory_generators_start_at_the_repository_root() {
+        let generator = json!({"git": {"directories": [{"path": "infra/apps/*"}]}});
+        let files = BTreeSet::from(["apps/web/web.yaml".to_owned()]);
+        let found = expand_generator(&generator, "infra/", &files).unwrap();
+        assert_eq!(found.len(), 1);
+        assert_eq!(found[0]["path"], "infra/apps/web");
     }
 }
