@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use regex::Regex;
 use serde_json::{Value, json};
 
 use super::detect::label;
@@ -196,11 +197,20 @@ fn provider_mirror(session: &Session<'_, '_>) -> Option<String> {
         [".tofurc", ".terraformrc"].into_iter().filter_map(|name| Some(home.as_ref()?.join(name)));
     let text =
         named.into_iter().chain(usual).find_map(|path| files::read_path(&path, 1 << 20).ok())?;
-    let text = String::from_utf8_lossy(&text).into_owned();
-    let (_, rest) =
-        text.split_once("filesystem_mirror").or_else(|| text.split_once("network_mirror"))?;
-    let block = rest.split('}').next()?;
-    block.split('"').nth(1).map(str::to_owned)
+    parse_mirror(&String::from_utf8_lossy(&text))
+}
+
+/// The location of the first filesystem mirror, or else of the first network mirror.
+fn parse_mirror(config: &str) -> Option<String> {
+    // Strings are matched and kept, because URLs and patterns contain `//` and `/*`.
+    let comments = Regex::new(r#"("(?:[^"\\]|\\.)*")|#.*|//.*|(?s:/\*.*?\*/)"#).ok()?;
+    let config = comments.replace_all(config, "$1");
+    [("filesystem_mirror", "path"), ("network_mirror", "url")].into_iter().find_map(
+        |(block, key)| {
+            let setting = Regex::new(&format!(r#"\b{block}\b[^}}]*?\b{key}"?\s*[=:]\s*"([^"]*)""#));
+            Some(setting.ok()?.captures(&config)?.get(1)?.as_str().to_owned())
+        },
+    )
 }
 
 /// Queries the backend kind and the state lineage.
@@ -356,5 +366,22 @@ impl DiscoveredTarget for DiscoveredModules {
         let placed = self.assign_names(environment, environment).into_iter();
         let all: BTreeSet<Label> = placed.map(|(environment, ..)| environment).collect();
         all.into_iter().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_mirror_is_read_from_its_path_or_url() {
+        for (config, expected) in [
+            ("filesystem_mirror {\n include = [\"a/*/*\"]\n path = \"/m\"\n}", Some("/m")),
+            ("network_mirror {\n // url = \"old\"\n url = \"https://m/\"\n}", Some("https://m/")),
+            ("# filesystem_mirror { path = \"/m\" }", None),
+            ("/*\nfilesystem_mirror { path = \"/m\" }\n*/", None),
+        ] {
+            assert_eq!(parse_mirror(config).as_deref(), expected, "{config}");
+        }
     }
 }
