@@ -54,7 +54,7 @@ pub(super) fn label_and_prune(
         target.members(&format!("{LABEL}={set}")).map_err(|error| observe_error(&error))?;
     if !members.unread.is_empty() {
         let kinds = members.unread.into_iter().collect::<Vec<_>>().join(", ");
-        session.note(&format!("Skipped kinds that you may not list: {kinds}."));
+        session.note(&format!("Skipped kinds that could not be listed: {kinds}."));
     }
     // Deduplicate by uid, because one object can be served under several kinds.
     let stay = members.found.iter().filter(|(one, _)| wanted.contains(&one.id()));
@@ -91,7 +91,10 @@ pub(super) fn label_and_prune(
 
 fn add_set_label(object: &mut Value, set: &Label) {
     let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) else { return };
-    let labels = metadata.entry("labels").or_insert_with(|| json!({}));
+    let labels = metadata.entry("labels").or_insert(Value::Null);
+    if labels.is_null() {
+        *labels = json!({});
+    }
     if let Some(labels) = labels.as_object_mut() {
         labels.insert(LABEL.to_owned(), json!(set));
     }
@@ -113,4 +116,16 @@ pub(super) fn check_ownership(changes: &[Change], set: &Label) -> Result<(), Wor
     let fault = found.into_iter().fold(fault, WorkflowError::because);
     Err(fault
         .hint(format!("to move an object, patch its label {LABEL} with a plan of its own first")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn null_labels_get_the_set_label() {
+        let mut object = json!({"metadata": {"labels": null}});
+        add_set_label(&mut object, &"shop".parse().unwrap());
+        assert_eq!(object.pointer(POINTER), Some(&json!("shop")));
+    }
 }

@@ -52,6 +52,7 @@ pub(super) fn list_members(
             })
             .await;
         let mut members = SetMembers::default();
+        members.unread.extend(kinds.unavailable().map(|api| format!("all of {api} (unavailable)")));
         for (kind, found) in answers {
             match found {
                 Ok(items) => {
@@ -65,7 +66,7 @@ pub(super) fn list_members(
         }
         Ok(members)
     });
-    found.unwrap_or(Ok(SetMembers::default()))
+    found.ok_or(ObserveError::Internal)?
 }
 
 /// Returns an object's reference and uid, unless it has an owner, which means a controller made it.
