@@ -165,9 +165,9 @@ enum Command {
 
 /// Runs the program on the process's own arguments, environment and streams.
 pub fn main() -> ExitCode {
-    let mut arguments = std::env::args().skip(1);
+    let mut arguments = std::env::args_os().skip(1);
     if arguments.next().is_some_and(|first| first == worker::COMMAND) {
-        let rest: Vec<String> = arguments.collect();
+        let rest: Vec<String> = arguments.map(|one| one.to_string_lossy().into_owned()).collect();
         return worker::serve(&rest, &mut std::io::stdin().lock(), &mut std::io::stdout().lock());
     }
     let mut world = ProcessContext::from_process();

@@ -1,6 +1,8 @@
 //! Broken pipes and Ctrl-C.
 
+use std::ffi::OsStr;
 use std::io::{BufRead as _, BufReader, Read as _};
+use std::os::unix::ffi::OsStrExt as _;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -173,4 +175,12 @@ fn a_partial_apply_can_be_given_up() {
     shop.run(&abandon).exits(1).says(&["nothing to resume or to give up"]);
     let status = shop.run(&["status"]).exits(0).stdout;
     assert!(status.contains("given up half-way"), "{status}");
+}
+
+#[test]
+fn an_argument_that_is_not_utf8_does_not_panic() {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_countersign"));
+    let output = command.arg(OsStr::from_bytes(b"\xff")).output().unwrap();
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success() && !stderr.contains("panicked"), "{stderr}");
 }
