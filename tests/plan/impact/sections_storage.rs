@@ -231,7 +231,14 @@ fn b5_access() {
             "",
             json!({"rules": [], "aggregationRule": {"clusterRoleSelectors": []}}),
         ),
-        vec![(Set("/rules", json!([read])), "M!", "privilege")],
+        vec![
+            (Set("/rules", json!([read])), "M!", "privilege"),
+            (
+                Set("/aggregationRule/clusterRoleSelectors", json!([{}])),
+                "M!",
+                "escalation privilege",
+            ),
+        ],
     );
     let reference = |kind: &str, name: &str| json!({"apiGroup": "rbac.authorization.k8s.io", "kind": kind, "name": name});
     let user = |name: &str| json!([{"kind": "User", "name": name}]);

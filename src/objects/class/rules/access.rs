@@ -37,6 +37,7 @@ fn check_role(look: &RuleContext<'_>, out: &mut Findings) {
     let (before, after) = (list(look.before(), "/rules"), list(look.after(), "/rules"));
     let bound =
         look.incoming(edge_types::GRANTS).any(|edge| !edge.optional && (edge.before || edge.after));
+    check_aggregation_selectors(look, out);
     match look.verb {
         ChangeKind::Create => {
             flag_new_permissions(added_permissions(&[], after), "role.widened", out)
@@ -63,6 +64,25 @@ fn check_role(look: &RuleContext<'_>, out: &mut Findings) {
         }
         ChangeKind::Delete | ChangeKind::NoOp => {}
     }
+}
+
+/// Flags selectors that may aggregate more roles into this one. The cluster fills in their rules, so
+/// they are assumed to allow escalation.
+fn check_aggregation_selectors(look: &RuleContext<'_>, out: &mut Findings) {
+    let selectors = |object| list(object, "/aggregationRule/clusterRoleSelectors");
+    let (before, after) = (selectors(look.before()), selectors(look.after()));
+    if after.iter().any(|new| !before.iter().any(|old| selector_covers(old, new))) {
+        let rule = "role.aggregated";
+        out.flag(Flag::Privilege, rule, "gains the rules of the roles that it selects");
+        out.flag(Flag::Escalation, rule, "the selected roles may allow enough to take over");
+    }
+}
+
+/// Whether `new` has every requirement of `old`, so that it cannot select more.
+fn selector_covers(old: &Value, new: &Value) -> bool {
+    let expressions = list(new, "/matchExpressions");
+    members(old, "/matchLabels").all(|label| members(new, "/matchLabels").any(|one| one == label))
+        && list(old, "/matchExpressions").iter().all(|one| expressions.contains(one))
 }
 
 /// Checks labels that aggregate this role's rules into other roles.

@@ -106,10 +106,26 @@ fn escalates(group: &str, resource: &str, verb: &str) -> bool {
             writes
         }
         ("certificates.k8s.io", _) => {
-            writes && matches!(parent, "certificatesigningrequests" | "signers")
+            writes && matches!(parent, "certificatesigningrequests" | "signers" | "*")
                 || matches!(verb, "approve" | "sign" | "attest")
         }
-        ("", _) => parent == "*" && (writes || makes),
+        ("", "*/exec" | "*/attach" | "*/portforward") => writes || verb == "get",
+        ("", "*/proxy") => true,
+        ("", _) => parent == "*" && writes,
         _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_wildcard_escalates_like_the_subresources_it_includes() {
+        for resource in ["*/exec", "*/attach", "*/portforward", "*/proxy"] {
+            assert!(escalates("", resource, "get"), "{resource}");
+        }
+        assert!(escalates("certificates.k8s.io", "*/approval", "update"));
+        assert!(!escalates("", "*/status", "get"));
     }
 }
