@@ -139,8 +139,7 @@ pub fn write_after_dash(value: &Value, column: usize, indent: Indent, out: &mut 
         Value::Object(map) if !map.is_empty() => {
             for (at, (name, value)) in sorted_members(map).enumerate() {
                 pad(if at == 0 { 0 } else { inner }, out);
-                out.push_str(&scalar_text(name, false));
-                out.push(':');
+                write_block_key(name, inner, out);
                 write_after_colon(value, inner, indent, out);
             }
         }
@@ -346,4 +345,17 @@ pub fn fits_literal(text: &str) -> bool {
 pub fn needs_indicator(text: &str) -> bool {
     let mut lines = text.split('\n');
     lines.find(|line| !line.is_empty()).is_some_and(|line| line.starts_with([' ', '\t']))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_long_key_in_a_list_item_is_explicit() {
+        let key = "k".repeat(MAX_IMPLICIT_KEY + 1);
+        assert_eq!(document(&json!([{key.as_str(): 1}])), format!("- ? {key}\n  : 1\n"));
+    }
 }
