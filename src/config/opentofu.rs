@@ -143,8 +143,11 @@ impl OpentofuTarget {
 
     /// Whether both targets use the same state.
     pub(super) fn shares_state_with(&self, other: &Self) -> bool {
-        let place = |one: &Self| (one.path.clone(), one.workspace.clone(), one.backend.clone());
-        place(self) == place(other)
+        let is_pinned = self.lineage.as_ref().is_some_and(|lineage| !lineage.is_empty());
+        // A copied state keeps its lineage, so the lineage alone does not identify a state.
+        (self.path == other.path || (is_pinned && self.lineage == other.lineage))
+            && self.workspace == other.workspace
+            && self.backend == other.backend
     }
 }
 
@@ -174,5 +177,25 @@ pub(super) fn validate_target(target: &OpentofuTarget) -> Result<(), String> {
     match target.variables.keys().find(identifier) {
         Some(name) => Err(format!("{name:?} is not a valid variable name")),
         None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn folders_that_pin_one_lineage_share_a_state() {
+        let target = |path: &str, lineage: Option<&str>| -> OpentofuTarget {
+            let settings = json!({"program": "tofu", "path": path, "lineage": lineage});
+            serde_json::from_value(settings).unwrap()
+        };
+        for (a, b, shared) in
+            [(Some("1"), Some("1"), true), (Some("1"), Some("2"), false), (None, None, false)]
+        {
+            assert_eq!(target("a", a).shares_state_with(&target("b", b)), shared, "{a:?} {b:?}");
+        }
     }
 }
