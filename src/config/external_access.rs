@@ -45,7 +45,7 @@ impl Config {
 fn describe_ledger_address(ledger: &Ledger) -> Option<String> {
     match ledger {
         Ledger::Git(git) if git.remote.contains(['/', ':', '.']) => {
-            Some(format!("the ledger is at {}", git.remote))
+            Some(format!("the ledger is at {}", redact_credentials(&git.remote)))
         }
         Ledger::ObjectStore(store) => {
             let at = store.endpoint.as_ref().map(|endpoint| format!(" of {endpoint}"));
@@ -55,5 +55,38 @@ fn describe_ledger_address(ledger: &Ledger) -> Option<String> {
         }
         // These addresses come from the user's own clone or kubeconfig.
         Ledger::Git(_) | Ledger::Kubernetes(_) | Ledger::Local(_) => None,
+    }
+}
+
+/// Hides the credentials of an HTTP remote. Unlike [`crate::git::redact_urls`], it never hides text
+/// that could be the host or path, because those are what the user confirms.
+fn redact_credentials(remote: &str) -> String {
+    let Some((scheme @ ("http" | "https"), rest)) = remote.split_once("://") else {
+        return remote.to_owned();
+    };
+    match rest.split_once('@') {
+        Some((user, address)) if !user.contains(['/', '\\', '?', '#']) => {
+            format!("{scheme}://***@{address}")
+        }
+        _ => remote.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn credentials_are_hidden_and_the_host_is_not() {
+        for (remote, shown) in [
+            ("https://u:token@host/x", "https://***@host/x"),
+            ("https://[::a]/@host/x", "https://[::a]/@host/x"),
+            ("git@host:x", "git@host:x"),
+        ] {
+            let ledger = serde_json::from_value(json!({"kind": "git", "remote": remote})).unwrap();
+            assert_eq!(describe_ledger_address(&ledger), Some(format!("the ledger is at {shown}")));
+        }
     }
 }
