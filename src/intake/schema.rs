@@ -315,7 +315,7 @@ shape! {
     Stack {
         /// Name of the stack.
         name: String,
-        /// The template, as a map; null deletes the stack. No macro, no nested stack, no secret value:
+        /// The template, as a map; null deletes the stack. It must not contain secret values:
         /// a secret is a parameter with NoEcho.
         template: Option<Map<String, Value>>,
         /// Parameter values; null keeps the previous value. A NoEcho parameter takes only
