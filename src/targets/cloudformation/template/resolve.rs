@@ -1,6 +1,7 @@
 //! Resolves a template against its parameter values as far as possible offline. Functions that
 //! only CloudFormation can evaluate are left in place.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
@@ -19,6 +20,8 @@ pub struct TemplateResolver<'t> {
     parameters: &'t BTreeMap<String, Value>,
     /// Pseudo parameters such as `AWS::Region`.
     pseudo: BTreeMap<&'static str, Value>,
+    /// Results by condition name and depth. Without them, repeated references take exponential time.
+    conditions: RefCell<BTreeMap<(String, usize), Option<bool>>>,
 }
 
 impl<'t> TemplateResolver<'t> {
@@ -43,7 +46,7 @@ impl<'t> TemplateResolver<'t> {
                 pseudo.remove("AWS::StackName");
             }
         }
-        Self { template, parameters, pseudo }
+        Self { template, parameters, pseudo, conditions: RefCell::default() }
     }
 
     /// Logical ids of the resources that the template declares.
@@ -86,21 +89,36 @@ impl<'t> TemplateResolver<'t> {
 
     /// Resolves a value as far as possible; `None` for `AWS::NoValue`.
     pub fn resolve(&self, value: &Value) -> Option<Value> {
+        self.resolve_at(value, 0)
+    }
+
+    /// `depth` is the nesting depth within a condition, or 0 outside of one.
+    fn resolve_at(&self, value: &Value, depth: usize) -> Option<Value> {
+        let depth = if depth == 0 { 0 } else { depth + 1 };
         if let Some((name, argument)) = as_intrinsic(value) {
-            return self.resolve_function(name, argument, value);
+            return self.resolve_function(name, argument, value, depth);
         }
         Some(match value {
-            Value::Array(items) => items.iter().filter_map(|item| self.resolve(item)).collect(),
+            Value::Array(items) => {
+                items.iter().filter_map(|item| self.resolve_at(item, depth)).collect()
+            }
             Value::Object(map) => {
                 let members = map.iter();
-                let filled = members.filter_map(|(k, v)| Some((k.clone(), self.resolve(v)?)));
+                let filled =
+                    members.filter_map(|(k, v)| Some((k.clone(), self.resolve_at(v, depth)?)));
                 Value::Object(filled.collect())
             }
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => value.clone(),
         })
     }
 
-    fn resolve_function(&self, name: &str, argument: &Value, whole: &Value) -> Option<Value> {
+    fn resolve_function(
+        &self,
+        name: &str,
+        argument: &Value,
+        whole: &Value,
+        depth: usize,
+    ) -> Option<Value> {
         match (name, argument) {
             ("Ref", Value::String(to)) if to == "AWS::NoValue" => return None,
             ("Ref", Value::String(to)) => {
@@ -108,13 +126,13 @@ impl<'t> TemplateResolver<'t> {
             }
             ("Fn::If", Value::Array(parts)) => {
                 let condition = parts.first().and_then(Value::as_str).unwrap_or_default();
-                let branch = match self.evaluate_named_condition(condition, 0) {
+                let branch = match self.evaluate_named_condition(condition, depth) {
                     Some(true) => parts.get(1),
                     Some(false) => parts.get(2),
                     None => None,
                 };
                 if let Some(branch) = branch {
-                    return self.resolve(branch);
+                    return self.resolve_at(branch, depth);
                 }
             }
             _ => {}
@@ -123,7 +141,7 @@ impl<'t> TemplateResolver<'t> {
         if let ("Fn::Sub", Value::String(text)) = (name, argument) {
             return Some(self.substitute(text, &Map::new()));
         }
-        let argument = self.resolve(argument).unwrap_or_default();
+        let argument = self.resolve_at(argument, depth).unwrap_or_default();
         let said = match (name, argument.as_array().map(Vec::as_slice)) {
             ("Fn::Sub", Some([Value::String(text), Value::Object(own)])) => {
                 return Some(self.substitute(text, own));
@@ -203,7 +221,13 @@ impl<'t> TemplateResolver<'t> {
     /// Evaluates a named condition; `None` if its value is unknown.
     fn evaluate_named_condition(&self, name: &str, depth: usize) -> Option<bool> {
         let condition = self.template.get("Conditions")?.get(name)?;
-        self.evaluate_condition(condition, depth)
+        let key = (name.to_owned(), depth);
+        if let Some(result) = self.conditions.borrow().get(&key) {
+            return *result;
+        }
+        let result = self.evaluate_condition(condition, depth);
+        self.conditions.borrow_mut().insert(key, result);
+        result
     }
 
     fn evaluate_condition(&self, condition: &Value, depth: usize) -> Option<bool> {
@@ -219,13 +243,17 @@ impl<'t> TemplateResolver<'t> {
         match name.as_str() {
             "Condition" => self.evaluate_named_condition(argument.as_str()?, depth + 1),
             "Fn::Not" => each().first().copied()?.map(|holds| !holds),
-            "Fn::And" if each().contains(&Some(false)) => Some(false),
-            "Fn::And" => each().into_iter().collect::<Option<Vec<_>>>().map(|_| true),
-            "Fn::Or" if each().contains(&Some(true)) => Some(true),
-            "Fn::Or" => each().into_iter().collect::<Option<Vec<_>>>().map(|_| false),
+            "Fn::And" | "Fn::Or" => {
+                let (results, decisive) = (each(), name == "Fn::Or");
+                match results.contains(&Some(decisive)) {
+                    true => Some(decisive),
+                    false => results.iter().all(Option::is_some).then_some(!decisive),
+                }
+            }
             "Fn::Equals" => {
                 let sides = argument.as_array()?;
-                let side = |at: usize| sides.get(at).and_then(|side| self.resolve(side));
+                let side =
+                    |at: usize| sides.get(at).and_then(|side| self.resolve_at(side, depth + 1));
                 let (left, right) = (side(0)?, side(1)?);
                 let masked = is_hidden(&left) != is_hidden(&right);
                 let plain =
@@ -267,5 +295,35 @@ pub fn is_equivalent(a: &Value, b: &Value) -> bool {
                 && a.iter().all(|(name, a)| b.get(name).is_some_and(|b| is_equivalent(a, b)))
         }
         (a, b) => a == b || scalar_to_string(a).is_some_and(|a| scalar_to_string(b) == Some(a)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn circular_and_repeated_conditions_terminate() {
+        let twice = |name: &str| json!({"Fn::And": [{"Condition": name}, {"Condition": name}]});
+        let mut template = json!({"Conditions": {
+            "If": {"Fn::Equals": [{"Fn::If": ["If", "x", "y"]}, "x"]},
+            "And": twice("And"),
+            "C0": {"Fn::Equals": ["x", "x"]},
+        }});
+        for number in 1..=100 {
+            template["Conditions"][format!("C{number}")] = twice(&format!("C{}", number - 1));
+        }
+        let parameters = BTreeMap::new();
+        let resolver = TemplateResolver {
+            template: &template,
+            parameters: &parameters,
+            pseudo: BTreeMap::new(),
+            conditions: RefCell::default(),
+        };
+        for (name, expected) in [("If", None), ("And", None), ("C100", None), ("C16", Some(true))] {
+            assert_eq!(resolver.evaluate_named_condition(name, 0), expected, "{name}");
+        }
     }
 }
