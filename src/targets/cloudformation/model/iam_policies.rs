@@ -5,6 +5,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
+use std::rc::Rc;
 
 use serde_json::{Map, Value};
 
@@ -24,6 +25,8 @@ struct Grant {
     action: String,
     resource: String,
     condition: String,
+    /// What a denial exempts, as pairs of an element such as `NotAction` and one of its values.
+    exceptions: Rc<BTreeSet<(&'static str, String)>>,
 }
 
 /// The grants from all of a resource's policy documents.
@@ -188,32 +191,20 @@ impl Grants {
             self.inverse.insert(statement.to_string());
             return;
         }
-        let part = |names: [&str; 2]| -> Vec<String> {
-            let found = names
-                .into_iter()
-                .filter_map(|name| Some((name.starts_with("Not"), statement.get(name)?)));
-            let texts = found.flat_map(|(not, value)| {
-                let mark = if not { "!" } else { "" };
-                as_list(value).into_iter().map(move |one| format!("{mark}{}", to_text(one)))
-            });
-            let texts: Vec<String> = texts.collect();
-            if texts.is_empty() { vec![String::new()] } else { texts }
-        };
-        let principals = match statement.get("Principal").or_else(|| statement.get("NotPrincipal"))
-        {
-            None => vec![String::new()],
-            Some(Value::Object(kinds)) if is_principal_map(kinds) => kinds
-                .iter()
-                .flat_map(|(kind, who)| {
-                    as_list(who).into_iter().map(move |one| format!("{kind}:{}", to_text(one)))
-                })
-                .collect(),
-            Some(other) => {
-                as_list(other).into_iter().map(|one| format!("AWS:{}", to_text(one))).collect()
+        // A denial with `NotAction` applies to every action, apart from its exceptions.
+        let part = |element: &str, everything: &str| {
+            if statement.get(format!("Not{element}")).is_some() {
+                return vec![everything.to_owned()];
             }
+            let values = element_values(statement, element);
+            if values.is_empty() { vec![String::new()] } else { values }
         };
-        let (actions, resources) =
-            (part(["Action", "NotAction"]), part(["Resource", "NotResource"]));
+        let principals = part("Principal", ANY_PRINCIPAL);
+        let (actions, resources) = (part("Action", "*"), part("Resource", "*"));
+        let exceptions = inverse.into_iter().flat_map(|element| {
+            element_values(statement, element).into_iter().map(move |value| (element, value))
+        });
+        let exceptions = Rc::new(exceptions.collect::<BTreeSet<_>>());
         let condition = statement.get("Condition").map(ToString::to_string).unwrap_or_default();
         let size = [principals.len(), actions.len(), resources.len()];
         let held = if denies { &mut self.deny } else { &mut self.allow };
@@ -226,9 +217,10 @@ impl Grants {
                 for resource in &resources {
                     held.insert(Grant {
                         principal: principal.clone(),
-                        action: action.to_ascii_lowercase(),
+                        action: action.clone(),
                         resource: resource.clone(),
                         condition: condition.clone(),
+                        exceptions: Rc::clone(&exceptions),
                     });
                 }
             }
@@ -239,11 +231,20 @@ impl Grants {
 impl Grant {
     /// Whether this grant applies to everything that `other` applies to.
     fn covers(&self, other: &Self) -> bool {
-        let Self { principal, action, resource, condition } = self;
+        let Self { principal, action, resource, condition, exceptions } = self;
+        let other_exempts = |exception: &(&'static str, String)| {
+            let (element, value) = exception;
+            other.exceptions.contains(exception)
+                || other
+                    .exceptions
+                    .iter()
+                    .any(|(name, pattern)| name == element && pattern_covers(pattern, value))
+        };
         (principal == &other.principal || principal == ANY_PRINCIPAL)
             && (condition.is_empty() || condition == &other.condition)
             && pattern_covers(action, &other.action)
             && pattern_covers(resource, &other.resource)
+            && exceptions.iter().all(other_exempts)
     }
 
     /// Whether it allows privilege escalation: editing permissions, running code as another
@@ -396,6 +397,21 @@ fn as_list(value: &Value) -> Vec<&Value> {
     value.as_array().map_or_else(|| vec![value], |items| items.iter().collect())
 }
 
+/// The values of a statement's element. Actions are in lowercase, and principals are `TYPE:NAME`.
+fn element_values(statement: &Value, element: &str) -> Vec<String> {
+    let Some(value) = statement.get(element) else { return Vec::new() };
+    let texts = |value| as_list(value).into_iter().map(to_text);
+    match (element.trim_start_matches("Not"), value) {
+        ("Principal", Value::Object(kinds)) if is_principal_map(kinds) => kinds
+            .iter()
+            .flat_map(|(kind, who)| texts(who).map(move |one| format!("{kind}:{one}")))
+            .collect(),
+        ("Principal", _) => texts(value).map(|one| format!("AWS:{one}")).collect(),
+        ("Action", _) => texts(value).map(|one| one.to_ascii_lowercase()).collect(),
+        _ => texts(value).collect(),
+    }
+}
+
 /// Whether an object maps principal types to principals, as opposed to being an intrinsic function.
 fn is_principal_map(map: &Map<String, Value>) -> bool {
     let kinds = ["AWS", "Service", "Federated", "CanonicalUser"];
@@ -484,6 +500,22 @@ mod tests {
             ("{\"Ref\":\"*\"}", "{\"Ref\":\"A\"}", false),
         ] {
             assert_eq!(pattern_covers(pattern, text), wanted, "{pattern} {text}");
+        }
+    }
+
+    #[test]
+    fn a_denial_with_more_exceptions_denies_less() {
+        for element in ["NotAction", "NotResource", "NotPrincipal"] {
+            let deny = |values: &[&str]| {
+                let mut grants = Grants::default();
+                grants.add_statement(&json!({"Effect": "Deny", element: values}));
+                grants
+            };
+            let narrow = deny(&["a"]);
+            for wide in [deny(&["a", "b"]), deny(&["*"])] {
+                assert!(narrow.denies_more_than(&wide), "{element}");
+                assert!(!wide.denies_more_than(&narrow), "{element}");
+            }
         }
     }
 }
