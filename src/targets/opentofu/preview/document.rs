@@ -8,10 +8,12 @@ use serde_json::{Map, Value};
 use super::configuration::Configuration;
 use super::error::ObserveError;
 use super::mask::{ModuleMasker, ValueLocation, merge_marks};
+use super::modules::redact_source;
 use super::projection::str_field;
 use crate::custody::vault;
 use crate::document::ids::Pointer;
 use crate::document::root_module::{OUTPUT, resource};
+use crate::targets::opentofu::model::secret_names::contains_secret;
 
 /// Fields without resource values, which are copied unchanged.
 const METADATA_FIELDS: [&str; 5] =
@@ -180,7 +182,10 @@ impl PlanJsonMasker<'_> {
                             &Value::Null,
                             &ValueLocation { at, ..place.clone() },
                         )?,
-                        name if IDENTIFIER_FIELDS.contains(&name) => item.clone(),
+                        name if is_plain_identifier(name, item) => match (name, item) {
+                            ("source", Value::String(source)) => redact_source(source).into(),
+                            _ => item.clone(),
+                        },
                         name => {
                             let name = name.to_owned();
                             self.constants(item, &ValueLocation { at, name, ..place.clone() })?
@@ -204,6 +209,19 @@ impl PlanJsonMasker<'_> {
     }
 }
 
+/// Whether a field is an identifier without credentials. Expressions, blocks, variables and module
+/// calls can have the same names, but they are objects or lists of objects.
+fn is_plain_identifier(name: &str, value: &Value) -> bool {
+    IDENTIFIER_FIELDS.contains(&name)
+        && match value {
+            Value::String(text) => !contains_secret(text),
+            Value::Array(items) => !items.first().is_some_and(Value::is_object),
+            // The address of a check.
+            Value::Object(members) => members.get("to_display").is_some_and(Value::is_string),
+            Value::Null | Value::Bool(_) | Value::Number(_) => true,
+        }
+}
+
 /// Maps the resources in a module tree, dropping those for which `each` returns `None`.
 fn map_resources(
     module: &Value,
@@ -222,4 +240,28 @@ fn map_resources(
         out.insert("child_modules".to_owned(), inner.into());
     }
     Ok(out.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_identifiers_are_exempt_from_masking() {
+        let url = "https://u:hunter2-hunter2@host/x";
+        for (name, value, exempt) in [
+            ("address", json!({"constant_value": url}), false),
+            ("name", json!({"default": url}), false),
+            ("source", json!([{"url": {"constant_value": url}}]), false),
+            ("source", json!(format!("git::{url}")), false),
+            ("source", json!("./vpc"), true),
+            ("references", json!(["var.password"]), true),
+            ("type", json!(["object", {"password": "string"}]), true),
+            ("address", json!({"kind": "check", "to_display": "check.up"}), true),
+        ] {
+            assert_eq!(is_plain_identifier(name, &value), exempt, "{name}: {value}");
+        }
+    }
 }

@@ -244,6 +244,12 @@ pub(crate) fn merge_marks(a: &Value, b: &Value) -> Value {
                 .map(|at| merge_marks(a.get(at).unwrap_or(&none), b.get(at).unwrap_or(&none)))
                 .collect()
         }
+        (Value::Array(items), object @ Value::Object(_))
+        | (object @ Value::Object(_), Value::Array(items)) => {
+            let by_index =
+                items.iter().enumerate().map(|(at, mark)| (at.to_string(), mark.clone()));
+            merge_marks(&Value::Object(by_index.collect()), object)
+        }
         (Value::Object(_) | Value::Array(_), _) => a.clone(),
         (_, b) => b.clone(),
     }
@@ -284,5 +290,13 @@ mod tests {
         collect_marked_paths(&both, &Pointer::default(), &mut found);
         let found: Vec<&str> = found.iter().map(Pointer::as_str).collect();
         assert_eq!(found, ["/a", "/b/c", "/d/1"]);
+    }
+
+    #[test]
+    fn list_marks_merge_with_object_marks() {
+        let (list, object) = (json!([true, false]), json!({"1": true, "a": true}));
+        let both = json!({"0": true, "1": true, "a": true});
+        assert_eq!(merge_marks(&list, &object), both);
+        assert_eq!(merge_marks(&object, &list), both);
     }
 }
