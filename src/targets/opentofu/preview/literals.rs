@@ -6,6 +6,18 @@ use std::str::Chars;
 
 use serde_json::Value;
 
+/// Interpolations nested deeper than this are read as text, to bound the recursion.
+const MAX_DEPTH: usize = 64;
+
+/// Where the text of a template ends.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Quoting {
+    /// At the closing quote. A backslash starts an escape.
+    Quoted,
+    /// At the end of the input, as in a heredoc or a decoded JSON string.
+    Bare,
+}
+
 /// The folder that a path literal is relative to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PathBase {
@@ -29,7 +41,7 @@ pub(super) struct Literal {
     pub(super) open: bool,
 }
 
-/// Returns a file's string literals in order.
+/// Returns a file's string literals in the order in which they end.
 pub(super) fn extract(name: &str, text: &str) -> Vec<Literal> {
     if name.ends_with(".json") {
         let mut found = Vec::new();
@@ -39,15 +51,31 @@ pub(super) fn extract(name: &str, text: &str) -> Vec<Literal> {
         return found;
     }
     let mut found = Vec::new();
-    let mut letters = text.chars().peekable();
+    extract_from_code(&mut text.chars().peekable(), 0, &mut found);
+    found
+}
+
+/// Scans a file, or an interpolation up to its closing brace if `depth` is not 0.
+fn extract_from_code(letters: &mut Peekable<Chars<'_>>, depth: usize, found: &mut Vec<Literal>) {
+    let mut braces = 0_usize;
     let mut name = String::new();
     while let Some(letter) = letters.next() {
         match letter {
-            '"' => found.push(parse_string(&name, &mut letters)),
-            '#' => skip_line(&mut letters),
-            '/' if letters.peek() == Some(&'/') => skip_line(&mut letters),
-            '/' if letters.peek() == Some(&'*') => skip_comment(&mut letters),
-            '<' if letters.peek() == Some(&'<') => skip_heredoc(&mut letters),
+            '"' => {
+                let literal = parse_template(&name, letters, Quoting::Quoted, depth, found);
+                found.push(literal);
+            }
+            '{' => braces += 1,
+            '}' if braces == 0 && depth > 0 => return,
+            '}' => braces = braces.saturating_sub(1),
+            '#' => skip_line(letters),
+            '/' if letters.peek() == Some(&'/') => skip_line(letters),
+            '/' if letters.peek() == Some(&'*') => skip_comment(letters),
+            '<' if letters.peek() == Some(&'<') => {
+                // A heredoc is not a path, but its interpolations can contain one.
+                let body = read_heredoc(letters);
+                parse_template("", &mut body.chars().peekable(), Quoting::Bare, depth, found);
+            }
             '\n' => name.clear(),
             letter if is_identifier_char(letter) => {
                 name.clear();
@@ -59,7 +87,6 @@ pub(super) fn extract(name: &str, text: &str) -> Vec<Literal> {
             _ => {}
         }
     }
-    found
 }
 
 fn is_identifier_char(letter: char) -> bool {
@@ -69,8 +96,9 @@ fn is_identifier_char(letter: char) -> bool {
 fn extract_from_json(name: &str, value: &Value, found: &mut Vec<Literal>) {
     match value {
         Value::String(text) => {
-            let closed = format!("{}\"", text.replace('\\', "\\\\").replace('"', "\\\""));
-            found.push(parse_string(name, &mut closed.chars().peekable()));
+            let literal =
+                parse_template(name, &mut text.chars().peekable(), Quoting::Bare, 0, found);
+            found.push(literal);
         }
         Value::Array(items) => items.iter().for_each(|item| extract_from_json(name, item, found)),
         Value::Object(members) => {
@@ -80,8 +108,14 @@ fn extract_from_json(name: &str, value: &Value, found: &mut Vec<Literal>) {
     }
 }
 
-/// Parses a string after its opening quote.
-fn parse_string(name: &str, letters: &mut Peekable<Chars<'_>>) -> Literal {
+/// Parses a template after any opening quote, and adds the literals in its interpolations to `nested`.
+fn parse_template(
+    name: &str,
+    letters: &mut Peekable<Chars<'_>>,
+    quoting: Quoting,
+    depth: usize,
+    nested: &mut Vec<Literal>,
+) -> Literal {
     let mut found =
         Literal { name: name.to_owned(), base: PathBase::Any, text: String::new(), open: false };
     while let Some(letter) = letters.next() {
@@ -91,16 +125,22 @@ fn parse_string(name: &str, letters: &mut Peekable<Chars<'_>>) -> Literal {
             }
         };
         match letter {
-            '"' => break,
-            '\\' => match letters.next() {
+            '"' if quoting == Quoting::Quoted => break,
+            '\\' if quoting == Quoting::Quoted => match letters.next() {
                 Some('n') => add('\n'),
                 Some('t') => add('\t'),
                 Some(other) => add(other),
                 None => break,
             },
-            '$' | '%' if letters.peek() == Some(&'{') => {
+            // `$${` and `%%{` are escapes.
+            '$' | '%' if letters.clone().take(2).eq([letter, '{']) => {
                 letters.next();
-                let inner = read_interpolation(letters);
+                add(letter);
+            }
+            '$' | '%' if depth < MAX_DEPTH && letters.peek() == Some(&'{') => {
+                letters.next();
+                let inner: String = letters.clone().take_while(|next| *next != '}').collect();
+                extract_from_code(letters, depth + 1, nested);
                 match inner.trim() {
                     "path.module" if found.text.is_empty() => found.base = PathBase::Module,
                     "path.root" | "path.cwd" if found.text.is_empty() => {
@@ -113,28 +153,6 @@ fn parse_string(name: &str, letters: &mut Peekable<Chars<'_>>) -> Literal {
         }
     }
     found
-}
-
-/// Reads an interpolation after its opening brace.
-fn read_interpolation(letters: &mut Peekable<Chars<'_>>) -> String {
-    let (mut depth, mut text) = (1_u32, String::new());
-    while let Some(letter) = letters.next() {
-        match letter {
-            '{' => depth = depth.saturating_add(1),
-            '}' => {
-                depth = depth.saturating_sub(1);
-                if depth == 0 {
-                    break;
-                }
-            }
-            '"' => {
-                let _inner = parse_string("", letters);
-            }
-            _ => {}
-        }
-        text.push(letter);
-    }
-    text
 }
 
 fn skip_line(letters: &mut Peekable<Chars<'_>>) {
@@ -152,8 +170,9 @@ fn skip_comment(letters: &mut Peekable<Chars<'_>>) {
     }
 }
 
-/// Skips a heredoc.
-fn skip_heredoc(letters: &mut Peekable<Chars<'_>>) {
+/// Reads the body of a heredoc after its first `<`.
+fn read_heredoc(letters: &mut Peekable<Chars<'_>>) -> String {
+    let mut body = String::new();
     letters.next();
     letters.next_if_eq(&'-');
     let mut end = String::new();
@@ -161,7 +180,7 @@ fn skip_heredoc(letters: &mut Peekable<Chars<'_>>) {
         end.push(letter);
     }
     if end.is_empty() {
-        return;
+        return body;
     }
     skip_line(letters);
     while letters.peek().is_some() {
@@ -173,7 +192,10 @@ fn skip_heredoc(letters: &mut Peekable<Chars<'_>>) {
         if line.trim() == end {
             break;
         }
+        body.push_str(&line);
+        body.push('\n');
     }
+    body
 }
 
 #[cfg(test)]
@@ -211,6 +233,7 @@ mod tests {
                 ("a", PathBase::Any, "b", false),
                 ("file", PathBase::Root, "/run.sh", false),
                 ("password", PathBase::Any, "hunter2-hunter2", false),
+                ("", PathBase::Any, "}", false),
                 ("odd", PathBase::Any, "a\"b", true),
             ]
         );
@@ -218,5 +241,18 @@ mod tests {
         let found = extract("main.tf.json", json);
         assert_eq!(found[0].base, PathBase::Module);
         assert_eq!((found[1].name.as_str(), found[1].text.as_str()), ("source", "./vpc"));
+    }
+
+    #[test]
+    fn literals_inside_interpolations_are_found() {
+        for (name, text) in [
+            ("main.tf", r#"a = "${file("run.sh")}""#),
+            ("main.tf", r#"a = "$${file("no")} ${f({}, file("run.sh"))}""#),
+            ("main.tf", "a = <<EOT\n# \" $${x#y} ${file(\"run.sh\")}\nEOT\n"),
+            ("main.tf.json", r#"{"a": "${file(\"run.sh\")}"}"#),
+        ] {
+            let files = extract(name, text).into_iter().filter(|one| one.name == "file");
+            assert_eq!(files.map(|one| one.text).collect::<Vec<_>>(), ["run.sh"], "{text}");
+        }
     }
 }
