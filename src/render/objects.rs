@@ -1,6 +1,8 @@
 //! Splits rendered output into one file per object.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
 
 use super::RenderError;
 use crate::document::operation::ResourceRef;
@@ -17,6 +19,7 @@ pub(super) fn split(output: &[u8]) -> Result<BTreeMap<String, String>, RenderErr
     let documents = read::documents(text, &limits)
         .map_err(|problems| RenderError::Manifests(first(problems)))?;
     let mut files = BTreeMap::new();
+    let mut seen = BTreeSet::new();
     for document in documents {
         // A list is named after its first item. The target supplies missing namespaces.
         let named =
@@ -33,7 +36,8 @@ pub(super) fn split(output: &[u8]) -> Result<BTreeMap<String, String>, RenderErr
             path = path.replace(".yaml", &format!(".{group}.yaml"));
         }
         let written = text.get(document.span.clone()).map(strip_header).unwrap_or_default();
-        if files.insert(path, written).is_some() {
+        let written = trim_end(written, &document.value);
+        if !seen.insert(resource.id()) || files.insert(path, written).is_some() {
             return Err(RenderError::DuplicateObject(object::display_id(&resource.id())));
         }
     }
@@ -45,9 +49,39 @@ fn strip_header(document: &str) -> String {
     let noise = |line: &&str| {
         line.trim().is_empty() || line.trim_end() == "---" || line.starts_with("# Source: ")
     };
-    let lines = document.split_inclusive('\n').skip_while(noise);
-    let mut text: String = lines.collect();
-    text.truncate(text.trim_end().len());
-    text.push('\n');
-    text
+    document.split_inclusive('\n').skip_while(noise).collect()
+}
+
+/// Ends a document with a single newline, unless that changes a block scalar at its end.
+fn trim_end(text: String, value: &Value) -> String {
+    let trimmed = format!("{}\n", text.trim_end());
+    if trimmed == text || !text.contains(['|', '>']) {
+        return trimmed;
+    }
+    let documents = read::documents(&trimmed, &Limits::default()).unwrap_or_default();
+    if documents.first().is_some_and(|one| one.value == *value) { trimmed } else { text }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_duplicate_is_refused_unless_its_group_differs() {
+        let object = |api| format!("---\napiVersion: {api}\nkind: A\nmetadata:\n  name: a\n");
+        let both = |a, b| split([object(a), object(b)].concat().as_bytes());
+        assert!(matches!(both("v1", "v1"), Err(RenderError::DuplicateObject(_))));
+        assert_eq!(both("v1", "example.com/v1").unwrap().len(), 2);
+    }
+
+    #[test]
+    fn trailing_whitespace_is_kept_if_it_is_part_of_a_value() {
+        let start = "apiVersion: v1\nkind: A\nmetadata:\n  name: a\ntext: ";
+        for (end, expected) in
+            [("|+\n  a\n\n", "|+\n  a\n\n"), ("|\n  a \n", "|\n  a \n"), ("|\n  a\n\n", "|\n  a\n")]
+        {
+            let files = split(format!("{start}{end}").as_bytes()).unwrap();
+            assert_eq!(files["_cluster/a-a.yaml"], format!("{start}{expected}"));
+        }
+    }
 }
