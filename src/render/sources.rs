@@ -108,9 +108,7 @@ impl Sources {
             let Some((file, bytes)) = self.kustomization(&folder, snapshot)? else { continue };
             let value = first_document(bytes).map_err(RenderError::Manifests)?.unwrap_or_default();
             for entry in kustomization_entries(&value) {
-                // `NAME=FILE` names a key of a ConfigMap.
-                let path = entry.split_once('=').map_or(entry.as_str(), |(_, path)| path);
-                let path = resolve(&folder, path);
+                let path = resolve(&folder, &entry);
                 let found = path.as_ref().map(|path| self.add(path, snapshot)).transpose()?;
                 let file = file.clone();
                 match found {
@@ -197,8 +195,11 @@ fn kustomization_entries(value: &Value) -> Vec<String> {
     found.extend(value.pointer("/openapi/path").and_then(text));
     for generator in ["configMapGenerator", "secretGenerator"] {
         for one in list(value, generator) {
-            let files = list(&one, "files").into_iter().chain(list(&one, "envs"));
-            found.extend(files.filter_map(|file| text(&file)));
+            for file in list(&one, "files").iter().filter_map(Value::as_str) {
+                // `KEY=FILE` stores the file under another key.
+                found.push(file.split_once('=').map_or(file, |(_, path)| path).to_owned());
+            }
+            found.extend(list(&one, "envs").iter().filter_map(text));
             found.extend(one.get("env").and_then(text));
         }
     }
@@ -280,4 +281,23 @@ fn set_arguments(item: &Value) -> Option<[String; 2]> {
     let option = if force { "--set-string" } else { "--set" };
     // Like Argo CD, escape commas so that they do not start another parameter.
     Some([option.to_owned(), format!("{}={}", text("name")?, text("value")?.replace(',', "\\,"))])
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_generator_files_have_a_key() {
+        let kustomization = json!({
+            "resources": ["https://host/repo?ref=base", "env=prod/x.yaml"],
+            "configMapGenerator": [{"files": ["key=a.txt"], "envs": ["env=prod/b.env"]}],
+        });
+        assert_eq!(
+            kustomization_entries(&kustomization),
+            ["https://host/repo?ref=base", "env=prod/x.yaml", "a.txt", "env=prod/b.env"]
+        );
+    }
 }
