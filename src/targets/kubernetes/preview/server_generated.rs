@@ -90,8 +90,8 @@ fn is_name_or_metadata(place: &Pointer) -> bool {
     let segments: Vec<String> = place.segments().collect();
     let is_index = |text: &str| text.bytes().all(|digit| digit.is_ascii_digit());
     match segments.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
-        [.., item, "name"] => is_index(item),
         [.., "metadata", "annotations" | "labels", _] => true,
+        [.., item, "name"] => is_index(item),
         _ => false,
     }
 }
@@ -228,5 +228,11 @@ mod tests {
             generated_fields(named, &web, Some(&other)),
             ["unstable: two dry runs gave two answers, at /spec/containers/0/name"]
         );
+    }
+
+    #[test]
+    fn a_label_called_name_is_metadata() {
+        assert!(is_name_or_metadata(&"/metadata/labels/name".parse().unwrap()));
+        assert!(!is_name_or_metadata(&"/metadata/name".parse().unwrap()));
     }
 }
