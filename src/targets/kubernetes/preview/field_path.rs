@@ -1,4 +1,4 @@
-//! Field paths that survive list reordering. A list item is identified by its name if it has one,
+//! Field paths that survive list reordering. A list item is identified by its key if it has one,
 //! otherwise by its index.
 
 use serde_json::Value;
@@ -9,9 +9,9 @@ use crate::document::operation::{Action, Patch};
 /// One step of a path.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum PathStep {
-    /// A member of a map, or the index of an item without a name.
+    /// A member of a map, or the index of an item without a key.
     Key(String),
-    /// An item of a list, by its name.
+    /// An item of a list, by its [`item_key`].
     Named(String),
 }
 
@@ -23,13 +23,18 @@ pub(super) fn item_name(item: &Value) -> Option<&str> {
     item.get("name").and_then(Value::as_str)
 }
 
+/// What identifies a list item: its name or, because a volume can be mounted twice, its mount path.
+pub(super) fn item_key(item: &Value) -> Option<&str> {
+    item.get("mountPath").and_then(Value::as_str).or_else(|| item_name(item))
+}
+
 /// The member or item at one step.
 fn child<'v>(value: &'v Value, step: &PathStep) -> Option<&'v Value> {
     match (value, step) {
         (Value::Object(map), PathStep::Key(key)) => map.get(key),
         (Value::Array(items), PathStep::Key(key)) => items.get(key.parse::<usize>().ok()?),
         (Value::Array(items), PathStep::Named(wanted)) => {
-            items.iter().find(|item| item_name(item) == Some(wanted))
+            items.iter().find(|item| item_key(item) == Some(wanted))
         }
         (Value::Object(_), PathStep::Named(_)) => None,
         (Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_), _) => None,
@@ -43,7 +48,7 @@ pub(super) fn from_pointer(pointer: &Pointer, object: &Value) -> FieldPath {
     for segment in pointer.segments() {
         let key = PathStep::Key(segment);
         let next = at.and_then(|value| child(value, &key));
-        let named = at.filter(|value| value.is_array()).and(next).and_then(item_name);
+        let named = at.filter(|value| value.is_array()).and(next).and_then(item_key);
         steps.push(named.map_or(key, |name| PathStep::Named(name.to_owned())));
         at = next;
     }
@@ -58,7 +63,7 @@ pub(super) fn to_pointer(steps: &[PathStep], object: &Value) -> Option<Pointer> 
         let next = child(at, step)?;
         pointer = match (at, step) {
             (Value::Array(items), PathStep::Named(wanted)) => {
-                let index = items.iter().position(|item| item_name(item) == Some(wanted))?;
+                let index = items.iter().position(|item| item_key(item) == Some(wanted))?;
                 pointer.join(&index.to_string())
             }
             (_, PathStep::Key(key) | PathStep::Named(key)) => pointer.join(key),
@@ -205,5 +210,14 @@ mod tests {
         remove(&mut object, &at("/e/0"));
         remove(&mut object, &at("/x/y"));
         assert_eq!(object, json!({"d": {}, "e": [null, 2]}));
+    }
+
+    #[test]
+    fn two_mounts_of_one_volume_have_different_paths() {
+        let mount = |path| json!({"name": "data", "mountPath": path, "readOnly": true});
+        let mounts = json!([mount("/a"), mount("/b")]);
+        let path = from_pointer(&at("/1/readOnly"), &mounts);
+        assert_eq!(to_pointer(&path, &mounts), Some(at("/1/readOnly")));
+        assert_eq!(to_pointer(&path, &json!([mount("/a")])), None);
     }
 }

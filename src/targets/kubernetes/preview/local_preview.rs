@@ -74,10 +74,15 @@ fn merge_into(body: &Value, over: &mut Value) {
         }
         (Value::Array(there), Value::Array(body)) if named(there) && named(body) => {
             for item in body {
-                match there
-                    .iter_mut()
-                    .find(|old| field_path::item_name(old) == field_path::item_name(item))
-                {
+                let name = field_path::item_name(item);
+                let repeats = |items: &[Value]| {
+                    items.iter().filter(|one| field_path::item_name(one) == name).count() > 1
+                };
+                let key = match repeats(there) || repeats(body) {
+                    true => field_path::item_key,
+                    false => field_path::item_name,
+                };
+                match there.iter_mut().find(|old| key(old) == key(item)) {
                     Some(old) => merge_into(item, old),
                     None => there.push(item.clone()),
                 }
@@ -122,5 +127,13 @@ mod tests {
                     "containers": [{"name": "web", "image": "b", "pull": "Always"}, {"name": "new"}]},
             })
         );
+    }
+
+    #[test]
+    fn a_second_mount_of_a_volume_does_not_replace_the_first() {
+        let mount = |path| json!({"name": "data", "mountPath": path});
+        let (mut live, body) = (json!([mount("/a")]), json!([mount("/a"), mount("/b")]));
+        merge_into(&body, &mut live);
+        assert_eq!(live, body);
     }
 }
