@@ -83,9 +83,13 @@ pub(super) fn describe_candidate(tree: &Tree, id: &ResourceId) -> Option<String>
         let named = name.is_match(&file.bytes) || name.is_match(file.path.as_bytes());
         named.then(|| format!("{} is not a manifest: {cause}", file.path))
     });
-    let names = |path: &str| path.contains(&id.name) || path.contains(&id.namespace);
-    let closed = || tree.skipped.iter().find(|one| names(&one.path));
+    let closed = || tree.skipped.iter().find(|one| path_mentions(&one.path, id));
     file.or_else(|| closed().map(|one| format!("{} is {}", one.path, one.cause)))
+}
+
+/// Whether a path contains an object's name or namespace.
+fn path_mentions(path: &str, id: &ResourceId) -> bool {
+    path.contains(&id.name) || (!id.namespace.is_empty() && path.contains(&id.namespace))
 }
 
 /// The name of a changed object and the label values in its selectors.
@@ -101,4 +105,16 @@ fn search_words(change: &ObservedChange) -> BTreeSet<&str> {
         letters && value.len() >= MIN_LABEL_LENGTH && !matches!(*value, "true" | "false")
     };
     values.filter(telling).chain([change.resource.name.as_str()]).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cluster_scoped_object_matches_only_by_name() {
+        let id = "/Namespace//shop".parse().unwrap();
+        assert!(path_mentions("shop.yaml", &id));
+        assert!(!path_mentions("other.yaml", &id));
+    }
 }
