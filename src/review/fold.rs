@@ -222,7 +222,11 @@ fn truncate_runs(lines: &[DiffLine], most: usize) -> Vec<DiffLine> {
                 .cloned(),
         );
         if let more @ 1.. = count - kept {
-            let verb = if *side == Side::Before { "removed" } else { "added" };
+            let verb = match side {
+                Side::Before => "removed",
+                Side::After => "added",
+                Side::Both => "unchanged",
+            };
             shown.push(DiffLine::Meta(format!("\\ {more} more lines {verb}")));
         }
     }
@@ -266,5 +270,11 @@ mod tests {
         );
         let shown = diff(&lines, 5, |_| 1);
         assert_eq!(shown.len(), 5, "{shown:?}");
+    }
+
+    #[test]
+    fn folded_context_is_reported_as_unchanged() {
+        let shown = truncate_runs(&vec![DiffLine::Text(Side::Both, String::new()); 6], 2);
+        assert_eq!(shown.last(), Some(&DiffLine::Meta("\\ 4 more lines unchanged".to_owned())));
     }
 }
