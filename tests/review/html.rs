@@ -111,6 +111,7 @@ fn a_large_page_leaves_out_lines_and_never_what_loses_data() {
     let first = some(ChangeFilter::Group(1), 0);
     assert_eq!(first.matches("<details class=\"change ").count(), 200);
     assert!(first.contains("/changes?group=1&amp;from=200"), "{first}");
+    assert!(!some(ChangeFilter::Group(1), usize::MAX).contains("<details class=\"change "));
     let found = some(ChangeFilter::Text("WEB-4999 update"), 0);
     assert_eq!(found.matches("<details class=\"change ").count(), 1, "{found}");
     assert!(

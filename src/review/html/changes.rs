@@ -251,8 +251,9 @@ pub(super) fn render_rows(
         .skip(from)
         .take(ROWS_PER_FETCH)
         .map(|item| row(item, &mut BTreeMap::new(), false));
-    let left = all.len().saturating_sub(from + ROWS_PER_FETCH);
-    let next = (left > 0 && !query.is_empty()).then_some((from + ROWS_PER_FETCH, left));
+    let end = from.saturating_add(ROWS_PER_FETCH);
+    let left = all.len().saturating_sub(end);
+    let next = (left > 0 && !query.is_empty()).then_some((end, left));
     Html::from_template(&RowsTemplate { more, rows: rows.collect(), count: all.len(), next, query })
 }
 
