@@ -140,7 +140,7 @@ impl FormatSpec {
                 self.pad(&code.and_then(char::from_u32).unwrap_or('\u{fffd}').to_string())
             }
             'g' if fraction.is_some() && self.precision.is_none() => {
-                let text = float(fraction.unwrap_or_default());
+                let text = format_default(value);
                 digits(text.trim_start_matches('-').to_owned(), text.starts_with('-'))
             }
             'f' | 'F' if fraction.is_some() => {
@@ -188,8 +188,12 @@ fn go_type(value: &Value) -> &'static str {
     }
 }
 
-/// Formats like `%v`: strings unquoted, everything else as Rego.
+/// Formats like `%v`: strings unquoted, fractions as in Go, everything else as Rego.
 fn format_default(value: &Value) -> String {
+    let number = value.as_number().ok().and_then(|number| number.as_f64());
+    if let Some(fraction) = number.filter(|number| number.fract() != 0.0) {
+        return float(fraction, 6);
+    }
     value.as_string().map_or_else(|_| format_rego(value), |text| text.to_string())
 }
 
@@ -201,7 +205,7 @@ fn format_rego(value: &Value) -> String {
         Value::String(text) => quoted(text),
         Value::Number(number) => match (number.as_i64(), number.as_f64()) {
             (Some(whole), _) => whole.to_string(),
-            (None, Some(number)) => float(number),
+            (None, Some(number)) => float(number, 21),
             (None, None) => value.to_string(),
         },
         Value::Array(items) => format!("[{}]", list(items.iter().map(format_rego).collect())),
@@ -217,12 +221,12 @@ fn format_rego(value: &Value) -> String {
     }
 }
 
-/// The shortest representation, with an exponent below 1e-4 and from 1e21.
-fn float(number: f64) -> String {
+/// The shortest representation, with an exponent below 1e-4 and from ten to the power of `limit`.
+fn float(number: f64, limit: i32) -> String {
     let text = format!("{number:e}");
     let (digits, exponent) = text.split_once('e').unwrap_or((&text, "0"));
     match exponent.parse::<i32>() {
-        Ok(exponent) if !(-4..21).contains(&exponent) => {
+        Ok(exponent) if !(-4..limit).contains(&exponent) => {
             let sign = if exponent < 0 { '-' } else { '+' };
             format!("{digits}e{sign}{:02}", exponent.unsigned_abs())
         }
