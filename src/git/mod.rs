@@ -3,6 +3,7 @@
 //!
 //! Works with git 2.39 and newer.
 
+mod autocrlf;
 mod checkout;
 mod commit;
 mod differences;
@@ -18,6 +19,7 @@ mod environment;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+pub use autocrlf::AutoCrlf;
 pub use checkout::{IndexUpdate, WorkTreeLocation};
 pub use commit::{CommitAuthor, CreatedCommit, Edit, NewCommit};
 pub use differences::{Difference, Entry, MergeOutcome};

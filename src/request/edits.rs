@@ -12,11 +12,9 @@ use crate::document::ids::Label;
 use crate::files::line_endings::crlf_to_lf;
 use crate::files::{self, FileError, Folder};
 use crate::git::{
-    Difference, Entry, EntryKind, GitEnvironment, ObjectId, Repository, WorkTreeLocation,
+    AutoCrlf, Difference, Entry, EntryKind, GitEnvironment, ObjectId, Repository, WorkTreeLocation,
 };
 use crate::manifest::{object, secret_values};
-
-const AUTOCRLF: &str = "core.autocrlf";
 
 /// The edits to one target, sorted by path, with placeholders for secret values as in a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -99,8 +97,8 @@ impl WorkTree {
 
     /// Whether Git converts line endings.
     fn converts_line_endings(&self) -> Result<bool, RequestError> {
-        let settings = self.repository.config_values(&[AUTOCRLF])?;
-        Ok(settings.get(AUTOCRLF).is_some_and(|value| value != "false"))
+        let settings = self.repository.config_values(&[AutoCrlf::KEY])?;
+        Ok(AutoCrlf::parse(settings.get(AutoCrlf::KEY).map(String::as_str)) != AutoCrlf::Off)
     }
 
     /// The edits since a commit, by target. If several targets share a folder, a file goes to the

@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{CommitBase, CommitError, CommitOptions};
 use crate::document::effect::FileChange;
 use crate::git::{
-    CommitAuthor, EntryKind, NewCommit, ObjectId, RefName, Repository, TreeEntry, WorkTreeLocation,
+    AutoCrlf, CommitAuthor, EntryKind, NewCommit, ObjectId, RefName, Repository, TreeEntry,
+    WorkTreeLocation,
 };
 use crate::manifest::secret_files;
 use crate::plan::Plan;
@@ -14,7 +15,6 @@ use crate::targets::directory::preview as directory;
 
 const USER_NAME: &str = "user.name";
 const USER_EMAIL: &str = "user.email";
-const AUTOCRLF: &str = "core.autocrlf";
 
 /// Attributes that can make Git transform any file's content.
 const FILTERS: [&str; 3] = ["filter", "working-tree-encoding", "ident"];
@@ -31,8 +31,9 @@ pub(super) fn find_base(plan: &Plan, asked: &CommitOptions<'_>) -> Result<Commit
     let (branch, attached) = resolve_branch(&repository, asked.branch)?;
     ensure_at_remote_tip(&repository, asked, &branch, &head)?;
     let target = format!("{}{}", within.prefix, asked.target.path.prefix());
-    let mut settings = repository.config_values(&[USER_NAME, USER_EMAIL, AUTOCRLF])?;
-    ensure_no_conversion(plan, &repository, &target, settings.get(AUTOCRLF))?;
+    let mut settings = repository.config_values(&[USER_NAME, USER_EMAIL, AutoCrlf::KEY])?;
+    let autocrlf = AutoCrlf::parse(settings.get(AutoCrlf::KEY).map(String::as_str));
+    ensure_no_conversion(plan, &repository, &target, autocrlf)?;
     let executable = ensure_target_clean(plan, asked, &repository, &head, &target)?;
     let author = match (settings.remove(USER_NAME), settings.remove(USER_EMAIL)) {
         (Some(name), Some(address)) => Some(CommitAuthor { name, address }),
@@ -208,7 +209,7 @@ fn ensure_no_conversion(
     plan: &Plan,
     repository: &Repository,
     target: &str,
-    line_ends: Option<&String>,
+    autocrlf: AutoCrlf,
 ) -> Result<(), CommitError> {
     let files = plan.document().effect.files.iter();
     let written: Vec<(String, &str)> = files
@@ -231,8 +232,8 @@ fn ensure_no_conversion(
             return altered("attribute eol=crlf".to_owned());
         }
         let is_text = of_text.is_some() || ends.is_some();
-        let converted = line_ends.is_some_and(|value| value != "false");
-        if !is_text && converted && line_ends.is_some_and(|value| value == "true") {
+        let converted = autocrlf != AutoCrlf::Off;
+        if !is_text && autocrlf == AutoCrlf::On {
             return altered("setting core.autocrlf".to_owned());
         }
         if text.contains("\r\n") && (is_text || converted) {
