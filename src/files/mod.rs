@@ -125,3 +125,21 @@ fn unsupported_file_type(kind: &FileType) -> Option<&'static str> {
         Some("a device, pipe or socket")
     }
 }
+
+/// Whether a path is `.git` or inside it. Ignores case, as some file systems do.
+pub fn is_git_internal(path: &Path) -> bool {
+    path.components().any(|part| part.as_os_str().eq_ignore_ascii_case(".git"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_whole_component_makes_a_path_internal_to_git() {
+        for (path, expected) in [("a/.git/config", true), (".GIT", true), (".github/a.git", false)]
+        {
+            assert_eq!(is_git_internal(Path::new(path)), expected, "{path}");
+        }
+    }
+}

@@ -6,6 +6,8 @@ use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::files;
+
 /// The program that creates the namespaces.
 pub const BUBBLEWRAP: &str = "bwrap";
 
@@ -88,8 +90,7 @@ impl Sandbox {
         let (keys, project) = (real(keys), real(project));
         let hides = |path: &Path| {
             let path = real(path);
-            let of_git = path.components().any(|part| part.as_os_str() == ".git");
-            of_git
+            files::is_git_internal(&path)
                 || path.starts_with(&keys)
                 || keys.starts_with(&path)
                 || project.starts_with(&path)

@@ -118,7 +118,7 @@ impl ModuleObserver<'_> {
     fn is_in_project(&self, path: &Path) -> bool {
         let real = (path.canonicalize().ok()).zip(self.module_target.project.canonicalize().ok());
         let inner = real.as_ref().and_then(|(path, project)| path.strip_prefix(project).ok());
-        inner.is_some_and(|path| !path.components().any(|part| part.as_os_str() == ".git"))
+        inner.is_some_and(|path| !files::is_git_internal(path))
     }
 
     /// Copies the workspace's local state into the working directory. It must be inside the

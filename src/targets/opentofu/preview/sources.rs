@@ -184,7 +184,7 @@ impl SourceFinder<'_> {
             return Ok(false);
         };
         // Git's own files can hold a token.
-        let is_git = file.resolved_path.components().any(|part| part.as_os_str() == ".git");
+        let is_git = files::is_git_internal(&file.resolved_path);
         let committed = self.committed.as_ref();
         if is_git
             || committed.is_some_and(|all| !all.contains(&*file.resolved_path.to_string_lossy()))
