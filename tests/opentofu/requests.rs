@@ -296,3 +296,14 @@ fn each_module_of_a_request_has_a_plan_of_its_own() {
         "{told:#?}"
     );
 }
+
+#[test]
+fn modules_planned_under_one_name_get_separate_plans() {
+    let world = World::bare("tofu");
+    for folder in ["a", "b"] {
+        world.write(&format!("{folder}/main.tf"), "resource \"terraform_data\" \"one\" {}\n");
+    }
+    world.run(&["init", "--opentofu", "a", "b"]).exits(0);
+    world.run(&["plan", "--name", "x"]).exits(0);
+    assert_eq!(world.shop.names("shop/plans"), ["x-a-main", "x-b-main"]);
+}

@@ -131,9 +131,20 @@ impl PlanningContext<'_> {
         }
         let any = asked.iter().any(|(_, is_edited)| *is_edited);
         let all = !any && self.args.base.is_none() && done.plans.is_empty();
-        for (proposal, is_edited) in asked {
-            if !is_edited && !all {
-                continue;
+        asked.retain(|(_, is_edited)| *is_edited || all);
+        let shares_name = self.args.name.is_some() && asked.len() + done.plans.len() > 1;
+        for (mut proposal, _) in asked {
+            let Proposal { name, environment, target, .. } = &proposal;
+            let is_taken = |name: &Label| {
+                done.plans.iter().any(|one| one.plan.document().proposal.name == *name)
+            };
+            if shares_name || is_taken(name) {
+                let name = match shares_name {
+                    true => format!("{name}-{environment}-{target}"),
+                    false => name.to_string(),
+                };
+                proposal.name = write::available_name(&self.root, &name, is_taken)
+                    .ok_or_else(|| name_too_long(&name))?;
             }
             let input = canonical::to_jcs(&proposal.operations);
             let input = input.map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
@@ -251,9 +262,12 @@ impl PlanningContext<'_> {
             false => environment.to_string(),
         };
         let short = edits::branch_label(&name).unwrap_or_else(|| environment.clone());
-        write::available_name(&self.root, short.as_str(), |_| false).ok_or_else(|| {
-            WorkflowError::new(Code::Error, format!("{name} is too long for the name of a plan"))
-                .hint("choose a shorter one with --name")
-        })
+        write::available_name(&self.root, short.as_str(), |_| false)
+            .ok_or_else(|| name_too_long(&name))
     }
+}
+
+fn name_too_long(name: &str) -> WorkflowError {
+    WorkflowError::new(Code::Error, format!("{name} is too long for the name of a plan"))
+        .hint("choose a shorter one with --name")
 }
