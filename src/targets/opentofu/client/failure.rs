@@ -48,6 +48,15 @@ pub struct TofuError {
     pub(in crate::targets::opentofu) quoted: Vec<(String, String)>,
 }
 
+impl TofuError {
+    /// Whether saving the state is all that failed.
+    pub fn is_only_unsaved_state(&self) -> bool {
+        let phrases = ["Failed to save state", "Failed to persist state"];
+        let is_about_saving = |problem: &String| phrases.iter().any(|one| problem.contains(one));
+        self.why == TofuErrorKind::StateNotSaved && self.problems.iter().all(is_about_saving)
+    }
+}
+
 fn told(problems: &[String]) -> String {
     match problems {
         [] => String::new(),
@@ -156,4 +165,24 @@ pub(super) fn classify(errors: &[Diagnostic]) -> TofuErrorKind {
     };
     let found = PHRASES.iter().find(|(words, _)| says(words)).map(|(_, why)| *why);
     found.unwrap_or(TofuErrorKind::Configuration)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unsaved_state_does_not_hide_other_errors() {
+        let mut error = TofuError {
+            program: "tofu",
+            command: "apply",
+            why: TofuErrorKind::StateNotSaved,
+            problems: vec!["Failed to persist state to backend".to_owned()],
+            sandboxed: false,
+            quoted: Vec::new(),
+        };
+        assert!(error.is_only_unsaved_state());
+        error.problems.push("Module output value precondition failed".to_owned());
+        assert!(!error.is_only_unsaved_state());
+    }
 }

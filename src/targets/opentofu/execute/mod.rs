@@ -259,6 +259,12 @@ impl ModuleExecutor<'_> {
         if let Ok(written) = pushed {
             let _noted = self.run.ledger.record_done(self.run.spent, written);
             let _gone = std::fs::remove_file(&state);
+            // These changes have no events. Any other error may have kept them out of the state.
+            if failure.is_only_unsaved_state() {
+                for (at, change) in open.iter().filter(|(_, change)| is_state_only(change)) {
+                    report.mark_written(*at, digest(change));
+                }
+            }
             let all = open
                 .iter()
                 .all(|(at, _)| report.fate(*at) == Some(crate::document::statement::Fate::Written));
