@@ -77,20 +77,20 @@ pub struct ApplyResult {
 ///
 /// # Errors
 /// [`ApplyError`] only where no receipt could be made; a failed write is an outcome, not an error.
-pub fn apply(authorized: Authorized, world: ApplyContext<'_>) -> Result<ApplyResult, ApplyError> {
+pub fn apply(authorized: Authorized, context: ApplyContext<'_>) -> Result<ApplyResult, ApplyError> {
     let parts = authorized.consume();
     let watch = parts.plan.risk_monitor();
-    let recheck = |_| ensure_no_risk_increase(&watch, &world);
+    let recheck = |_| ensure_no_risk_increase(&watch, &context);
     let run = ExecuteContext {
-        ledger: world.ledger,
+        ledger: context.ledger,
         spent: &parts.spent,
         expires_at: parts.expires_at,
-        now: world.clock,
-        interrupted: world.interrupted,
-        progress: world.progress,
+        now: context.clock,
+        interrupted: context.interrupted,
+        progress: context.progress,
         recheck: &recheck,
     };
-    let report = world.target.execute(&parts.plan, &run);
+    let report = context.target.execute(&parts.plan, &run);
     let stop = report.stop().map(describe_stop);
     let interrupted = matches!(report.stop(), Some(StopReason::Interrupted));
     let AuthorizedParts {
@@ -115,8 +115,8 @@ pub fn apply(authorized: Authorized, world: ApplyContext<'_>) -> Result<ApplyRes
         outputs: report.outputs().clone(),
         reason: String::new(),
     };
-    let (receipt, envelope) = sign_receipt(&plan, said, spent.lock().previous_receipt(), &world)?;
-    let landed = finish_attempt(&plan, spent, (&receipt, &envelope), &standing, &world)?;
+    let (receipt, envelope) = sign_receipt(&plan, said, spent.lock().previous_receipt(), &context)?;
+    let landed = finish_attempt(&plan, spent, (&receipt, &envelope), &standing, &context)?;
     let (items, stop) = (item_noun(&plan), stop.unwrap_or_default());
     Ok(ApplyResult { receipt, item_noun: items, envelope, stop, interrupted, pushed: landed })
 }
@@ -133,18 +133,17 @@ fn finish_attempt(
     plan: &Plan,
     spent: Spent,
     (receipt, envelope): (&Receipt, &[u8]),
-    standing: &QuorumStatus,
-    world: &ApplyContext<'_>,
+    quorum: &QuorumStatus,
+    context: &ApplyContext<'_>,
 ) -> Result<Option<commit::PushedCommit>, ApplyError> {
-    let base = world.commit.filter(|_| receipt.outcome == Outcome::Applied);
+    let base = context.commit.filter(|_| receipt.outcome == Outcome::Applied);
     let Some(base) = base else {
-        world.ledger.finish(spent, envelope, None).map_err(receipt_not_stored)?;
+        context.ledger.finish(spent, envelope, None).map_err(receipt_not_stored)?;
         return Ok(None);
     };
-    let committed =
-        base.commit(plan, envelope, &commit::CommitDetails { receipt, quorum: standing });
+    let committed = base.commit(plan, envelope, &commit::CommitDetails { receipt, quorum });
     let committed = committed.map_err(|error| ApplyError::CommitFailed(Box::new(error)))?;
-    let finished = world.ledger.finish(spent, envelope, Some(base.branch_update(&committed)));
+    let finished = context.ledger.finish(spent, envelope, Some(base.branch_update(&committed)));
     finished.map_err(|error| {
         let unknown = matches!(error, LedgerError::Unknown { .. });
         let kind = if unknown { ApplyError::PushOutcomeUnknown } else { ApplyError::PushFailed };
@@ -160,9 +159,9 @@ fn receipt_not_stored(error: LedgerError) -> ApplyError {
 /// Checks that changes to related objects have not increased the plan's risk.
 fn ensure_no_risk_increase(
     watch: &RiskMonitor<'_>,
-    world: &ApplyContext<'_>,
+    context: &ApplyContext<'_>,
 ) -> Result<(), String> {
-    match watch.risk_increase_now(world.target) {
+    match watch.risk_increase_now(context.target) {
         Ok(worse) => match worse.lines() {
             lines if lines.is_empty() => Ok(()),
             lines => Err(lines.join("; ")),
@@ -191,22 +190,23 @@ fn describe_stop(stop: &StopReason) -> Vec<String> {
 pub fn abandon(
     plan: &Plan,
     giving_up: AbandonRequest<'_>,
-    world: ApplyContext<'_>,
+    context: ApplyContext<'_>,
 ) -> Result<ApplyResult, ApplyError> {
     let AbandonRequest { applier, host, process, ids, policy, trust_version, reason } = giving_up;
-    let now = (world.clock)();
+    let now = (context.clock)();
     let target = crate::gate::target_key(plan);
     let holder =
         Holder { principal: applier.clone(), host: host.to_owned(), pid: process, since: now };
     let (apply_id, lock_id) = ids;
     let refused = |error| ApplyError::Ledger(Box::new(error));
-    let rounds = world.ledger.attempts(plan.digest()).map_err(refused)?;
+    let rounds = context.ledger.attempts(plan.digest()).map_err(refused)?;
     let Some(open) = rounds.last().filter(|round| round.state.is_open()) else {
         return Err(refused(LedgerError::NothingBegun(plan.digest())));
     };
-    let lock = world.ledger.lock(&target, plan.digest(), lock_id, holder, true).map_err(refused)?;
+    let lock =
+        context.ledger.lock(&target, plan.digest(), lock_id, holder, true).map_err(refused)?;
     let ids: Vec<ApprovalId> = rounds.iter().map(|round| round.apply_id.clone()).collect();
-    let report = world.target.report_abandoned(plan, &ids, world.ledger);
+    let report = context.target.report_abandoned(plan, &ids, context.ledger);
     let said = ReceiptDetails {
         principal: applier,
         apply_id: apply_id.clone(),
@@ -219,8 +219,8 @@ pub fn abandon(
         outputs: report.outputs().clone(),
         reason: reason.to_owned(),
     };
-    let (receipt, envelope) = sign_receipt(plan, said, lock.previous_receipt(), &world)?;
-    world.ledger.abandon(lock, &apply_id, &envelope, now).map_err(receipt_not_stored)?;
+    let (receipt, envelope) = sign_receipt(plan, said, lock.previous_receipt(), &context)?;
+    context.ledger.abandon(lock, &apply_id, &envelope, now).map_err(receipt_not_stored)?;
     let stop = report.stop().map(describe_stop).unwrap_or_default();
     let items = item_noun(plan);
     Ok(ApplyResult { receipt, item_noun: items, envelope, stop, interrupted: false, pushed: None })

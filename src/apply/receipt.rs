@@ -54,7 +54,7 @@ pub(super) fn sign_receipt(
     plan: &Plan,
     said: ReceiptDetails,
     previous: Option<Digest>,
-    world: &ApplyContext<'_>,
+    context: &ApplyContext<'_>,
 ) -> Result<(Receipt, Vec<u8>), ApplyError> {
     let ReceiptDetails {
         principal,
@@ -74,7 +74,7 @@ pub(super) fn sign_receipt(
         apply_id,
         outcome,
         started_at,
-        finished_at: (world.clock)(),
+        finished_at: (context.clock)(),
         generator: GENERATOR.to_owned(),
         environment: proposal.environment.clone(),
         target: proposal.target.clone(),
@@ -87,6 +87,6 @@ pub(super) fn sign_receipt(
         reason,
     };
     let statement = Statement { plan: plan.digest(), predicate: receipt };
-    let envelope = envelope::seal(&statement.to_bytes()?, world.signer)?;
+    let envelope = envelope::seal(&statement.to_bytes()?, context.signer)?;
     Ok((statement.predicate, envelope))
 }

@@ -110,9 +110,10 @@ pub(super) fn create(
     Ok(CreatedLedger { place: ledger.location(), proof })
 }
 
-fn show(whose: &LedgerSelection, session: &mut Session<'_, '_>) -> Result<(), WorkflowError> {
+fn show(selection: &LedgerSelection, session: &mut Session<'_, '_>) -> Result<(), WorkflowError> {
     let trusted = session.trusted(false)?;
-    let ledger = whose.clone().resolve(&trusted.config)?.open(&trusted, &mut session.workflow())?;
+    let ledger =
+        selection.clone().resolve(&trusted.config)?.open(&trusted, &mut session.workflow())?;
     let found = ledger.describe().map_err(|error| ledger_error(&error))?;
     if session.json() {
         session.print_json(&found);

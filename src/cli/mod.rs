@@ -180,15 +180,18 @@ pub fn main() -> ExitCode {
     ExitCode::from(code.number())
 }
 
-/// Runs one command line and returns its exit code. All output goes to the streams of `world`.
-pub fn run(arguments: impl IntoIterator<Item = OsString>, world: &mut ProcessContext<'_>) -> Code {
+/// Runs one command line and returns its exit code. All output goes to the streams of `process`.
+pub fn run(
+    arguments: impl IntoIterator<Item = OsString>,
+    process: &mut ProcessContext<'_>,
+) -> Code {
     let arguments: Vec<OsString> = arguments.into_iter().collect();
     let line = match Cli::try_parse_from(&arguments) {
         Ok(line) => line,
-        Err(error) => return usage::show(&error, &arguments, world),
+        Err(error) => return usage::show(&error, &arguments, process),
     };
     let output = line.options.output;
-    let mut session = Session::new(line.options, world);
+    let mut session = Session::new(line.options, process);
     let result = session.check_directory().and_then(|()| {
         line.command.check_output_format(output)?;
         if let Some(file) = session.options().log.clone() {
@@ -261,11 +264,11 @@ impl Command {
 /// Reports a failure as an interrupt if the run was interrupted before an apply started, because
 /// Ctrl-C also kills the policy worker. Later failures are kept, as they describe the target's
 /// state.
-fn attribute_to_interrupt(fault: WorkflowError, session: &mut Session<'_, '_>) -> WorkflowError {
+fn attribute_to_interrupt(error: WorkflowError, session: &mut Session<'_, '_>) -> WorkflowError {
     if session.process().is_interrupted() && !session.apply_started() {
         return WorkflowError::new(Code::Interrupted, "interrupted; nothing was changed");
     }
-    fault
+    error
 }
 
 /// Reports a failed write to stdout. Once an apply has started, its exit code takes precedence.

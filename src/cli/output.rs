@@ -39,15 +39,15 @@ pub(super) fn json<T: Serialize>(value: &T) -> String {
 
 /// Writes a failure: JSON to stdout, or text to stderr.
 pub(super) fn write_error(
-    fault: &WorkflowError,
+    error: &WorkflowError,
     output: OutputFormat,
-    world: &mut ProcessContext<'_>,
+    process: &mut ProcessContext<'_>,
 ) {
     if output == OutputFormat::Json {
-        return write_best_effort(world.stdout, &json(fault));
+        return write_best_effort(process.stdout, &json(error));
     }
-    let columns = terminal_width(std::io::stderr()).filter(|_| world.real_streams);
-    write_best_effort(world.stderr, &fault.render(columns));
+    let columns = terminal_width(std::io::stderr()).filter(|_| process.real_streams);
+    write_best_effort(process.stderr, &error.render(columns));
 }
 
 /// The terminal width; `None` if it is unknown or the stream is not a terminal.

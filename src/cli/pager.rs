@@ -9,20 +9,20 @@ use std::process::{Command, Stdio};
 use super::process::ProcessContext;
 
 /// Shows text in a pager and waits for it to exit. Returns `false` if no pager can be used.
-pub(super) fn show(text: &str, world: &ProcessContext<'_>) -> bool {
+pub(super) fn show(text: &str, process: &ProcessContext<'_>) -> bool {
     // CI jobs can have a terminal without a user.
-    let dumb = world.variable("TERM") == Some("dumb");
-    if !world.terminal || !world.real_streams || dumb || world.variable("CI").is_some() {
+    let dumb = process.variable("TERM") == Some("dumb");
+    if !process.terminal || !process.real_streams || dumb || process.variable("CI").is_some() {
         return false;
     }
-    let path = absolute_search_path(world.environment.iter().find(|(name, _)| name == "PATH"));
-    let Some(mut command) = pager_command(world, &path) else { return false };
-    command.env_clear().envs(world.environment.iter().cloned()).env("PATH", &path);
-    if world.environment.iter().all(|(name, _)| name != "LESS") {
+    let path = absolute_search_path(process.environment.iter().find(|(name, _)| name == "PATH"));
+    let Some(mut command) = pager_command(process, &path) else { return false };
+    command.env_clear().envs(process.environment.iter().cloned()).env("PATH", &path);
+    if process.environment.iter().all(|(name, _)| name != "LESS") {
         command.env("LESS", "FRX");
     }
     // Ctrl-C to cancel a search in the pager must not terminate this process.
-    let _caught = world.catch_signals();
+    let _caught = process.catch_signals();
     let Ok(mut child) = command.stdin(Stdio::piped()).spawn() else { return false };
     if let Some(mut stdin) = child.stdin.take() {
         // The user may quit the pager before the end.
@@ -33,8 +33,9 @@ pub(super) fn show(text: &str, world: &ProcessContext<'_>) -> bool {
 }
 
 /// The pager command; `None` if paging is unavailable or disabled.
-fn pager_command(world: &ProcessContext<'_>, path: &OsStr) -> Option<Command> {
-    let chosen = ["COUNTERSIGN_PAGER", "PAGER"].iter().find_map(|name| world.variables.get(*name));
+fn pager_command(process: &ProcessContext<'_>, path: &OsStr) -> Option<Command> {
+    let chosen =
+        ["COUNTERSIGN_PAGER", "PAGER"].iter().find_map(|name| process.variables.get(*name));
     match chosen.map(|chosen| chosen.trim()) {
         Some("" | "cat") => None,
         Some(line) => {

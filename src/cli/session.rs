@@ -48,26 +48,26 @@ impl Deref for Session<'_, '_> {
 }
 
 impl<'s, 'w> Session<'s, 'w> {
-    pub(super) fn new(options: GlobalOptions, world: &'s mut ProcessContext<'w>) -> Self {
+    pub(super) fn new(options: GlobalOptions, process: &'s mut ProcessContext<'w>) -> Self {
         let directory = match &options.directory {
-            Some(directory) => world.directory.join(directory),
-            None => world.directory.clone(),
+            Some(directory) => process.directory.join(directory),
+            None => process.directory.clone(),
         };
         let context = Context {
-            variables: world.variables.clone(),
-            environment: world.environment.clone(),
+            variables: process.variables.clone(),
+            environment: process.environment.clone(),
             directory,
             trusted: options.trusted.clone(),
-            program: world.program.clone(),
-            host: world.host.clone(),
-            attended: world.interactive,
-            clock: Arc::clone(&world.clock),
-            interrupted: Arc::clone(&world.interrupted),
+            program: process.program.clone(),
+            host: process.host.clone(),
+            attended: process.interactive,
+            clock: Arc::clone(&process.clock),
+            interrupted: Arc::clone(&process.interrupted),
             cache: Mutex::default(),
         };
         Self {
             options,
-            process: world,
+            process,
             context: Arc::new(context),
             progress: Progress::new(),
             detail: Detail::Folded,

@@ -14,24 +14,24 @@ use crate::workflow::WorkflowError;
 pub(super) fn show(
     error: &clap::Error,
     arguments: &[OsString],
-    world: &mut ProcessContext<'_>,
+    process: &mut ProcessContext<'_>,
 ) -> Code {
     let text = error.render().to_string();
     if !error.use_stderr() {
-        output::write_best_effort(world.stdout, &text);
+        output::write_best_effort(process.stdout, &text);
         return Code::Ok;
     }
     let output = requested_format(arguments);
     if error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
         if output == OutputFormat::Json {
             let fault = WorkflowError::new(Code::Usage, "a command is missing");
-            output::write_error(&fault.hint("`countersign --help` lists them"), output, world);
+            output::write_error(&fault.hint("`countersign --help` lists them"), output, process);
         } else {
-            output::write_best_effort(world.stderr, &text);
+            output::write_best_effort(process.stderr, &text);
         }
         return Code::Usage;
     }
-    output::write_error(&usage_error(&text, &command_path(arguments)), output, world);
+    output::write_error(&usage_error(&text, &command_path(arguments)), output, process);
     Code::Usage
 }
 

@@ -128,8 +128,8 @@ impl Agent {
 
     /// Sets the timeout of all requests.
     #[must_use]
-    pub fn with_timeout(self, patience: Duration) -> Self {
-        Self { path: self.path, list: patience, sign: patience }
+    pub fn with_timeout(self, timeout: Duration) -> Self {
+        Self { path: self.path, list: timeout, sign: timeout }
     }
 
     /// The socket.
@@ -203,14 +203,13 @@ impl Agent {
     }
 
     /// Sends one request on a new connection and reads the response.
-    fn send_request(&self, request: &[u8], patience: Duration) -> Result<Vec<u8>, AgentError> {
+    fn send_request(&self, request: &[u8], timeout: Duration) -> Result<Vec<u8>, AgentError> {
         if request.len() > usize::try_from(MAX_MESSAGE).unwrap_or_default() {
             return Err(AgentError::MessageTooLarge { bytes: request.len() });
         }
         files::check_socket(&self.path).map_err(AgentError::Socket)?;
-        let deadline = Deadline::after(patience);
-        let silent =
-            || AgentError::Timeout { path: self.path.clone(), seconds: patience.as_secs() };
+        let deadline = Deadline::after(timeout);
+        let silent = || AgentError::Timeout { path: self.path.clone(), seconds: timeout.as_secs() };
         let failed = |source: std::io::Error| {
             use std::io::ErrorKind::{TimedOut, WouldBlock};
             match [TimedOut, WouldBlock].contains(&source.kind()) {
@@ -219,7 +218,7 @@ impl Agent {
             }
         };
         let mut stream = UnixStream::connect(&self.path).map_err(failed)?;
-        stream.set_write_timeout(Some(patience)).map_err(failed)?;
+        stream.set_write_timeout(Some(timeout)).map_err(failed)?;
         let mut framed = Vec::new();
         push_string(&mut framed, request);
         stream.write_all(&framed).map_err(failed)?;

@@ -84,9 +84,9 @@ impl Folder {
 ///
 /// # Errors
 /// [`FileError`].
-pub fn read_private_path(path: &Path, most: u64) -> Result<Zeroizing<Vec<u8>>, FileError> {
+pub fn read_private_path(path: &Path, limit: u64) -> Result<Zeroizing<Vec<u8>>, FileError> {
     let (folder, name) = split_parent(path)?;
-    open_ambient(folder)?.read_private(name, most)
+    open_ambient(folder)?.read_private(name, limit)
 }
 
 /// Opens a private folder, creating it and any missing parents with owner-only permissions.

@@ -88,11 +88,11 @@ pub fn open_or_create_folder(path: &Path) -> Result<Folder, FileError> {
     open_folder(path)
 }
 
-/// Reads a plain file by its path; `most` bytes at most.
+/// Reads a plain file by its path; `limit` bytes at most.
 ///
 /// # Errors
 /// [`FileError`].
-pub fn read_path(path: &Path, most: u64) -> Result<Vec<u8>, FileError> {
+pub fn read_path(path: &Path, limit: u64) -> Result<Vec<u8>, FileError> {
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
     let name = path.file_name().and_then(|name| name.to_str());
     let Some(name) = name else {
@@ -104,7 +104,7 @@ pub fn read_path(path: &Path, most: u64) -> Result<Vec<u8>, FileError> {
     let parent = parent.unwrap_or(Path::new("."));
     let failed = |source| FileError::System { path: path.to_owned(), verb: "opened", source };
     let dir = Dir::open_ambient_dir(parent, ambient_authority()).map_err(failed)?;
-    Folder { dir, path: parent.to_owned(), tag: String::new() }.read(name, most)
+    Folder { dir, path: parent.to_owned(), tag: String::new() }.read(name, limit)
 }
 
 /// A file read after resolving symlinks.
@@ -118,12 +118,12 @@ pub struct ResolvedFile {
     pub resolved_path: PathBuf,
 }
 
-/// Reads a regular file of up to `most` bytes under `top`, following symlinks as long as the result
+/// Reads a regular file of up to `limit` bytes under `top`, following symlinks as long as the result
 /// is inside `top`. Returns `None` if there is no such file.
 ///
 /// # Errors
 /// [`FileError`].
-pub fn read_beneath(top: &Path, path: &str, most: u64) -> Result<Option<ResolvedFile>, FileError> {
+pub fn read_beneath(top: &Path, path: &str, limit: u64) -> Result<Option<ResolvedFile>, FileError> {
     let whole = top.join(path);
     let failed = |source| FileError::System { path: whole.clone(), verb: "read", source };
     let real = match std::fs::canonicalize(&whole) {
@@ -143,7 +143,7 @@ pub fn read_beneath(top: &Path, path: &str, most: u64) -> Result<Option<Resolved
     }
     let executable = found.mode() & 0o111 != 0;
     Ok(Some(ResolvedFile {
-        bytes: read_path(&real, most)?,
+        bytes: read_path(&real, limit)?,
         executable,
         resolved_path: place.to_owned(),
     }))
@@ -245,8 +245,8 @@ impl Folder {
     ///
     /// # Errors
     /// [`FileError`] for anything else.
-    pub fn read_if_exists(&self, name: &str, most: u64) -> Result<Option<Vec<u8>>, FileError> {
-        match self.read(name, most) {
+    pub fn read_if_exists(&self, name: &str, limit: u64) -> Result<Option<Vec<u8>>, FileError> {
+        match self.read(name, limit) {
             Ok(bytes) => Ok(Some(bytes)),
             Err(error) if error.is_absent() => Ok(None),
             Err(error) => Err(error),

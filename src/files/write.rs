@@ -86,13 +86,13 @@ impl Folder {
         &self,
         name: &str,
         bytes: &[u8],
-        most: u64,
+        limit: u64,
         expect: ContentCheck<'_>,
     ) -> Result<(), FileError> {
-        self.check_contents(name, most, expect)?;
+        self.check_contents(name, limit, expect)?;
         let kept = self.permissions(name)?;
         let temporary = self.write_temporary(name, bytes, Mode::Open, kept)?;
-        self.check_contents(name, most, expect)?;
+        self.check_contents(name, limit, expect)?;
         self.rename(temporary, name)
     }
 
@@ -117,10 +117,10 @@ impl Folder {
     pub fn remove_if(
         &self,
         name: &str,
-        most: u64,
+        limit: u64,
         expect: ContentCheck<'_>,
     ) -> Result<(), FileError> {
-        self.check_contents(name, most, expect)?;
+        self.check_contents(name, limit, expect)?;
         self.remove(name)
     }
 
@@ -214,11 +214,11 @@ impl Folder {
     fn check_contents(
         &self,
         name: &str,
-        most: u64,
+        limit: u64,
         expect: ContentCheck<'_>,
     ) -> Result<(), FileError> {
         let changed = || FileError::Changed { path: self.path.join(name) };
-        match self.read(name, most) {
+        match self.read(name, limit) {
             Ok(bytes) if expect(&bytes) => Ok(()),
             Ok(_) | Err(FileError::TooLarge { .. }) => Err(changed()),
             Err(error) if error.is_absent() => Err(changed()),

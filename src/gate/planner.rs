@@ -14,7 +14,7 @@ use crate::trust::root::TrustRoot;
 /// A [`Refusal`] that says what is wrong with the statement.
 pub fn verify_planner(
     plan: &Plan,
-    papers: &Attestations,
+    attestations: &Attestations,
     root: &TrustRoot,
 ) -> Result<PlannerPredicate, Refusal> {
     let planner = &plan.document().proposal.planner;
@@ -24,7 +24,7 @@ pub fn verify_planner(
     if principal.is_none() {
         return Err(Refusal::PlannerUnknown { planner: planner.clone(), version });
     }
-    let bytes = papers.planner.as_ref().ok_or(Refusal::PlannerMissing)?;
+    let bytes = attestations.planner.as_ref().ok_or(Refusal::PlannerMissing)?;
     let unsigned =
         |source| Refusal::PlannerSignature { planner: planner.clone(), source: Box::new(source) };
     let keys = root.keys_of(planner);

@@ -15,7 +15,7 @@ use crate::trust::quorum::{self, QuorumError, QuorumInputs, QuorumStatus, RoleRe
 
 pub(super) fn check_approvals(
     plan: &Plan,
-    papers: &Attestations,
+    attestations: &Attestations,
     trusted: &Trusted,
     ledger: Option<&Ledger>,
     now: Instant,
@@ -60,7 +60,7 @@ pub(super) fn check_approvals(
         }
         Err(_) => true,
     };
-    let weighed = papers.approvals.iter().map(weigh).filter(once).collect();
+    let weighed = attestations.approvals.iter().map(weigh).filter(once).collect();
     if let Some(error) = unread.into_inner() {
         refusals.push(Refusal::Ledger(Box::new(error)));
     }
@@ -123,14 +123,14 @@ pub(super) fn count_quorum(
 
 /// The refusals that follow from a quorum status.
 pub(super) fn quorum_refusals(
-    standing: &QuorumStatus,
+    quorum: &QuorumStatus,
     approvals: &[CheckedApproval],
 ) -> Vec<Refusal> {
     let mut refusals = Vec::new();
-    if !standing.rejected.is_empty() {
-        refusals.push(Refusal::Rejected(standing.rejected.clone()));
+    if !quorum.rejected.is_empty() {
+        refusals.push(Refusal::Rejected(quorum.rejected.clone()));
     }
-    if standing.missing.is_empty() {
+    if quorum.missing.is_empty() {
         return refusals;
     }
     let faults: Vec<(&str, &ApprovalError)> = approvals
@@ -138,13 +138,13 @@ pub(super) fn quorum_refusals(
         .filter_map(|weighed| Some((weighed.name.as_str(), weighed.result.as_ref().err()?)))
         .collect();
     if faults.is_empty() {
-        refusals.push(Refusal::BelowQuorum(standing.clone()));
+        refusals.push(Refusal::BelowQuorum(quorum.clone()));
         return refusals;
     }
     let unknown = faults.iter().any(|(_, f)| matches!(f, ApprovalError::UnknownKey { .. }));
     let spent = faults.iter().any(|(_, fault)| matches!(fault, ApprovalError::Spent(_)));
     let told = |(name, fault): &(&str, &ApprovalError)| ((*name).to_owned(), fault.to_string());
     let faults = faults.iter().map(told).collect();
-    refusals.push(Refusal::BadApproval { standing: standing.clone(), faults, unknown, spent });
+    refusals.push(Refusal::BadApproval { standing: quorum.clone(), faults, unknown, spent });
     refusals
 }

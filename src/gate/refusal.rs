@@ -437,14 +437,14 @@ fn summarize_findings(findings: &[Finding]) -> String {
     }
 }
 
-fn describe_shortfall(standing: &QuorumStatus) -> String {
-    let given = standing.counted.len();
-    let wanted: u32 = standing.required.iter().map(|demand| demand.count).sum();
+fn describe_shortfall(quorum: &QuorumStatus) -> String {
+    let given = quorum.counted.len();
+    let wanted: u32 = quorum.required.iter().map(|demand| demand.count).sum();
     let who =
         |counted: &crate::trust::quorum::CountedApproval| counted.principal.as_str().to_owned();
-    let names: Vec<_> = standing.counted.iter().map(who).collect();
+    let names: Vec<_> = quorum.counted.iter().map(who).collect();
     let by = if names.is_empty() { String::new() } else { format!(" ({})", names.join(", ")) };
-    let open = standing.missing.iter().map(|m| format!("{} × {}", m.count, m.role));
+    let open = quorum.missing.iter().map(|m| format!("{} × {}", m.count, m.role));
     let open: Vec<_> = open.collect();
     format!("{given} of {wanted} required approvals{by}; missing: {}", open.join(", "))
 }

@@ -194,9 +194,9 @@ fn lapsed_approvals(approvals: &[CheckedApproval]) -> Vec<Approval> {
 }
 
 /// Whether an approval counts toward the quorum. The id alone is not enough: signers choose it.
-fn is_counted(standing: &QuorumStatus, approval: &Approval) -> bool {
+fn is_counted(quorum: &QuorumStatus, approval: &Approval) -> bool {
     let same = (&approval.approval_id, &approval.principal);
-    standing.counted.iter().any(|counted| (&counted.approval, &counted.principal) == same)
+    quorum.counted.iter().any(|counted| (&counted.approval, &counted.principal) == same)
 }
 
 /// Runs steps 1 to 6.

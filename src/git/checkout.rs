@@ -34,13 +34,10 @@ impl WorkTreeLocation {
     ///
     /// # Errors
     /// [`GitError`].
-    pub fn discover(
-        folder: &Path,
-        surroundings: &GitEnvironment,
-    ) -> Result<Option<Self>, GitError> {
+    pub fn discover(folder: &Path, environment: &GitEnvironment) -> Result<Option<Self>, GitError> {
         let arguments = ["rev-parse", "--is-inside-work-tree", "--show-toplevel", "--show-prefix"];
         let call = GitCommand::new(format!("git rev-parse in {}", folder.display()), &arguments);
-        let answer = call.run(folder, surroundings)?;
+        let answer = call.run(folder, environment)?;
         if answer.code != Some(0) && (answer.stdout.is_empty() || answer.stdout == b"false\n") {
             let nowhere = |line: &String| {
                 line.contains("not a git repository") || line.contains("must be run in a work tree")

@@ -22,11 +22,11 @@ impl Repository {
     ///
     /// # Errors
     /// [`GitError`].
-    pub fn last_commits(&self, most: usize) -> Result<Vec<CommitSummary>, GitError> {
+    pub fn last_commits(&self, limit: usize) -> Result<Vec<CommitSummary>, GitError> {
         if self.head()?.is_none() {
             return Ok(Vec::new());
         }
-        let count = format!("--max-count={most}");
+        let count = format!("--max-count={limit}");
         // Control characters delimit the records and their fields.
         let form = "--format=%x01%h%x02%cI%x02%s";
         let arguments = ["log", &count, form, "--name-only", "--relative", "--no-renames", "-z"];

@@ -48,7 +48,7 @@ impl Repository {
     ///
     /// # Errors
     /// [`GitError`], also if there is none, or it is one that git does not trust.
-    pub fn open(folder: &Path, surroundings: GitEnvironment) -> Result<Self, GitError> {
+    pub fn open(folder: &Path, environment: GitEnvironment) -> Result<Self, GitError> {
         let arguments = [
             "rev-parse",
             "--path-format=absolute",
@@ -57,7 +57,7 @@ impl Repository {
             "--is-shallow-repository",
         ];
         let call = GitCommand::new(format!("git rev-parse in {}", folder.display()), &arguments);
-        let answer = call.run(folder, &surroundings)?;
+        let answer = call.run(folder, &environment)?;
         let what = answer.description.clone();
         let bytes = answer.into_stdout()?;
         let strange = || GitError::UnexpectedOutput(what.clone());
@@ -71,13 +71,7 @@ impl Repository {
             Some(_) | None => return Err(strange()),
         };
         let shallow = shallow == Some("true");
-        Ok(Self {
-            folder: folder.to_owned(),
-            common,
-            id_len: digits,
-            shallow,
-            environment: surroundings,
-        })
+        Ok(Self { folder: folder.to_owned(), common, id_len: digits, shallow, environment })
     }
 
     /// A handle that ignores interrupts, for recording work that has already started.

@@ -57,12 +57,12 @@ impl Repository {
         entries.ok_or(GitError::UnexpectedOutput(what))
     }
 
-    /// Reads blobs in the given order, up to `most` bytes in total. An entry is `None` if the
+    /// Reads blobs in the given order, up to `limit` bytes in total. An entry is `None` if the
     /// object is missing or is not a blob.
     ///
     /// # Errors
     /// [`GitError`]; [`GitError::TooLarge`] if the limit is exceeded.
-    pub fn blobs(&self, ids: &[ObjectId], most: u64) -> Result<Vec<Option<Vec<u8>>>, GitError> {
+    pub fn blobs(&self, ids: &[ObjectId], limit: u64) -> Result<Vec<Option<Vec<u8>>>, GitError> {
         if ids.is_empty() {
             return Ok(Vec::new());
         }
@@ -70,7 +70,7 @@ impl Repository {
         // Allow for each blob's header (id, type and size) and trailing newline.
         let frame = u64::try_from(ids.len()).unwrap_or(u64::MAX).saturating_mul(128);
         let call = GitCommand::new("git cat-file", &["cat-file", "--batch"]);
-        let answer = self.run(call.stdin(lines.into()).max_output(most.saturating_add(frame)))?;
+        let answer = self.run(call.stdin(lines.into()).max_output(limit.saturating_add(frame)))?;
         let what = answer.description.clone();
         let bytes = answer.into_stdout()?;
         let mut rest = bytes.as_slice();
@@ -78,7 +78,7 @@ impl Repository {
         read.filter(|_| rest.is_empty()).ok_or(GitError::UnexpectedOutput(what))
     }
 
-    /// Reads a regular file of up to `most` bytes from a commit; `None` if there is no such file.
+    /// Reads a regular file of up to `limit` bytes from a commit; `None` if there is no such file.
     ///
     /// # Errors
     /// As [`Repository::blobs`].
@@ -86,13 +86,13 @@ impl Repository {
         &self,
         commit: &ObjectId,
         path: &str,
-        most: u64,
+        limit: u64,
     ) -> Result<Option<Vec<u8>>, GitError> {
         let plain = |kind| matches!(kind, EntryKind::File | EntryKind::Executable);
         let is_it = |entry: &TreeEntry| entry.path == path && plain(entry.kind);
         let entry = self.tree(commit, Some(path))?.into_iter().find(is_it);
         let ids: Vec<ObjectId> = entry.into_iter().map(|entry| entry.id).collect();
-        Ok(self.blobs(&ids, most)?.pop().flatten())
+        Ok(self.blobs(&ids, limit)?.pop().flatten())
     }
 
     /// Whether a commit is in the repository.

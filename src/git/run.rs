@@ -82,8 +82,8 @@ impl GitCommand {
     }
 
     /// Sets the limit on stdout, in bytes.
-    pub(super) fn max_output(mut self, most: u64) -> Self {
-        self.max_output = most;
+    pub(super) fn max_output(mut self, limit: u64) -> Self {
+        self.max_output = limit;
         self
     }
 
@@ -91,14 +91,14 @@ impl GitCommand {
     pub(super) fn run(
         self,
         folder: &Path,
-        surroundings: &GitEnvironment,
+        environment: &GitEnvironment,
     ) -> Result<GitOutput, GitError> {
         let started = std::time::Instant::now();
         let Self { description: what, arguments, stdin, max_output: most, index } = self;
-        let failed = |source| GitError::Program { program: surroundings.program.clone(), source };
-        let deadline = Deadline::after(surroundings.timeout);
-        let mut command = Command::new(surroundings.resolve_program());
-        command.env_clear().envs(surroundings.child_env());
+        let failed = |source| GitError::Program { program: environment.program.clone(), source };
+        let deadline = Deadline::after(environment.timeout);
+        let mut command = Command::new(environment.resolve_program());
+        command.env_clear().envs(environment.child_env());
         command.envs(index.map(|index| ("GIT_INDEX_FILE", index)));
         command.args(GitEnvironment::options()).args(arguments).current_dir(folder);
         // Use a new process group, so that git and its children can be terminated together.
@@ -136,7 +136,7 @@ impl GitCommand {
                 terminate_group(&mut child, &mut pipes);
                 return Err(GitError::TooLarge { what, most });
             }
-            if (surroundings.interrupted)() {
+            if (environment.interrupted)() {
                 terminate_group(&mut child, &mut pipes);
                 return Err(GitError::Interrupted(what));
             }
@@ -144,7 +144,7 @@ impl GitCommand {
                 terminate_group(&mut child, &mut pipes);
                 let said = redact::last_lines(&tail(&pipes.stderr)).join("; ");
                 let said = if said.is_empty() { said } else { format!(": {said}") };
-                return Err(GitError::Timeout { what, patience: surroundings.timeout, said });
+                return Err(GitError::Timeout { what, patience: environment.timeout, said });
             }
         }
     }
@@ -187,7 +187,7 @@ enum PipeEvent {
 }
 
 impl Pipes {
-    fn attach(child: &mut Child, stdin: Vec<u8>, most: u64) -> Self {
+    fn attach(child: &mut Child, stdin: Vec<u8>, limit: u64) -> Self {
         let (say, heard) = channel();
         if let Some(mut pipe) = child.stdin.take() {
             // If git stops reading early, its exit status reports why.
@@ -199,7 +199,7 @@ impl Pipes {
                 let mut bytes = Vec::new();
                 // A read error truncates the output, which is detectable because every format has a
                 // known terminator.
-                let _cut = pipe.take(most.saturating_add(1)).read_to_end(&mut bytes);
+                let _cut = pipe.take(limit.saturating_add(1)).read_to_end(&mut bytes);
                 say.send(PipeEvent::Stdout(bytes))
             });
         }

@@ -168,10 +168,10 @@ fn collect_manifest_paths(
     folder: &Folder,
     prefix: &str,
     depth: usize,
-    most: usize,
+    limit: usize,
     found: &mut Vec<String>,
 ) -> Result<(), GatherError> {
-    if depth > most {
+    if depth > limit {
         return Err(GatherError::Depth { path: folder.path().to_owned() });
     }
     for entry in folder.entries()? {
@@ -181,7 +181,7 @@ fn collect_manifest_paths(
         let name = format!("{prefix}{}", entry.name);
         if entry.folder {
             let inner = folder.folder(&entry.name)?;
-            collect_manifest_paths(&inner, &format!("{name}/"), depth + 1, most, found)?;
+            collect_manifest_paths(&inner, &format!("{name}/"), depth + 1, limit, found)?;
         } else if object::is_manifest_name(&entry.name)
             || object::is_kustomization_name(&entry.name)
         {

@@ -20,43 +20,43 @@ pub(super) const MODULE_FIELDS: [&str; 4] = ["variables", "replace", "destroy", 
 pub(super) fn parse_module(
     value: Value,
     at: &Pointer,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> Option<(Action, OperationSubject)> {
-    let mut members = Members::open(value, at, &MODULE_FIELDS, leaf)?;
-    let plain = leaf.not_secret();
+    let mut members = Members::open(value, at, &MODULE_FIELDS, reporter)?;
+    let plain = reporter.not_secret();
     let mut variables = BTreeMap::new();
-    for (name, value, at) in stack::take_entries(&mut members, "variables", leaf) {
+    for (name, value, at) in stack::take_entries(&mut members, "variables", reporter) {
         if reference(&value).is_none() {
-            secret::reject_references(&value, &at, leaf);
+            secret::reject_references(&value, &at, reporter);
             let named = !plain.contains(&name) && secret_names::is_secret(&name, &value);
             if named || value.as_str().is_some_and(secret_text::contains_secret) {
                 let hint = "write `{\"$secret\": \"name\"}`, an entry of countersign.toml";
-                leaf.refuse(&at, "a literal secret value", hint);
+                reporter.refuse(&at, "a literal secret value", hint);
             }
         }
         variables.insert(name, value);
     }
     let replace = match members.take("replace") {
         None => Vec::new(),
-        Some((value, at)) => parse_addresses(&value, &at, leaf),
+        Some((value, at)) => parse_addresses(&value, &at, reporter),
     };
     let destroy = match members.take("destroy") {
         None => false,
         Some((Value::Bool(destroy), _)) => destroy,
         Some((value, at)) => {
-            leaf.expected(&at, &value, "true or false");
+            reporter.expected(&at, &value, "true or false");
             false
         }
     };
     let mut import = BTreeMap::new();
-    for (address, id, at) in stack::take_entries(&mut members, "import", leaf) {
+    for (address, id, at) in stack::take_entries(&mut members, "import", reporter) {
         match id.as_str() {
             Some(id) if is_address(&address) => {
                 import.insert(address, id.to_owned());
             }
-            Some(_) => leaf.refuse_member(&at, "not a resource address", ADDRESS_HINT),
+            Some(_) => reporter.refuse_member(&at, "not a resource address", ADDRESS_HINT),
             None => {
-                leaf.expected(&at, &id, "the id of an object");
+                reporter.expected(&at, &id, "the id of an object");
             }
         }
     }
@@ -71,10 +71,10 @@ const ADDRESS_HINT: &str = "for example `aws_s3_bucket.logs`, or `module.web.aws
 fn parse_addresses(
     value: &Value,
     at: &Pointer,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> Vec<String> {
     let Some(items) = value.as_array() else {
-        leaf.expected(at, value, "a list of addresses");
+        reporter.expected(at, value, "a list of addresses");
         return Vec::new();
     };
     let mut found = Vec::new();
@@ -83,7 +83,7 @@ fn parse_addresses(
             Some(address) => found.push(address.to_owned()),
             None => {
                 let at = at.join(&index.to_string());
-                leaf.refuse(&at, "not a resource address", ADDRESS_HINT);
+                reporter.refuse(&at, "not a resource address", ADDRESS_HINT);
             }
         }
     }

@@ -29,24 +29,24 @@ pub(super) fn kustomization_problem() -> Problem {
 pub(super) fn parse_apply(
     value: Value,
     at: &Pointer,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> Option<(Action, OperationSubject)> {
     if !value.is_object() {
-        leaf.expected(at, &value, "an object");
+        reporter.expected(at, &value, "an object");
         return None;
     }
     if object::is_kustomization(&value) {
         let Problem { message, hint, .. } = kustomization_problem();
-        leaf.refuse(at, message, &hint);
+        reporter.refuse(at, message, &hint);
         return None;
     }
     for pointer in object::server_owned(&value) {
         let whole = pointer.segments().fold(at.clone(), |at, segment| at.join(&segment));
-        report_server_owned(&whole, &pointer, leaf);
+        report_server_owned(&whole, &pointer, reporter);
     }
-    check_depth(&value, at, leaf);
+    check_depth(&value, at, reporter);
     let named = match object::identity(&value) {
-        Err(ObjectError::NoNamespace { .. }) if leaf.has_default_namespace() => {
+        Err(ObjectError::NoNamespace { .. }) if reporter.has_default_namespace() => {
             ResourceRef::from_object(&value).ok_or(ObjectError::Missing("metadata.name"))
         }
         named => named,
@@ -54,11 +54,11 @@ pub(super) fn parse_apply(
     let resource = match named {
         Ok(resource) => resource,
         Err(error) => {
-            report_identity_error(&error, at, true, leaf);
+            report_identity_error(&error, at, true, reporter);
             return None;
         }
     };
-    secret::check_body(&value, &resource, at, leaf);
+    secret::check_body(&value, &resource, at, reporter);
     let about = OperationSubject::Object(resource.id());
     Some((Action::Apply(value), about))
 }
@@ -67,21 +67,21 @@ pub(super) fn parse_apply(
 pub(super) fn report_server_owned(
     at: &Pointer,
     field: &Pointer,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) {
     let (message, hint) = if field.as_str() == "/metadata/generateName" {
         ("`generateName` leaves the name to the server".to_owned(), "give `metadata.name`")
     } else {
         (format!("{field} is written by the server alone"), "leave it out")
     };
-    leaf.refuse_member(at, message, hint);
+    reporter.refuse_member(at, message, hint);
 }
 
 /// Reports a value that is nested too deeply to fit in a plan.
-pub(super) fn check_depth(value: &Value, at: &Pointer, leaf: &mut DocumentReporter<'_, '_>) {
+pub(super) fn check_depth(value: &Value, at: &Pointer, reporter: &mut DocumentReporter<'_, '_>) {
     if limits::depth(value) > MAX_BODY_DEPTH {
         let hint = "give the innermost values as one text, or leave them out";
-        leaf.refuse(at, format!("nested deeper than {MAX_BODY_DEPTH} levels"), hint);
+        reporter.refuse(at, format!("nested deeper than {MAX_BODY_DEPTH} levels"), hint);
     }
 }
 
@@ -91,7 +91,7 @@ fn report_identity_error(
     error: &ObjectError,
     at: &Pointer,
     within_metadata: bool,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) {
     let member = |name: &str| {
         let parts = name.split('.').filter(|part| within_metadata || *part != "metadata");
@@ -113,25 +113,25 @@ fn report_identity_error(
     if !within_metadata {
         message = message.replace("metadata.", "");
     }
-    leaf.refuse(&place, message, hint);
+    reporter.refuse(&place, message, hint);
 }
 
 /// Parses a reference to an object.
 pub(super) fn parse_resource(
     members: &mut Members,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> Option<ResourceRef> {
     let at = members.root();
-    let mut need = |name: &str| match members.text(name, leaf) {
+    let mut need = |name: &str| match members.text(name, reporter) {
         Member::Given(text) => Some(text),
         Member::Missing => {
-            leaf.refuse(&at, format!("`{name}` is missing"), &format!("write `{name}:`"));
+            reporter.refuse(&at, format!("`{name}` is missing"), &format!("write `{name}:`"));
             None
         }
         Member::Invalid => None,
     };
     let (api_version, kind, name) = (need("apiVersion"), need("kind"), need("name"));
-    let namespace = match members.text("namespace", leaf) {
+    let namespace = match members.text("namespace", reporter) {
         Member::Given(text) => Some(text),
         Member::Missing => Some(String::new()),
         Member::Invalid => None,
@@ -139,20 +139,20 @@ pub(super) fn parse_resource(
     let (api_version, kind, name, namespace) = (api_version?, kind?, name?, namespace?);
     if kind.ends_with("List") {
         let hint = "name each object in an operation of its own";
-        leaf.refuse(&at, format!("{kind} is a list, not an object"), hint);
+        reporter.refuse(&at, format!("{kind} is a list, not an object"), hint);
         return None;
     }
     let named = ResourceRef { api_version, kind, namespace, name };
     if object::is_kustomization(&serde_json::json!({"apiVersion": named.api_version})) {
         let Problem { message, hint, .. } = kustomization_problem();
-        leaf.refuse(&at, message, &hint);
+        reporter.refuse(&at, message, &hint);
         return None;
     }
     match object::check(named.clone()) {
         Ok(resource) => Some(resource),
-        Err(ObjectError::NoNamespace { .. }) if leaf.has_default_namespace() => Some(named),
+        Err(ObjectError::NoNamespace { .. }) if reporter.has_default_namespace() => Some(named),
         Err(error) => {
-            report_identity_error(&error, &at, false, leaf);
+            report_identity_error(&error, &at, false, reporter);
             None
         }
     }
@@ -162,11 +162,11 @@ pub(super) fn parse_resource(
 pub(super) fn parse_delete(
     value: Value,
     at: &Pointer,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> Option<(Action, OperationSubject)> {
-    let mut members = Members::open(value, at, &DELETE_FIELDS, leaf)?;
+    let mut members = Members::open(value, at, &DELETE_FIELDS, reporter)?;
     let place = members.at("propagation");
-    let propagation = match members.text("propagation", leaf) {
+    let propagation = match members.text("propagation", reporter) {
         Member::Missing => Some(Propagation::Background),
         Member::Invalid => None,
         Member::Given(text) => match text.as_str() {
@@ -175,12 +175,12 @@ pub(super) fn parse_delete(
             "Orphan" => Some(Propagation::Orphan),
             _ => {
                 let hint = "write Background, Foreground or Orphan";
-                leaf.refuse(&place, format!("{text:?} is not a propagation policy"), hint);
+                reporter.refuse(&place, format!("{text:?} is not a propagation policy"), hint);
                 None
             }
         },
     };
-    let resource = parse_resource(&mut members, leaf)?;
+    let resource = parse_resource(&mut members, reporter)?;
     let about = OperationSubject::Object(resource.id());
     Some((Action::Delete(DeleteBody { resource, propagation: propagation? }), about))
 }

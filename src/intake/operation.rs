@@ -91,24 +91,24 @@ impl DraftOperation {
 pub(super) fn parse_operation(
     value: Value,
     at: &Pointer,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> DraftOperation {
-    let mut draft = DraftOperation::new(leaf.position(at));
+    let mut draft = DraftOperation::new(reporter.position(at));
     let known: Vec<_> = VERBS.iter().chain(&COMMON_FIELDS).copied().collect();
-    let Some(mut members) = Members::open(value, at, &known, leaf) else {
+    let Some(mut members) = Members::open(value, at, &known, reporter) else {
         // Its id is not known either.
         draft.id = Member::Invalid;
         return draft;
     };
-    draft.id = members.label("id", leaf);
-    draft.reason = members.text("reason", leaf).into_option().unwrap_or_default();
-    draft.replace = members.consent("replace", leaf);
-    draft.force = members.consent("force", leaf);
+    draft.id = members.label("id", reporter);
+    draft.reason = members.text("reason", reporter).into_option().unwrap_or_default();
+    draft.replace = members.consent("replace", reporter);
+    draft.force = members.consent("force", reporter);
     if let Some((value, at)) = members.take("wait") {
-        draft.wait = parse_wait(value, &at, leaf);
+        draft.wait = parse_wait(value, &at, reporter);
     }
     if let Some((value, at)) = members.take("dependsOn") {
-        draft.depends_on = parse_depends_on(value, &at, leaf);
+        draft.depends_on = parse_depends_on(value, &at, reporter);
     }
     let verbs: Vec<_> = VERBS.into_iter().filter(|verb| members.has(verb)).collect();
     match verbs.as_slice() {
@@ -116,37 +116,37 @@ pub(super) fn parse_operation(
             if let Some((mut value, at)) = members.take(verb) {
                 draft.set_action(match *verb {
                     "apply" => {
-                        leaf.record_dropped_fields(bookkeeping::remove_empty(&mut value));
-                        object_body::parse_apply(value, &at, leaf)
+                        reporter.record_dropped_fields(bookkeeping::remove_empty(&mut value));
+                        object_body::parse_apply(value, &at, reporter)
                     }
-                    "patch" => patch::parse_patch(value, &at, leaf),
-                    "delete" => object_body::parse_delete(value, &at, leaf),
-                    "module" => module::parse_module(value, &at, leaf),
-                    _ => stack::parse_stack(value, &at, leaf),
+                    "patch" => patch::parse_patch(value, &at, reporter),
+                    "delete" => object_body::parse_delete(value, &at, reporter),
+                    "module" => module::parse_module(value, &at, reporter),
+                    _ => stack::parse_stack(value, &at, reporter),
                 });
             }
         }
-        [] => leaf.refuse(
+        [] => reporter.refuse(
             at,
             "an operation without a verb",
             "write one of apply, patch, delete, stack, module",
         ),
         [_, second, ..] => {
             let message = format!("two verbs in one operation: {}", verbs.join(" and "));
-            leaf.refuse_member(&at.join(second), message, "make it two operations");
+            reporter.refuse_member(&at.join(second), message, "make it two operations");
         }
     }
     draft
 }
 
-fn parse_wait(value: Value, at: &Pointer, leaf: &mut DocumentReporter<'_, '_>) -> Option<Wait> {
-    let mut members = Members::open(value, at, &WAIT_FIELDS, leaf)?;
+fn parse_wait(value: Value, at: &Pointer, reporter: &mut DocumentReporter<'_, '_>) -> Option<Wait> {
+    let mut members = Members::open(value, at, &WAIT_FIELDS, reporter)?;
     let mut wait = Wait::default();
     match members.take("ready") {
         None => {}
         Some((Value::Bool(ready), _)) => wait.ready = ready,
         Some((value, at)) => {
-            leaf.expected(&at, &value, "true or false");
+            reporter.expected(&at, &value, "true or false");
         }
     }
     if let Some((value, at)) = members.take("timeoutSeconds") {
@@ -154,7 +154,7 @@ fn parse_wait(value: Value, at: &Pointer, leaf: &mut DocumentReporter<'_, '_>) -
             Some(seconds) => wait.timeout_seconds = u32::try_from(seconds).unwrap_or(u32::MAX),
             None => {
                 let message = format!("not a whole number of seconds from 1 to {MAX_WAIT_SECONDS}");
-                leaf.refuse(&at, message, "for example 600");
+                reporter.refuse(&at, message, "for example 600");
             }
         }
     }
@@ -164,10 +164,10 @@ fn parse_wait(value: Value, at: &Pointer, leaf: &mut DocumentReporter<'_, '_>) -
 fn parse_depends_on(
     value: Value,
     at: &Pointer,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> Vec<(Label, InputPosition)> {
     let Value::Array(items) = value else {
-        leaf.refuse(
+        reporter.refuse(
             at,
             format!("{}, where a list is expected", describe_type(&value)),
             "write `[id]`",
@@ -178,12 +178,14 @@ fn parse_depends_on(
     for (index, item) in items.into_iter().enumerate() {
         let at = at.join(&index.to_string());
         let Some(text) = item.as_str() else {
-            leaf.expected(&at, &item, "a text");
+            reporter.expected(&at, &item, "a text");
             continue;
         };
         match text.parse::<Label>() {
-            Ok(label) => found.push((label, leaf.position(&at))),
-            Err(error) => leaf.refuse(&at, error.to_string(), "name an `id` of another operation"),
+            Ok(label) => found.push((label, reporter.position(&at))),
+            Err(error) => {
+                reporter.refuse(&at, error.to_string(), "name an `id` of another operation")
+            }
         }
     }
     found
@@ -192,30 +194,30 @@ fn parse_depends_on(
 /// Converts each object of a manifest to an `apply` operation.
 pub(super) fn add_manifests(
     value: Value,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
     drafts: &mut Vec<DraftOperation>,
 ) {
     let at = Pointer::default();
     match object::into_list_items(value) {
         Ok(items) => {
-            leaf.note(format!("a List of {} objects was read as its objects", items.len()));
+            reporter.note(format!("a List of {} objects was read as its objects", items.len()));
             for (index, item) in items.into_iter().enumerate() {
-                add_manifest(item, &at.join("items").join(&index.to_string()), leaf, drafts);
+                add_manifest(item, &at.join("items").join(&index.to_string()), reporter, drafts);
             }
         }
-        Err(value) => add_manifest(value, &at, leaf, drafts),
+        Err(value) => add_manifest(value, &at, reporter, drafts),
     }
 }
 
 fn add_manifest(
     mut value: Value,
     at: &Pointer,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
     drafts: &mut Vec<DraftOperation>,
 ) {
-    let mut draft = DraftOperation::new(leaf.position(at));
-    leaf.record_dropped_fields(bookkeeping::remove_all(&mut value));
-    draft.set_action(object_body::parse_apply(value, at, leaf));
+    let mut draft = DraftOperation::new(reporter.position(at));
+    reporter.record_dropped_fields(bookkeeping::remove_all(&mut value));
+    draft.set_action(object_body::parse_apply(value, at, reporter));
     drafts.push(draft);
 }
 
@@ -224,10 +226,10 @@ pub(super) fn from_template(
     value: Value,
     stack: &StackOptions,
     beside: ParametersFile,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> DraftOperation {
-    let mut draft = DraftOperation::new(leaf.position(&Pointer::default()));
-    draft.set_action(stack::from_template(value, stack, beside, leaf));
+    let mut draft = DraftOperation::new(reporter.position(&Pointer::default()));
+    draft.set_action(stack::from_template(value, stack, beside, reporter));
     draft.replace = stack.replace;
     draft
 }

@@ -82,7 +82,7 @@ pub(super) fn load(
 fn parse_contents(
     value: Value,
     template: &Value,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> ParametersFile {
     let root = Pointer::default();
     match value {
@@ -90,33 +90,38 @@ fn parse_contents(
             let mut given: Vec<(String, Value, Pointer)> = Vec::new();
             for (index, item) in items.into_iter().enumerate() {
                 let at = root.join(&index.to_string());
-                let Some((name, value)) = parse_parameter(item, &at, leaf) else { continue };
+                let Some((name, value)) = parse_parameter(item, &at, reporter) else { continue };
                 if given.iter().any(|(known, ..)| *known == name) {
-                    leaf.refuse(&at, format!("parameter {name} appears twice"), "keep one of them");
+                    reporter.refuse(
+                        &at,
+                        format!("parameter {name} appears twice"),
+                        "keep one of them",
+                    );
                 }
                 given.push((name, value, at));
             }
-            let parameters = parse_parameters(given, Some(template), leaf);
+            let parameters = parse_parameters(given, Some(template), reporter);
             ParametersFile { parameters, tags: BTreeMap::new() }
         }
         Value::Object(_) => {
-            let Some(mut members) = Members::open(value, &root, &CONFIGURATION_FIELDS, leaf) else {
+            let Some(mut members) = Members::open(value, &root, &CONFIGURATION_FIELDS, reporter)
+            else {
                 return ParametersFile::default();
             };
             if members.has("StackPolicy") {
                 let at = root.join("StackPolicy");
                 let hint =
                     "set it with the `aws` program; what it denies is refused when it is applied";
-                leaf.refuse_member(&at, "a stack policy, which no plan changes", hint);
+                reporter.refuse_member(&at, "a stack policy, which no plan changes", hint);
             }
-            let given = take_entries(&mut members, "Parameters", leaf);
-            let parameters = parse_parameters(given, Some(template), leaf);
-            let given = take_entries(&mut members, "Tags", leaf);
-            ParametersFile { parameters, tags: parse_tags(given, leaf) }
+            let given = take_entries(&mut members, "Parameters", reporter);
+            let parameters = parse_parameters(given, Some(template), reporter);
+            let given = take_entries(&mut members, "Tags", reporter);
+            ParametersFile { parameters, tags: parse_tags(given, reporter) }
         }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {
             let message = format!("{}, where parameters are expected", describe_type(&value));
-            leaf.refuse(
+            reporter.refuse(
                 &root,
                 message,
                 "write `[{\"ParameterKey\": ..., \"ParameterValue\": ...}]`",
@@ -130,15 +135,15 @@ fn parse_contents(
 fn parse_parameter(
     value: Value,
     at: &Pointer,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> Option<(String, Value)> {
     if let Some((name, value)) = value.as_str().and_then(|text| text.split_once('=')) {
         return Some((name.to_owned(), Value::from(value)));
     }
-    let mut members = Members::open(value, at, &PARAMETER_FIELDS, leaf)?;
-    let name = members.text("ParameterKey", leaf).into_option();
+    let mut members = Members::open(value, at, &PARAMETER_FIELDS, reporter)?;
+    let name = members.text("ParameterKey", reporter).into_option();
     let Some(name) = name else {
-        leaf.refuse(at, "a parameter without `ParameterKey`", "write its name there");
+        reporter.refuse(at, "a parameter without `ParameterKey`", "write its name there");
         return None;
     };
     let previous = members.take("UsePreviousValue").is_some_and(|(value, _)| value == true);
@@ -147,11 +152,11 @@ fn parse_parameter(
         None if previous => Some((name, Value::Null)),
         Some(_) => {
             let message = format!("parameter {name} has a value and `UsePreviousValue`");
-            leaf.refuse(at, message, "keep one of them");
+            reporter.refuse(at, message, "keep one of them");
             None
         }
         None => {
-            leaf.refuse(at, format!("parameter {name} has no value"), "write `ParameterValue`");
+            reporter.refuse(at, format!("parameter {name} has no value"), "write `ParameterValue`");
             None
         }
     }

@@ -22,22 +22,22 @@ const OPS: [&str; 6] = ["add", "remove", "replace", "move", "copy", "test"];
 pub(super) fn parse_patch(
     value: Value,
     at: &Pointer,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> Option<(Action, OperationSubject)> {
-    let mut members = Members::open(value, at, &PATCH_FIELDS, leaf)?;
-    let named = members.require("resource", leaf).and_then(|(value, at)| {
-        let mut members = Members::open(value, &at, &object_body::RESOURCE_FIELDS, leaf)?;
-        object_body::parse_resource(&mut members, leaf)
+    let mut members = Members::open(value, at, &PATCH_FIELDS, reporter)?;
+    let named = members.require("resource", reporter).and_then(|(value, at)| {
+        let mut members = Members::open(value, &at, &object_body::RESOURCE_FIELDS, reporter)?;
+        object_body::parse_resource(&mut members, reporter)
     });
     let patch = match (members.take("merge"), members.take("operations")) {
-        (Some((value, at)), None) => parse_merge_patch(value, &at, named.as_ref(), leaf),
-        (None, Some((value, at))) => parse_json_patch(value, &at, named.as_ref(), leaf),
+        (Some((value, at)), None) => parse_merge_patch(value, &at, named.as_ref(), reporter),
+        (None, Some((value, at))) => parse_json_patch(value, &at, named.as_ref(), reporter),
         (Some(_), Some((_, at))) => {
-            leaf.refuse_member(&at, "both `merge` and `operations`", "keep one of them");
+            reporter.refuse_member(&at, "both `merge` and `operations`", "keep one of them");
             None
         }
         (None, None) => {
-            leaf.refuse(at, "neither `merge` nor `operations`", "specify what to change");
+            reporter.refuse(at, "neither `merge` nor `operations`", "specify what to change");
             None
         }
     };
@@ -50,25 +50,25 @@ fn parse_merge_patch(
     value: Value,
     at: &Pointer,
     resource: Option<&ResourceRef>,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> Option<Patch> {
     if !value.is_object() {
-        leaf.expected(at, &value, "a map");
+        reporter.expected(at, &value, "a map");
         return None;
     }
     for pointer in object::server_owned(&value) {
         let whole = pointer.segments().fold(at.clone(), |at, segment| at.join(&segment));
-        object_body::report_server_owned(&whole, &pointer, leaf);
+        object_body::report_server_owned(&whole, &pointer, reporter);
     }
     if let Value::Object(members) = &value {
         for name in members.keys().filter(|name| object::is_items(name)) {
-            report_items_field(&at.join(name), leaf);
+            report_items_field(&at.join(name), reporter);
         }
     }
-    object_body::check_depth(&value, at, leaf);
+    object_body::check_depth(&value, at, reporter);
     match resource {
-        Some(resource) => secret::check_body(&value, resource, at, leaf),
-        None => secret::reject_references(&value, at, leaf),
+        Some(resource) => secret::check_body(&value, resource, at, reporter),
+        None => secret::reject_references(&value, at, reporter),
     }
     Some(Patch::Merge(value))
 }
@@ -77,21 +77,21 @@ fn parse_json_patch(
     value: Value,
     at: &Pointer,
     resource: Option<&ResourceRef>,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> Option<Patch> {
     let Value::Array(items) = &value else {
-        leaf.expected(at, &value, "a list");
+        reporter.expected(at, &value, "a list");
         return None;
     };
     if items.is_empty() {
-        leaf.refuse(at, "no operations", "specify what to change");
+        reporter.refuse(at, "no operations", "specify what to change");
     }
     let secret = resource.is_some_and(ResourceRef::is_secret);
     let mut good = true;
     for (index, item) in items.iter().enumerate() {
-        good &= check_operation(item, &at.join(&index.to_string()), secret, leaf).is_some();
+        good &= check_operation(item, &at.join(&index.to_string()), secret, reporter).is_some();
     }
-    object_body::check_depth(&value, at, leaf);
+    object_body::check_depth(&value, at, reporter);
     good.then_some(Patch::Operations(value))
 }
 
@@ -100,7 +100,7 @@ fn check_operation(
     item: &Value,
     at: &Pointer,
     secret: bool,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> Option<()> {
     let op = item.get("op").and_then(Value::as_str).unwrap_or_default();
     let known: &[&str] = match op {
@@ -112,65 +112,66 @@ fn check_operation(
                 Some(near) => format!("did you mean `{near}`?"),
                 None => format!("one of {}", OPS.join(", ")),
             };
-            leaf.refuse(&at.join("op"), format!("{op:?} is not an RFC 6902 operation"), &hint);
+            reporter.refuse(&at.join("op"), format!("{op:?} is not an RFC 6902 operation"), &hint);
             return None;
         }
     };
-    let mut members = Members::open(item.clone(), at, known, leaf)?;
+    let mut members = Members::open(item.clone(), at, known, reporter)?;
     let _ = members.take("op");
-    let path = parse_pointer(&mut members, "path", leaf)?;
+    let path = parse_pointer(&mut members, "path", reporter)?;
     let place = members.at("path");
     if path.as_str().is_empty() && op != "test" {
         let hint = "`apply` takes a whole object";
-        leaf.refuse(&place, "a patch of the whole object", hint);
+        reporter.refuse(&place, "a patch of the whole object", hint);
     }
     let from = if known.contains(&"from") {
-        Some(parse_pointer(&mut members, "from", leaf)?)
+        Some(parse_pointer(&mut members, "from", reporter)?)
     } else {
         None
     };
-    let value = if known.contains(&"value") { Some(members.require("value", leaf)?) } else { None };
+    let value =
+        if known.contains(&"value") { Some(members.require("value", reporter)?) } else { None };
     if op != "test" {
         if path.segments().next().is_some_and(|first| object::is_items(&first)) {
-            report_items_field(&place, leaf);
+            report_items_field(&place, reporter);
         }
         check_server_owned(
             &path,
             value.as_ref().map(|(value, _)| value),
             from.is_some(),
             &place,
-            leaf,
+            reporter,
         );
     }
     if secret {
-        check_secret_operation(op, &path, from.as_ref(), value.as_ref(), &place, leaf);
+        check_secret_operation(op, &path, from.as_ref(), value.as_ref(), &place, reporter);
     } else if let Some((value, at)) = &value {
-        secret::reject_references(value, at, leaf);
+        secret::reject_references(value, at, reporter);
     }
     Some(())
 }
 
 /// Reports a patch that would make its object look like a list.
-fn report_items_field(at: &Pointer, leaf: &mut DocumentReporter<'_, '_>) {
+fn report_items_field(at: &Pointer, reporter: &mut DocumentReporter<'_, '_>) {
     let message = "a top-level `items` makes tools treat the object as a list";
-    leaf.refuse_member(at, message, "no object has such a member; leave it out");
+    reporter.refuse_member(at, message, "no object has such a member; leave it out");
 }
 
 fn parse_pointer(
     members: &mut Members,
     name: &str,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> Option<Pointer> {
-    let (value, at) = members.require(name, leaf)?;
+    let (value, at) = members.require(name, reporter)?;
     let text = value.as_str().map(str::parse::<Pointer>);
     match text {
         Some(Ok(pointer)) => Some(pointer),
         Some(Err(error)) => {
-            leaf.refuse(&at, error.to_string(), "write it as `/spec/replicas`");
+            reporter.refuse(&at, error.to_string(), "write it as `/spec/replicas`");
             None
         }
         None => {
-            leaf.expected(&at, &value, "a text");
+            reporter.expected(&at, &value, "a text");
             None
         }
     }
@@ -182,7 +183,7 @@ fn check_server_owned(
     value: Option<&Value>,
     whole: bool,
     place: &Pointer,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) {
     for text in object::SERVER_OWNED {
         let Ok(owned) = text.parse::<Pointer>() else { continue };
@@ -190,7 +191,7 @@ fn check_server_owned(
         let brought = beneath
             .is_some_and(|rest| whole || value.is_some_and(|value| value.pointer(rest).is_some()));
         if path.is_within(&owned) || brought {
-            object_body::report_server_owned(place, &owned, leaf);
+            object_body::report_server_owned(place, &owned, reporter);
             return;
         }
     }
@@ -203,7 +204,7 @@ fn check_secret_operation(
     from: Option<&Pointer>,
     value: Option<&(Value, Pointer)>,
     place: &Pointer,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) {
     let segments: Vec<_> = path.segments().collect();
     let inside = |pointer: &Pointer| {
@@ -214,16 +215,16 @@ fn check_secret_operation(
     };
     if from.is_some_and(|from| inside(from) || inside(path)) {
         let hint = "remove it, and add a reference to an entry of countersign.toml";
-        return leaf.refuse(place, "a secret value that is moved or copied", hint);
+        return reporter.refuse(place, "a secret value that is moved or copied", hint);
     }
     let Some((value, at)) = value else { return };
     match segments.as_slice() {
-        _ if !inside(path) => secret::reject_references(value, at, leaf),
+        _ if !inside(path) => secret::reject_references(value, at, reporter),
         _ if op == "test" => {
-            leaf.refuse(at, "a test of a secret value", "leave it out");
+            reporter.refuse(at, "a test of a secret value", "leave it out");
         }
-        [_] => secret::check_data_map(value, at, leaf),
-        [_, _] => secret::require_reference(value, at, leaf),
-        _ => leaf.refuse(place, "a path beneath a secret value", "name the value itself"),
+        [_] => secret::check_data_map(value, at, reporter),
+        [_, _] => secret::require_reference(value, at, reporter),
+        _ => reporter.refuse(place, "a path beneath a secret value", "name the value itself"),
     }
 }

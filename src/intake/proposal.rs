@@ -77,19 +77,19 @@ impl Members {
         value: Value,
         at: &Pointer,
         known: &[&str],
-        leaf: &mut DocumentReporter<'_, '_>,
+        reporter: &mut DocumentReporter<'_, '_>,
     ) -> Option<Self> {
         let Value::Object(map) = value else {
-            leaf.expected(at, &value, "a map");
+            reporter.expected(at, &value, "a map");
             return None;
         };
         for name in map.keys().filter(|name| !known.contains(&name.as_str())) {
-            if leaf.is_full() {
+            if reporter.is_full() {
                 break;
             }
             let shown: String = name.chars().take(60).collect();
             let hint = unknown_key_hint(name, known);
-            leaf.refuse_member(&at.join(name), format!("unknown member {shown:?}"), &hint);
+            reporter.refuse_member(&at.join(name), format!("unknown member {shown:?}"), &hint);
         }
         Some(Self { at: at.clone(), map })
     }
@@ -115,11 +115,11 @@ impl Members {
     pub(super) fn require(
         &mut self,
         name: &str,
-        leaf: &mut DocumentReporter<'_, '_>,
+        reporter: &mut DocumentReporter<'_, '_>,
     ) -> Option<(Value, Pointer)> {
         let found = self.take(name);
         if found.is_none() {
-            leaf.refuse(&self.at, format!("`{name}` is missing"), &format!("write `{name}:`"));
+            reporter.refuse(&self.at, format!("`{name}` is missing"), &format!("write `{name}:`"));
         }
         found
     }
@@ -127,13 +127,13 @@ impl Members {
     pub(super) fn text(
         &mut self,
         name: &str,
-        leaf: &mut DocumentReporter<'_, '_>,
+        reporter: &mut DocumentReporter<'_, '_>,
     ) -> Member<String> {
         match self.take(name) {
             None => Member::Missing,
             Some((Value::String(text), _)) => Member::Given(text),
             Some((value, at)) => {
-                leaf.expected(&at, &value, "a text");
+                reporter.expected(&at, &value, "a text");
                 Member::Invalid
             }
         }
@@ -142,32 +142,36 @@ impl Members {
     pub(super) fn label(
         &mut self,
         name: &str,
-        leaf: &mut DocumentReporter<'_, '_>,
+        reporter: &mut DocumentReporter<'_, '_>,
     ) -> Member<(Label, InputPosition)> {
         let at = self.at(name);
-        match self.text(name, leaf) {
+        match self.text(name, reporter) {
             Member::Missing => Member::Missing,
             Member::Invalid => Member::Invalid,
             Member::Given(text) => match text.parse() {
-                Ok(label) => Member::Given((label, leaf.position(&at))),
+                Ok(label) => Member::Given((label, reporter.position(&at))),
                 Err(error) => {
-                    leaf.refuse(&at, format!("{error}"), "for example `scale-web`");
+                    reporter.refuse(&at, format!("{error}"), "for example `scale-web`");
                     Member::Invalid
                 }
             },
         }
     }
 
-    pub(super) fn consent(&mut self, name: &str, leaf: &mut DocumentReporter<'_, '_>) -> Consent {
+    pub(super) fn consent(
+        &mut self,
+        name: &str,
+        reporter: &mut DocumentReporter<'_, '_>,
+    ) -> Consent {
         let at = self.at(name);
-        match self.text(name, leaf) {
+        match self.text(name, reporter) {
             Member::Missing | Member::Invalid => Consent::default(),
             Member::Given(text) => match text.as_str() {
                 "allowed" => Consent::Allowed,
                 "refused" => Consent::Refused,
                 _ => {
                     let message = format!("{text:?} is neither `allowed` nor `refused`");
-                    leaf.refuse(&at, message, "write one of them");
+                    reporter.refuse(&at, message, "write one of them");
                     Consent::default()
                 }
             },
@@ -273,44 +277,48 @@ pub(super) fn is_proposal(value: &Value) -> bool {
 /// Parses a Proposal into its header and operations.
 pub(super) fn parse_proposal(
     value: Value,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> (Header, Vec<DraftOperation>) {
     let mut header = Header::default();
     let mut drafts = Vec::new();
-    let Some(mut members) = Members::open(value, &Pointer::default(), &PROPOSAL_FIELDS, leaf)
+    let Some(mut members) = Members::open(value, &Pointer::default(), &PROPOSAL_FIELDS, reporter)
     else {
         return (header, drafts);
     };
     for (name, wanted) in [("apiVersion", API_VERSION), ("kind", "Proposal")] {
         let at = members.at(name);
-        match members.require(name, leaf) {
+        match members.require(name, reporter) {
             Some((value, _)) if value == wanted => {}
             Some(_) => {
-                leaf.refuse(&at, format!("`{name}` is not {wanted}"), "no other is supported")
+                reporter.refuse(&at, format!("`{name}` is not {wanted}"), "no other is supported")
             }
             None => {}
         }
     }
-    header.name = members.label("name", leaf);
-    header.environment = members.label("environment", leaf);
-    header.target = members.label("target", leaf);
+    header.name = members.label("name", reporter);
+    header.environment = members.label("environment", reporter);
+    header.target = members.label("target", reporter);
     if let Some((value, at)) = members.take("intent")
-        && let Some(mut intent) = Members::open(value, &at, &INTENT_FIELDS, leaf)
+        && let Some(mut intent) = Members::open(value, &at, &INTENT_FIELDS, reporter)
     {
-        header.intent.request = intent.text("request", leaf).into_option().unwrap_or_default();
-        header.intent.summary = intent.text("summary", leaf).into_option().unwrap_or_default();
+        header.intent.request = intent.text("request", reporter).into_option().unwrap_or_default();
+        header.intent.summary = intent.text("summary", reporter).into_option().unwrap_or_default();
     }
-    match members.require("operations", leaf) {
+    match members.require("operations", reporter) {
         Some((Value::Array(items), at)) => {
             if items.is_empty() {
-                leaf.refuse(&at, "no operations", "add at least one operation");
+                reporter.refuse(&at, "no operations", "add at least one operation");
             }
             for (index, item) in items.into_iter().enumerate() {
-                drafts.push(operation::parse_operation(item, &at.join(&index.to_string()), leaf));
+                drafts.push(operation::parse_operation(
+                    item,
+                    &at.join(&index.to_string()),
+                    reporter,
+                ));
             }
         }
         Some((value, at)) => {
-            leaf.expected(&at, &value, "a list");
+            reporter.expected(&at, &value, "a list");
         }
         None => {}
     }

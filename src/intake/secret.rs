@@ -17,16 +17,16 @@ pub(super) fn check_body(
     value: &Value,
     resource: &ResourceRef,
     at: &Pointer,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) {
-    let Value::Object(map) = value else { return reject_references(value, at, leaf) };
+    let Value::Object(map) = value else { return reject_references(value, at, reporter) };
     let secret = resource.is_secret();
     for (name, value) in map {
         let at = at.join(name);
         if secret && SECRET_DATA_FIELDS.contains(&name.as_str()) {
-            check_data_map(value, &at, leaf);
+            check_data_map(value, &at, reporter);
         } else {
-            reject_references(value, &at, leaf);
+            reject_references(value, &at, reporter);
         }
     }
     // kubectl stores a copy of the whole object here, including its values.
@@ -35,7 +35,7 @@ pub(super) fn check_body(
         let place = ["metadata", "annotations", "kubectl.kubernetes.io/last-applied-configuration"]
             .iter()
             .fold(at.clone(), |at, part| at.join(part));
-        leaf.refuse_member(
+        reporter.refuse_member(
             &place,
             "an annotation that holds the values of a Secret",
             "leave it out",
@@ -44,32 +44,40 @@ pub(super) fn check_body(
 }
 
 /// Checks `data` or `stringData`: every value is a reference, or null.
-pub(super) fn check_data_map(value: &Value, at: &Pointer, leaf: &mut DocumentReporter<'_, '_>) {
+pub(super) fn check_data_map(value: &Value, at: &Pointer, reporter: &mut DocumentReporter<'_, '_>) {
     match value {
         Value::Null => {}
         Value::Object(map) => {
             for (name, value) in map {
-                require_reference(value, &at.join(name), leaf);
+                require_reference(value, &at.join(name), reporter);
             }
         }
         Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) => {
-            leaf.expected(at, value, "a map");
+            reporter.expected(at, value, "a map");
         }
     }
 }
 
 /// Checks one value at a sensitive pointer.
-pub(super) fn require_reference(value: &Value, at: &Pointer, leaf: &mut DocumentReporter<'_, '_>) {
+pub(super) fn require_reference(
+    value: &Value,
+    at: &Pointer,
+    reporter: &mut DocumentReporter<'_, '_>,
+) {
     match reference(value) {
         _ if value.is_null() => {}
         Some(Ok(_)) => {}
-        Some(Err(_)) => leaf.refuse(at, "`$secret` does not name one entry", HINT),
-        None => leaf.refuse(at, "a literal secret value", HINT),
+        Some(Err(_)) => reporter.refuse(at, "`$secret` does not name one entry", HINT),
+        None => reporter.refuse(at, "a literal secret value", HINT),
     }
 }
 
 /// Reports every secret reference in a value that must not contain any.
-pub(super) fn reject_references(value: &Value, at: &Pointer, leaf: &mut DocumentReporter<'_, '_>) {
+pub(super) fn reject_references(
+    value: &Value,
+    at: &Pointer,
+    reporter: &mut DocumentReporter<'_, '_>,
+) {
     if !contains_reference(value) {
         return;
     }
@@ -77,7 +85,7 @@ pub(super) fn reject_references(value: &Value, at: &Pointer, leaf: &mut Document
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
         Value::Array(items) => {
             for (index, item) in items.iter().enumerate() {
-                reject_references(item, &at.join(&index.to_string()), leaf);
+                reject_references(item, &at.join(&index.to_string()), reporter);
             }
         }
         Value::Object(map) => {
@@ -85,9 +93,9 @@ pub(super) fn reject_references(value: &Value, at: &Pointer, leaf: &mut Document
                 let at = at.join(name);
                 if name == SECRET_REF_KEY {
                     let hint = "only values of a Secret and NoEcho parameters take one";
-                    leaf.refuse_member(&at, "`$secret` where no secret belongs", hint);
+                    reporter.refuse_member(&at, "`$secret` where no secret belongs", hint);
                 } else {
-                    reject_references(item, &at, leaf);
+                    reject_references(item, &at, reporter);
                 }
             }
         }
@@ -111,10 +119,10 @@ pub(super) fn parse_parameter(
     value: Value,
     hidden: bool,
     at: &Pointer,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> Option<Value> {
     if hidden {
-        require_reference(&value, at, leaf);
+        require_reference(&value, at, reporter);
         return (value.is_object() || value.is_null()).then_some(value);
     }
     match value {
@@ -125,8 +133,8 @@ pub(super) fn parse_parameter(
             Some(Value::String(number.to_string()))
         }
         Value::Number(_) | Value::Array(_) | Value::Object(_) => {
-            reject_references(&value, at, leaf);
-            leaf.refuse(
+            reject_references(&value, at, reporter);
+            reporter.refuse(
                 at,
                 format!("{}, where a text is expected", describe_type(&value)),
                 "quote it",

@@ -42,20 +42,21 @@ pub struct StackOptions {
 pub(super) fn parse_stack(
     value: Value,
     at: &Pointer,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> Option<(Action, OperationSubject)> {
-    let mut members = Members::open(value, at, &STACK_FIELDS, leaf)?;
-    let name =
-        members.require("name", leaf).and_then(|(value, at)| parse_stack_name(&value, &at, leaf));
-    let capabilities = parse_capabilities(members.take("capabilities"), leaf);
+    let mut members = Members::open(value, at, &STACK_FIELDS, reporter)?;
+    let name = members
+        .require("name", reporter)
+        .and_then(|(value, at)| parse_stack_name(&value, &at, reporter));
+    let capabilities = parse_capabilities(members.take("capabilities"), reporter);
     let expands = capabilities.iter().any(|one| one == unpinned::AUTO_EXPAND);
     let template = members
-        .require("template", leaf)
-        .and_then(|(value, at)| parse_template(value, &at, expands, leaf));
-    let given = take_entries(&mut members, "parameters", leaf);
-    let parameters = parse_parameters(given, template.as_ref(), leaf);
-    let given = take_entries(&mut members, "tags", leaf);
-    let tags = parse_tags(given, leaf);
+        .require("template", reporter)
+        .and_then(|(value, at)| parse_template(value, &at, expands, reporter));
+    let given = take_entries(&mut members, "parameters", reporter);
+    let parameters = parse_parameters(given, template.as_ref(), reporter);
+    let given = take_entries(&mut members, "tags", reporter);
+    let tags = parse_tags(given, reporter);
     build_action(name?, template?, parameters, tags, capabilities)
 }
 
@@ -64,15 +65,15 @@ pub(super) fn from_template(
     value: Value,
     stack: &StackOptions,
     beside: ParametersFile,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> Option<(Action, OperationSubject)> {
     let root = Pointer::default();
     let StackOptions { name, parameters: _, tags, capabilities: acknowledged, replace: _ } = stack;
-    let name = parse_stack_name(&Value::from(name.as_str()), &root, leaf);
+    let name = parse_stack_name(&Value::from(name.as_str()), &root, reporter);
     let expands = acknowledged.iter().any(|one| one == unpinned::AUTO_EXPAND);
-    let template = parse_template(value, &root, expands, leaf)?;
+    let template = parse_template(value, &root, expands, reporter)?;
     let acknowledged = Value::from(acknowledged.clone());
-    let capabilities = parse_capabilities(Some((acknowledged, root)), leaf);
+    let capabilities = parse_capabilities(Some((acknowledged, root)), reporter);
     let tags = beside.tags.into_iter().chain(tags.clone()).collect();
     build_action(name?, template, beside.parameters, tags, capabilities)
 }
@@ -106,32 +107,32 @@ fn parse_template(
     value: Value,
     at: &Pointer,
     expands: bool,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> Option<Value> {
     match value {
         Value::Null => return Some(value),
         Value::Object(_) => {}
         Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) => {
             let message = format!("{}, where a template is expected", describe_type(&value));
-            leaf.refuse(at, message, "write it as a map; null deletes the stack");
+            reporter.refuse(at, message, "write it as a map; null deletes the stack");
             return None;
         }
     }
     let within = |inner: &Pointer| inner.segments().fold(at.clone(), |at, part| at.join(&part));
     let resources = value.get("Resources").and_then(Value::as_object);
     if resources.is_none_or(|all| all.is_empty()) {
-        leaf.refuse(at, "a template without `Resources`", "a stack has at least one resource");
+        reporter.refuse(at, "a template without `Resources`", "a stack has at least one resource");
     }
-    object_body::check_depth(&value, at, leaf);
-    secret::reject_references(&value, at, leaf);
+    object_body::check_depth(&value, at, reporter);
+    secret::reject_references(&value, at, reporter);
     for one in
         unpinned::find_unpinned(&value).into_iter().filter(|one| !(expands && one.is_macro()))
     {
-        leaf.report_unpinned(&within(&one.at), one.what, one.instead);
+        reporter.report_unpinned(&within(&one.at), one.what, one.instead);
     }
-    let plain = leaf.not_secret();
+    let plain = reporter.not_secret();
     for place in Secrets::new(&Value::Null, &value, &plain).in_template(&value) {
-        leaf.refuse(&within(&place), "a literal secret value", &literal_secret_hint(&place));
+        reporter.refuse(&within(&place), "a literal secret value", &literal_secret_hint(&place));
     }
     Some(value)
 }
@@ -159,17 +160,17 @@ fn literal_secret_hint(place: &Pointer) -> String {
 pub(super) fn parse_parameters(
     given: Vec<(String, Value, Pointer)>,
     template: Option<&Value>,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> BTreeMap<String, Value> {
     // An invalid template has already been reported.
     let Some(template) = template else { return BTreeMap::new() };
     if template.is_null() {
         for (name, _, at) in given {
-            leaf.refuse(&at, format!("parameter {name} without a template"), "leave it out");
+            reporter.refuse(&at, format!("parameter {name} without a template"), "leave it out");
         }
         return BTreeMap::new();
     }
-    let plain = leaf.not_secret();
+    let plain = reporter.not_secret();
     let secrets = Secrets::new(&Value::Null, template, &plain);
     let declared = template.get("Parameters").and_then(Value::as_object);
     let mut parameters = BTreeMap::new();
@@ -178,16 +179,16 @@ pub(super) fn parse_parameters(
             let known = declared.into_iter().flat_map(|all| all.keys()).map(String::as_str);
             let hint = nearest(&name, known).map(|near| format!("did you mean `{near}`?"));
             let message = format!("the template declares no parameter {name:?}");
-            leaf.refuse_member(&at, message, &hint.unwrap_or_default());
+            reporter.refuse_member(&at, message, &hint.unwrap_or_default());
             continue;
         }
         let hidden = secrets.parameters().contains(&name);
-        if let Some(value) = secret::parse_parameter(value, hidden, &at, leaf) {
+        if let Some(value) = secret::parse_parameter(value, hidden, &at, reporter) {
             if value.as_str().is_some_and(|text| secrets.looks_secret(&name, text)) {
                 let hint = format!(
                     "mark {name} as `NoEcho: true` and give it as `{{\"$secret\": \"name\"}}`, or list it in `not-secret` of the target in countersign.toml"
                 );
-                leaf.refuse(&at, "a literal secret value", &hint);
+                reporter.refuse(&at, "a literal secret value", &hint);
             }
             parameters.insert(name, value);
         }
@@ -197,7 +198,7 @@ pub(super) fn parse_parameters(
 
 pub(super) fn parse_tags(
     given: Vec<(String, Value, Pointer)>,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> BTreeMap<String, String> {
     let mut tags = BTreeMap::new();
     for (name, value, at) in given {
@@ -206,7 +207,7 @@ pub(super) fn parse_tags(
                 tags.insert(name, text.to_owned());
             }
             None => {
-                leaf.expected(&at, &value, "a text");
+                reporter.expected(&at, &value, "a text");
             }
         }
     }
@@ -217,7 +218,7 @@ pub(super) fn parse_tags(
 fn parse_stack_name(
     value: &Value,
     at: &Pointer,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> Option<String> {
     let name = value.as_str().unwrap_or_default();
     let good = name.starts_with(|c: char| c.is_ascii_alphabetic())
@@ -225,7 +226,7 @@ fn parse_stack_name(
         && name.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'-');
     if !good {
         let hint = "a letter, then letters, digits and -, 128 at most";
-        leaf.refuse(at, format!("{name:?} is not the name of a stack"), hint);
+        reporter.refuse(at, format!("{name:?} is not the name of a stack"), hint);
     }
     good.then(|| name.to_owned())
 }
@@ -233,7 +234,7 @@ fn parse_stack_name(
 pub(super) fn take_entries(
     members: &mut Members,
     name: &str,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> Vec<(String, Value, Pointer)> {
     match members.take(name) {
         None => Vec::new(),
@@ -245,7 +246,7 @@ pub(super) fn take_entries(
             })
             .collect(),
         Some((value, at)) => {
-            leaf.expected(&at, &value, "a map");
+            reporter.expected(&at, &value, "a map");
             Vec::new()
         }
     }
@@ -253,7 +254,7 @@ pub(super) fn take_entries(
 
 fn parse_capabilities(
     given: Option<(Value, Pointer)>,
-    leaf: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_, '_>,
 ) -> Vec<String> {
     let mut found: Vec<String> = Vec::new();
     match given {
@@ -268,11 +269,11 @@ fn parse_capabilities(
                 let near = nearest(text, CAPABILITIES.into_iter()).unwrap_or("CAPABILITY_IAM");
                 let message = format!("{text:?} is not a capability, or appears twice");
                 let hint = format!("did you mean `{near}`?");
-                leaf.refuse(&at.join(&index.to_string()), message, &hint);
+                reporter.refuse(&at.join(&index.to_string()), message, &hint);
             }
         }
         Some((value, at)) => {
-            leaf.expected(&at, &value, "a list");
+            reporter.expected(&at, &value, "a list");
         }
     }
     found

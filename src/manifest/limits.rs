@@ -16,8 +16,8 @@ pub fn depth(value: &Value) -> usize {
     }
 }
 
-/// Estimates the memory used by a value, in bytes. Returns `None` as soon as it exceeds `most`.
-pub fn estimate_size(value: &Value, most: usize) -> Option<usize> {
+/// Estimates the memory used by a value, in bytes. Returns `None` as soon as it exceeds `limit`.
+pub fn estimate_size(value: &Value, limit: usize) -> Option<usize> {
     fn subtract_size(value: &Value, left: usize) -> Option<usize> {
         let left = left.checked_sub(size_of::<Value>())?;
         match value {
@@ -31,5 +31,5 @@ pub fn estimate_size(value: &Value, most: usize) -> Option<usize> {
             }),
         }
     }
-    subtract_size(value, most).map(|left| most - left)
+    subtract_size(value, limit).map(|left| limit - left)
 }

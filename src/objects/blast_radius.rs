@@ -25,8 +25,8 @@ pub const MAX_DEPTH: usize = 8;
 pub const MAX_DEPENDENTS: usize = 1_000;
 
 /// Whether a change deletes its object, including as part of a replacement.
-pub(crate) fn deletes_object(case: &ChangeView<'_>) -> bool {
-    case.actions.contains(&Step::Delete)
+pub(crate) fn deletes_object(change: &ChangeView<'_>) -> bool {
+    change.actions.contains(&Step::Delete)
 }
 
 /// Whether a deletion cascades to the dependent of an edge, such as the contents of a namespace,

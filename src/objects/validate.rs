@@ -94,16 +94,16 @@ impl<'s> ValidatedChange<'s> {
     /// Creates a change that matches its operation and has no further derived fields.
     pub(crate) fn new(
         operation: &Operation,
-        seen: &'s ObservedChange,
+        observed: &'s ObservedChange,
         difference: Arc<ObjectDiff<'s>>,
         actions: Vec<Step>,
     ) -> Self {
         Self {
-            observed: seen,
+            observed,
             difference,
-            id: seen.resource.id(),
+            id: observed.resource.id(),
             actions,
-            preview: seen.preview.clone(),
+            preview: observed.preview.clone(),
             replace_paths: Vec::new(),
             without_effect: Vec::new(),
             sensitive: Vec::new(),
@@ -183,13 +183,13 @@ pub(crate) fn validate_pairs<'s>(
 /// Checks that the change, its object body and its operation all refer to the same object.
 fn ensure_same_object(
     operation: &Operation,
-    seen: &ObservedChange,
+    observed: &ObservedChange,
     default: Option<&Label>,
 ) -> Result<(), DeriveError> {
-    let object = if seen.after.is_null() { &seen.before } else { &seen.after };
-    let is_it = |named: &ResourceRef| object::is_same(named, &seen.resource, default);
+    let object = if observed.after.is_null() { &observed.before } else { &observed.after };
+    let is_it = |named: &ResourceRef| object::is_same(named, &observed.resource, default);
     let named = ResourceRef::from_object(object).filter(is_it);
-    if named.is_none_or(|named| named.api_version != seen.resource.api_version) {
+    if named.is_none_or(|named| named.api_version != observed.resource.api_version) {
         return Err(mismatch_error(operation, "`resource` does not name the object that changes"));
     }
     match operation.action.resource().as_ref().is_some_and(is_it) {

@@ -190,13 +190,13 @@ impl Runner<'_> {
     }
 }
 
-/// Reads up to `most` bytes on a new thread.
-fn spawn_reader(pipe: Option<impl Read + Send + 'static>, most: u64) -> JoinHandle<Vec<u8>> {
+/// Reads up to `limit` bytes on a new thread.
+fn spawn_reader(pipe: Option<impl Read + Send + 'static>, limit: u64) -> JoinHandle<Vec<u8>> {
     std::thread::spawn(move || {
         let mut bytes = Vec::new();
         if let Some(pipe) = pipe {
             // After a read error, the partial output is enough.
-            let _broken = pipe.take(most).read_to_end(&mut bytes);
+            let _broken = pipe.take(limit).read_to_end(&mut bytes);
         }
         bytes
     })

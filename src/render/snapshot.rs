@@ -30,23 +30,23 @@ fn is_build_file(path: &str) -> bool {
 }
 
 impl<'r> Snapshot<'r> {
-    /// Opens a commit or tree. Each read is limited to `most` bytes.
+    /// Opens a commit or tree. Each read is limited to `limit` bytes.
     ///
     /// # Errors
     /// [`RenderError`].
     pub fn new(
         repository: &'r Repository,
         tree: &ObjectId,
-        most: u64,
+        limit: u64,
     ) -> Result<Self, RenderError> {
         let entries: BTreeMap<String, TreeEntry> =
             repository.tree(tree, None)?.into_iter().map(|one| (one.path.clone(), one)).collect();
         let at_once = |one: &&TreeEntry| one.kind == EntryKind::Symlink || is_build_file(&one.path);
         let wanted: Vec<&TreeEntry> = entries.values().filter(at_once).collect();
         let ids: Vec<ObjectId> = wanted.iter().map(|one| one.id.clone()).collect();
-        let bytes = repository.blobs(&ids, most)?.into_iter().map(Option::unwrap_or_default);
+        let bytes = repository.blobs(&ids, limit)?.into_iter().map(Option::unwrap_or_default);
         let known = wanted.iter().map(|one| one.path.clone()).zip(bytes).collect();
-        Ok(Self { repository, entries, preloaded: known, max_bytes: most })
+        Ok(Self { repository, entries, preloaded: known, max_bytes: limit })
     }
 
     /// Whether a file exists at or under `path`. Does not follow symlinks.

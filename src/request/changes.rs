@@ -225,12 +225,12 @@ fn deployable_outside_targets(
 fn find_manifests(
     files: Vec<(String, Entry)>,
     repository: &Repository,
-    most: u64,
+    limit: u64,
 ) -> Result<Vec<String>, RequestError> {
     let named = files.into_iter().filter(|(path, _)| object::is_manifest_name(path));
     let (paths, ids): (Vec<String>, Vec<ObjectId>) =
         named.filter_map(|(path, entry)| Some((path, entry.id?))).unzip();
-    let texts = repository.blobs(&ids, most)?;
+    let texts = repository.blobs(&ids, limit)?;
     let found = paths.into_iter().zip(texts);
     let found = found.filter(|(_, text)| text.as_deref().is_none_or(may_contain_objects));
     Ok(found.map(|(path, _)| path).collect())

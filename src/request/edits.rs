@@ -51,11 +51,11 @@ impl WorkTree {
     ///
     /// # Errors
     /// [`RequestError`].
-    pub fn discover(project: &Path, surroundings: &GitEnvironment) -> Result<Self, RequestError> {
-        let within = WorkTreeLocation::discover(project, surroundings)?;
+    pub fn discover(project: &Path, environment: &GitEnvironment) -> Result<Self, RequestError> {
+        let within = WorkTreeLocation::discover(project, environment)?;
         let WorkTreeLocation { top, prefix } =
             within.ok_or_else(|| RequestError::NoCheckout(project.to_owned()))?;
-        let repository = Repository::open(&top, surroundings.clone())?;
+        let repository = Repository::open(&top, environment.clone())?;
         Ok(Self { repository, project: project.to_owned(), top, prefix })
     }
 
@@ -184,13 +184,13 @@ fn is_stray(path: &str) -> bool {
     object::is_manifest_name(name) && !own && path != "trust.json"
 }
 
-fn saturating_u64(most: usize) -> u64 {
-    u64::try_from(most).unwrap_or(u64::MAX)
+fn saturating_u64(limit: usize) -> u64 {
+    u64::try_from(limit).unwrap_or(u64::MAX)
 }
 
-fn read_if_exists(root: &Folder, path: &str, most: u64) -> Result<Option<Vec<u8>>, FileError> {
+fn read_if_exists(root: &Folder, path: &str, limit: u64) -> Result<Option<Vec<u8>>, FileError> {
     let (above, name) = path.rsplit_once('/').unwrap_or(("", path));
-    match root.folder(above).and_then(|folder| folder.read_if_exists(name, most)) {
+    match root.folder(above).and_then(|folder| folder.read_if_exists(name, limit)) {
         Err(error) if error.is_absent() => Ok(None),
         read => read,
     }

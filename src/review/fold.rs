@@ -113,10 +113,10 @@ fn count_fitting<T>(things: &[T], room: usize, size: impl Fn(&T) -> usize) -> us
     things.iter().take_while(fits).count()
 }
 
-/// Lists up to `most` objects by kind, sanitized: `ConfigMap shop/a, shop/b; Secret shop/c`.
-pub(super) fn list_objects(ids: &[&ResourceId], most: usize) -> String {
+/// Lists up to `limit` objects by kind, sanitized: `ConfigMap shop/a, shop/b; Secret shop/c`.
+pub(super) fn list_objects(ids: &[&ResourceId], limit: usize) -> String {
     let mut kinds: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for id in ids.iter().take(most) {
+    for id in ids.iter().take(limit) {
         let text = plain(&[Span::Object((*id).clone())], Detail::Folded);
         let (kind, name) = text.split_once(' ').unwrap_or((&text, ""));
         kinds.entry(kind.to_owned()).or_default().push(name.to_owned());
@@ -124,7 +124,7 @@ pub(super) fn list_objects(ids: &[&ResourceId], most: usize) -> String {
     let kinds: Vec<String> =
         kinds.into_iter().map(|(kind, names)| format!("{kind} {}", names.join(", "))).collect();
     let listed = kinds.join("; ");
-    match (ids.len().saturating_sub(most), listed.is_empty()) {
+    match (ids.len().saturating_sub(limit), listed.is_empty()) {
         (0, _) => listed,
         (more, true) => format!("{more} objects"),
         (more, false) => format!("{listed}; and {more} more"),

@@ -64,7 +64,7 @@ pub fn receipts(entries: &[Entry<'_>], rejections: &[DecisionReason], style: Sty
     sheet.finish()
 }
 
-fn receipt(sheet: &mut TerminalWriter, entry: &Entry<'_>) {
+fn receipt(writer: &mut TerminalWriter, entry: &Entry<'_>) {
     let Entry { name, plan, receipt, link, reasons } = entry;
     let Receipt {
         principal,
@@ -97,9 +97,9 @@ fn receipt(sheet: &mut TerminalWriter, entry: &Entry<'_>) {
     let name: Line = if name.is_empty() { Vec::new() } else { vec![Span::name(*name)] };
     let lead = format!("{started_at}  {word}");
     let at = if name.is_empty() { "" } else { "   " };
-    let name = sheet.plain(&name);
+    let name = writer.plain(&name);
     let text = format!("{rest}{at}{name}   env {environment}, target {target}");
-    sheet.hanging(0, tone, &lead, &text, 4);
+    writer.hanging(0, tone, &lead, &text, 4);
     let seconds = finished_at.seconds_since(*started_at);
     let counts: Vec<String> = [Fate::Written, Fate::AlreadyWritten, Fate::NotWritten, Fate::Failed]
         .into_iter()
@@ -113,23 +113,23 @@ fn receipt(sheet: &mut TerminalWriter, entry: &Entry<'_>) {
     let spent = labels::count(approvals.len() as u64, "approval");
     let told =
         format!("{counts} in {seconds} s by {principal}; {spent} spent; apply id {apply_id}");
-    sheet.hanging(4, Tone::Plain, "", &told, 2);
+    writer.hanging(4, Tone::Plain, "", &told, 2);
     for reason in reasons {
-        sheet.sentence(4, &approvals::reason_line(reason), 2);
+        writer.sentence(4, &approvals::reason_line(reason), 2);
     }
     if !reason.is_empty() {
-        sheet.sentence(4, &[Span::text("Reason: "), Span::prose(reason)], 2);
+        writer.sentence(4, &[Span::text("Reason: "), Span::prose(reason)], 2);
     }
     for ReceiptItem { item, fate, digest: _, because } in items {
         let done = matches!(fate, Fate::Written | Fate::AlreadyWritten);
-        if done && because.is_empty() && !sheet.reasons() {
+        if done && because.is_empty() && !writer.reasons() {
             continue;
         }
         let tone = if done { Tone::Plain } else { Tone::Bad };
         let item = Untrusted::value(object::display_item(item)).to_string();
-        sheet.hanging(4, tone, &format!("{:<16}", labels::item_outcome(*fate)), &item, 2);
+        writer.hanging(4, tone, &format!("{:<16}", labels::item_outcome(*fate)), &item, 2);
         if !because.is_empty() {
-            sheet.quoted(6, &Untrusted::prose(because).to_string());
+            writer.quoted(6, &Untrusted::prose(because).to_string());
         }
     }
     for (name, value) in outputs {
@@ -139,11 +139,11 @@ fn receipt(sheet: &mut TerminalWriter, entry: &Entry<'_>) {
             Span::text(" = "),
             Span::prose(value),
         ];
-        sheet.sentence(4, &line, 2);
+        writer.sentence(4, &line, 2);
     }
     if let ChainLink::Broken(why) = link {
         let why = Untrusted::prose(why).to_string();
-        sheet.prefixed(4, Tone::Critical, "CHAIN BROKEN: ", "  | ", &why);
+        writer.prefixed(4, Tone::Critical, "CHAIN BROKEN: ", "  | ", &why);
     }
-    sheet.line(&format!("    sha256 {plan}"));
+    writer.line(&format!("    sha256 {plan}"));
 }

@@ -123,66 +123,66 @@ fn section(out: &mut MarkdownWriter, page: &Page<'_>, room: usize) {
 }
 
 /// What the plan is, the verdict, who has to approve, and what comes next.
-fn summary(of: &MarkdownWriter, shown: &PageContent) -> MarkdownWriter {
-    let mut part = of.new_section();
-    let StatusSummary { status_lines: standing, next, .. } = &shown.brief;
-    for line in shown.overview.iter().chain(standing) {
-        part.line(&format!("- {}", of.span(line)));
+fn summary(writer: &MarkdownWriter, content: &PageContent) -> MarkdownWriter {
+    let mut part = writer.new_section();
+    let StatusSummary { status_lines: standing, next, .. } = &content.brief;
+    for line in content.overview.iter().chain(standing) {
+        part.line(&format!("- {}", writer.span(line)));
     }
     if let Some(next) = next {
-        part.line(&format!("- **Next:** {}", of.span(next)));
+        part.line(&format!("- **Next:** {}", writer.span(next)));
     }
     part
 }
 
-fn findings(of: &MarkdownWriter, shown: &PageContent) -> MarkdownWriter {
-    let mut part = of.new_section();
-    for said in &shown.findings {
-        part.line(&format!("- {}", format_finding(of, said)));
+fn findings(writer: &MarkdownWriter, content: &PageContent) -> MarkdownWriter {
+    let mut part = writer.new_section();
+    for said in &content.findings {
+        part.line(&format!("- {}", format_finding(writer, said)));
     }
     part
 }
 
-fn remarks(of: &MarkdownWriter, shown: &PageContent) -> MarkdownWriter {
-    let mut part = of.new_section();
-    for line in &shown.remarks {
-        part.line(&format!("- {}", of.span(line)));
+fn remarks(writer: &MarkdownWriter, content: &PageContent) -> MarkdownWriter {
+    let mut part = writer.new_section();
+    for line in &content.remarks {
+        part.line(&format!("- {}", writer.span(line)));
     }
     part
 }
 
 /// Quotes, the requester, and information that is not part of the plan.
-fn footer(of: &MarkdownWriter, shown: &PageContent) -> MarkdownWriter {
-    let mut part = of.new_section();
-    for said in &shown.quotes {
-        part.line(&quote(of, said));
+fn footer(writer: &MarkdownWriter, content: &PageContent) -> MarkdownWriter {
+    let mut part = writer.new_section();
+    for said in &content.quotes {
+        part.line(&quote(writer, said));
         part.line("");
     }
-    part.line(&of.span(&shown.attribution));
-    if !shown.brief.extra_lines.is_empty() {
+    part.line(&writer.span(&content.attribution));
+    if !content.brief.extra_lines.is_empty() {
         part.line("");
         part.line("Additional information (not part of the plan):");
         part.line("");
-        for line in &shown.brief.extra_lines {
-            part.line(&format!("- {}", of.span(line)));
+        for line in &content.brief.extra_lines {
+            part.line(&format!("- {}", writer.span(line)));
         }
     }
     part
 }
 
-fn format_finding(of: &MarkdownWriter, said: &FindingView) -> String {
+fn format_finding(writer: &MarkdownWriter, said: &FindingView) -> String {
     let FindingView { word, rule, message, shared_by: ids } = said;
-    let mut line = format!("**{word}** {}", of.span(rule));
+    let mut line = format!("**{word}** {}", writer.span(rule));
     if !message.is_empty() {
-        line.push_str(&format!(": {}", of.span(message)));
+        line.push_str(&format!(": {}", writer.span(message)));
     }
     line + &format_shared_by(ids)
 }
 
-fn quote(of: &MarkdownWriter, quote: &Quote) -> String {
+fn quote(writer: &MarkdownWriter, quote: &Quote) -> String {
     let Quote { by, lines, more, of: ids } = quote;
     let lines: Vec<String> =
-        lines.iter().map(|line| of.span(&[Span::Untrusted(line.clone())])).collect();
+        lines.iter().map(|line| writer.span(&[Span::Untrusted(line.clone())])).collect();
     let mut line = format!("{by}: {}", lines.join(" / "));
     if *more > 0 {
         line.push_str(&format!(" and {}", labels::count(*more as u64, "more line")));

@@ -127,23 +127,23 @@ pub fn verdict(place: &str, verdict: &Verdict, style: Style) -> String {
     sheet.finish()
 }
 
-fn title(sheet: &mut TerminalWriter, brief: &StatusSummary) {
+fn title(writer: &mut TerminalWriter, brief: &StatusSummary) {
     let StatusSummary { name, environment, states, .. } = brief;
     let words: Vec<&str> = states.iter().map(|state| state.word()).collect();
     let painted: Vec<String> =
-        states.iter().map(|state| sheet.paint(state_tone(*state), state.word())).collect();
+        states.iter().map(|state| writer.paint(state_tone(*state), state.word())).collect();
     let title = format!("PLAN {name}   env {environment}");
-    sheet.justified(&title, &words.join("   "), &painted.join("   "));
+    writer.justified(&title, &words.join("   "), &painted.join("   "));
 }
 
 /// Findings about the whole plan or shared by many changes.
-fn findings(sheet: &TerminalWriter, shown: &PageContent) -> TerminalWriter {
-    let mut part = sheet.new_section();
-    let most = if sheet.detail() == Detail::Full { usize::MAX } else { MAX_FINDINGS };
-    for said in shown.findings.iter().take(most) {
+fn findings(writer: &TerminalWriter, content: &PageContent) -> TerminalWriter {
+    let mut part = writer.new_section();
+    let most = if writer.detail() == Detail::Full { usize::MAX } else { MAX_FINDINGS };
+    for said in content.findings.iter().take(most) {
         write_finding(&mut part, 0, said);
     }
-    if let more @ 1.. = shown.findings.len().saturating_sub(most) {
+    if let more @ 1.. = content.findings.len().saturating_sub(most) {
         part.text(
             0,
             Tone::Plain,
@@ -155,25 +155,25 @@ fn findings(sheet: &TerminalWriter, shown: &PageContent) -> TerminalWriter {
 }
 
 /// Notes about the whole plan.
-fn remarks(sheet: &TerminalWriter, shown: &PageContent) -> TerminalWriter {
-    let mut part = sheet.new_section();
-    for line in &shown.remarks {
+fn remarks(writer: &TerminalWriter, content: &PageContent) -> TerminalWriter {
+    let mut part = writer.new_section();
+    for line in &content.remarks {
         part.sentence(0, line, 2);
     }
     part
 }
 
 /// Quotes, the requester, and information that is not part of the plan.
-fn footer(sheet: &TerminalWriter, shown: &PageContent) -> TerminalWriter {
-    let mut part = sheet.new_section();
-    for said in &shown.quotes {
+fn footer(writer: &TerminalWriter, content: &PageContent) -> TerminalWriter {
+    let mut part = writer.new_section();
+    for said in &content.quotes {
         quote(&mut part, 0, said);
     }
-    part.sentence(0, &shown.attribution, 2);
-    if !shown.brief.extra_lines.is_empty() {
+    part.sentence(0, &content.attribution, 2);
+    if !content.brief.extra_lines.is_empty() {
         part.blank_line();
         part.line("Additional information (not part of the plan):");
-        for line in &shown.brief.extra_lines {
+        for line in &content.brief.extra_lines {
             part.sentence(2, line, 2);
         }
     }
@@ -182,7 +182,7 @@ fn footer(sheet: &TerminalWriter, shown: &PageContent) -> TerminalWriter {
 
 /// What is folded, and how to see it.
 fn write_fold_notice(
-    sheet: &mut TerminalWriter,
+    writer: &mut TerminalWriter,
     (named, folded): (usize, usize),
     place: Option<&str>,
 ) {
@@ -199,48 +199,48 @@ fn write_fold_notice(
         parts.push("long lines show only the changed parts".to_owned());
     }
     let command = format!("countersign review {} --full", place.unwrap_or("PLAN"));
-    sheet.text(0, Tone::Plain, "", &format!("Folded: {}.", parts.join(", ")));
-    sheet.sentence(0, &[Span::Command(command), Span::text(" shows everything.")], 2);
+    writer.text(0, Tone::Plain, "", &format!("Folded: {}.", parts.join(", ")));
+    writer.sentence(0, &[Span::Command(command), Span::text(" shows everything.")], 2);
 }
 
-fn write_finding(sheet: &mut TerminalWriter, indent: usize, said: &FindingView) {
+fn write_finding(writer: &mut TerminalWriter, indent: usize, said: &FindingView) {
     let FindingView { word, rule, message, shared_by: of } = said;
     let tone = if *word == "DENY" { Tone::Critical } else { Tone::Warning };
-    sheet.hanging(indent, tone, &format!("{word} "), &sheet.plain(rule), 5);
+    writer.hanging(indent, tone, &format!("{word} "), &writer.plain(rule), 5);
     for span in message {
-        sheet.quoted(indent + 5, &span.sanitized(sheet.detail()).text);
+        writer.quoted(indent + 5, &span.sanitized(writer.detail()).text);
     }
-    write_shared_by(sheet, indent + 5, of);
+    write_shared_by(writer, indent + 5, of);
 }
 
 /// Lists the changes that share a finding or quote.
-fn write_shared_by(sheet: &mut TerminalWriter, indent: usize, of: &[ResourceId]) {
+fn write_shared_by(writer: &mut TerminalWriter, indent: usize, of: &[ResourceId]) {
     if !of.is_empty() {
         let ids: Vec<_> = of.iter().collect();
         let told = format!("For {} changes: {}", ids.len(), list_objects(&ids, MAX_NAMES));
-        sheet.hanging(indent, Tone::Plain, "", &told, 2);
+        writer.hanging(indent, Tone::Plain, "", &told, 2);
     }
 }
 
-fn quote(sheet: &mut TerminalWriter, indent: usize, quote: &Quote) {
+fn quote(writer: &mut TerminalWriter, indent: usize, quote: &Quote) {
     let Quote { by, lines, more, of } = quote;
     match lines.as_slice() {
         [line] => {
             let line = [Span::text(format!("{by}: ")), Span::Untrusted(line.clone())];
-            sheet.sentence(indent, &line, 2);
+            writer.sentence(indent, &line, 2);
         }
         lines => {
-            sheet.hanging(indent, Tone::Plain, "", &format!("{by}:"), 2);
+            writer.hanging(indent, Tone::Plain, "", &format!("{by}:"), 2);
             for line in lines {
-                sheet.quoted(indent + 2, &line.sanitized(sheet.detail()).text);
+                writer.quoted(indent + 2, &line.sanitized(writer.detail()).text);
             }
         }
     }
     if *more > 0 {
         let more = labels::count(*more as u64, "more line");
-        sheet.text(indent + 2, Tone::Plain, "", &format!("and {more}"));
+        writer.text(indent + 2, Tone::Plain, "", &format!("and {more}"));
     }
-    write_shared_by(sheet, indent + 2, of);
+    write_shared_by(writer, indent + 2, of);
 }
 
 fn class_tone(class: Class) -> Tone {

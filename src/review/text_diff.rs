@@ -90,16 +90,16 @@ pub(super) fn diff_files(files: &[FileChange]) -> DiffSet {
     DiffSet { files: shown.collect(), more }
 }
 
-/// Keeps the first `most` items by priority, and returns how many were dropped.
+/// Keeps the first `limit` items by priority, and returns how many were dropped.
 fn select_top<T, K: Ord>(
     mut all: Vec<T>,
-    most: usize,
+    limit: usize,
     matters: impl Fn(&T) -> K,
 ) -> (Vec<T>, usize) {
-    let more = all.len().saturating_sub(most);
+    let more = all.len().saturating_sub(limit);
     if more > 0 {
         all.sort_by_cached_key(|item| matters(item));
-        all.truncate(most);
+        all.truncate(limit);
     }
     (all, more)
 }

@@ -88,12 +88,12 @@ impl TerminalWriter {
         self.out.lines().count()
     }
 
-    /// Truncates to `most` lines, ending with an ellipsis.
-    pub(super) fn clip(&mut self, most: usize) {
-        if self.rows() <= most {
+    /// Truncates to `limit` lines, ending with an ellipsis.
+    pub(super) fn clip(&mut self, limit: usize) {
+        if self.rows() <= limit {
             return;
         }
-        let mut kept: Vec<String> = self.out.lines().take(most).map(str::to_owned).collect();
+        let mut kept: Vec<String> = self.out.lines().take(limit).map(str::to_owned).collect();
         if let Some(last) = kept.last_mut() {
             *last = clipped(last, self.width().saturating_sub(2)).trim_end_matches('…').to_owned();
         }

@@ -222,10 +222,10 @@ fn show_form_error(
     plan: &Label,
     fields: &Fields,
     wish: FormKind,
-    fault: &WorkflowError,
+    error: &WorkflowError,
 ) -> Result<Reply, WorkflowError> {
-    let fault = frame::render_error(fault, &command(wish, plan));
-    let reply = render_form(server, plan, fields, wish, fault)?;
+    let error = frame::render_error(error, &command(wish, plan));
+    let reply = render_form(server, plan, fields, wish, error)?;
     Ok(Reply { status: StatusCode::UNPROCESSABLE_ENTITY, ..reply })
 }
 

@@ -162,15 +162,15 @@ fn load_for_review<'t>(
 /// Fails if the plan differs from the one that the person reviewed.
 fn ensure_unchanged_since_review(
     shown: Option<Digest>,
-    desk: &PlanUnderReview<'_>,
+    reviewed: &PlanUnderReview<'_>,
 ) -> Result<(), WorkflowError> {
-    let digest = desk.examined.plan().digest();
+    let digest = reviewed.examined.plan().digest();
     match shown {
         Some(shown) if shown != digest => Err(WorkflowError::new(
             Code::ApprovalInvalid,
             format!(
                 "{} has changed since you read it: nothing was signed",
-                desk.folder.display_path
+                reviewed.folder.display_path
             ),
         )
         .because(format!("you read {shown}"))
@@ -181,19 +181,19 @@ fn ensure_unchanged_since_review(
 }
 
 /// Returns an error if the target's files changed after planning.
-fn drift_error(desk: &PlanUnderReview<'_>, session: &mut Session<'_>) -> Option<WorkflowError> {
-    let stale = drift::check_files(&desk.examined, desk.begun, desk.trusted, session)?;
-    Some(WorkflowError::from_refusal(&stale, &desk.folder.display_path))
+fn drift_error(reviewed: &PlanUnderReview<'_>, session: &mut Session<'_>) -> Option<WorkflowError> {
+    let stale = drift::check_files(&reviewed.examined, reviewed.begun, reviewed.trusted, session)?;
+    Some(WorkflowError::from_refusal(&stale, &reviewed.folder.display_path))
 }
 
 /// Builds the statement to sign.
 fn build_approval(
     args: &ApproveRequest,
-    desk: &PlanUnderReview<'_>,
+    reviewed: &PlanUnderReview<'_>,
     person: &Person,
     session: &Session<'_>,
 ) -> Result<Approval, WorkflowError> {
-    let hours = desk.trusted.root.approval_max_hours();
+    let hours = reviewed.trusted.root.approval_max_hours();
     let most = i64::from(hours).saturating_mul(3_600);
     if args.expires_in > most {
         return Err(WorkflowError::new(
@@ -209,22 +209,22 @@ fn build_approval(
         principal: person.principal.clone(),
         approved_at: now,
         expires_at: now.plus_seconds(args.expires_in),
-        policy_digest: desk.trusted.bundle.digest(),
-        trust_version: desk.trusted.root.version().to_string(),
+        policy_digest: reviewed.trusted.bundle.digest(),
+        trust_version: reviewed.trusted.root.version().to_string(),
         renderer: review::RENDERER.to_owned(),
         reason: args.reason.clone(),
-        withdraws: future_dated_decisions(desk, person, Decision::Reject, now),
+        withdraws: future_dated_decisions(reviewed, person, Decision::Reject, now),
     })
 }
 
 /// Finds this person's `said` decisions that are dated after `now` because of clock skew.
 fn future_dated_decisions(
-    desk: &PlanUnderReview<'_>,
+    reviewed: &PlanUnderReview<'_>,
     person: &Person,
     said: Decision,
     now: Instant,
 ) -> Vec<ApprovalId> {
-    let statements = desk.examined.approvals().iter().filter_map(|weighed| weighed.statement());
+    let statements = reviewed.examined.approvals().iter().filter_map(|weighed| weighed.statement());
     let own = statements.filter(|one| one.principal == person.principal && one.decision == said);
     own.filter(|one| one.approved_at > now).map(|one| one.approval_id.clone()).collect()
 }
@@ -264,18 +264,19 @@ pub fn reject(
 }
 
 /// Fails if the plan is refused for a reason that an approval cannot fix.
-fn ensure_approvable(desk: &PlanUnderReview<'_>) -> Result<(), WorkflowError> {
+fn ensure_approvable(reviewed: &PlanUnderReview<'_>) -> Result<(), WorkflowError> {
     let approvals_mend = |refusal: &&Refusal| {
         matches!(
             refusal,
             Refusal::BelowQuorum(_) | Refusal::BadApproval { .. } | Refusal::Rejected(_)
         )
     };
-    let mut against = desk.examined.refusals().iter().filter(|refusal| !approvals_mend(refusal));
+    let mut against =
+        reviewed.examined.refusals().iter().filter(|refusal| !approvals_mend(refusal));
     let Some(first) = against.next() else {
         return Ok(());
     };
-    let mut fault = WorkflowError::from_refusal(first, &desk.folder.display_path);
+    let mut fault = WorkflowError::from_refusal(first, &reviewed.folder.display_path);
     for other in against {
         fault = fault.because(format!("also: {other} [{}]", other.code().name()));
     }
@@ -285,18 +286,21 @@ fn ensure_approvable(desk: &PlanUnderReview<'_>) -> Result<(), WorkflowError> {
 /// Fails if the approval would neither count towards the quorum nor withdraw a rejection. Such a
 /// signature would be misleading.
 fn ensure_approval_counts(
-    desk: &PlanUnderReview<'_>,
+    reviewed: &PlanUnderReview<'_>,
     approval: &Approval,
 ) -> Result<(), WorkflowError> {
-    let standing = desk.examined.count_with(desk.trusted, approval);
+    let standing = reviewed.examined.count_with(reviewed.trusted, approval);
     let standing = standing.map_err(|error| {
-        WorkflowError::from_refusal(&Refusal::Quorum(Box::new(error)), &desk.folder.display_path)
+        WorkflowError::from_refusal(
+            &Refusal::Quorum(Box::new(error)),
+            &reviewed.folder.display_path,
+        )
     })?;
     if standing.counted.iter().any(|counted| counted.principal == approval.principal) {
         return Ok(());
     }
     let who = &approval.principal;
-    let before = desk.examined.quorum();
+    let before = reviewed.examined.quorum();
     if before.is_some_and(|before| before.rejected.contains(who))
         && !standing.rejected.contains(who)
     {
@@ -323,7 +327,7 @@ fn ensure_approval_counts(
 
 /// Signs a decision or prepares it for signing. Suggests a next step unless it will be `pushed`.
 fn sign(
-    desk: &PlanUnderReview<'_>,
+    reviewed: &PlanUnderReview<'_>,
     person: &Person,
     approval: Approval,
     (prepare, pushed): (bool, bool),
@@ -331,14 +335,14 @@ fn sign(
 ) -> Result<SignedDecision, WorkflowError> {
     let (decision, id, expires) =
         (approval.decision, approval.approval_id.clone(), approval.expires_at);
-    let plan = desk.examined.plan().digest();
+    let plan = reviewed.examined.plan().digest();
     let statement = Statement { plan, predicate: approval };
     let bytes =
         statement.to_bytes().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
     let name = file_name(person, &id);
     let (file, sign, next) = match (&person.signer, prepare) {
         (_, true) => {
-            let written = desk.folder.add_file("approvals", &format!("{name}.json"), &bytes)?;
+            let written = reviewed.folder.add_file("approvals", &format!("{name}.json"), &bytes)?;
             let shown = review::shell_quote(&written);
             let command = format!("ssh-keygen -Y sign -n {} -f KEY {shown}", sshsig::NAMESPACE);
             (written, Some(command), String::new())
@@ -352,17 +356,21 @@ fn sign(
                 security_key::sign(&bytes, key, handle, &session.environment).map_err(|error| {
                     WorkflowError::from_error(Code::Error, &error).hint(error.hint())
                 })?;
-            let written = desk.folder.add_file("approvals", &format!("{name}.json"), &bytes)?;
-            desk.folder.add_file("approvals", &format!("{name}.json.sig"), signature.as_bytes())?;
-            let next = if pushed { String::new() } else { next_step(desk, person, decision) };
+            let written = reviewed.folder.add_file("approvals", &format!("{name}.json"), &bytes)?;
+            reviewed.folder.add_file(
+                "approvals",
+                &format!("{name}.json.sig"),
+                signature.as_bytes(),
+            )?;
+            let next = if pushed { String::new() } else { next_step(reviewed, person, decision) };
             (written, None, next)
         }
         (Some(PersonSigner::Key(signer)), false) => {
             let envelope = envelope::seal(&bytes, signer)
                 .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
             let name = format!("{name}.intoto.json");
-            let written = desk.folder.add_file("approvals", &name, &envelope)?;
-            let next = if pushed { String::new() } else { next_step(desk, person, decision) };
+            let written = reviewed.folder.add_file("approvals", &name, &envelope)?;
+            let next = if pushed { String::new() } else { next_step(reviewed, person, decision) };
             (written, None, next)
         }
     };
@@ -373,8 +381,8 @@ fn sign(
 }
 
 /// Describes the next step. Others see a decision only after it is committed.
-fn next_step(desk: &PlanUnderReview<'_>, person: &Person, decision: Decision) -> String {
-    let PlanFolder { display_path: shown, folder, .. } = &desk.folder;
+fn next_step(reviewed: &PlanUnderReview<'_>, person: &Person, decision: Decision) -> String {
+    let PlanFolder { display_path: shown, folder, .. } = &reviewed.folder;
     let (word, back) = match decision {
         Decision::Approve => ("Approve", String::new()),
         Decision::Reject => {
@@ -384,7 +392,7 @@ fn next_step(desk: &PlanUnderReview<'_>, person: &Person, decision: Decision) ->
     };
     let next = match files::git_work_tree_above(folder.path()) {
         Ok(Some(_)) => {
-            let name = &desk.examined.plan().document().proposal.name;
+            let name = &reviewed.examined.plan().document().proposal.name;
             let place = shown;
             format!(
                 "Next: commit it, so that others and the apply find it:\n  \

@@ -17,11 +17,11 @@ use crate::workflow::WorkflowError;
 /// # Errors
 /// The project is not in a checkout, or Git fails.
 pub(crate) fn open(
-    patience: Duration,
+    timeout: Duration,
     session: &mut Session<'_>,
 ) -> Result<WorkTree, WorkflowError> {
     let project = session.project()?;
-    let surroundings = git_environment(patience, session);
+    let surroundings = git_environment(timeout, session);
     WorkTree::discover(&project, &surroundings).map_err(|error| request_error(&error))
 }
 

@@ -35,17 +35,17 @@ pub(crate) struct LoggedReceipt {
 /// Reads the receipts of a plan, or all that a ledger has.
 pub(crate) fn log(
     plan: Option<&Path>,
-    whose: &LedgerSelection,
+    selection: &LedgerSelection,
     session: &mut Session<'_>,
 ) -> Result<Log, WorkflowError> {
     let trusted = session.trusted(false)?;
     let most = trusted.config.limits.max_plan_bytes;
     let plan = plan.map(|typed| plan_folder::open(typed, most, session)).transpose()?;
-    let whose = match &plan {
+    let selection = match &plan {
         Some(plan) => LedgerSelection::for_plan(&plan.bytes),
-        None => whose.clone().resolve(&trusted.config)?,
+        None => selection.clone().resolve(&trusted.config)?,
     };
-    let ledger = whose.open(&trusted, session)?;
+    let ledger = selection.open(&trusted, session)?;
     let only = plan.map(|plan| Digest::of(&plan.bytes));
     let fault =
         |error: LedgerError| WorkflowError::from_error(error.code(), &error).hint(error.hint());

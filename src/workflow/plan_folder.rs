@@ -34,7 +34,7 @@ pub(crate) fn file_error(error: &FileError) -> WorkflowError {
 /// Opens the plan that `typed` names: its folder, or its plan.json.
 pub(crate) fn open(
     typed: &Path,
-    most: usize,
+    limit: usize,
     session: &Session<'_>,
 ) -> Result<PlanFolder, WorkflowError> {
     let named = typed.file_name().is_some_and(|name| name == "plan.json");
@@ -47,8 +47,8 @@ pub(crate) fn open(
     };
     let hint = "PLAN is a plan's folder, such as plans/scale-web, or its plan.json";
     let folder = files::open_folder(&path).map_err(|error| file_error(&error).hint(hint))?;
-    let most = u64::try_from(most).unwrap_or(u64::MAX);
-    let bytes = folder.read("plan.json", most).map_err(|error| {
+    let limit = u64::try_from(limit).unwrap_or(u64::MAX);
+    let bytes = folder.read("plan.json", limit).map_err(|error| {
         let fault = file_error(&error);
         if error.is_absent() { fault.hint(hint) } else { fault }
     })?;
@@ -92,7 +92,7 @@ impl PlanFolder {
     /// The bytes are not a valid plan.
     pub(crate) fn check_offline(
         &self,
-        papers: &Attestations,
+        attestations: &Attestations,
         trusted: &Trusted,
         ledger: Option<&Ledger>,
         session: &mut Session<'_>,
@@ -101,7 +101,7 @@ impl PlanFolder {
         let worker = session.program.clone();
         gate::verify_offline(VerifyInputs {
             plan: &self.bytes,
-            attestations: papers,
+            attestations,
             trusted,
             ledger,
             worker: &worker,

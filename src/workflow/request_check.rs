@@ -237,11 +237,11 @@ impl PullRequestCheck {
         })
     }
 
-    fn with_plan_errors(&self, fault: WorkflowError) -> WorkflowError {
+    fn with_plan_errors(&self, error: WorkflowError) -> WorkflowError {
         let faults = self.plans.iter().flat_map(|one| one.errors.iter().map(move |f| (one, f)));
-        faults.fold(fault, |fault, (one, other)| {
+        faults.fold(error, |error, (one, other)| {
             let told = format!("plans/{}: {} [{}]", one.name, other.message(), other.code().name());
-            other.hints().iter().fold(fault.because(told), |fault, hint| fault.hint(hint.clone()))
+            other.hints().iter().fold(error.because(told), |error, hint| error.hint(hint.clone()))
         })
     }
 }

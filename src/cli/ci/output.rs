@@ -38,13 +38,13 @@ pub(super) fn write(
 
 /// Writes the comment and the summary for a check that could not run.
 pub(super) fn write_error(
-    fault: &WorkflowError,
+    error: &WorkflowError,
     event: &CiEvent,
     comment: Option<&Path>,
     session: &Session<'_, '_>,
 ) -> Result<(), WorkflowError> {
-    let mut text = format!("{MARK}\n{}", heading(Some(fault)));
-    for line in fault.causes().iter().chain(fault.hints()).take(MAX_LISTED) {
+    let mut text = format!("{MARK}\n{}", heading(Some(error)));
+    for line in error.causes().iter().chain(error.hints()).take(MAX_LISTED) {
         text.push_str(&format!("- {}\n", code_span(&sanitize_line(line))));
     }
     write_comment_and_summary(&text, event, comment, session)

@@ -40,13 +40,13 @@ pub enum CommandError {
     Interrupted,
 }
 
-/// Runs a command and returns its output, limited to `most` bytes.
+/// Runs a command and returns its output, limited to `limit` bytes.
 pub(super) fn run(
     command: &[String],
-    most: u64,
-    world: SecretSourceContext<'_>,
+    limit: u64,
+    context: SecretSourceContext<'_>,
 ) -> Result<Zeroizing<Vec<u8>>, CommandError> {
-    let SecretSourceContext { environment, folder, timeout: patience, interrupted } = world;
+    let SecretSourceContext { environment, folder, timeout: patience, interrupted } = context;
     let [program, arguments @ ..] = command else {
         return Err(CommandError::Start(std::io::ErrorKind::InvalidInput.into()));
     };
@@ -63,7 +63,7 @@ pub(super) fn run(
     started.process_group(0);
     started.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut child = started.spawn().map_err(CommandError::Start)?;
-    let result = read_output(&mut child, most, deadline, patience, interrupted);
+    let result = read_output(&mut child, limit, deadline, patience, interrupted);
     match &result {
         // The child has already been reaped.
         Ok(_) | Err(CommandError::Failed(_)) => {}
@@ -80,19 +80,19 @@ pub(super) fn run(
 
 fn read_output(
     child: &mut Child,
-    most: u64,
+    limit: u64,
     deadline: Deadline,
-    patience: Duration,
+    timeout: Duration,
     interrupted: &dyn Fn() -> bool,
 ) -> Result<Zeroizing<Vec<u8>>, CommandError> {
     let (say, heard) = channel();
     let pipe = child.stdout.take();
     std::thread::spawn(move || {
         // Allocate once: growing the vector would leave copies of the secret in memory.
-        let room = usize::try_from(most.saturating_add(1)).unwrap_or_default();
+        let room = usize::try_from(limit.saturating_add(1)).unwrap_or_default();
         let mut bytes = Zeroizing::new(Vec::with_capacity(room));
         let read = match pipe {
-            Some(pipe) => pipe.take(most.saturating_add(1)).read_to_end(&mut bytes),
+            Some(pipe) => pipe.take(limit.saturating_add(1)).read_to_end(&mut bytes),
             None => Ok(0),
         };
         // Sending fails only if the receiver has stopped waiting.
@@ -107,8 +107,8 @@ fn read_output(
             }
         }
         if let Some(bytes) = &said {
-            if u64::try_from(bytes.len()).unwrap_or(u64::MAX) > most {
-                return Err(CommandError::TooLarge(most));
+            if u64::try_from(bytes.len()).unwrap_or(u64::MAX) > limit {
+                return Err(CommandError::TooLarge(limit));
             }
             if let Some(status) = child.try_wait().map_err(CommandError::Start)? {
                 return match (status.success(), said) {
@@ -122,7 +122,7 @@ fn read_output(
             return Err(CommandError::Interrupted);
         }
         if deadline.remaining().is_none() {
-            return Err(CommandError::Timeout(patience));
+            return Err(CommandError::Timeout(timeout));
         }
     }
 }

@@ -162,9 +162,9 @@ impl PartialOrd for SecretBytes {
 pub fn read_source(
     name: &Label,
     secret: &Secret,
-    world: SecretSourceContext<'_>,
+    context: SecretSourceContext<'_>,
 ) -> Result<Zeroizing<Vec<u8>>, VaultError> {
-    source::read(name, secret, world)
+    source::read(name, secret, context)
 }
 
 impl Vault {
@@ -183,7 +183,7 @@ impl Vault {
         references: &[Reference],
         target: &Label,
         mask: Option<(String, PlanMask)>,
-        world: SecretSourceContext<'_>,
+        context: SecretSourceContext<'_>,
     ) -> Result<Self, VaultError> {
         let mut wanted: BTreeMap<&Label, &Secret> = BTreeMap::new();
         for reference in references {
@@ -199,7 +199,7 @@ impl Vault {
         }
         let mut entries = BTreeMap::new();
         for (name, secret) in wanted {
-            let value = source::read(name, secret, world)?;
+            let value = source::read(name, secret, context)?;
             entries.insert(
                 name.clone(),
                 Entry { value, destinations: reference::allowed_destinations(secret) },

@@ -37,15 +37,15 @@ pub struct SecretSourceContext<'w> {
 pub(super) fn read(
     name: &Label,
     secret: &Secret,
-    world: SecretSourceContext<'_>,
+    context: SecretSourceContext<'_>,
 ) -> Result<Zeroizing<Vec<u8>>, VaultError> {
     let Secret { env, file, command, targets: _, pointers: _ } = secret;
     let (value, kind) = match (env, file, command) {
         (Some(variable), None, None) => {
-            (read_env_var(name, variable, world)?, "environment variable")
+            (read_env_var(name, variable, context)?, "environment variable")
         }
-        (None, Some(path), None) => (read_file(name, path, world)?, "file"),
-        (None, None, Some(command)) => (read_command(name, command, world)?, "command"),
+        (None, Some(path), None) => (read_file(name, path, context)?, "file"),
+        (None, None, Some(command)) => (read_command(name, command, context)?, "command"),
         // Configuration validation rules this out.
         _ => return Err(VaultError::Unread(name.clone())),
     };
@@ -59,9 +59,9 @@ pub(super) fn read(
 fn read_env_var(
     name: &Label,
     variable: &str,
-    world: SecretSourceContext<'_>,
+    context: SecretSourceContext<'_>,
 ) -> Result<Zeroizing<Vec<u8>>, VaultError> {
-    let found = world.environment.iter().find(|(known, _)| known == variable);
+    let found = context.environment.iter().find(|(known, _)| known == variable);
     let (_, value) = found
         .ok_or_else(|| VaultError::Unset { name: name.clone(), variable: variable.to_owned() })?;
     Ok(Zeroizing::new(value.as_bytes().to_vec()))
@@ -70,10 +70,10 @@ fn read_env_var(
 fn read_file(
     name: &Label,
     path: &str,
-    world: SecretSourceContext<'_>,
+    context: SecretSourceContext<'_>,
 ) -> Result<Zeroizing<Vec<u8>>, VaultError> {
     // Allow one extra byte for the trailing newline.
-    let read = files::read_path(&world.folder.join(path), MAX_SECRET_BYTES + 1);
+    let read = files::read_path(&context.folder.join(path), MAX_SECRET_BYTES + 1);
     let read = read.map_err(|error| VaultError::File {
         name: name.clone(),
         source: RedactedFileError::from(error),
@@ -91,7 +91,7 @@ fn read_file(
 fn read_command(
     name: &Label,
     command: &[String],
-    world: SecretSourceContext<'_>,
+    context: SecretSourceContext<'_>,
 ) -> Result<Zeroizing<Vec<u8>>, VaultError> {
     let failed = |source| VaultError::Command {
         name: name.clone(),
@@ -99,7 +99,7 @@ fn read_command(
         source,
     };
     let value =
-        without_line_feed(command::run(command, MAX_SECRET_BYTES + 1, world).map_err(failed)?);
+        without_line_feed(command::run(command, MAX_SECRET_BYTES + 1, context).map_err(failed)?);
     match is_too_large(&value) {
         true => Err(failed(command::CommandError::TooLarge(MAX_SECRET_BYTES))),
         false => Ok(value),

@@ -96,7 +96,7 @@ impl BucketStore {
         prefix: &Name,
         place: &str,
         lease: Duration,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Self, StoreError> {
         let opened = BucketConnection {
             worker: start_worker(place)?,
@@ -104,7 +104,7 @@ impl BucketStore {
             prefix: Path::from(prefix.as_str()),
             location: place.to_owned(),
             bucket: place.to_owned(),
-            timeout: patience,
+            timeout,
             uses_generations: false,
         };
         Ok(Self { connection: Arc::new(opened), lease })
@@ -139,15 +139,15 @@ impl BucketConnection {
     /// Waits for one request, until `end` at the latest.
     async fn send_request<T>(
         &self,
-        doing: &ObjectOperation,
+        operation: &ObjectOperation,
         end: Instant,
         request: impl Future<Output = object_store::Result<T>>,
     ) -> Result<T, Failure> {
         let start = Instant::now();
         match timeout_at(end.min(start + self.request_timeout()), request).await {
             Ok(Ok(answer)) => Ok(answer),
-            Ok(Err(error)) => Err(classify_error(&error, doing.clone(), &self.bucket)),
-            Err(_) => Err(timeout_failure(doing.clone(), start.elapsed().as_secs_f32())),
+            Ok(Err(error)) => Err(classify_error(&error, operation.clone(), &self.bucket)),
+            Err(_) => Err(timeout_failure(operation.clone(), start.elapsed().as_secs_f32())),
         }
     }
 

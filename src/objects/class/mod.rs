@@ -32,8 +32,8 @@ pub fn classify(cases: &[ChangeView<'_>], facts: &Facts) -> Vec<Assessment> {
     parallel::map(cases, |case| classify_change(case, &index))
 }
 
-fn classify_change<'a>(case: &'a ChangeView<'a>, index: &'a FactIndex<'a>) -> Assessment {
-    let look = RuleContext::new(case, index);
+fn classify_change<'a>(change: &'a ChangeView<'a>, index: &'a FactIndex<'a>) -> Assessment {
+    let look = RuleContext::new(change, index);
     let mut findings = Findings::default();
     if look.verb != ChangeKind::NoOp {
         apply_rules(&look, index, &mut findings);
@@ -46,7 +46,7 @@ fn classify_change<'a>(case: &'a ChangeView<'a>, index: &'a FactIndex<'a>) -> As
         ChangeKind::Delete | ChangeKind::Replace => (Class::DataLoss, Certainty::Unknown),
     };
     let (class, certainty) = findings.worst().unwrap_or(least);
-    let certainty = match (case.preview.state, look.verb) {
+    let certainty = match (change.preview.state, look.verb) {
         (PreviewState::Server | PreviewState::Local, _) => certainty,
         (PreviewState::Deferred, ChangeKind::Create) => certainty,
         (PreviewState::Deferred | PreviewState::Blocked | PreviewState::Unpreviewable, _) => {
@@ -58,44 +58,44 @@ fn classify_change<'a>(case: &'a ChangeView<'a>, index: &'a FactIndex<'a>) -> As
 }
 
 /// Applies both the table rules and the coded rules to a change.
-fn apply_rules<'a>(look: &RuleContext<'a>, index: &'a FactIndex<'a>, out: &mut Findings) {
-    apply_tables(look, out);
-    rules::run(look, out);
-    if let Some(certainty) = rules::metadata::implicit_deletion(look, out) {
-        evaluate_as_deletion(look, index, certainty, out);
+fn apply_rules<'a>(context: &RuleContext<'a>, index: &'a FactIndex<'a>, out: &mut Findings) {
+    apply_tables(context, out);
+    rules::run(context, out);
+    if let Some(certainty) = rules::metadata::implicit_deletion(context, out) {
+        evaluate_as_deletion(context, index, certainty, out);
     }
-    if look.verb == ChangeKind::Update
-        && let Some(path) = look.case.difference.immutable_paths().first()
+    if context.verb == ChangeKind::Update
+        && let Some(path) = context.case.difference.immutable_paths().first()
     {
-        evaluate_as_replacement(look, index, path, out);
+        evaluate_as_replacement(context, index, path, out);
     }
 }
 
 /// Applies the table rules.
-fn apply_tables(look: &RuleContext<'_>, out: &mut Findings) {
-    let rows = table::rules_for_kind(look.group(), look.kind());
-    let name = look.kind().to_ascii_lowercase();
+fn apply_tables(context: &RuleContext<'_>, out: &mut Findings) {
+    let rows = table::rules_for_kind(context.group(), context.kind());
+    let name = context.kind().to_ascii_lowercase();
     let whole = |whole: &'static table::LifecycleRule, verb: &str, out: &mut Findings| {
         out.add(whole.class, whole.certainty, &format!("{name}.{verb}"), &whole.says);
         out.flags(&whole.flags);
     };
-    match (look.verb, rows) {
+    match (context.verb, rows) {
         (ChangeKind::NoOp, _) => {}
         (ChangeKind::Create, Some(rows)) => whole(&rows.create, "create", out),
         (ChangeKind::Delete, Some(rows)) => whole(&rows.delete, "delete", out),
         (ChangeKind::Replace, Some(rows)) => whole(&rows.replace, "replace", out),
         (ChangeKind::Create | ChangeKind::Delete | ChangeKind::Replace, None) => {
-            rules::custom::evaluate_lifecycle(look, out)
+            rules::custom::evaluate_lifecycle(context, out)
         }
         (ChangeKind::Update, _) => {
             let own = rows.filter(|rows| !rows.update.is_empty());
-            for changed in look.changed() {
+            for changed in context.changed() {
                 let row = table::best_match(own, changed);
                 // For an unknown kind, a controller may act even on labels and annotations.
                 let row = row.filter(|row| own.is_some() || row.class == Class::None);
                 let Some(row) = row else {
-                    let keeps =
-                        own.is_some() || rules::custom::keeps_volumes(look.group(), look.kind());
+                    let keeps = own.is_some()
+                        || rules::custom::keeps_volumes(context.group(), context.kind());
                     rules::custom::evaluate_update(changed, keeps, out);
                     continue;
                 };
@@ -103,7 +103,7 @@ fn apply_tables(look: &RuleContext<'_>, out: &mut Findings) {
                 if row.by_code {
                     continue;
                 }
-                let open = look.case.unknown.iter().any(|open| changed.pointer.is_within(open));
+                let open = context.case.unknown.iter().any(|open| changed.pointer.is_within(open));
                 let certainty = if open { Certainty::Unknown } else { row.certainty };
                 let rule = format!("{name}.{}", row.rule);
                 out.add_at(&changed.pointer, row.class, certainty, &rule, &row.says);
@@ -114,36 +114,36 @@ fn apply_tables(look: &RuleContext<'_>, out: &mut Findings) {
 
 /// Adds the findings for a deletion that the change causes implicitly.
 fn evaluate_as_deletion<'a>(
-    look: &RuleContext<'a>,
+    context: &RuleContext<'a>,
     index: &'a FactIndex<'a>,
     certainty: Certainty,
     out: &mut Findings,
 ) {
-    let before = if look.before().is_null() { look.after() } else { look.before() };
+    let before = if context.before().is_null() { context.after() } else { context.before() };
     let (after, difference) = (&NULL, Arc::default());
     let case =
-        ChangeView { actions: &[Step::Delete], before, after, difference, ..look.case.clone() };
+        ChangeView { actions: &[Step::Delete], before, after, difference, ..context.case.clone() };
     let mut inner = Findings::default();
-    let look = RuleContext::new(&case, index);
-    apply_tables(&look, &mut inner);
-    rules::run(&look, &mut inner);
+    let context = RuleContext::new(&case, index);
+    apply_tables(&context, &mut inner);
+    rules::run(&context, &mut inner);
     out.merge(inner, certainty);
 }
 
 /// Adds the findings for the replacement that changing the immutable `path` would require.
 fn evaluate_as_replacement<'a>(
-    look: &RuleContext<'a>,
+    context: &RuleContext<'a>,
     index: &'a FactIndex<'a>,
     path: &Pointer,
     out: &mut Findings,
 ) {
-    let case = ChangeView { actions: &[Step::Delete, Step::Create], ..look.case.clone() };
-    let look = RuleContext::new(&case, index);
+    let case = ChangeView { actions: &[Step::Delete, Step::Create], ..context.case.clone() };
+    let context = RuleContext::new(&case, index);
     let mut inner = Findings::default();
-    apply_tables(&look, &mut inner);
-    rules::run(&look, &mut inner);
+    apply_tables(&context, &mut inner);
+    rules::run(&context, &mut inner);
     if let Some((class, certainty)) = inner.worst() {
-        let rule = format!("{}.immutable", look.kind().to_ascii_lowercase());
+        let rule = format!("{}.immutable", context.kind().to_ascii_lowercase());
         out.add_at(path, class, certainty, &rule, "cannot be changed in place");
     }
     out.merge(inner, Certainty::Certain);

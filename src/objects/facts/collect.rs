@@ -25,20 +25,20 @@ const DATA_FIELDS: [&str; 3] = ["data", "binaryData", "stringData"];
 /// Edges that rules read for one change.
 pub(super) fn rule_edges(
     graph: &Graph<'_>,
-    case: &ChangeView<'_>,
+    change: &ChangeView<'_>,
     changed: &BTreeSet<&ResourceId>,
     (edges, needed): (&mut BTreeSet<Edge>, &mut RequiredSelections),
 ) {
-    let verb = effective_change_kind(case);
+    let verb = effective_change_kind(change);
     if verb == ChangeKind::NoOp && graph.coverage == Coverage::Whole {
         // No rules run on a no-op.
         return;
     }
     // A missing owner or a removed finalizer can delete the object too.
     let goes = verb.deletes()
-        || case.differs("/metadata/ownerReferences")
-        || case.differs("/metadata/finalizers");
-    let id = &case.id;
+        || change.differs("/metadata/ownerReferences")
+        || change.differs("/metadata/finalizers");
+    let id = &change.id;
     let mut into = |rows: &[&str], keep: &dyn Fn(&Edge) -> bool| {
         edges.extend(graph.incoming(id, rows).into_iter().filter(|edge| keep(edge)));
     };
@@ -55,10 +55,10 @@ pub(super) fn rule_edges(
                         .iter()
                         .any(|member| object.get(member).is_some_and(|m| m.get(part).is_some()))
                 };
-                !part.is_empty() && holds(case.before) && !holds(case.after)
+                !part.is_empty() && holds(change.before) && !holds(change.after)
             };
             into(&[edge_types::RELOAD], &|_| true);
-            if removes_key(case) {
+            if removes_key(change) {
                 let named = [edge_types::CONFIG, edge_types::SECRET];
                 into(&named, &|edge| dropped(edge_types::part(&edge.by)));
             }
@@ -68,7 +68,7 @@ pub(super) fn rule_edges(
                 into(&[edge_types::BACKEND, edge_types::CALLBACK, edge_types::SLICE], &|_| true);
             }
             if verb != ChangeKind::Create
-                && (goes || case.differs("/spec/selector") || case.differs("/spec/ports"))
+                && (goes || change.differs("/spec/selector") || change.differs("/spec/ports"))
             {
                 graph.require_selected(id, needed);
             }
@@ -89,10 +89,10 @@ pub(super) fn rule_edges(
             edges.extend(taken);
         }
         ("networking.k8s.io", "Ingress") | ("gateway.networking.k8s.io", _)
-            if !is_deleted(case) =>
+            if !is_deleted(change) =>
         {
-            collect_references(graph, case, edge_types::BACKEND, changed, edges);
-            collect_port_edges(graph, case, edges);
+            collect_references(graph, change, edge_types::BACKEND, changed, edges);
+            collect_port_edges(graph, change, edges);
         }
         (
             "admissionregistration.k8s.io",
@@ -101,26 +101,33 @@ pub(super) fn rule_edges(
         ("admissionregistration.k8s.io", _)
         | ("apiregistration.k8s.io", "APIService")
         | ("apiextensions.k8s.io", "CustomResourceDefinition")
-            if !is_deleted(case) =>
+            if !is_deleted(change) =>
         {
-            collect_references(graph, case, edge_types::CALLBACK, changed, edges);
+            collect_references(graph, change, edge_types::CALLBACK, changed, edges);
         }
         ("", "Namespace")
-            if verb == ChangeKind::Update && labels(case.before) != labels(case.after) =>
+            if verb == ChangeKind::Update && labels(change.before) != labels(change.after) =>
         {
             edges.extend(selected_by::selection_changes(graph, id));
         }
         _ => {}
     }
     if Workload::is_workload(id) {
-        collect_workload_edges(graph, case, ChangeKind::from_steps(case.actions), (edges, needed));
+        collect_workload_edges(
+            graph,
+            change,
+            ChangeKind::from_steps(change.actions),
+            (edges, needed),
+        );
     }
 }
 
 /// The kind of a change, counting an update of an immutable field as a replacement.
-pub(super) fn effective_change_kind(case: &ChangeView<'_>) -> ChangeKind {
-    match ChangeKind::from_steps(case.actions) {
-        ChangeKind::Update if !case.difference.immutable_paths().is_empty() => ChangeKind::Replace,
+pub(super) fn effective_change_kind(change: &ChangeView<'_>) -> ChangeKind {
+    match ChangeKind::from_steps(change.actions) {
+        ChangeKind::Update if !change.difference.immutable_paths().is_empty() => {
+            ChangeKind::Replace
+        }
         verb @ (ChangeKind::Create
         | ChangeKind::Update
         | ChangeKind::Delete
@@ -130,19 +137,19 @@ pub(super) fn effective_change_kind(case: &ChangeView<'_>) -> ChangeKind {
 }
 
 /// Whether a key is removed from a ConfigMap or Secret.
-fn removes_key(case: &ChangeView<'_>) -> bool {
+fn removes_key(change: &ChangeView<'_>) -> bool {
     DATA_FIELDS.iter().any(|member| {
         let keys = |object: &Value| -> BTreeSet<String> {
             let held = object.get(member).and_then(Value::as_object);
             held.into_iter().flat_map(|held| held.keys().cloned()).collect()
         };
-        keys(case.before).difference(&keys(case.after)).next().is_some()
+        keys(change.before).difference(&keys(change.after)).next().is_some()
     })
 }
 
 /// Whether a change to a workload can affect which Services route to it.
-fn affects_routing(case: &ChangeView<'_>) -> bool {
-    let id = &case.id;
+fn affects_routing(change: &ChangeView<'_>) -> bool {
+    let id = &change.id;
     let of = |object| {
         let template = template(&id.group, &id.kind, object);
         let ports: Vec<&Value> = template
@@ -152,20 +159,20 @@ fn affects_routing(case: &ChangeView<'_>) -> bool {
             .collect();
         (template.and_then(labels), ports, declared_pods(id, object) == 0)
     };
-    of(case.before) != of(case.after)
+    of(change.before) != of(change.after)
 }
 
-fn is_deleted(case: &ChangeView<'_>) -> bool {
-    case.after.is_null()
+fn is_deleted(change: &ChangeView<'_>) -> bool {
+    change.after.is_null()
 }
 
 fn collect_workload_edges(
     graph: &Graph<'_>,
-    case: &ChangeView<'_>,
+    change: &ChangeView<'_>,
     verb: ChangeKind,
     (edges, needed): (&mut BTreeSet<Edge>, &mut RequiredSelections),
 ) {
-    let id = &case.id;
+    let id = &change.id;
     if verb == ChangeKind::Create {
         edges.extend(graph.incoming(id, &[edge_types::ADOPTS]));
         return;
@@ -174,9 +181,9 @@ fn collect_workload_edges(
         return;
     }
     edges.extend(graph.incoming(id, &[edge_types::CONTROLS]));
-    graph.require_if_selection_changes(id, affects_routing(case), needed);
+    graph.require_if_selection_changes(id, affects_routing(change), needed);
     let pods = |object| template(&id.group, &id.kind, object).and_then(labels);
-    if pods(case.before) != pods(case.after) {
+    if pods(change.before) != pods(change.after) {
         edges.extend(selected_by::selection_changes(graph, id));
         let own = graph.dependencies(id, &[edge_types::BUDGET]).into_iter();
         edges.extend(own.filter(|e| e.before != e.after));
@@ -186,28 +193,29 @@ fn collect_workload_edges(
 /// Collects a changed object's references of one type, including those to missing objects.
 fn collect_references(
     graph: &Graph<'_>,
-    case: &ChangeView<'_>,
+    change: &ChangeView<'_>,
     row: &str,
     changed: &BTreeSet<&ResourceId>,
     edges: &mut BTreeSet<Edge>,
 ) {
-    let own = graph.dependencies(&case.id, &[row]).into_iter();
+    let own = graph.dependencies(&change.id, &[row]).into_iter();
     edges.extend(own.filter(|edge| edge.after && !changed.contains(&edge.to)));
     if graph.coverage == Coverage::Tree {
         return;
     }
-    for link in
-        references::extract(&case.id, case.after).into_iter().filter(|link| link.edge_type == row)
+    for link in references::extract(&change.id, change.after)
+        .into_iter()
+        .filter(|link| link.edge_type == row)
     {
         let lacking = graph.any_unread(|lists| required_lists::for_object(lists, link.to));
         if graph.find(link.to).is_none() && !lacking {
             let (group, kind, namespace, name) = link.to;
             edges.insert(Edge {
-                from: case.id.clone(),
+                from: change.id.clone(),
                 to: crate::objects::object_fields::id(group, kind, namespace, name),
                 by: format!("{row}-absent"),
                 optional: false,
-                before: !case.before.is_null(),
+                before: !change.before.is_null(),
                 after: true,
             });
         }
@@ -215,8 +223,8 @@ fn collect_references(
 }
 
 /// Collects edges to the existing named Service ports that a changed Ingress refers to.
-fn collect_port_edges(graph: &Graph<'_>, case: &ChangeView<'_>, edges: &mut BTreeSet<Edge>) {
-    for mut edge in graph.dependencies(&case.id, &[edge_types::BACKEND_PORT]) {
+fn collect_port_edges(graph: &Graph<'_>, change: &ChangeView<'_>, edges: &mut BTreeSet<Edge>) {
+    for mut edge in graph.dependencies(&change.id, &[edge_types::BACKEND_PORT]) {
         let port = edge_types::part(&edge.by).to_owned();
         let [before, after] = Side::BOTH.map(|side| {
             let service = graph.node(&edge.to).and_then(|node| node.on(side));

@@ -24,16 +24,17 @@ use crate::objects::object_fields::{
 pub(crate) const MAX_ORDINALS: usize = 1_000;
 
 /// Adds the facts that one change needs.
-pub(super) fn collect_for_change(graph: &Graph<'_>, case: &ChangeView<'_>, facts: &mut Facts) {
-    let verb = collect::effective_change_kind(case);
+pub(super) fn collect_for_change(graph: &Graph<'_>, change: &ChangeView<'_>, facts: &mut Facts) {
+    let verb = collect::effective_change_kind(change);
     let goes = verb.deletes();
-    let own = &case.id;
-    if !case.after.is_null() && case.differs("/metadata/ownerReferences") {
-        collect_owner_facts(graph, case, facts);
+    let own = &change.id;
+    if !change.after.is_null() && change.differs("/metadata/ownerReferences") {
+        collect_owner_facts(graph, change, facts);
     }
     // A change to its owners or finalizers can delete the object too.
-    let ends =
-        goes || case.differs("/metadata/ownerReferences") || case.differs("/metadata/finalizers");
+    let ends = goes
+        || change.differs("/metadata/ownerReferences")
+        || change.differs("/metadata/finalizers");
     match (own.group.as_str(), own.kind.as_str()) {
         ("", "PersistentVolumeClaim") if ends && verb != ChangeKind::Create => {
             facts.volumes.push(volume_fact(graph, own));
@@ -43,18 +44,18 @@ pub(super) fn collect_for_change(graph: &Graph<'_>, case: &ChangeView<'_>, facts
         }
         ("apps", "StatefulSet") => {
             // An update that requires a replacement is evaluated as both.
-            let verbs = [ChangeKind::from_steps(case.actions), verb];
+            let verbs = [ChangeKind::from_steps(change.actions), verb];
             let names: BTreeSet<ResourceId> =
-                verbs.into_iter().flat_map(|verb| endangered_claims(case, verb)).collect();
+                verbs.into_iter().flat_map(|verb| endangered_claims(change, verb)).collect();
             facts.volumes.extend(names.iter().map(|name| volume_fact(graph, name)));
         }
         ("rbac.authorization.k8s.io", "RoleBinding" | "ClusterRoleBinding")
-            if !case.after.is_null() =>
+            if !change.after.is_null() =>
         {
-            facts.roles.extend(role_fact(graph, case));
+            facts.roles.extend(role_fact(graph, change));
         }
         ("apiextensions.k8s.io", "CustomResourceDefinition") if ends => {
-            let definition = case.before;
+            let definition = change.before;
             let (group, kind) =
                 (text(definition, "/spec/group"), text(definition, "/spec/names/kind"));
             let lacking = graph.any_unread(|lists| {
@@ -83,12 +84,12 @@ fn presence(graph: &Graph<'_>, found: bool, lacking: bool) -> Known {
 }
 
 /// The claims that a change to a StatefulSet deletes, derived from their naming convention.
-pub(crate) fn endangered_claims(case: &ChangeView<'_>, verb: ChangeKind) -> Vec<ResourceId> {
+pub(crate) fn endangered_claims(change: &ChangeView<'_>, verb: ChangeKind) -> Vec<ResourceId> {
     let deletes = |object: &Value, when: &str| {
         text(object, &format!("/spec/persistentVolumeClaimRetentionPolicy/{when}")) == "Delete"
     };
-    let (before, after) = (ordinals(case.before), ordinals(case.after));
-    let either = |when| deletes(case.before, when) || deletes(case.after, when);
+    let (before, after) = (ordinals(change.before), ordinals(change.after));
+    let either = |when| deletes(change.before, when) || deletes(change.after, when);
     let lost: Vec<i64> = match verb {
         ChangeKind::Delete | ChangeKind::Replace if either("whenDeleted") => {
             before.take(MAX_ORDINALS).collect()
@@ -105,8 +106,8 @@ pub(crate) fn endangered_claims(case: &ChangeView<'_>, verb: ChangeKind) -> Vec<
         | ChangeKind::Replace
         | ChangeKind::NoOp => Vec::new(),
     };
-    let own = &case.id;
-    claim_templates(case.before)
+    let own = &change.id;
+    claim_templates(change.before)
         .flat_map(|claim| {
             let named = move |ordinal: &i64| format!("{claim}-{}-{ordinal}", own.name);
             lost.iter().map(named)
@@ -177,8 +178,8 @@ fn snapshot_fact(graph: &Graph<'_>, own: &ResourceId) -> VolumeFact {
 }
 
 /// The rules of the bound role, or `None` if the role itself is part of the plan.
-fn role_fact(graph: &Graph<'_>, case: &ChangeView<'_>) -> Option<RoleFact> {
-    let role = bound_role(&case.id, case.after)?;
+fn role_fact(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<RoleFact> {
+    let role = bound_role(&change.id, change.after)?;
     let node = graph.node(&role);
     if node.is_some_and(|node| node.changed) {
         return None;
@@ -207,22 +208,22 @@ pub(crate) fn bound_role(binding: &ResourceId, object: &Value) -> Option<Resourc
     named.then(|| id(&binding.group, kind, namespace, name))
 }
 
-fn collect_owner_facts(graph: &Graph<'_>, case: &ChangeView<'_>, facts: &mut Facts) {
+fn collect_owner_facts(graph: &Graph<'_>, change: &ChangeView<'_>, facts: &mut Facts) {
     let references = |object: &Value| -> BTreeSet<String> {
         let all = list(object, "/metadata/ownerReferences").iter();
         all.map(|owner| text(owner, "/uid").to_owned()).collect()
     };
-    let old = references(case.before);
-    for owner in list(case.after, "/metadata/ownerReferences") {
+    let old = references(change.before);
+    for owner in list(change.after, "/metadata/ownerReferences") {
         let uid = text(owner, "/uid");
         if old.contains(uid) {
             continue;
         }
         let state = match graph.coverage {
             Coverage::Tree => OwnerState::Unread,
-            Coverage::Whole => owner_state(graph, &case.id, owner),
+            Coverage::Whole => owner_state(graph, &change.id, owner),
         };
-        facts.owners.push(OwnerFact { object: case.id.clone(), uid: uid.to_owned(), state });
+        facts.owners.push(OwnerFact { object: change.id.clone(), uid: uid.to_owned(), state });
     }
 }
 

@@ -315,13 +315,13 @@ impl GraphTemplate<'_> {
 }
 
 /// Replaces the middle of a long name with an ellipsis.
-fn elide_middle(text: &str, most: usize) -> String {
+fn elide_middle(text: &str, limit: usize) -> String {
     let count = text.chars().count();
-    if count <= most {
+    if count <= limit {
         return text.to_owned();
     }
-    let half = most.saturating_sub(1) / 2;
-    let start: String = text.chars().take(most.saturating_sub(1) - half).collect();
+    let half = limit.saturating_sub(1) / 2;
+    let start: String = text.chars().take(limit.saturating_sub(1) - half).collect();
     let end: String = text.chars().skip(count - half).collect();
     format!("{start}…{end}")
 }

@@ -12,8 +12,12 @@ const MIN_DIFF_BYTES: usize = 600;
 const FENCE_BYTES: usize = 40;
 
 /// Renders the blocks, and returns how many diffs were shortened or omitted.
-pub(super) fn blocks(of: &MarkdownWriter, texts: &DiffSet, room: usize) -> (MarkdownWriter, usize) {
-    let mut part = of.new_section();
+pub(super) fn blocks(
+    writer: &MarkdownWriter,
+    texts: &DiffSet,
+    room: usize,
+) -> (MarkdownWriter, usize) {
+    let mut part = writer.new_section();
     let DiffSet { files, more } = texts;
     if files.is_empty() {
         return (part, 0);
@@ -31,7 +35,7 @@ pub(super) fn blocks(of: &MarkdownWriter, texts: &DiffSet, room: usize) -> (Mark
             folded += 1;
             lines = fold::diff(&lines, share.saturating_sub(FENCE_BYTES), size);
         }
-        let mut body = of.new_section();
+        let mut body = writer.new_section();
         for line in &lines {
             match line {
                 DiffLine::Meta(text) => body.line(text),

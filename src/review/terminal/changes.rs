@@ -34,19 +34,19 @@ impl Columns {
 
 /// Renders the changes within `room` rows, and returns how many are only named.
 pub(super) fn write(
-    sheet: &TerminalWriter,
+    writer: &TerminalWriter,
     items: &[ChangeItem],
     room: usize,
 ) -> (TerminalWriter, usize) {
     let digits = items.len().to_string().len();
     let chosen = fold::changes(items, room, |item| {
-        let mut one = sheet.new_section();
+        let mut one = writer.new_section();
         write_change(&mut one, item, Columns { digits, clause: 0 });
         one.rows()
     });
-    let widths = chosen.expanded.iter().map(|item| heading_prefix(sheet, item, digits).width());
+    let widths = chosen.expanded.iter().map(|item| heading_prefix(writer, item, digits).width());
     let columns = Columns { digits, clause: widths.filter(|w| *w <= 54).max().unwrap_or(0) + 2 };
-    let mut part = sheet.new_section();
+    let mut part = writer.new_section();
     for item in &chosen.expanded {
         write_change(&mut part, item, columns);
     }
@@ -55,7 +55,7 @@ pub(super) fn write(
         part.blank_line();
         let left = room.saturating_sub(part.rows());
         let named = NAME_LIMITS.iter().map(|most| {
-            let mut names = sheet.new_section();
+            let mut names = writer.new_section();
             for (kind, items) in &chosen.grouped {
                 write_group(&mut names, *kind, items, columns, *most);
             }
@@ -75,39 +75,39 @@ pub(super) fn write(
 }
 
 /// Writes the heading of each item. `of` is the total number of changes.
-pub(super) fn headings(sheet: &mut TerminalWriter, items: &[&ChangeItem], of: usize) {
+pub(super) fn headings(writer: &mut TerminalWriter, items: &[&ChangeItem], of: usize) {
     let digits = of.to_string().len();
     for item in items {
-        let clause = heading_prefix(sheet, item, digits).width() + 2;
-        heading(sheet, item, Columns { digits, clause });
+        let clause = heading_prefix(writer, item, digits).width() + 2;
+        heading(writer, item, Columns { digits, clause });
     }
 }
 
 /// Formats a change as one line, truncated to fit. `of` is the total number of changes.
-pub(super) fn one_line(sheet: &TerminalWriter, item: &ChangeItem, of: usize) -> String {
+pub(super) fn one_line(writer: &TerminalWriter, item: &ChangeItem, of: usize) -> String {
     let flags = item.flags.iter().map(|flag| labels::flag_name(*flag));
     let about: Vec<&str> = item.state.into_iter().chain(flags).collect();
-    let left = heading_prefix(sheet, item, of.to_string().len());
-    let line = clipped(&format!("{left}  {}", about.join(", ")), sheet.width());
+    let left = heading_prefix(writer, item, of.to_string().len());
+    let line = clipped(&format!("{left}  {}", about.join(", ")), writer.width());
     let class = labels::class(item.class);
-    line.replacen(class, &sheet.paint(class_tone(item.class), class), 1)
+    line.replacen(class, &writer.paint(class_tone(item.class), class), 1)
 }
 
-fn write_change(sheet: &mut TerminalWriter, item: &ChangeItem, columns: Columns) {
-    heading(sheet, item, columns);
-    details(sheet, item, columns.indent());
+fn write_change(writer: &mut TerminalWriter, item: &ChangeItem, columns: Columns) {
+    heading(writer, item, columns);
+    details(writer, item, columns.indent());
 }
 
 /// Writes a group of similar changes by name. Critical groups ignore the limit `most`.
 fn write_group(
-    sheet: &mut TerminalWriter,
+    writer: &mut TerminalWriter,
     kind: ChangeGroupKey<'_>,
     items: &[&ChangeItem],
     columns: Columns,
     most: usize,
 ) {
     if let [one] = items {
-        return heading(sheet, one, Columns { clause: 0, ..columns });
+        return heading(writer, one, Columns { clause: 0, ..columns });
     }
     let most = if kind.is_critical() { usize::MAX } else { most };
     let ChangeGroupKey { class, certainty, action, state, flags } = kind;
@@ -117,99 +117,99 @@ fn write_group(
     let indent = columns.indent();
     let text = format!("{:indent$}{word:<11} {action:<8} {} objects", "", items.len());
     let text = if about.is_empty() { text } else { format!("{text}: {}", about.join(", ")) };
-    match text.width() > sheet.width() {
-        true => sheet.hanging(0, Tone::Plain, "", &text, indent + 2),
-        false => sheet.line(&text.replacen(word, &sheet.paint(class_tone(class), word), 1)),
+    match text.width() > writer.width() {
+        true => writer.hanging(0, Tone::Plain, "", &text, indent + 2),
+        false => writer.line(&text.replacen(word, &writer.paint(class_tone(class), word), 1)),
     }
     if most > 0 {
         let ids: Vec<_> = items.iter().map(|item| &item.id).collect();
-        sheet.hanging(indent + 2, Tone::Plain, "", &list_objects(&ids, most), 2);
+        writer.hanging(indent + 2, Tone::Plain, "", &list_objects(&ids, most), 2);
     }
     for changed in fold::common_fields(items) {
-        field(sheet, indent + 2, changed);
+        field(writer, indent + 2, changed);
     }
 }
 
-fn heading_prefix(sheet: &TerminalWriter, item: &ChangeItem, digits: usize) -> String {
+fn heading_prefix(writer: &TerminalWriter, item: &ChangeItem, digits: usize) -> String {
     let number = format!("[{}]", item.number);
     let class = labels::class(item.class);
-    let object = sheet.plain(&[Span::Object(item.id.clone())]);
+    let object = writer.plain(&[Span::Object(item.id.clone())]);
     format!("{number:<0$} {class:<11} {1:<8} {object}", digits + 2, item.action)
 }
 
-fn heading(sheet: &mut TerminalWriter, item: &ChangeItem, columns: Columns) {
-    let left = heading_prefix(sheet, item, columns.digits);
+fn heading(writer: &mut TerminalWriter, item: &ChangeItem, columns: Columns) {
+    let left = heading_prefix(writer, item, columns.digits);
     let indent = columns.indent();
-    let clause = sheet.plain(&item.clause);
+    let clause = writer.plain(&item.clause);
     let state = item.state.unwrap_or_default();
     let at = columns.clause.max(left.width() + 2);
-    let beside = !clause.is_empty() && at + clause.width() <= sheet.width();
+    let beside = !clause.is_empty() && at + clause.width() <= writer.width();
     let mut line = left.clone();
     if beside {
         line = format!("{line}{:1$}{clause}", "", at - left.width());
     }
-    let gap = sheet.width().checked_sub(line.width() + state.width()).filter(|gap| *gap > 1);
+    let gap = writer.width().checked_sub(line.width() + state.width()).filter(|gap| *gap > 1);
     let class = labels::class(item.class);
-    let painted = sheet.paint(class_tone(item.class), class);
-    if line.width() > sheet.width() {
-        sheet.hanging(0, Tone::Plain, "", &line, indent);
+    let painted = writer.paint(class_tone(item.class), class);
+    if line.width() > writer.width() {
+        writer.hanging(0, Tone::Plain, "", &line, indent);
     } else {
         let mut line = line.replacen(class, &painted, 1);
         if let (Some(gap), false) = (gap, state.is_empty()) {
-            line.push_str(&format!("{:gap$}{1}", "", sheet.paint(Tone::Critical, state)));
+            line.push_str(&format!("{:gap$}{1}", "", writer.paint(Tone::Critical, state)));
         }
-        sheet.line(&line);
+        writer.line(&line);
     }
     if gap.is_none() && !state.is_empty() {
-        sheet.text(indent, Tone::Critical, state, "");
+        writer.text(indent, Tone::Critical, state, "");
     }
     if !beside && !clause.is_empty() {
-        sheet.hanging(indent, Tone::Plain, "", &clause, 2);
+        writer.hanging(indent, Tone::Plain, "", &clause, 2);
     }
 }
 
-fn details(sheet: &mut TerminalWriter, item: &ChangeItem, indent: usize) {
+fn details(writer: &mut TerminalWriter, item: &ChangeItem, indent: usize) {
     if !item.flags.is_empty() {
         let flags: Vec<&str> = item.flags.iter().map(|flag| labels::flag_name(*flag)).collect();
         let word = if flags.len() == 1 { "Flag" } else { "Flags" };
-        sheet.hanging(indent, Tone::Plain, "", &format!("{word}: {}.", flags.join(", ")), 2);
+        writer.hanging(indent, Tone::Plain, "", &format!("{word}: {}.", flags.join(", ")), 2);
     }
     for line in &item.notes {
-        sheet.sentence(indent, line, 2);
+        writer.sentence(indent, line, 2);
     }
-    for line in item.reasons.iter().filter(|_| sheet.reasons()).collect::<Vec<_>>() {
-        sheet.hanging(indent, Tone::Faint, "Why: ", &sheet.plain(line), 2);
+    for line in item.reasons.iter().filter(|_| writer.reasons()).collect::<Vec<_>>() {
+        writer.hanging(indent, Tone::Faint, "Why: ", &writer.plain(line), 2);
     }
     for said in &item.said {
-        write_finding(sheet, indent, said);
+        write_finding(writer, indent, said);
     }
-    let most = if sheet.detail() == Detail::Full { usize::MAX } else { MAX_FIELDS };
+    let most = if writer.detail() == Detail::Full { usize::MAX } else { MAX_FIELDS };
     for changed in item.fields.iter().take(most) {
-        field(sheet, indent, changed);
+        field(writer, indent, changed);
     }
     if let more @ 1.. = item.fields.len().saturating_sub(most) {
         let more = labels::count(more as u64, "more field");
-        sheet.text(indent, Tone::Plain, "", &format!("and {more}"));
+        writer.text(indent, Tone::Plain, "", &format!("and {more}"));
     }
     for said in &item.quotes {
-        quote(sheet, indent, said);
+        quote(writer, indent, said);
     }
 }
 
-fn field(sheet: &mut TerminalWriter, indent: usize, field: &FieldView) {
+fn field(writer: &mut TerminalWriter, indent: usize, field: &FieldView) {
     let label = field.show_label();
-    let [before, after] = field.show_values(sheet.detail());
+    let [before, after] = field.show_values(writer.detail());
     let line = format!("{label}  {} -> {}", before.text, after.text);
-    if indent + line.width() <= sheet.width() {
-        return sheet.text(indent, Tone::Plain, "", &line);
+    if indent + line.width() <= writer.width() {
+        return writer.text(indent, Tone::Plain, "", &line);
     }
-    sheet.hanging(indent, Tone::Plain, "", &label, 2);
+    writer.hanging(indent, Tone::Plain, "", &label, 2);
     for (tone, sign, Excerpt { text, whole }) in
         [(Tone::Bad, '-', before), (Tone::Good, '+', after)]
     {
-        sheet.diff(indent + 2, tone, sign, &format!(" {text}"));
+        writer.diff(indent + 2, tone, sign, &format!(" {text}"));
         if let Some(whole) = whole {
-            sheet.prefixed(indent + 2, Tone::Faint, "\\ ", "\\ ", &whole);
+            writer.prefixed(indent + 2, Tone::Faint, "\\ ", "\\ ", &whole);
         }
     }
 }

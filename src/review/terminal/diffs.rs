@@ -18,8 +18,8 @@ pub(super) struct DiffLayout<'t> {
 }
 
 impl<'t> DiffLayout<'t> {
-    pub(super) fn new(sheet: &TerminalWriter, texts: &'t DiffSet) -> Self {
-        let size = |lines: &[DiffLine]| lines.iter().map(|line| rows(sheet, line)).sum::<usize>();
+    pub(super) fn new(writer: &TerminalWriter, texts: &'t DiffSet) -> Self {
+        let size = |lines: &[DiffLine]| lines.iter().map(|line| rows(writer, line)).sum::<usize>();
         Self { texts, sizes: texts.files.iter().map(|file| size(&file.lines) + 1).collect() }
     }
 
@@ -29,17 +29,17 @@ impl<'t> DiffLayout<'t> {
     }
 
     /// Renders the diffs within `room` rows, and returns how many were shortened or omitted.
-    pub(super) fn write(self, sheet: &TerminalWriter, room: usize) -> (TerminalWriter, usize) {
+    pub(super) fn write(self, writer: &TerminalWriter, room: usize) -> (TerminalWriter, usize) {
         let Self { texts, sizes } = self;
         let shares = fold::allocate(&sizes, room, MIN_DIFF_ROWS);
-        let mut part = sheet.new_section();
+        let mut part = writer.new_section();
         let mut folded = texts.more + texts.files.len().saturating_sub(shares.len());
         for ((file, size), share) in texts.files.iter().zip(&sizes).zip(&shares) {
             part.blank_line();
             if share < size {
                 folded += 1;
                 for line in
-                    fold::diff(&file.lines, share.saturating_sub(1), |line| rows(sheet, line))
+                    fold::diff(&file.lines, share.saturating_sub(1), |line| rows(writer, line))
                 {
                     write(&mut part, &line);
                 }
@@ -55,22 +55,22 @@ impl<'t> DiffLayout<'t> {
     }
 }
 
-fn rows(sheet: &TerminalWriter, line: &DiffLine) -> usize {
+fn rows(writer: &TerminalWriter, line: &DiffLine) -> usize {
     let (DiffLine::Meta(text) | DiffLine::Text(_, text)) = line;
-    text.width().div_ceil(sheet.width().saturating_sub(4).max(1)).max(1)
+    text.width().div_ceil(writer.width().saturating_sub(4).max(1)).max(1)
 }
 
-fn write(sheet: &mut TerminalWriter, line: &DiffLine) {
+fn write(writer: &mut TerminalWriter, line: &DiffLine) {
     match line {
         // An annotation on the previous line.
         DiffLine::Meta(text) if text.starts_with('\\') => {
             let text = text.trim_start_matches(['\\', ' ']);
-            sheet.prefixed(2, Tone::Faint, "\\ ", "\\ ", text);
+            writer.prefixed(2, Tone::Faint, "\\ ", "\\ ", text);
         }
         DiffLine::Meta(text) => {
             let mut rest = text.chars();
             if let Some(sign) = rest.next() {
-                sheet.diff(2, Tone::Faint, sign, rest.as_str());
+                writer.diff(2, Tone::Faint, sign, rest.as_str());
             }
         }
         DiffLine::Text(side, text) => {
@@ -79,7 +79,7 @@ fn write(sheet: &mut TerminalWriter, line: &DiffLine) {
                 Side::Before => Tone::Bad,
                 Side::After => Tone::Good,
             };
-            sheet.diff(2, tone, side.sign(), text);
+            writer.diff(2, tone, side.sign(), text);
         }
     }
 }

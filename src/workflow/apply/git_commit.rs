@@ -24,14 +24,14 @@ pub(crate) struct CommitSettings<'t> {
 /// Validates `--commit` and `--branch`. Returns `None` without `--commit`.
 pub(crate) fn commit_settings<'t>(
     args: &ApplyRequest,
-    whose: &LedgerSelection,
+    selection: &LedgerSelection,
     trusted: &'t Trusted,
 ) -> Result<Option<CommitSettings<'t>>, WorkflowError> {
     if !args.commit {
         return Ok(None);
     }
     let usage = |error: &GitError| WorkflowError::from_error(Code::Usage, error);
-    let target = whose.env.as_ref().zip(whose.target.as_ref());
+    let target = selection.env.as_ref().zip(selection.target.as_ref());
     let ledger = target.map(|(env, target)| trusted.config.ledger_of(env, target));
     let Some(config::Ledger::Git(ledger)) = ledger else {
         return Err(WorkflowError::new(

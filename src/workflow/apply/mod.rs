@@ -195,11 +195,11 @@ pub fn apply(args: &ApplyRequest, session: &mut Session<'_>) -> Result<AppliedPl
 }
 
 /// Adds a reminder to repeat `--commit` when resuming, because the flag is not recorded.
-fn with_resume_hint(args: &ApplyRequest, fault: WorkflowError) -> WorkflowError {
-    match args.commit && fault.code() == Code::LockHeld {
-        true => fault
+fn with_resume_hint(args: &ApplyRequest, error: WorkflowError) -> WorkflowError {
+    match args.commit && error.code() == Code::LockHeld {
+        true => error
             .hint("resume it with `--commit` as well, or nothing will be committed to the branch"),
-        false => fault,
+        false => error,
     }
 }
 

@@ -57,11 +57,15 @@ fn ask(question: &Question, session: &mut Session<'_>) -> Result<(), WorkflowErr
 }
 
 /// Shows the plan, and says what a signature covers.
-pub(super) fn show_plan(desk: &PlanUnderReview<'_>, person: &Person, session: &mut Session<'_>) {
-    let place = desk.folder.display_path.as_str();
+pub(super) fn show_plan(
+    reviewed: &PlanUnderReview<'_>,
+    person: &Person,
+    session: &mut Session<'_>,
+) {
+    let place = reviewed.folder.display_path.as_str();
     show_signing_key(person, session);
-    let whole = with_page(&desk.examined, Some(place), |page| session.review(page));
-    let count = desk.examined.plan().document().effect.changes.len();
+    let whole = with_page(&reviewed.examined, Some(place), |page| session.review(page));
+    let count = reviewed.examined.plan().document().effect.changes.len();
     let changes = match count {
         0 => "the texts of its files".to_owned(),
         1 => "its change".to_owned(),
@@ -93,10 +97,10 @@ pub(super) fn show_signing_key(person: &Person, session: &mut Session<'_>) {
 /// Asks for the names of objects that lose data, or checks `--digest` and `--acknowledge`.
 pub(crate) fn confirm_data_loss(
     args: &ApproveRequest,
-    desk: &PlanUnderReview<'_>,
+    reviewed: &PlanUnderReview<'_>,
     session: &mut Session<'_>,
 ) -> Result<(), WorkflowError> {
-    let plan = desk.examined.plan();
+    let plan = reviewed.examined.plan();
     let changes = &plan.document().effect.changes;
     let has = |class: Class| changes.iter().filter(move |change| change.class == class);
     if !args.digest.is_empty() {
@@ -129,13 +133,13 @@ pub(crate) fn confirm_data_loss(
 /// Asks for the digest of the one plan that is signed.
 pub(crate) fn confirm_digest(
     args: &ApproveRequest,
-    desk: &PlanUnderReview<'_>,
+    reviewed: &PlanUnderReview<'_>,
     session: &mut Session<'_>,
 ) -> Result<(), WorkflowError> {
     if !args.digest.is_empty() {
         return Ok(());
     }
-    ask(&digest_question(desk.examined.plan()), session)
+    ask(&digest_question(reviewed.examined.plan()), session)
 }
 
 /// Asks for the number of plans that are signed at once.

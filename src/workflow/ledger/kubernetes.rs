@@ -11,7 +11,7 @@ use crate::workflow::{Session, WorkflowError, connect, keys};
 
 pub(super) fn namespace(
     ledger: &KubernetesLedger,
-    purpose: OpenMode,
+    mode: OpenMode,
     session: &mut Session<'_>,
 ) -> Result<OpenStoreResult, WorkflowError> {
     session.progress("asking the cluster for the ledger");
@@ -19,7 +19,7 @@ pub(super) fn namespace(
         Ok(store) => store,
         Err(error) => return Ok(Err(error)),
     };
-    let proof = match purpose {
+    let proof = match mode {
         OpenMode::Existing { .. } => None,
         OpenMode::Create => match store.prepare(keys::random_bits()?) {
             Ok(proof) => Some(proof.to_string()),

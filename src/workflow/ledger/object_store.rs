@@ -10,7 +10,7 @@ use crate::workflow::{Session, WorkflowError, keys};
 
 pub(super) fn bucket(
     ledger: &ObjectStoreLedger,
-    purpose: OpenMode,
+    mode: OpenMode,
     session: &mut Session<'_>,
 ) -> Result<OpenStoreResult, WorkflowError> {
     let ObjectStoreLedger { url, region, endpoint, profile, .. } = ledger;
@@ -32,7 +32,7 @@ pub(super) fn bucket(
         Ok(store) => store,
         Err(error) => return Ok(Err(error)),
     };
-    let proof = match purpose {
+    let proof = match mode {
         OpenMode::Existing { .. } => None,
         OpenMode::Create => match store.self_test(keys::random_bits()?) {
             Ok(proof) => Some(proof.to_string()),

@@ -49,17 +49,17 @@ pub(crate) struct OpenBackend {
 pub(crate) fn open(
     config: &Config,
     ledger: &config::Ledger,
-    purpose: OpenMode,
+    mode: OpenMode,
     session: &mut Session<'_>,
 ) -> Result<Result<OpenBackend, LedgerError>, WorkflowError> {
     if !matches!(ledger, config::Ledger::Local(_)) {
         external_access::ensure_confirmed(config, session)?;
     }
     let opened = match ledger {
-        config::Ledger::Local(local) => return open_local(config, local, purpose, session),
-        config::Ledger::Git(git) => open_git(git, purpose, session)?,
-        config::Ledger::ObjectStore(store) => bucket(store, purpose, session)?,
-        config::Ledger::Kubernetes(cluster) => namespace(cluster, purpose, session)?,
+        config::Ledger::Local(local) => return open_local(config, local, mode, session),
+        config::Ledger::Git(git) => open_git(git, mode, session)?,
+        config::Ledger::ObjectStore(store) => bucket(store, mode, session)?,
+        config::Ledger::Kubernetes(cluster) => namespace(cluster, mode, session)?,
     };
     let (store, proof) = match opened {
         Ok(opened) => opened,
@@ -81,7 +81,7 @@ pub(crate) fn open(
         .with_rollback_guard(memory)
         .interruptible(interrupted)
         .with_wait_callback(session.progress_callback());
-    let home = match purpose {
+    let home = match mode {
         OpenMode::Existing { files: true } => {
             home.with_journals(open_journals(&config.name, session)?)
         }
@@ -93,13 +93,13 @@ pub(crate) fn open(
 fn open_local(
     config: &Config,
     ledger: &LocalLedger,
-    purpose: OpenMode,
+    mode: OpenMode,
     session: &Session<'_>,
 ) -> Result<Result<OpenBackend, LedgerError>, WorkflowError> {
     let default = ledger.path.is_none();
     let path = local_path(config, ledger, session)?;
     let place = path.display().to_string();
-    let store = match purpose {
+    let store = match mode {
         OpenMode::Create => {
             if default {
                 let made =
@@ -136,7 +136,7 @@ pub(super) type OpenStoreResult = Result<(Arc<dyn Store>, Option<String>), Store
 
 fn open_git(
     ledger: &GitLedger,
-    purpose: OpenMode,
+    mode: OpenMode,
     session: &mut Session<'_>,
 ) -> Result<OpenStoreResult, WorkflowError> {
     let repository = repository(ledger, session)?;
@@ -150,7 +150,7 @@ fn open_git(
         lease: ledger.lease(),
     };
     session.progress("asking the remote for the ledger");
-    let store = match purpose {
+    let store = match mode {
         OpenMode::Create => GitStore::create(&repository, place),
         OpenMode::Existing { .. } => GitStore::open(&repository, place),
     };
@@ -176,13 +176,13 @@ pub(crate) fn repository(
 }
 
 /// How git is run for this session.
-pub(crate) fn git_environment(patience: Duration, session: &mut Session<'_>) -> GitEnvironment {
+pub(crate) fn git_environment(timeout: Duration, session: &mut Session<'_>) -> GitEnvironment {
     let world = session;
     let interrupted = Arc::clone(&world.interrupted);
     GitEnvironment {
         program: "git".into(),
         environment: world.environment.clone(),
-        timeout: patience,
+        timeout,
         interrupted: Arc::new(move || interrupted.load(Ordering::SeqCst)),
         clock: Arc::clone(&world.clock),
     }

@@ -44,21 +44,21 @@ pub(crate) struct EditsToPlan {
 /// Finds the edits in the work tree, limited to the files in `args` if there are any.
 pub(crate) fn find(
     args: &PlanRequest,
-    of: &PlanningContext<'_>,
+    context: &PlanningContext<'_>,
     session: &mut Session<'_>,
 ) -> Result<EditsToPlan, WorkflowError> {
     session.progress("comparing the files with what is committed");
     let tree = checkout::open(GIT_TIMEOUT, session)?;
     let base = tree.base(args.base.as_deref()).map_err(|error| request_error(&error))?;
     let wanted = |environment: &Label, target: &Label| is_selected(args, environment, target);
-    let config = &of.trusted.config;
+    let config = &context.trusted.config;
     let found = tree.edits(&base, config, &wanted).map_err(|error| request_error(&error))?;
     let RequestEdits { mut targets, mut strays } = found;
     if !args.file.is_empty() {
         let named: Vec<PathBuf> = args.file.iter().map(|typed| session.path(typed)).collect();
         for edits in &mut targets {
             let Some(folder) = target_folder(config, edits) else { continue };
-            let root = of.project.join(folder.as_str());
+            let root = context.project.join(folder.as_str());
             let is_named =
                 |path: &str| named.iter().any(|named| root.join(path).starts_with(named));
             edits.files.retain(|file| is_named(&file.path));
@@ -66,7 +66,7 @@ pub(crate) fn find(
         targets.retain(|edits| !edits.files.is_empty());
     }
     let sources =
-        add_rendered_changes(args, &tree, &base, of, (&mut targets, &mut strays), session)?;
+        add_rendered_changes(args, &tree, &base, context, (&mut targets, &mut strays), session)?;
     let branch = tree.branch().map_err(|error| request_error(&error))?;
     let taken = taken_names(&tree, args.base.as_deref()).map_err(|error| request_error(&error))?;
     Ok(EditsToPlan {
@@ -90,11 +90,11 @@ fn add_rendered_changes(
     args: &PlanRequest,
     tree: &WorkTree,
     base: &ObjectId,
-    of: &PlanningContext<'_>,
+    context: &PlanningContext<'_>,
     (found, strays): (&mut Vec<TargetEdits>, &mut Vec<String>),
     session: &mut Session<'_>,
 ) -> Result<Vec<FileChange>, WorkflowError> {
-    let config = &of.trusted.config;
+    let config = &context.trusted.config;
     if rendered::targets(config).next().is_none() {
         return Ok(Vec::new());
     }
@@ -108,7 +108,9 @@ fn add_rendered_changes(
         used.extend(sides.sources().cloned());
         let sources: Vec<PathBuf> = sides.sources().map(|path| tree.top().join(path)).collect();
         strays.retain(|path| {
-            !sources.iter().any(|of| tree.top().join(tree.prefix()).join(path).starts_with(of))
+            !sources
+                .iter()
+                .any(|context| tree.top().join(tree.prefix()).join(path).starts_with(context))
         });
         let meets = |file: &PathBuf| {
             sources.iter().any(|source| file.starts_with(source) || source.starts_with(file))
@@ -140,32 +142,32 @@ impl EditsToPlan {
         &self,
         edits: &TargetEdits,
         args: &PlanRequest,
-        of: &PlanningContext<'_>,
+        context: &PlanningContext<'_>,
         session: &mut Session<'_>,
     ) -> Result<(Plan, Vec<String>, Digest), WorkflowError> {
-        let config = &of.trusted.config;
+        let config = &context.trusted.config;
         let TargetEdits { environment, target, files } = edits;
         let texts = files.iter().filter_map(|file| file.after.as_deref());
         let input = Digest::of(texts.collect::<String>().as_bytes());
         let replace = if args.allow_replace { Consent::Allowed } else { Consent::Refused };
         let names = ProposalMetadata {
             project: config.name.clone(),
-            name: self.plan_name(edits, args, of)?,
+            name: self.plan_name(edits, args, context)?,
             environment: environment.clone(),
             target: target.clone(),
-            planner: of.planner.principal.clone(),
+            planner: context.planner.principal.clone(),
             requested_by: args.requested_by.clone(),
         };
         let folder = config.target(environment, target).ok().and_then(Target::as_directory);
         let Some(folder) = folder else {
             let asked = object_proposal(names, files, &config.limits);
             let asked = asked.map_err(|error| request_error(&error))?;
-            let (plan, notes) = observe_and_plan(asked, None, &of.trusted, session)?;
+            let (plan, notes) = observe_and_plan(asked, None, &context.trusted, session)?;
             return Ok((plan, notes, input));
         };
         let proposal = edit_proposal(names, files, replace)
             .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
-        let sides = (of.project.as_path(), &of.trusted);
+        let sides = (context.project.as_path(), &context.trusted);
         let target = connect::open_target(&proposal, ConnectOptions::default(), sides, session)?;
         let observed = target.observe_edits(proposal, files.clone()).map_err(PlanError::from);
         let plan = observed.and_then(|observed| plan::plan_from_observed(observed, &*target));
@@ -174,7 +176,7 @@ impl EditsToPlan {
             PlanError::Make(error) => WorkflowError::from_error(Code::Error, &error),
         })?;
         let notes = match folder.render {
-            None => kustomize::check(files, folder, of)?,
+            None => kustomize::check(files, folder, context)?,
             Some(_) => Vec::new(),
         };
         Ok((plan, notes, input))
@@ -186,17 +188,17 @@ impl EditsToPlan {
         name: &str,
         edits: &TargetEdits,
         args: &PlanRequest,
-        of: &PlanningContext<'_>,
+        context: &PlanningContext<'_>,
     ) -> Result<Option<Label>, WorkflowError> {
         // A plan made with `--base` covers all edits, so earlier plans need not be kept.
         let since_commit = args.base.is_none() && args.name.is_none();
         let is_taken = |name: &Label| args.name.is_none() && self.taken.contains(name.as_str());
         let stays = |name: &Label| {
-            is_taken(name) || (since_commit && existing::is_still_current(name, edits, of))
+            is_taken(name) || (since_commit && existing::is_still_current(name, edits, context))
         };
-        let free = super::write::available_name(&of.root, name, stays);
+        let free = super::write::available_name(&context.root, name, stays);
         if let Some(name) = free.as_ref().filter(|_| since_commit) {
-            existing::ensure_no_stacked_edits(name, edits, of)?;
+            existing::ensure_no_stacked_edits(name, edits, context)?;
         }
         Ok(free)
     }
@@ -206,9 +208,9 @@ impl EditsToPlan {
         &self,
         edits: &TargetEdits,
         args: &PlanRequest,
-        of: &PlanningContext<'_>,
+        context: &PlanningContext<'_>,
     ) -> Result<Label, WorkflowError> {
-        let folders: Vec<(&Label, &Label)> = of.trusted.config.file_backed_targets().collect();
+        let folders: Vec<(&Label, &Label)> = context.trusted.config.file_backed_targets().collect();
         let TargetEdits { environment, target, .. } = edits;
         let name = args.name.as_ref().or(self.name.as_ref()).ok_or_else(|| {
             WorkflowError::new(
@@ -219,7 +221,7 @@ impl EditsToPlan {
         })?;
         if folders.len() < 2 || (args.name.is_some() && self.targets.len() < 2) {
             return Ok(self
-                .available_name(name.as_str(), edits, args, of)?
+                .available_name(name.as_str(), edits, args, context)?
                 .unwrap_or(name.clone()));
         }
         let alike = folders.iter().filter(|(_, other)| *other == target).count();
@@ -227,7 +229,7 @@ impl EditsToPlan {
             0 | 1 => format!("{name}-{target}"),
             _ => format!("{name}-{environment}-{target}"),
         };
-        self.available_name(&whole, edits, args, of)?.ok_or_else(|| {
+        self.available_name(&whole, edits, args, context)?.ok_or_else(|| {
             WorkflowError::new(Code::Error, format!("{whole} is too long for the name of a plan"))
                 .hint("choose a shorter one with --name")
         })
@@ -250,15 +252,15 @@ pub(super) fn branch_label(branch: &str) -> Option<Label> {
 /// Whether all `-f` inputs are in the project's work tree, so they may be edited in place.
 pub(crate) fn inputs_are_in_work_tree(
     args: &PlanRequest,
-    of: &PlanningContext<'_>,
+    context: &PlanningContext<'_>,
     session: &Session<'_>,
 ) -> bool {
-    let inside = |typed: &PathBuf| session.path(typed).starts_with(&of.project);
+    let inside = |typed: &PathBuf| session.path(typed).starts_with(&context.project);
     args.again.is_none()
         && args.stack.is_none()
         && !args.file.is_empty()
         && args.file.iter().all(|typed| typed.as_os_str() != "-" && inside(typed))
-        && files::git_work_tree_above(&of.project).is_ok_and(|found| found.is_some())
+        && files::git_work_tree_above(&context.project).is_ok_and(|found| found.is_some())
 }
 
 #[cfg(test)]

@@ -16,9 +16,9 @@ use crate::manifest::secret_files::{as_planned, max_file_size};
 use crate::request::TargetEdits;
 
 /// Reads the named plan, if it exists and is readable.
-fn read_plan(name: &str, of: &PlanningContext<'_>) -> Option<Value> {
-    let most = u64::try_from(of.trusted.config.limits.max_plan_bytes).unwrap_or(u64::MAX);
-    let folder = of.root.folder(&format!("plans/{name}")).ok()?;
+fn read_plan(name: &str, context: &PlanningContext<'_>) -> Option<Value> {
+    let most = u64::try_from(context.trusted.config.limits.max_plan_bytes).unwrap_or(u64::MAX);
+    let folder = context.root.folder(&format!("plans/{name}")).ok()?;
     serde_json::from_slice(&folder.read("plan.json", most).ok()?).ok()
 }
 
@@ -28,22 +28,22 @@ fn files_of(plan: &Value) -> Vec<FileChange> {
 }
 
 /// The file changes in the named plan.
-fn planned_files(name: &Label, of: &PlanningContext<'_>) -> Vec<FileChange> {
-    read_plan(name.as_str(), of).as_ref().map(files_of).unwrap_or_default()
+fn planned_files(name: &Label, context: &PlanningContext<'_>) -> Vec<FileChange> {
+    read_plan(name.as_str(), context).as_ref().map(files_of).unwrap_or_default()
 }
 
 /// Finds a plan with the same edits, such as one created manually. Ignores `merged` plans.
 pub(crate) fn find_with_same_edits(
     plan: &PlanDocument,
     merged: &BTreeSet<String>,
-    of: &PlanningContext<'_>,
+    context: &PlanningContext<'_>,
 ) -> Option<String> {
     if plan.effect.files.is_empty() {
         return None;
     }
     let (environment, target) = (&plan.proposal.environment, &plan.proposal.target);
     let is_same = |name: &String| {
-        let Some(other) = read_plan(name, of) else { return false };
+        let Some(other) = read_plan(name, context) else { return false };
         let aims = |member: &str, label: &Label| {
             other.pointer(member).and_then(Value::as_str) == Some(label.as_str())
         };
@@ -51,7 +51,8 @@ pub(crate) fn find_with_same_edits(
             && aims("/proposal/target", target)
             && files_of(&other).iter().eq(plan.effect.files.iter())
     };
-    let folders = of.root.folder("plans").and_then(|plans| plans.entries()).unwrap_or_default();
+    let folders =
+        context.root.folder("plans").and_then(|plans| plans.entries()).unwrap_or_default();
     let mut names = folders.into_iter().filter(|entry| entry.folder).map(|entry| entry.name);
     names.find(|name| !merged.contains(name) && is_same(name))
 }
@@ -60,9 +61,9 @@ pub(crate) fn find_with_same_edits(
 pub(crate) fn is_for_other_target(
     name: &Label,
     (environment, target): (&Label, &Label),
-    of: &PlanningContext<'_>,
+    context: &PlanningContext<'_>,
 ) -> bool {
-    let Some(plan) = read_plan(name.as_str(), of) else { return false };
+    let Some(plan) = read_plan(name.as_str(), context) else { return false };
     let is = |member: &str, label: &Label| {
         plan.pointer(member).and_then(Value::as_str) == Some(label.as_str())
     };
@@ -73,12 +74,12 @@ pub(crate) fn is_for_other_target(
 pub(crate) fn is_still_current(
     name: &Label,
     edits: &TargetEdits,
-    of: &PlanningContext<'_>,
+    context: &PlanningContext<'_>,
 ) -> bool {
-    let planned = planned_files(name, of);
-    let Some(folder) = target_folder(&of.trusted.config, edits) else { return false };
+    let planned = planned_files(name, context);
+    let Some(folder) = target_folder(&context.trusted.config, edits) else { return false };
     let is_there = |file: &FileChange| {
-        let path = of.project.join(folder.as_str()).join(&file.path);
+        let path = context.project.join(folder.as_str()).join(&file.path);
         let live = files::read_path(&path, max_file_size(file)).ok();
         let live = live.as_deref().map(|live| as_planned(file, live));
         live.as_deref() == file.after.as_deref().map(str::as_bytes)
@@ -92,14 +93,14 @@ pub(crate) fn is_still_current(
 pub(crate) fn ensure_no_stacked_edits(
     name: &Label,
     edits: &TargetEdits,
-    of: &PlanningContext<'_>,
+    context: &PlanningContext<'_>,
 ) -> Result<(), WorkflowError> {
     let goes_on = |file: &FileChange| {
         let same = |edit: &&FileChange| edit.path == file.path;
         let edit = edits.files.iter().find(same);
         edit.is_some_and(|edit| edit.before == file.after && file.before != file.after)
     };
-    match planned_files(name, of).iter().find(|file| goes_on(file)) {
+    match planned_files(name, context).iter().find(|file| goes_on(file)) {
         None => Ok(()),
         Some(file) => Err(WorkflowError::new(
             Code::Error,

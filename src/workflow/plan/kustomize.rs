@@ -18,7 +18,7 @@ use crate::manifest::object;
 pub(crate) fn check(
     files: &[FileChange],
     target: &DirectoryTarget,
-    of: &PlanningContext<'_>,
+    context: &PlanningContext<'_>,
 ) -> Result<Vec<String>, WorkflowError> {
     let paths = |is: fn(&FileChange) -> bool| -> BTreeSet<&str> {
         files.iter().filter(|file| is(file)).map(|file| file.path.as_str()).collect()
@@ -33,10 +33,10 @@ pub(crate) fn check(
         }
     }
     let (mut notes, mut gone) = (Vec::new(), Vec::new());
-    let most = u64::try_from(of.trusted.config.limits.max_bytes).unwrap_or(u64::MAX);
+    let most = u64::try_from(context.trusted.config.limits.max_bytes).unwrap_or(u64::MAX);
     for at in above {
         let place = format!("{}{at}", target.path.prefix());
-        let Ok(folder) = open_folder(&of.project.join(&place)) else { continue };
+        let Ok(folder) = open_folder(&context.project.join(&place)) else { continue };
         for name in object::KUSTOMIZATION_NAMES {
             let Ok(bytes) = folder.read(name, most) else { continue };
             let Ok(Some(value)) = kustomization::first_document(&bytes) else { continue };

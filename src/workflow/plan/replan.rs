@@ -35,10 +35,10 @@ pub(crate) fn read_proposal(
     typed: &Path,
     planner: &Label,
     requested_by: Option<&Label>,
-    most: usize,
+    limit: usize,
     session: &Session<'_>,
 ) -> Result<(Proposal, Digest), WorkflowError> {
-    let folder = plan_folder::open(typed, most, session)?;
+    let folder = plan_folder::open(typed, limit, session)?;
     let fault = |error: CanonicalError| {
         let shown = format!("{}/plan.json has no proposal that can be read", folder.display_path);
         WorkflowError::new(Code::Error, shown)

@@ -25,7 +25,7 @@ use crate::workflow::{Session, WorkflowError};
 /// the original plan's digest.
 pub(super) fn plan(
     typed: &Path,
-    of: &PlanningContext<'_>,
+    context: &PlanningContext<'_>,
     session: &mut Session<'_>,
 ) -> Result<(Plan, Vec<String>, Digest), WorkflowError> {
     let found = status(&[typed.to_owned()], session)?;
@@ -39,20 +39,20 @@ pub(super) fn plan(
     };
     let document = examined.plan().document();
     let input = examined.plan().digest();
-    let args = of.args;
+    let args = context.args;
     let name = args.name.clone().or_else(|| {
         let name: String = format!("undo-{}", document.proposal.name).chars().take(60).collect();
-        write::available_name(&of.root, name.trim_end_matches('-'), |_| false)
+        write::available_name(&context.root, name.trim_end_matches('-'), |_| false)
     });
     let names = ProposalMetadata {
         name: name.unwrap_or_else(|| document.proposal.name.clone()),
-        planner: of.planner.principal.clone(),
+        planner: context.planner.principal.clone(),
         requested_by: args.requested_by.clone(),
         ..ProposalMetadata::from_proposal(&document.proposal)
     };
     match &document.effect.target {
         TargetIdentity::Directory { render: None, .. } => {
-            let (plan, notes) = plan_file_restore(document, names, of, session)?;
+            let (plan, notes) = plan_file_restore(document, names, context, session)?;
             Ok((plan, notes, input))
         }
         TargetIdentity::Kubernetes { .. } => {
@@ -60,9 +60,9 @@ pub(super) fn plan(
             let changes = &document.effect.changes;
             let operations =
                 changes.iter().filter_map(|one| inverse_operation(one, &mut notes)).collect();
-            let asked = operations_proposal(names, operations, &of.trusted.config.limits);
+            let asked = operations_proposal(names, operations, &context.trusted.config.limits);
             let asked = asked.map_err(|error| request_error(&error))?;
-            let (plan, more) = observe_and_plan(asked, None, &of.trusted, session)?;
+            let (plan, more) = observe_and_plan(asked, None, &context.trusted, session)?;
             notes.extend(more);
             Ok((plan, notes, input))
         }
@@ -87,7 +87,7 @@ fn unsupported_error(hint: &str) -> WorkflowError {
 fn plan_file_restore(
     document: &PlanDocument,
     names: ProposalMetadata,
-    of: &PlanningContext<'_>,
+    context: &PlanningContext<'_>,
     session: &mut Session<'_>,
 ) -> Result<(Plan, Vec<String>), WorkflowError> {
     let mut notes = Vec::new();
@@ -109,7 +109,7 @@ fn plan_file_restore(
     }
     let asked = edit_proposal(names, &edits, Consent::Allowed)
         .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
-    let sides = (of.project.as_path(), &of.trusted);
+    let sides = (context.project.as_path(), &context.trusted);
     let target = connect::open_target(&asked, ConnectOptions::default(), sides, session)?;
     let changed = target.unexpected_files(&edits, false).map_err(|error| observe_error(&error))?;
     if !changed.is_empty() {
@@ -120,7 +120,7 @@ fn plan_file_restore(
             .fold(fault, WorkflowError::because)
             .hint("edit them by hand, then run `countersign plan`"));
     }
-    let put_back = of.args.edit.then(|| edits.clone());
+    let put_back = context.args.edit.then(|| edits.clone());
     let observed = target.observe_edits(asked, edits).map_err(PlanError::from);
     let plan = observed.and_then(|observed| plan::plan_from_observed(observed, &*target));
     let plan = plan.map_err(|error| match error {
@@ -128,7 +128,7 @@ fn plan_file_restore(
         PlanError::Make(error) => WorkflowError::from_error(Code::Error, &error),
     })?;
     if let (Some(edits), Some(path)) = (put_back, document.effect.target.folder()) {
-        write_edits(&of.project.join(path), &edits).map_err(|error| file_error(&error))?;
+        write_edits(&context.project.join(path), &edits).map_err(|error| file_error(&error))?;
     }
     Ok((plan, notes))
 }

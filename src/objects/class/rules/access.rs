@@ -13,13 +13,13 @@ use crate::objects::facts::edge_types;
 use crate::objects::facts::properties::bound_role;
 use crate::objects::object_fields::{labels, list, members, text};
 
-pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
-    match (look.group(), look.kind()) {
-        ("rbac.authorization.k8s.io", "Role" | "ClusterRole") => check_role(look, out),
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    match (context.group(), context.kind()) {
+        ("rbac.authorization.k8s.io", "Role" | "ClusterRole") => check_role(context, out),
         ("rbac.authorization.k8s.io", "RoleBinding" | "ClusterRoleBinding") => {
-            check_binding(look, out)
+            check_binding(context, out)
         }
-        ("", "ServiceAccount") => check_service_account(look, out),
+        ("", "ServiceAccount") => check_service_account(context, out),
         _ => {}
     }
 }
@@ -33,17 +33,18 @@ fn flag_new_permissions(widened: AddedPermissions, rule: &str, out: &mut Finding
     }
 }
 
-fn check_role(look: &RuleContext<'_>, out: &mut Findings) {
-    let (before, after) = (list(look.before(), "/rules"), list(look.after(), "/rules"));
-    let bound =
-        look.incoming(edge_types::GRANTS).any(|edge| !edge.optional && (edge.before || edge.after));
-    check_aggregation_selectors(look, out);
-    match look.verb {
+fn check_role(context: &RuleContext<'_>, out: &mut Findings) {
+    let (before, after) = (list(context.before(), "/rules"), list(context.after(), "/rules"));
+    let bound = context
+        .incoming(edge_types::GRANTS)
+        .any(|edge| !edge.optional && (edge.before || edge.after));
+    check_aggregation_selectors(context, out);
+    match context.verb {
         ChangeKind::Create => {
             flag_new_permissions(added_permissions(&[], after), "role.widened", out)
         }
         ChangeKind::Update => {
-            if look.before().get("aggregationRule").is_some() && look.differs("/rules") {
+            if context.before().get("aggregationRule").is_some() && context.differs("/rules") {
                 out.add(
                     MUTATING,
                     CERTAIN,
@@ -54,7 +55,7 @@ fn check_role(look: &RuleContext<'_>, out: &mut Findings) {
                 out.add(OUTAGE, POSSIBLE, "role.narrowed", "its subjects may do less");
             }
             flag_new_permissions(added_permissions(before, after), "role.widened", out);
-            check_aggregation(look, after, out);
+            check_aggregation(context, after, out);
         }
         ChangeKind::Delete if bound => {
             out.add(OUTAGE, POSSIBLE, "role.deleted", "its subjects may do nothing with it");
@@ -68,9 +69,9 @@ fn check_role(look: &RuleContext<'_>, out: &mut Findings) {
 
 /// Flags selectors that may aggregate more roles into this one. The cluster fills in their rules, so
 /// they are assumed to allow escalation.
-fn check_aggregation_selectors(look: &RuleContext<'_>, out: &mut Findings) {
+fn check_aggregation_selectors(context: &RuleContext<'_>, out: &mut Findings) {
     let selectors = |object| list(object, "/aggregationRule/clusterRoleSelectors");
-    let (before, after) = (selectors(look.before()), selectors(look.after()));
+    let (before, after) = (selectors(context.before()), selectors(context.after()));
     if after.iter().any(|new| !before.iter().any(|old| selector_covers(old, new))) {
         let rule = "role.aggregated";
         out.flag(Flag::Privilege, rule, "gains the rules of the roles that it selects");
@@ -86,16 +87,16 @@ fn selector_covers(old: &Value, new: &Value) -> bool {
 }
 
 /// Checks labels that aggregate this role's rules into other roles.
-fn check_aggregation(look: &RuleContext<'_>, rules: &[Value], out: &mut Findings) {
+fn check_aggregation(context: &RuleContext<'_>, rules: &[Value], out: &mut Findings) {
     let put = |object| -> BTreeSet<&str> {
         let own = labels(object).into_iter().flatten();
         own.map(|(key, _)| key.as_str())
             .filter(|key| key.starts_with("rbac.authorization.k8s.io/aggregate-to-"))
             .collect()
     };
-    let (old, new) = (put(look.before()), put(look.after()));
-    let gained = look.incoming(edge_types::AGGREGATES).any(|edge| edge.after && !edge.before);
-    let lost = look.incoming(edge_types::AGGREGATES).any(|edge| edge.before && !edge.after);
+    let (old, new) = (put(context.before()), put(context.after()));
+    let gained = context.incoming(edge_types::AGGREGATES).any(|edge| edge.after && !edge.before);
+    let lost = context.incoming(edge_types::AGGREGATES).any(|edge| edge.before && !edge.after);
     if gained || !new.is_subset(&old) {
         flag_new_permissions(added_permissions(&[], rules), "role.aggregated", out);
     }
@@ -110,13 +111,13 @@ fn check_aggregation(look: &RuleContext<'_>, rules: &[Value], out: &mut Findings
 }
 
 /// Each subject's kind, namespace and name. A ServiceAccount defaults to the binding's namespace.
-fn subjects(look: &RuleContext<'_>, object: &Value) -> BTreeSet<(String, String, String)> {
+fn subjects(context: &RuleContext<'_>, object: &Value) -> BTreeSet<(String, String, String)> {
     list(object, "/subjects")
         .iter()
         .map(|subject| {
             let kind = text(subject, "/kind");
             let namespace = match text(subject, "/namespace") {
-                "" if kind == "ServiceAccount" => look.case.id.namespace.as_str(),
+                "" if kind == "ServiceAccount" => context.case.id.namespace.as_str(),
                 namespace => namespace,
             };
             (kind.to_owned(), namespace.to_owned(), text(subject, "/name").to_owned())
@@ -124,15 +125,15 @@ fn subjects(look: &RuleContext<'_>, object: &Value) -> BTreeSet<(String, String,
         .collect()
 }
 
-fn check_binding(look: &RuleContext<'_>, out: &mut Findings) {
-    let (old, new) = (subjects(look, look.before()), subjects(look, look.after()));
-    if look.verb == ChangeKind::Update && !old.is_subset(&new) {
+fn check_binding(context: &RuleContext<'_>, out: &mut Findings) {
+    let (old, new) = (subjects(context, context.before()), subjects(context, context.after()));
+    if context.verb == ChangeKind::Update && !old.is_subset(&new) {
         out.add(OUTAGE, POSSIBLE, "binding.subject-removed", "a subject may no longer act");
     }
-    if look.after().is_null() {
+    if context.after().is_null() {
         return;
     }
-    let added: Vec<_> = if look.differs("/roleRef") {
+    let added: Vec<_> = if context.differs("/roleRef") {
         new.iter().collect()
     } else {
         new.difference(&old).collect()
@@ -142,7 +143,7 @@ fn check_binding(look: &RuleContext<'_>, out: &mut Findings) {
     }
     let rule = "binding.widened";
     out.flag(Flag::Privilege, rule, "gives a role to somebody");
-    if role_escalates(look) || added.iter().any(|(_, _, name)| name == "system:masters") {
+    if role_escalates(context) || added.iter().any(|(_, _, name)| name == "system:masters") {
         out.flag(
             Flag::Escalation,
             rule,
@@ -159,17 +160,17 @@ fn check_binding(look: &RuleContext<'_>, out: &mut Findings) {
 }
 
 /// Whether the bound role allows privilege escalation. An unreadable role is assumed to.
-fn role_escalates(look: &RuleContext<'_>) -> bool {
-    let Some(role) = bound_role(&look.case.id, look.after()) else { return true };
+fn role_escalates(context: &RuleContext<'_>) -> bool {
+    let Some(role) = bound_role(&context.case.id, context.after()) else { return true };
     let strong = matches!(role.name.as_str(), "cluster-admin" | "admin" | "edit");
     if role.kind == "ClusterRole" && (strong || role.name.starts_with("system:")) {
         return true;
     }
-    if let Some(case) = look.change_for(&role) {
+    if let Some(case) = context.change_for(&role) {
         let opaque = case.after.is_null() || case.after.get("aggregationRule").is_some();
         return opaque || added_permissions(&[], list(case.after, "/rules")).escalation;
     }
-    match look.role(&role) {
+    match context.role(&role) {
         Some(fact) if fact.present == Known::Yes => {
             added_permissions(&[], list(&fact.rules, "")).escalation
         }
@@ -177,8 +178,8 @@ fn role_escalates(look: &RuleContext<'_>) -> bool {
     }
 }
 
-fn check_service_account(look: &RuleContext<'_>, out: &mut Findings) {
-    if look.after().is_null() {
+fn check_service_account(context: &RuleContext<'_>, out: &mut Findings) {
+    if context.after().is_null() {
         return;
     }
     let cloud = |key: &str| {
@@ -189,18 +190,20 @@ fn check_service_account(look: &RuleContext<'_>, out: &mut Findings) {
         let all = members(object, "/metadata/annotations").filter(|(key, _)| cloud(key));
         all.map(|(key, value)| (key, value.to_string())).collect()
     };
-    if roles(look.before()) != roles(look.after()) {
+    if roles(context.before()) != roles(context.after()) {
         out.flag(Flag::Identity, "account.cloud-role", "acts under another role of the cloud");
     }
     let off =
         |object: &Value| object.get("automountServiceAccountToken") == Some(&Value::Bool(false));
-    if look.verb != ChangeKind::Create && off(look.before()) && !off(look.after()) {
+    if context.verb != ChangeKind::Create && off(context.before()) && !off(context.after()) {
         out.flag(Flag::Identity, "account.automount", "its pods get its token");
     }
     let pulls = |object| {
         list(object, "/imagePullSecrets").iter().map(|s| text(s, "/name")).collect::<BTreeSet<_>>()
     };
-    if look.verb == ChangeKind::Update && !pulls(look.before()).is_subset(&pulls(look.after())) {
+    if context.verb == ChangeKind::Update
+        && !pulls(context.before()).is_subset(&pulls(context.after()))
+    {
         out.add(OUTAGE, POSSIBLE, "account.pull-secret", "its new pods may not get their images");
     }
 }

@@ -12,49 +12,49 @@ use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::edge_types;
 use crate::objects::object_fields::{id, list, text};
 
-pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
-    match (look.group(), look.kind()) {
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    match (context.group(), context.kind()) {
         (
             "admissionregistration.k8s.io",
             "ValidatingWebhookConfiguration" | "MutatingWebhookConfiguration",
-        ) => check_webhooks(look, out),
+        ) => check_webhooks(context, out),
         (
             "admissionregistration.k8s.io",
             "ValidatingAdmissionPolicy" | "MutatingAdmissionPolicy",
-        ) => check_policy(look, out),
+        ) => check_policy(context, out),
         ("admissionregistration.k8s.io", kind) if kind.ends_with("Binding") => {
-            check_binding(look, out)
+            check_binding(context, out)
         }
-        ("apiregistration.k8s.io", "APIService") => check_api_service(look, out),
+        ("apiregistration.k8s.io", "APIService") => check_api_service(context, out),
         _ => {}
     }
 }
 
 /// Whether the Service in a `clientConfig` exists. A URL backend is assumed to exist.
-pub(super) fn backend_exists(look: &RuleContext<'_>, service: Option<&Value>) -> Known {
+pub(super) fn backend_exists(context: &RuleContext<'_>, service: Option<&Value>) -> Known {
     let Some(service) = service else { return Known::Yes };
     let to = id("", "Service", text(service, "/namespace"), text(service, "/name"));
-    look.exists_after(edge_types::CALLBACK, &to)
+    context.exists_after(edge_types::CALLBACK, &to)
 }
 
 fn fails_closed(webhook: &Value) -> bool {
     text(webhook, "/failurePolicy") != "Ignore"
 }
 
-fn check_webhooks(look: &RuleContext<'_>, out: &mut Findings) {
+fn check_webhooks(context: &RuleContext<'_>, out: &mut Findings) {
     let named = |object| -> BTreeMap<&str, &Value> {
         list(object, "/webhooks").iter().map(|hook| (text(hook, "/name"), hook)).collect()
     };
-    let (before, after) = (named(look.before()), named(look.after()));
-    if after.is_empty() && look.after().is_null() {
+    let (before, after) = (named(context.before()), named(context.after()));
+    if after.is_empty() && context.after().is_null() {
         return;
     }
     for (name, hook) in &after {
         let old = before.get(name).copied();
-        if look.verb == ChangeKind::Update && old == Some(*hook) {
+        if context.verb == ChangeKind::Update && old == Some(*hook) {
             continue;
         }
-        check_fail_closed(look, old, hook, out);
+        check_fail_closed(context, old, hook, out);
         if old.is_some_and(|old| is_loosened(old, hook)) {
             report_loosened(out);
         }
@@ -71,19 +71,19 @@ fn report_loosened(out: &mut Findings) {
 
 /// A webhook that fails closed can block every write that it matches.
 fn check_fail_closed(
-    look: &RuleContext<'_>,
+    context: &RuleContext<'_>,
     old: Option<&Value>,
     hook: &Value,
     out: &mut Findings,
 ) {
     if !fails_closed(hook) || list(hook, "/rules").is_empty() {
-        if look.verb == ChangeKind::Create {
+        if context.verb == ChangeKind::Create {
             out.add(ADDITIVE, CERTAIN, "webhook.ignored", "");
         }
         return;
     }
     let says = "every write that it matches fails, because its Service is not there";
-    match backend_exists(look, hook.pointer("/clientConfig/service")) {
+    match backend_exists(context, hook.pointer("/clientConfig/service")) {
         Known::No => out.add(OUTAGE, CERTAIN, "webhook.no-backend", says),
         Known::Unread => out.add(OUTAGE, UNKNOWN, "webhook.no-backend", says),
         Known::Yes => {}
@@ -141,12 +141,12 @@ fn expand_rules(hook: &Value) -> BTreeSet<[String; 5]> {
     found
 }
 
-fn check_policy(look: &RuleContext<'_>, out: &mut Findings) {
-    if look.verb != ChangeKind::Update || !look.touches("/spec/**") {
+fn check_policy(context: &RuleContext<'_>, out: &mut Findings) {
+    if context.verb != ChangeKind::Update || !context.touches("/spec/**") {
         return;
     }
-    let bound = look.incoming(edge_types::BINDS).any(|edge| edge.after);
-    if bound && text(look.after(), "/spec/failurePolicy") != "Ignore" {
+    let bound = context.incoming(edge_types::BINDS).any(|edge| edge.after);
+    if bound && text(context.after(), "/spec/failurePolicy") != "Ignore" {
         out.add(OUTAGE, POSSIBLE, "admission.stricter", "writes that it matches may be refused");
     }
     let rules = |object| -> BTreeSet<String> {
@@ -156,55 +156,56 @@ fn check_policy(look: &RuleContext<'_>, out: &mut Findings) {
             .map(Value::to_string)
             .collect()
     };
-    let ignored = text(look.before(), "/spec/failurePolicy") != "Ignore"
-        && text(look.after(), "/spec/failurePolicy") == "Ignore";
+    let ignored = text(context.before(), "/spec/failurePolicy") != "Ignore"
+        && text(context.after(), "/spec/failurePolicy") == "Ignore";
     let narrower =
-        look.touches("/spec/matchConstraints/**") || look.touches("/spec/matchConditions/**");
-    if ignored || narrower || !rules(look.before()).is_subset(&rules(look.after())) {
+        context.touches("/spec/matchConstraints/**") || context.touches("/spec/matchConditions/**");
+    if ignored || narrower || !rules(context.before()).is_subset(&rules(context.after())) {
         out.flag(Flag::GuardRemoved, "admission.loosened", "less may be checked by it");
     }
 }
 
 /// Whether a binding can deny requests. A binding of a mutating policy is always enforced.
-fn denies(look: &RuleContext<'_>, object: &Value) -> bool {
+fn denies(context: &RuleContext<'_>, object: &Value) -> bool {
     if object.is_null() {
         return false;
     }
-    let mutating = look.kind().starts_with("Mutating");
+    let mutating = context.kind().starts_with("Mutating");
     mutating || list(object, "/spec/validationActions").iter().any(|a| a.as_str() == Some("Deny"))
 }
 
-fn check_binding(look: &RuleContext<'_>, out: &mut Findings) {
-    let (old, new) = (denies(look, look.before()), denies(look, look.after()));
-    let touched = match look.verb {
+fn check_binding(context: &RuleContext<'_>, out: &mut Findings) {
+    let (old, new) = (denies(context, context.before()), denies(context, context.after()));
+    let touched = match context.verb {
         ChangeKind::Create | ChangeKind::Replace => true,
-        ChangeKind::Update => look.touches("/spec/**"),
+        ChangeKind::Update => context.touches("/spec/**"),
         ChangeKind::Delete | ChangeKind::NoOp => false,
     };
     if new && touched {
         out.add(OUTAGE, POSSIBLE, "admission.bound", "writes that it matches may be refused");
     }
-    if look.verb == ChangeKind::Update && old && touched {
-        let narrower = look.touches("/spec/matchResources/**") || look.differs("/spec/policyName");
+    if context.verb == ChangeKind::Update && old && touched {
+        let narrower =
+            context.touches("/spec/matchResources/**") || context.differs("/spec/policyName");
         if !new || narrower {
             out.flag(Flag::GuardRemoved, "admission.loosened", "less may be checked by it");
         }
     }
 }
 
-fn check_api_service(look: &RuleContext<'_>, out: &mut Findings) {
+fn check_api_service(context: &RuleContext<'_>, out: &mut Findings) {
     let service = |object: &'_ Value| object.pointer("/spec/service").is_some_and(|s| !s.is_null());
-    if look.verb.deletes() {
-        if service(look.before()) {
+    if context.verb.deletes() {
+        if service(context.before()) {
             out.add(OUTAGE, CERTAIN, "api.deleted", "its API is no longer served");
         }
         return;
     }
-    if !service(look.after()) {
+    if !service(context.after()) {
         return;
     }
     let says = "while its Service is not there, no namespace can be deleted";
-    match backend_exists(look, look.after().pointer("/spec/service")) {
+    match backend_exists(context, context.after().pointer("/spec/service")) {
         Known::No => out.add(OUTAGE, POSSIBLE, "api.no-backend", says),
         Known::Unread => out.add(OUTAGE, UNKNOWN, "api.no-backend", says),
         Known::Yes => {}

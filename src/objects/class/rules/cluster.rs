@@ -11,20 +11,20 @@ use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::object_fields::{list, members, text};
 
-pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
-    if look.verb != ChangeKind::Update {
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    if context.verb != ChangeKind::Update {
         return;
     }
-    match (look.group(), look.kind()) {
-        ("", "Node") => check_taints(look, out),
-        ("", "ResourceQuota") => check_quota(look, out),
-        ("", "LimitRange") => check_limit_range(look, out),
-        ("policy", "PodDisruptionBudget") => check_disruption_budget(look, out),
+    match (context.group(), context.kind()) {
+        ("", "Node") => check_taints(context, out),
+        ("", "ResourceQuota") => check_quota(context, out),
+        ("", "LimitRange") => check_limit_range(context, out),
+        ("policy", "PodDisruptionBudget") => check_disruption_budget(context, out),
         _ => {}
     }
 }
 
-fn check_taints(look: &RuleContext<'_>, out: &mut Findings) {
+fn check_taints(context: &RuleContext<'_>, out: &mut Findings) {
     let evicting = |object| -> BTreeSet<(&str, &str)> {
         list(object, "/spec/taints")
             .iter()
@@ -32,7 +32,7 @@ fn check_taints(look: &RuleContext<'_>, out: &mut Findings) {
             .map(|taint| (text(taint, "/key"), text(taint, "/value")))
             .collect()
     };
-    if !evicting(look.after()).is_subset(&evicting(look.before())) {
+    if !evicting(context.after()).is_subset(&evicting(context.before())) {
         out.add(
             DISRUPTIVE,
             CERTAIN,
@@ -127,9 +127,9 @@ impl LimitChanges {
     }
 }
 
-fn check_quota(look: &RuleContext<'_>, out: &mut Findings) {
+fn check_quota(context: &RuleContext<'_>, out: &mut Findings) {
     let hard = |object| members(object, "/spec/hard").collect::<BTreeMap<_, _>>();
-    let (before, after) = (hard(look.before()), hard(look.after()));
+    let (before, after) = (hard(context.before()), hard(context.after()));
     let keys: BTreeSet<&str> = before.keys().chain(after.keys()).copied().collect();
     let mut bounds = LimitChanges::default();
     for key in keys {
@@ -138,7 +138,7 @@ fn check_quota(look: &RuleContext<'_>, out: &mut Findings) {
     bounds.report("quota.hard", "pods beyond it are refused", out);
 }
 
-fn check_limit_range(look: &RuleContext<'_>, out: &mut Findings) {
+fn check_limit_range(context: &RuleContext<'_>, out: &mut Findings) {
     let read = |object, member: &str| -> BTreeMap<String, &Value> {
         let mut found = BTreeMap::new();
         for limit in list(object, "/spec/limits") {
@@ -151,7 +151,7 @@ fn check_limit_range(look: &RuleContext<'_>, out: &mut Findings) {
     };
     let mut bounds = LimitChanges::default();
     for (member, upper) in [("/max", true), ("/maxLimitRequestRatio", true), ("/min", false)] {
-        let (before, after) = (read(look.before(), member), read(look.after(), member));
+        let (before, after) = (read(context.before(), member), read(context.after(), member));
         let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
         for key in keys {
             bounds.compare(before.get(key).copied(), after.get(key).copied(), upper);
@@ -160,12 +160,12 @@ fn check_limit_range(look: &RuleContext<'_>, out: &mut Findings) {
     bounds.report("limits.range", "pods outside it are refused", out);
 }
 
-fn check_disruption_budget(look: &RuleContext<'_>, out: &mut Findings) {
+fn check_disruption_budget(context: &RuleContext<'_>, out: &mut Findings) {
     let mut bounds = LimitChanges::default();
     for (at, upper) in [("/spec/minAvailable", false), ("/spec/maxUnavailable", true)] {
-        bounds.compare(look.before().pointer(at), look.after().pointer(at), upper);
+        bounds.compare(context.before().pointer(at), context.after().pointer(at), upper);
     }
-    if bounds.looser || look.differs("/spec/selector") {
+    if bounds.looser || context.differs("/spec/selector") {
         let says = "eviction is held back less";
         out.add(MUTATING, CERTAIN, "budget.looser", says);
         out.flag(Flag::GuardRemoved, "budget.looser", says);

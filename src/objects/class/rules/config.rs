@@ -7,25 +7,25 @@ use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::edge_types;
 use crate::objects::object_fields::{controller, text};
 
-pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
-    let row = match (look.group(), look.kind()) {
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    let row = match (context.group(), context.kind()) {
         ("", "ConfigMap") => edge_types::CONFIG,
         ("", "Secret") => edge_types::SECRET,
         _ => return,
     };
-    let id = &look.case.id;
+    let id = &context.case.id;
     if id.kind == "ConfigMap"
         && (id.namespace.as_str(), id.name.as_str()) == ("kube-system", "aws-auth")
     {
         out.flag(Flag::Escalation, "config.aws-auth", "says who may enter the cluster");
     }
     let needed = |edge: &&Edge| edge.after && !edge.optional;
-    match look.verb {
+    match context.verb {
         ChangeKind::Delete => {
             // Kubernetes recreates the root CA ConfigMap immediately.
             let root = id.kind == "ConfigMap" && id.name == "kube-root-ca.crt";
             let whole = |edge: &&Edge| edge_types::part(&edge.by).is_empty();
-            if !root && look.incoming(row).filter(whole).any(|edge| needed(&edge)) {
+            if !root && context.incoming(row).filter(whole).any(|edge| needed(&edge)) {
                 out.add(
                     OUTAGE,
                     POSSIBLE,
@@ -34,13 +34,13 @@ pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
                 );
             }
             if id.kind == "Secret" {
-                let (class, certainty, says) = classify_secret_deletion(look);
+                let (class, certainty, says) = classify_secret_deletion(context);
                 out.add(class, certainty, "secret.deleted", says);
             }
         }
         ChangeKind::Update => {
             let part = |edge: &&Edge| !edge_types::part(&edge.by).is_empty();
-            if look.incoming(row).filter(part).any(|edge| needed(&edge)) {
+            if context.incoming(row).filter(part).any(|edge| needed(&edge)) {
                 out.add(
                     OUTAGE,
                     POSSIBLE,
@@ -48,7 +48,7 @@ pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
                     "pods that still refer to a key cannot start again",
                 );
             }
-            if look.incoming(edge_types::RELOAD).any(|edge| edge.after) {
+            if context.incoming(edge_types::RELOAD).any(|edge| edge.after) {
                 out.add(
                     DISRUPTIVE,
                     POSSIBLE,
@@ -62,8 +62,8 @@ pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
 }
 
 /// Classifies the deletion of a Secret by its type and owner.
-fn classify_secret_deletion(look: &RuleContext<'_>) -> (Class, Certainty, &'static str) {
-    let before = look.before();
+fn classify_secret_deletion(context: &RuleContext<'_>) -> (Class, Certainty, &'static str) {
+    let before = context.before();
     match text(before, "/type") {
         "kubernetes.io/service-account-token" => (OUTAGE, POSSIBLE, "its token no longer works"),
         "helm.sh/release.v1" => (DATA_LOSS, POSSIBLE, "a release to go back to is lost"),

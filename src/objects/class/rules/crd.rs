@@ -13,12 +13,12 @@ use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::object_fields::{is_true_at, list, members, text};
 
-pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
-    if (look.group(), look.kind()) != ("apiextensions.k8s.io", "CustomResourceDefinition") {
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    if (context.group(), context.kind()) != ("apiextensions.k8s.io", "CustomResourceDefinition") {
         return;
     }
-    match look.verb {
-        ChangeKind::Delete | ChangeKind::Replace => match look.instances() {
+    match context.verb {
+        ChangeKind::Delete | ChangeKind::Replace => match context.instances() {
             Known::Yes => {
                 out.add(DATA_LOSS, CERTAIN, "crd.instances", "all objects of its kind are deleted")
             }
@@ -35,9 +35,9 @@ pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
             }
         },
         ChangeKind::Update => {
-            check_versions(look, out);
-            check_version_compatibility(look, out);
-            check_conversion(look, out);
+            check_versions(context, out);
+            check_version_compatibility(context, out);
+            check_conversion(context, out);
         }
         ChangeKind::Create | ChangeKind::NoOp => {}
     }
@@ -47,8 +47,8 @@ fn versions_by_name(object: &Value) -> BTreeMap<&str, &Value> {
     list(object, "/spec/versions").iter().map(|version| (text(version, "/name"), version)).collect()
 }
 
-fn check_versions(look: &RuleContext<'_>, out: &mut Findings) {
-    let (before, after) = (versions_by_name(look.before()), versions_by_name(look.after()));
+fn check_versions(context: &RuleContext<'_>, out: &mut Findings) {
+    let (before, after) = (versions_by_name(context.before()), versions_by_name(context.after()));
     for (name, old) in &before {
         let Some(new) = after.get(name) else {
             if is_true_at(old, "/served") {
@@ -208,8 +208,9 @@ fn pruned_across_versions(object: &Value) -> BTreeSet<String> {
     found
 }
 
-fn check_version_compatibility(look: &RuleContext<'_>, out: &mut Findings) {
-    if !pruned_across_versions(look.after()).is_subset(&pruned_across_versions(look.before())) {
+fn check_version_compatibility(context: &RuleContext<'_>, out: &mut Findings) {
+    if !pruned_across_versions(context.after()).is_subset(&pruned_across_versions(context.before()))
+    {
         out.add(
             DATA_LOSS,
             POSSIBLE,
@@ -219,17 +220,17 @@ fn check_version_compatibility(look: &RuleContext<'_>, out: &mut Findings) {
     }
 }
 
-fn check_conversion(look: &RuleContext<'_>, out: &mut Findings) {
-    if !look.differs("/spec/conversion") {
+fn check_conversion(context: &RuleContext<'_>, out: &mut Findings) {
+    if !context.differs("/spec/conversion") {
         return;
     }
     out.flag(Flag::Admission, "crd.conversion", "objects are rewritten on the way");
     let webhook = |object| text(object, "/spec/conversion/strategy") == "Webhook";
     let rule = "crd.conversion";
     let says = "other versions cannot be read while the webhook does not answer";
-    if webhook(look.after()) {
-        let service = look.after().pointer("/spec/conversion/webhook/clientConfig/service");
-        let certainty = match backend_exists(look, service) {
+    if webhook(context.after()) {
+        let service = context.after().pointer("/spec/conversion/webhook/clientConfig/service");
+        let certainty = match backend_exists(context, service) {
             Known::Unread => UNKNOWN,
             Known::Yes | Known::No => POSSIBLE,
         };

@@ -103,17 +103,17 @@ fn shrinks(key: &str, before: Option<&Value>, after: Option<&Value>) -> bool {
     }
 }
 
-pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
-    if !look.verb.deletes() {
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    if !context.verb.deletes() {
         return;
     }
-    let before = look.before();
-    let group = look.group();
+    let before = context.before();
+    let group = context.group();
     if retains_external_resource(group, before) == Some(false) {
         let says = "what it stands for outside the cluster is deleted";
         out.add(DATA_LOSS, CERTAIN, "custom.outside", says);
     }
-    let cascades = match (group, look.kind()) {
+    let cascades = match (group, context.kind()) {
         ("argoproj.io", "Application") => {
             let held = list(before, "/metadata/finalizers").iter().filter_map(Value::as_str);
             held.into_iter().any(|name| name.starts_with("resources-finalizer.argocd.argoproj.io"))

@@ -10,44 +10,44 @@ use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::object_fields::{is_true_at, label, list, text};
 
-pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
-    if is_system(look) {
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    if is_system(context) {
         out.flag(Flag::System, "system", "belongs to the system itself");
     }
-    check_owners(look, out);
-    if look.verb == ChangeKind::Update && !removed_finalizers(look).is_empty() {
+    check_owners(context, out);
+    if context.verb == ChangeKind::Update && !removed_finalizers(context).is_empty() {
         out.add(MUTATING, CERTAIN, "finalizers.removed", "skips a cleanup");
         out.flag(Flag::GuardRemoved, "finalizers.removed", "skips a cleanup");
     }
 }
 
-fn removed_finalizers<'a>(look: &RuleContext<'a>) -> BTreeSet<&'a str> {
+fn removed_finalizers<'a>(context: &RuleContext<'a>) -> BTreeSet<&'a str> {
     let held = |object: &'a Value| -> BTreeSet<&'a str> {
         list(object, "/metadata/finalizers").iter().filter_map(Value::as_str).collect()
     };
-    let (old, new) = (held(look.before()), held(look.after()));
+    let (old, new) = (held(context.before()), held(context.after()));
     old.difference(&new).copied().collect()
 }
 
 /// The owner references that the change adds.
-fn added_owners<'a>(look: &RuleContext<'a>) -> Vec<&'a Value> {
+fn added_owners<'a>(context: &RuleContext<'a>) -> Vec<&'a Value> {
     let uids = |object: &'a Value| -> BTreeSet<&'a str> {
         list(object, "/metadata/ownerReferences").iter().map(|o| text(o, "/uid")).collect()
     };
-    let old = uids(look.before());
-    let all = list(look.after(), "/metadata/ownerReferences").iter();
+    let old = uids(context.before());
+    let all = list(context.after(), "/metadata/ownerReferences").iter();
     all.filter(|owner| !old.contains(text(owner, "/uid"))).collect()
 }
 
-fn check_owners(look: &RuleContext<'_>, out: &mut Findings) {
-    for owner in added_owners(look) {
+fn check_owners(context: &RuleContext<'_>, out: &mut Findings) {
+    for owner in added_owners(context) {
         out.flag(Flag::Owner, "owner.gained", "goes when its owner goes");
-        let certainty = match look.owner(text(owner, "/uid")) {
+        let certainty = match context.owner(text(owner, "/uid")) {
             // If the owner is missing, `implicit_deletion` leads to further findings.
             OwnerState::Present | OwnerState::Absent | OwnerState::Foreign => CERTAIN,
             OwnerState::Unread => UNKNOWN,
         };
-        if look.verb == ChangeKind::Update {
+        if context.verb == ChangeKind::Update {
             out.add(MUTATING, certainty, "owner.gained", "goes when its owner goes");
         }
     }
@@ -56,13 +56,13 @@ fn check_owners(look: &RuleContext<'_>, out: &mut Findings) {
             .iter()
             .find(|owner| is_true_at(owner, "/controller"))
     };
-    if look.verb == ChangeKind::Update && look.differs("/metadata/ownerReferences") {
+    if context.verb == ChangeKind::Update && context.differs("/metadata/ownerReferences") {
         out.flag(Flag::Owner, "owner.changed", "");
-        if added_owners(look).is_empty() {
+        if added_owners(context).is_empty() {
             out.add(MUTATING, CERTAIN, "owner.changed", "");
         }
-        let after = controlled(look.after()).map(|owner| text(owner, "/uid"));
-        if controlled(look.before()).is_some_and(|owner| Some(text(owner, "/uid")) != after) {
+        let after = controlled(context.after()).map(|owner| text(owner, "/uid"));
+        if controlled(context.before()).is_some_and(|owner| Some(text(owner, "/uid")) != after) {
             out.add(DISRUPTIVE, POSSIBLE, "owner.lost", "its controller starts a substitute");
         }
     }
@@ -104,12 +104,12 @@ pub(in crate::objects::class) fn implicit_deletion(
     ends
 }
 
-fn is_system(look: &RuleContext<'_>) -> bool {
+fn is_system(context: &RuleContext<'_>) -> bool {
     const SYSTEM_NAMESPACES: [&str; 3] = ["kube-system", "kube-public", "kube-node-lease"];
-    let id = &look.case.id;
+    let id = &context.case.id;
     let name = id.name.as_str();
     let space = if id.kind == "Namespace" { name } else { id.namespace.as_str() };
-    let object = look.object();
+    let object = context.object();
     let api = matches!(id.kind.as_str(), "Service" | "Endpoints" | "EndpointSlice")
         && (id.namespace.as_str(), name) == ("default", "kubernetes");
     let class = id.kind == "PriorityClass" && name.starts_with("system-");

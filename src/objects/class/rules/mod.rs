@@ -21,20 +21,20 @@ mod workload;
 use super::rule_context::{Findings, RuleContext};
 
 /// Runs every rule on a change.
-pub(super) fn run(look: &RuleContext<'_>, out: &mut Findings) {
-    metadata::evaluate(look, out);
-    workload::evaluate(look, out);
-    stateful::evaluate(look, out);
-    pod::evaluate(look, out);
-    pod_security::evaluate(look, out);
-    service::evaluate(look, out);
-    networking::evaluate(look, out);
-    config::evaluate(look, out);
-    storage::evaluate(look, out);
-    access::evaluate(look, out);
-    admission::evaluate(look, out);
-    crd::evaluate(look, out);
-    namespace::evaluate(look, out);
-    cluster::evaluate(look, out);
-    custom::evaluate(look, out);
+pub(super) fn run(context: &RuleContext<'_>, out: &mut Findings) {
+    metadata::evaluate(context, out);
+    workload::evaluate(context, out);
+    stateful::evaluate(context, out);
+    pod::evaluate(context, out);
+    pod_security::evaluate(context, out);
+    service::evaluate(context, out);
+    networking::evaluate(context, out);
+    config::evaluate(context, out);
+    storage::evaluate(context, out);
+    access::evaluate(context, out);
+    admission::evaluate(context, out);
+    crd::evaluate(context, out);
+    namespace::evaluate(context, out);
+    cluster::evaluate(context, out);
+    custom::evaluate(context, out);
 }

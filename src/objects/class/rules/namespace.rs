@@ -7,27 +7,27 @@ use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::edge_types;
 use crate::objects::object_fields::label;
 
-pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
-    if (look.group(), look.kind()) != ("", "Namespace") {
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    if (context.group(), context.kind()) != ("", "Namespace") {
         return;
     }
-    match look.verb {
-        ChangeKind::Delete | ChangeKind::Replace => check_contents(look, out),
+    match context.verb {
+        ChangeKind::Delete | ChangeKind::Replace => check_contents(context, out),
         ChangeKind::Create | ChangeKind::Update => {
-            check_pod_security(look, out);
-            check_selecting_policies(look, out);
+            check_pod_security(context, out);
+            check_selecting_policies(context, out);
         }
         ChangeKind::NoOp => {}
     }
 }
 
-fn check_contents(look: &RuleContext<'_>, out: &mut Findings) {
-    let name = look.case.id.name.as_str();
+fn check_contents(context: &RuleContext<'_>, out: &mut Findings) {
+    let name = context.case.id.name.as_str();
     let rule = "namespace.contents";
     if name == "kube-node-lease" {
         out.add(OUTAGE, POSSIBLE, "namespace.leases", "nodes may count as lost");
     }
-    let Some(fact) = look.contents(name) else {
+    let Some(fact) = context.contents(name) else {
         out.add(DATA_LOSS, UNKNOWN, rule, "what it holds was not read");
         return;
     };
@@ -54,18 +54,19 @@ fn pod_security_level(text: &str) -> u8 {
     }
 }
 
-fn check_pod_security(look: &RuleContext<'_>, out: &mut Findings) {
+fn check_pod_security(context: &RuleContext<'_>, out: &mut Findings) {
     let key = |name: &str| format!("pod-security.kubernetes.io/{name}");
-    let differs = |name: &str| label(look.before(), &key(name)) != label(look.after(), &key(name));
+    let differs =
+        |name: &str| label(context.before(), &key(name)) != label(context.after(), &key(name));
     let all = ["enforce", "enforce-version", "audit", "audit-version", "warn", "warn-version"];
-    if look.verb == ChangeKind::Create {
+    if context.verb == ChangeKind::Create {
         return;
     }
     if all.iter().any(|name| differs(name)) {
         out.flag(Flag::Admission, "namespace.pod-security", "lets other pods in than before");
     }
     let enforce = |object| pod_security_level(label(object, &key("enforce")));
-    let (old, new) = (enforce(look.before()), enforce(look.after()));
+    let (old, new) = (enforce(context.before()), enforce(context.after()));
     let rule = "namespace.enforce";
     if new > old {
         out.add(OUTAGE, POSSIBLE, rule, "pods that start from now on may be refused");
@@ -79,8 +80,8 @@ fn check_pod_security(look: &RuleContext<'_>, out: &mut Findings) {
 }
 
 /// Checks policies and webhooks that select the namespace by its labels.
-fn check_selecting_policies(look: &RuleContext<'_>, out: &mut Findings) {
-    for edge in look.outgoing(edge_types::ADMITS_NAMESPACE) {
+fn check_selecting_policies(context: &RuleContext<'_>, out: &mut Findings) {
+    for edge in context.outgoing(edge_types::ADMITS_NAMESPACE) {
         out.flag(Flag::Admission, "namespace.admission", "is checked otherwise than before");
         if edge.before && !edge.after {
             out.flag(
@@ -92,7 +93,7 @@ fn check_selecting_policies(look: &RuleContext<'_>, out: &mut Findings) {
             out.add(OUTAGE, POSSIBLE, "namespace.admission", "writes in it may be refused");
         }
     }
-    for edge in look.outgoing(edge_types::POLICY_NAMESPACE) {
+    for edge in context.outgoing(edge_types::POLICY_NAMESPACE) {
         if edge.before && !edge.after {
             out.add(
                 OUTAGE,

@@ -14,20 +14,22 @@ use crate::objects::facts::references;
 use crate::objects::facts::references::managed_by;
 use crate::objects::object_fields::{controller, id, label, list, members, text};
 
-pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
-    match (look.group(), look.kind()) {
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    match (context.group(), context.kind()) {
         ("networking.k8s.io", "Ingress") => {
-            check_routes(look, &["/spec/rules"], out);
-            check_backends(look, out);
+            check_routes(context, &["/spec/rules"], out);
+            check_backends(context, out);
         }
-        ("gateway.networking.k8s.io", "Gateway") => check_routes(look, &["/spec/listeners"], out),
-        ("gateway.networking.k8s.io", "ReferenceGrant") => check_reference_grant(look, out),
+        ("gateway.networking.k8s.io", "Gateway") => {
+            check_routes(context, &["/spec/listeners"], out)
+        }
+        ("gateway.networking.k8s.io", "ReferenceGrant") => check_reference_grant(context, out),
         ("gateway.networking.k8s.io", kind) if kind.ends_with("Route") => {
-            check_routes(look, &["/spec/rules", "/spec/hostnames", "/spec/parentRefs"], out);
-            check_backends(look, out);
+            check_routes(context, &["/spec/rules", "/spec/hostnames", "/spec/parentRefs"], out);
+            check_backends(context, out);
         }
-        ("networking.k8s.io", "NetworkPolicy") => check_network_policy(look, out),
-        ("discovery.k8s.io", "EndpointSlice") | ("", "Endpoints") => check_endpoints(look, out),
+        ("networking.k8s.io", "NetworkPolicy") => check_network_policy(context, out),
+        ("discovery.k8s.io", "EndpointSlice") | ("", "Endpoints") => check_endpoints(context, out),
         _ => {}
     }
 }
@@ -48,12 +50,13 @@ fn entry_set(object: &Value, pointer: &str) -> BTreeSet<String> {
     parts
 }
 
-fn check_routes(look: &RuleContext<'_>, pointers: &[&str], out: &mut Findings) {
-    if look.verb != ChangeKind::Update {
+fn check_routes(context: &RuleContext<'_>, pointers: &[&str], out: &mut Findings) {
+    if context.verb != ChangeKind::Update {
         return;
     }
     for pointer in pointers {
-        let (before, after) = (entry_set(look.before(), pointer), entry_set(look.after(), pointer));
+        let (before, after) =
+            (entry_set(context.before(), pointer), entry_set(context.after(), pointer));
         if !before.is_subset(&after) {
             out.add(OUTAGE, POSSIBLE, "traffic.way-gone", "a way that clients use goes or changes");
         }
@@ -65,32 +68,33 @@ fn check_routes(look: &RuleContext<'_>, pointers: &[&str], out: &mut Findings) {
 }
 
 /// Checks for backends that will not exist after the plan is applied.
-fn check_backends(look: &RuleContext<'_>, out: &mut Findings) {
-    let moved = match look.verb {
-        ChangeKind::Update => look.touches("/spec/**"),
+fn check_backends(context: &RuleContext<'_>, out: &mut Findings) {
+    let moved = match context.verb {
+        ChangeKind::Update => context.touches("/spec/**"),
         ChangeKind::Create | ChangeKind::Replace => true,
         ChangeKind::Delete | ChangeKind::NoOp => false,
     };
     if !moved {
         return;
     }
-    let wanted: BTreeSet<(ResourceId, &str)> = references::extract(&look.case.id, look.after())
-        .into_iter()
-        .filter(|link| matches!(link.edge_type, edge_types::BACKEND | edge_types::BACKEND_PORT))
-        .map(|link| (id(link.to.0, link.to.1, link.to.2, link.to.3), link.part))
-        .collect();
+    let wanted: BTreeSet<(ResourceId, &str)> =
+        references::extract(&context.case.id, context.after())
+            .into_iter()
+            .filter(|link| matches!(link.edge_type, edge_types::BACKEND | edge_types::BACKEND_PORT))
+            .map(|link| (id(link.to.0, link.to.1, link.to.2, link.to.3), link.part))
+            .collect();
     // A new route without a backend breaks no existing traffic.
-    if look.verb == ChangeKind::Create {
+    if context.verb == ChangeKind::Create {
         return;
     }
     let rule = "traffic.backend";
     for (service, port) in &wanted {
-        match look.exists_after(edge_types::BACKEND, service) {
+        match context.exists_after(edge_types::BACKEND, service) {
             Known::No => out.add(OUTAGE, POSSIBLE, rule, "leads to a Service that is not there"),
             Known::Unread => {
                 out.add(OUTAGE, UNKNOWN, rule, "may lead to a Service that is not there")
             }
-            Known::Yes if !port.is_empty() && !has_port(look, service, port) => {
+            Known::Yes if !port.is_empty() && !has_port(context, service, port) => {
                 out.add(OUTAGE, POSSIBLE, rule, "leads to a port that its Service does not have");
             }
             Known::Yes => {}
@@ -98,21 +102,22 @@ fn check_backends(look: &RuleContext<'_>, out: &mut Findings) {
     }
 }
 
-fn has_port(look: &RuleContext<'_>, service: &ResourceId, port: &str) -> bool {
-    match look.change_for(service) {
+fn has_port(context: &RuleContext<'_>, service: &ResourceId, port: &str) -> bool {
+    match context.change_for(service) {
         Some(case) => list(case.after, "/spec/ports").iter().any(|p| text(p, "/name") == port),
-        None => look
+        None => context
             .outgoing(edge_types::BACKEND_PORT)
             .any(|edge| edge.after && edge.to == *service && edge_types::part(&edge.by) == port),
     }
 }
 
-fn check_reference_grant(look: &RuleContext<'_>, out: &mut Findings) {
-    if look.verb != ChangeKind::Update {
+fn check_reference_grant(context: &RuleContext<'_>, out: &mut Findings) {
+    if context.verb != ChangeKind::Update {
         return;
     }
     for pointer in ["/spec/from", "/spec/to"] {
-        let (before, after) = (entry_set(look.before(), pointer), entry_set(look.after(), pointer));
+        let (before, after) =
+            (entry_set(context.before(), pointer), entry_set(context.after(), pointer));
         if !before.is_subset(&after) {
             out.add(OUTAGE, POSSIBLE, "grant.narrowed", "references over namespaces may break");
         }
@@ -122,21 +127,21 @@ fn check_reference_grant(look: &RuleContext<'_>, out: &mut Findings) {
     }
 }
 
-fn check_network_policy(look: &RuleContext<'_>, out: &mut Findings) {
-    match look.verb {
+fn check_network_policy(context: &RuleContext<'_>, out: &mut Findings) {
+    match context.verb {
         ChangeKind::Create => {
-            let lived = |from| look.change_for(from).is_none_or(|case| !case.before.is_null());
-            if look.incoming(edge_types::POLICY).any(|edge| edge.after && lived(&edge.from)) {
+            let lived = |from| context.change_for(from).is_none_or(|case| !case.before.is_null());
+            if context.incoming(edge_types::POLICY).any(|edge| edge.after && lived(&edge.from)) {
                 out.add(OUTAGE, POSSIBLE, "policy.first", "traffic to running pods may be cut off");
             }
         }
-        ChangeKind::Update if look.touches("/spec/**") => {
+        ChangeKind::Update if context.touches("/spec/**") => {
             let opened = ["/spec/ingress", "/spec/egress"].iter().any(|pointer| {
-                let rules = entry_set(look.after(), pointer);
-                let before = entry_set(look.before(), pointer);
+                let rules = entry_set(context.after(), pointer);
+                let before = entry_set(context.before(), pointer);
                 !rules.is_subset(&before)
             });
-            if opened || narrows_selector(look) || direction_dropped(look) {
+            if opened || narrows_selector(context) || direction_dropped(context) {
                 out.flag(Flag::Exposure, "policy.opened", "lets more traffic through");
             }
         }
@@ -145,39 +150,39 @@ fn check_network_policy(look: &RuleContext<'_>, out: &mut Findings) {
 }
 
 /// Whether the policy may stop selecting some of its pods.
-fn narrows_selector(look: &RuleContext<'_>) -> bool {
+fn narrows_selector(context: &RuleContext<'_>) -> bool {
     let at = "/spec/podSelector";
     let labels = |object| -> BTreeSet<(&str, String)> {
         members(object, "/spec/podSelector/matchLabels").map(|(k, v)| (k, v.to_string())).collect()
     };
     let expressions = |object| entry_set(object, "/spec/podSelector/matchExpressions");
-    look.differs(at)
-        && !(labels(look.after()).is_subset(&labels(look.before()))
-            && expressions(look.after()).is_subset(&expressions(look.before())))
+    context.differs(at)
+        && !(labels(context.after()).is_subset(&labels(context.before()))
+            && expressions(context.after()).is_subset(&expressions(context.before())))
 }
 
-fn direction_dropped(look: &RuleContext<'_>) -> bool {
+fn direction_dropped(context: &RuleContext<'_>) -> bool {
     let held = |object| entry_set(object, "/spec/policyTypes");
-    !held(look.before()).is_subset(&held(look.after()))
+    !held(context.before()).is_subset(&held(context.after()))
 }
 
 /// A controller restores its own slices within seconds. Manually managed ones are not restored.
-fn check_endpoints(look: &RuleContext<'_>, out: &mut Findings) {
-    let object = if look.before().is_null() { look.after() } else { look.before() };
+fn check_endpoints(context: &RuleContext<'_>, out: &mut Findings) {
+    let object = if context.before().is_null() { context.after() } else { context.before() };
     let managed = controller(object).is_some()
         || !managed_by(object).is_empty()
         || !label(object, "endpoints.kubernetes.io/managed-by").is_empty();
     if managed {
         return;
     }
-    match look.verb {
+    match context.verb {
         ChangeKind::Delete | ChangeKind::Replace => {
             out.add(OUTAGE, CERTAIN, "slice.by-hand", "its Service no longer leads anywhere");
         }
         ChangeKind::Update
             if ["/endpoints/**", "/ports/**", "/subsets/**", "/addressType"]
                 .iter()
-                .any(|pattern| look.touches(pattern)) =>
+                .any(|pattern| context.touches(pattern)) =>
         {
             out.add(OUTAGE, POSSIBLE, "slice.by-hand", "its Service leads elsewhere");
         }

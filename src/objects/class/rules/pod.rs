@@ -8,8 +8,8 @@ use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::object_fields::{controller, labels, list};
 
-pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
-    if (look.group(), look.kind()) != ("", "Pod") || look.verb != ChangeKind::Update {
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    if (context.group(), context.kind()) != ("", "Pod") || context.verb != ChangeKind::Update {
         return;
     }
     for name in ["/spec/containers", "/spec/initContainers"] {
@@ -17,19 +17,20 @@ pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
             let all = list(object, name).iter();
             all.map(|container| container.get(member).cloned().unwrap_or_default()).collect()
         };
-        if of(look.before(), "image") != of(look.after(), "image") {
+        if of(context.before(), "image") != of(context.after(), "image") {
             out.add(DISRUPTIVE, CERTAIN, "pod.image", "restarts its container");
         }
-        if of(look.before(), "resources") != of(look.after(), "resources") {
+        if of(context.before(), "resources") != of(context.after(), "resources") {
             out.add(DISRUPTIVE, POSSIBLE, "pod.resized", "may restart its containers");
         }
     }
-    if look.differs("/spec/ephemeralContainers") {
+    if context.differs("/spec/ephemeralContainers") {
         out.add(MUTATING, CERTAIN, "pod.debug", "runs something more inside the pod");
         out.flag(Flag::Escalation, "pod.debug", "runs something more inside the pod");
     }
-    if controller(look.before()).is_some() && labels(look.before()) != labels(look.after()) {
-        let mut edges = look.incoming("controls").peekable();
+    if controller(context.before()).is_some() && labels(context.before()) != labels(context.after())
+    {
+        let mut edges = context.incoming("controls").peekable();
         if edges.peek().is_none() {
             out.add(
                 DISRUPTIVE,

@@ -12,23 +12,23 @@ use crate::objects::object_fields::{containers, is_true_at, list, members, templ
 
 static NULL: Value = Value::Null;
 
-pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
-    if !matches!(look.verb, ChangeKind::Create | ChangeKind::Update | ChangeKind::Replace) {
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    if !matches!(context.verb, ChangeKind::Create | ChangeKind::Update | ChangeKind::Replace) {
         return;
     }
-    if (look.group(), look.kind()) == ("", "PersistentVolume") {
+    if (context.group(), context.kind()) == ("", "PersistentVolume") {
         let host = |object: &Value| {
             object.pointer("/spec/hostPath").is_some() || object.pointer("/spec/local").is_some()
         };
-        if host(look.after()) && !host(look.before()) {
+        if host(context.after()) && !host(context.before()) {
             out.flag(Flag::Host, "volume.host", "gives access to a folder of the host");
         }
     }
-    check_secret_access(look, out);
-    let of = |object| template(look.group(), look.kind(), object);
-    let Some(after) = of(look.after()) else { return };
-    let before = of(look.before()).unwrap_or(&NULL);
-    if before == after && look.verb == ChangeKind::Update {
+    check_secret_access(context, out);
+    let of = |object| template(context.group(), context.kind(), object);
+    let Some(after) = of(context.after()) else { return };
+    let before = of(context.before()).unwrap_or(&NULL);
+    if before == after && context.verb == ChangeKind::Update {
         return;
     }
     // Flag pods that were already privileged too, since they may now run new code.
@@ -62,9 +62,9 @@ pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
 }
 
 /// Flags new references to Secrets.
-fn check_secret_access(look: &RuleContext<'_>, out: &mut Findings) {
+fn check_secret_access(context: &RuleContext<'_>, out: &mut Findings) {
     let named = |object| -> BTreeSet<(String, String)> {
-        references::extract(&look.case.id, object)
+        references::extract(&context.case.id, object)
             .into_iter()
             .filter(|link| {
                 matches!(link.edge_type, edge_types::SECRET | edge_types::TLS)
@@ -73,8 +73,8 @@ fn check_secret_access(look: &RuleContext<'_>, out: &mut Findings) {
             .map(|link| (link.to.2.to_owned(), link.to.3.to_owned()))
             .collect()
     };
-    let old = named(look.before());
-    if named(look.after()).iter().any(|name| !old.contains(name)) {
+    let old = named(context.before());
+    if named(context.after()).iter().any(|name| !old.contains(name)) {
         out.flag(Flag::SecretAccess, "secret.access", "reads a Secret that it did not read before");
     }
 }

@@ -15,43 +15,45 @@ use crate::objects::object_fields::{
     Workload, declared_pods, labels, list, members, template, text,
 };
 
-pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
-    if (look.group(), look.kind()) == ("", "Service") {
-        check_exposure(look, out);
-        match look.verb {
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    if (context.group(), context.kind()) == ("", "Service") {
+        check_exposure(context, out);
+        match context.verb {
             ChangeKind::Update => {
-                check_selector(look, out);
-                check_ports(look, out);
-                check_addresses(look, out);
+                check_selector(context, out);
+                check_ports(context, out);
+                check_addresses(context, out);
             }
-            ChangeKind::Delete => check_deletion(look, out),
+            ChangeKind::Delete => check_deletion(context, out),
             ChangeKind::Create | ChangeKind::Replace | ChangeKind::NoOp => {}
         }
     }
-    if Workload::from_kind(look.group(), look.kind()).is_some() && look.verb == ChangeKind::Update {
-        check_selection_changes(look, out);
+    if Workload::from_kind(context.group(), context.kind()).is_some()
+        && context.verb == ChangeKind::Update
+    {
+        check_selection_changes(context, out);
     }
 }
 
-fn selected_workloads<'a>(look: &RuleContext<'a>) -> Vec<ServiceMatch<'a>> {
-    look.selects(&look.case.id, edge_types::SELECTS).collect()
+fn selected_workloads<'a>(context: &RuleContext<'a>) -> Vec<ServiceMatch<'a>> {
+    context.selects(&context.case.id, edge_types::SELECTS).collect()
 }
 
-fn check_selector(look: &RuleContext<'_>, out: &mut Findings) {
-    if !look.differs("/spec/selector") {
+fn check_selector(context: &RuleContext<'_>, out: &mut Findings) {
+    if !context.differs("/spec/selector") {
         return;
     }
     let filled = |object| members(object, "/spec/selector").next().is_some();
     let rule = "service.selector";
-    if filled(look.before()) && !filled(look.after()) {
+    if filled(context.before()) && !filled(context.after()) {
         out.add(OUTAGE, POSSIBLE, rule, "its addresses are no longer kept up to date");
         return;
     }
-    let selects = selected_workloads(look);
+    let selects = selected_workloads(context);
     let had = selects.iter().any(|one| one.before);
     let has = selects.iter().any(|one| one.after);
     // If both the selector and the labels change, there is a gap between the two writes.
-    let moved = |one: &ServiceMatch<'_>| pod_labels_change(look, one.workload);
+    let moved = |one: &ServiceMatch<'_>| pod_labels_change(context, one.workload);
     if had && !has {
         out.add(OUTAGE, CERTAIN, rule, "no pod is left behind it");
     } else if selects.iter().any(|one| one.before != one.after) || selects.iter().any(moved) {
@@ -59,8 +61,8 @@ fn check_selector(look: &RuleContext<'_>, out: &mut Findings) {
     }
 }
 
-fn pod_labels_change(look: &RuleContext<'_>, workload: &ResourceId) -> bool {
-    look.change_for(workload).is_some_and(|case| {
+fn pod_labels_change(context: &RuleContext<'_>, workload: &ResourceId) -> bool {
+    context.change_for(workload).is_some_and(|case| {
         let pods = |object| template(&workload.group, &workload.kind, object).and_then(labels);
         pods(case.before) != pods(case.after)
     })
@@ -83,20 +85,21 @@ fn named_target_ports(object: &Value) -> BTreeSet<&str> {
     names.filter(|name| !name.is_empty()).collect()
 }
 
-fn check_ports(look: &RuleContext<'_>, out: &mut Findings) {
-    let (before, after) = (port_map(look.before()), port_map(look.after()));
-    if look.differs("/spec/ports") && before.iter().any(|(key, port)| after.get(key) != Some(port))
+fn check_ports(context: &RuleContext<'_>, out: &mut Findings) {
+    let (before, after) = (port_map(context.before()), port_map(context.after()));
+    if context.differs("/spec/ports")
+        && before.iter().any(|(key, port)| after.get(key) != Some(port))
     {
         out.add(OUTAGE, POSSIBLE, "service.port", "a port that clients use goes or changes");
     }
-    if !look.differs("/spec/ports") && !look.differs("/spec/selector") {
+    if !context.differs("/spec/ports") && !context.differs("/spec/selector") {
         return;
     }
-    if !selected_workloads(look).iter().any(|one| one.after) {
+    if !selected_workloads(context).iter().any(|one| one.after) {
         return;
     }
-    for name in named_target_ports(look.after()) {
-        let mut ports = look.selects(&look.case.id, edge_types::PORT);
+    for name in named_target_ports(context.after()) {
+        let mut ports = context.selects(&context.case.id, edge_types::PORT);
         let declared = ports.any(|one| one.after && edge_types::part(one.by) == name);
         if !declared {
             out.add(OUTAGE, CERTAIN, "service.port-undeclared", "a named port has no target");
@@ -108,9 +111,9 @@ fn strings_at<'a>(object: &'a Value, pointer: &str) -> BTreeSet<&'a str> {
     list(object, pointer).iter().filter_map(Value::as_str).collect()
 }
 
-fn check_addresses(look: &RuleContext<'_>, out: &mut Findings) {
+fn check_addresses(context: &RuleContext<'_>, out: &mut Findings) {
     let at = "/spec/loadBalancerSourceRanges";
-    let (before, after) = (strings_at(look.before(), at), strings_at(look.after(), at));
+    let (before, after) = (strings_at(context.before(), at), strings_at(context.after(), at));
     let rule = "service.source-ranges";
     let narrowed = if before.is_empty() { !after.is_empty() } else { !before.is_subset(&after) };
     if narrowed && !after.is_empty() {
@@ -120,8 +123,8 @@ fn check_addresses(look: &RuleContext<'_>, out: &mut Findings) {
         out.flag(Flag::Exposure, rule, "is reached from more addresses");
     }
     let (old, new) = (
-        strings_at(look.before(), "/spec/externalIPs"),
-        strings_at(look.after(), "/spec/externalIPs"),
+        strings_at(context.before(), "/spec/externalIPs"),
+        strings_at(context.after(), "/spec/externalIPs"),
     );
     if old.is_subset(&new) && old != new {
         out.add(MUTATING, CERTAIN, "service.external-ips", "");
@@ -130,46 +133,46 @@ fn check_addresses(look: &RuleContext<'_>, out: &mut Findings) {
     }
 }
 
-fn check_exposure(look: &RuleContext<'_>, out: &mut Findings) {
-    if look.verb == ChangeKind::Delete {
+fn check_exposure(context: &RuleContext<'_>, out: &mut Findings) {
+    if context.verb == ChangeKind::Delete {
         return;
     }
     let open = |object| matches!(text(object, "/spec/type"), "LoadBalancer" | "NodePort");
     let kind = |object| text(object, "/spec/type");
     let rule = "service.exposed";
-    if open(look.after()) && kind(look.before()) != kind(look.after()) {
+    if open(context.after()) && kind(context.before()) != kind(context.after()) {
         out.flag(Flag::Exposure, rule, "is reached from outside the cluster");
     }
     let ips = |object| strings_at(object, "/spec/externalIPs");
-    if !ips(look.after()).is_subset(&ips(look.before())) {
+    if !ips(context.after()).is_subset(&ips(context.before())) {
         out.flag(Flag::Exposure, rule, "is reached on another address");
     }
 }
 
-fn check_deletion(look: &RuleContext<'_>, out: &mut Findings) {
+fn check_deletion(context: &RuleContext<'_>, out: &mut Findings) {
     let rule = "service.deleted";
-    if selected_workloads(look).iter().any(|one| one.before) {
+    if selected_workloads(context).iter().any(|one| one.before) {
         out.add(OUTAGE, CERTAIN, rule, "its clients no longer reach its pods");
     }
-    if look.incoming(edge_types::SLICE).any(|edge| edge.before || edge.after) {
+    if context.incoming(edge_types::SLICE).any(|edge| edge.before || edge.after) {
         out.add(OUTAGE, CERTAIN, rule, "its clients no longer reach its addresses");
     }
     for row in [edge_types::BACKEND, edge_types::CALLBACK] {
-        if look.incoming(row).any(|edge| edge.after) {
+        if context.incoming(row).any(|edge| edge.after) {
             out.add(OUTAGE, CERTAIN, "service.still-named", "is still named by what leads to it");
         }
     }
 }
 
 /// Checks Services, policies and budgets that start or stop selecting this workload.
-fn check_selection_changes(look: &RuleContext<'_>, out: &mut Findings) {
-    let id = &look.case.id;
+fn check_selection_changes(context: &RuleContext<'_>, out: &mut Findings) {
+    let id = &context.case.id;
     let pods = |object| template(&id.group, &id.kind, object).and_then(labels);
-    let relabelled = pods(look.before()) != pods(look.after());
-    let resized = declared_pods(id, look.before()) != declared_pods(id, look.after());
+    let relabelled = pods(context.before()) != pods(context.after());
+    let resized = declared_pods(id, context.before()) != declared_pods(id, context.after());
     for row in [edge_types::SELECTS, edge_types::PORT] {
-        for lost in look.selected_by(row).filter(|one| one.before && !one.after) {
-            let service = look.change_for(lost.service);
+        for lost in context.selected_by(row).filter(|one| one.before && !one.after) {
+            let service = context.change_for(lost.service);
             if service.is_some_and(|case| case.after.is_null()) {
                 continue;
             }
@@ -181,7 +184,7 @@ fn check_selection_changes(look: &RuleContext<'_>, out: &mut Findings) {
             if !wanted || !own {
                 continue;
             }
-            let mut others = look.selects(lost.service, row);
+            let mut others = context.selects(lost.service, row);
             let left = others.any(|other| other.by == lost.by && other.after);
             let (rule, says) = match row {
                 edge_types::PORT => {
@@ -192,7 +195,7 @@ fn check_selection_changes(look: &RuleContext<'_>, out: &mut Findings) {
             out.add(if left { DISRUPTIVE } else { OUTAGE }, CERTAIN, rule, says);
         }
     }
-    for edge in look.outgoing(edge_types::POLICY) {
+    for edge in context.outgoing(edge_types::POLICY) {
         if edge.before && !edge.after {
             out.add(MUTATING, CERTAIN, "policy.lost", "leaves a NetworkPolicy");
             out.flag(Flag::Exposure, "policy.lost", "leaves a NetworkPolicy");
@@ -201,7 +204,7 @@ fn check_selection_changes(look: &RuleContext<'_>, out: &mut Findings) {
             out.add(OUTAGE, POSSIBLE, "policy.gained", "comes under a NetworkPolicy");
         }
     }
-    for edge in look.outgoing(edge_types::POLICY_PEER) {
+    for edge in context.outgoing(edge_types::POLICY_PEER) {
         if edge.before && !edge.after {
             out.add(
                 OUTAGE,
@@ -213,7 +216,7 @@ fn check_selection_changes(look: &RuleContext<'_>, out: &mut Findings) {
             out.flag(Flag::Exposure, "policy.peer-gained", "a NetworkPolicy lets it through");
         }
     }
-    if look.outgoing(edge_types::BUDGET).any(|edge| edge.before && !edge.after) {
+    if context.outgoing(edge_types::BUDGET).any(|edge| edge.before && !edge.after) {
         out.add(MUTATING, CERTAIN, "budget.lost", "leaves its PodDisruptionBudget");
         out.flag(Flag::GuardRemoved, "budget.lost", "leaves its PodDisruptionBudget");
     }

@@ -13,30 +13,30 @@ use crate::objects::object_fields::{
 
 use super::workload::{check_replicas, orphans_pods};
 
-pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
-    if (look.group(), look.kind()) != ("apps", "StatefulSet") {
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    if (context.group(), context.kind()) != ("apps", "StatefulSet") {
         return;
     }
-    match look.verb {
+    match context.verb {
         ChangeKind::Update => {
-            if look.differs("/spec/template") {
-                check_rollout(look, out);
+            if context.differs("/spec/template") {
+                check_rollout(context, out);
             }
-            check_replicas(look, out);
-            check_ordinals(look, out);
-            check_claims(look, out);
+            check_replicas(context, out);
+            check_ordinals(context, out);
+            check_claims(context, out);
         }
-        ChangeKind::Delete => check_claims(look, out),
+        ChangeKind::Delete => check_claims(context, out),
         ChangeKind::Replace => {
-            check_claims(look, out);
-            check_renamed_claims(look, out);
+            check_claims(context, out);
+            check_renamed_claims(context, out);
         }
         ChangeKind::Create | ChangeKind::NoOp => {}
     }
 }
 
-fn check_rollout(look: &RuleContext<'_>, out: &mut Findings) {
-    let after = look.after();
+fn check_rollout(context: &RuleContext<'_>, out: &mut Findings) {
+    let after = context.after();
     let rule = "statefulset.rolls";
     let n = number(after, "/spec/replicas").unwrap_or(1).max(0);
     let rolling = "/spec/updateStrategy/rollingUpdate";
@@ -58,11 +58,11 @@ fn check_rollout(look: &RuleContext<'_>, out: &mut Findings) {
 }
 
 /// Changing the first ordinal replaces pods.
-fn check_ordinals(look: &RuleContext<'_>, out: &mut Findings) {
-    if !look.differs("/spec/ordinals/start") {
+fn check_ordinals(context: &RuleContext<'_>, out: &mut Findings) {
+    if !context.differs("/spec/ordinals/start") {
         return;
     }
-    let (before, after) = (ordinals(look.before()), ordinals(look.after()));
+    let (before, after) = (ordinals(context.before()), ordinals(context.after()));
     if before.is_empty() {
         return;
     }
@@ -75,10 +75,10 @@ fn check_ordinals(look: &RuleContext<'_>, out: &mut Findings) {
 }
 
 /// Checks for claims that are deleted with their ordinal or with the whole StatefulSet.
-fn check_claims(look: &RuleContext<'_>, out: &mut Findings) {
-    let endangered = endangered_claims(look.case, look.verb);
+fn check_claims(context: &RuleContext<'_>, out: &mut Findings) {
+    let endangered = endangered_claims(context.case, context.verb);
     let rule = "statefulset.claims";
-    let says = match look.verb {
+    let says = match context.verb {
         ChangeKind::Update => "deletes the volumes of removed ordinals",
         ChangeKind::Create | ChangeKind::Delete | ChangeKind::Replace | ChangeKind::NoOp => {
             "deletes its volumes"
@@ -88,14 +88,14 @@ fn check_claims(look: &RuleContext<'_>, out: &mut Findings) {
         out.add(DATA_LOSS, UNKNOWN, rule, says);
     }
     for claim in &endangered {
-        let Some(fact) = look.volume(claim) else {
+        let Some(fact) = context.volume(claim) else {
             out.add(DATA_LOSS, UNKNOWN, rule, says);
             continue;
         };
         match (fact.bound, fact.reclaim.as_str()) {
             (Known::No, _) => {}
             // Orphaned claims may or may not keep their owner reference.
-            (Known::Yes, _) if orphans_pods(look) => out.add(DATA_LOSS, UNKNOWN, rule, says),
+            (Known::Yes, _) if orphans_pods(context) => out.add(DATA_LOSS, UNKNOWN, rule, says),
             (Known::Yes, "Retain") => {
                 out.add(
                     DISRUPTIVE,
@@ -112,9 +112,9 @@ fn check_claims(look: &RuleContext<'_>, out: &mut Findings) {
 }
 
 /// Claims are matched by name, so a renamed claim template starts with empty volumes.
-fn check_renamed_claims(look: &RuleContext<'_>, out: &mut Findings) {
-    let kept: Vec<&str> = claim_templates(look.after()).collect();
-    if claim_templates(look.before()).any(|name| !kept.contains(&name)) {
+fn check_renamed_claims(context: &RuleContext<'_>, out: &mut Findings) {
+    let kept: Vec<&str> = claim_templates(context.after()).collect();
+    if claim_templates(context.before()).any(|name| !kept.contains(&name)) {
         out.add(DATA_LOSS, POSSIBLE, "statefulset.claim-renamed", "starts on an empty volume");
     }
 }

@@ -7,19 +7,19 @@ use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::edge_types;
 use crate::objects::object_fields::text;
 
-pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
-    let gone = look.verb.deletes();
-    match (look.group(), look.kind()) {
-        ("", "PersistentVolumeClaim") if gone => check_claim_deletion(look, out),
-        ("", "PersistentVolume") if gone => check_volume_deletion(look, out),
-        ("", "Node") if gone && look.incoming(edge_types::PINNED).any(|edge| edge.before) => {
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    let gone = context.verb.deletes();
+    match (context.group(), context.kind()) {
+        ("", "PersistentVolumeClaim") if gone => check_claim_deletion(context, out),
+        ("", "PersistentVolume") if gone => check_volume_deletion(context, out),
+        ("", "Node") if gone && context.incoming(edge_types::PINNED).any(|edge| edge.before) => {
             out.add(DATA_LOSS, POSSIBLE, "node.local-volume", "a local volume is on it");
         }
         ("storage.k8s.io", "StorageClass")
-            if look.verb == ChangeKind::Replace || look.verb == ChangeKind::Update =>
+            if context.verb == ChangeKind::Replace || context.verb == ChangeKind::Update =>
         {
             let kept = |object| text(object, "/reclaimPolicy") == "Retain";
-            if kept(look.before()) && !kept(look.after()) {
+            if kept(context.before()) && !kept(context.after()) {
                 out.flag(
                     Flag::GuardRemoved,
                     "storageclass.reclaim",
@@ -28,19 +28,19 @@ pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
             }
         }
         ("snapshot.storage.k8s.io", "VolumeSnapshotContent") if gone => {
-            check_snapshot_deletion(text(look.before(), "/spec/deletionPolicy"), out);
+            check_snapshot_deletion(text(context.before(), "/spec/deletionPolicy"), out);
         }
         ("snapshot.storage.k8s.io", "VolumeSnapshot") if gone => {
-            let fact = look.volume(&look.case.id);
+            let fact = context.volume(&context.case.id);
             check_snapshot_deletion(fact.map_or("", |fact| fact.reclaim.as_str()), out);
         }
         _ => {}
     }
 }
 
-fn check_claim_deletion(look: &RuleContext<'_>, out: &mut Findings) {
+fn check_claim_deletion(context: &RuleContext<'_>, out: &mut Findings) {
     let rule = "claim.volume";
-    let Some(fact) = look.volume(&look.case.id) else {
+    let Some(fact) = context.volume(&context.case.id) else {
         out.add(DATA_LOSS, UNKNOWN, rule, "its volume may be deleted");
         return;
     };
@@ -63,14 +63,14 @@ fn check_claim_deletion(look: &RuleContext<'_>, out: &mut Findings) {
     }
 }
 
-fn check_volume_deletion(look: &RuleContext<'_>, out: &mut Findings) {
-    let before = look.before();
+fn check_volume_deletion(context: &RuleContext<'_>, out: &mut Findings) {
+    let before = context.before();
     let rule = "volume.deleted";
     let bound = !text(before, "/spec/claimRef/name").is_empty();
     let kept = text(before, "/spec/persistentVolumeReclaimPolicy") == "Retain";
     if bound {
         out.add(DATA_LOSS, POSSIBLE, rule, "its claim loses it");
-    } else if !look.has_server_preview() {
+    } else if !context.has_server_preview() {
         // The cluster sets `claimRef`, so a manifest may lack it even if the volume is bound.
         out.add(DATA_LOSS, UNKNOWN, rule, "its claim may lose it");
     } else if !kept {

@@ -15,29 +15,33 @@ use crate::objects::object_fields::{
     Workload, controller, declared_pods, is_true_at, list, number, resolve_int_or_percent, text,
 };
 
-pub(super) fn evaluate(look: &RuleContext<'_>, out: &mut Findings) {
-    let Some(workload) = Workload::from_kind(look.group(), look.kind()) else { return };
-    if check_owned_replica_set(look, workload, out) {
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    let Some(workload) = Workload::from_kind(context.group(), context.kind()) else { return };
+    if check_owned_replica_set(context, workload, out) {
         return;
     }
-    match look.verb {
-        ChangeKind::Delete => check_deletion(look, workload, out),
-        ChangeKind::Replace => check_replacement(look, workload, out),
-        ChangeKind::Create => check_adoption(look, out),
-        ChangeKind::Update => check_update(look, workload, out),
+    match context.verb {
+        ChangeKind::Delete => check_deletion(context, workload, out),
+        ChangeKind::Replace => check_replacement(context, workload, out),
+        ChangeKind::Create => check_adoption(context, out),
+        ChangeKind::Update => check_update(context, workload, out),
         ChangeKind::NoOp => {}
     }
 }
 
 /// Handles a ReplicaSet whose controller reverts changes to it. Returns whether this is one.
-fn check_owned_replica_set(look: &RuleContext<'_>, workload: Workload, out: &mut Findings) -> bool {
+fn check_owned_replica_set(
+    context: &RuleContext<'_>,
+    workload: Workload,
+    out: &mut Findings,
+) -> bool {
     let replica = matches!(workload, Workload::ReplicaSet | Workload::ReplicationController);
-    if !replica || controller(look.object()).is_none() {
+    if !replica || controller(context.object()).is_none() {
         return false;
     }
-    match look.verb {
+    match context.verb {
         ChangeKind::Create => out.add(DISRUPTIVE, UNKNOWN, "owned.create", "its owner may undo it"),
-        ChangeKind::Update if look.touches("/spec/**") => {
+        ChangeKind::Update if context.touches("/spec/**") => {
             out.add(DISRUPTIVE, CERTAIN, "owned.undone", "its owner undoes it, with new pods");
         }
         ChangeKind::Update => out.add(MUTATING, CERTAIN, "owned.metadata", ""),
@@ -55,15 +59,15 @@ fn check_owned_replica_set(look: &RuleContext<'_>, workload: Workload, out: &mut
 }
 
 /// Whether a deletion leaves the pods running. Always false for a folder, which has no propagation.
-pub(super) fn orphans_pods(look: &RuleContext<'_>) -> bool {
-    look.verb == ChangeKind::Delete
-        && look.has_server_preview()
-        && look.case.propagation == Some(Propagation::Orphan)
+pub(super) fn orphans_pods(context: &RuleContext<'_>) -> bool {
+    context.verb == ChangeKind::Delete
+        && context.has_server_preview()
+        && context.case.propagation == Some(Propagation::Orphan)
 }
 
-fn check_deletion(look: &RuleContext<'_>, workload: Workload, out: &mut Findings) {
-    let n = declared_pods(&look.case.id, look.before());
-    if orphans_pods(look) && workload != Workload::Pod {
+fn check_deletion(context: &RuleContext<'_>, workload: Workload, out: &mut Findings) {
+    let n = declared_pods(&context.case.id, context.before());
+    if orphans_pods(context) && workload != Workload::Pod {
         out.add(MUTATING, CERTAIN, "workload.orphans", "its pods run on without a controller");
         return;
     }
@@ -81,18 +85,18 @@ fn check_deletion(look: &RuleContext<'_>, workload: Workload, out: &mut Findings
         Workload::CronJob => {
             out.add(DISRUPTIVE, CERTAIN, "cronjob.deleted", "its Jobs and their pods go too");
         }
-        Workload::Pod => check_pod_deletion(look, out),
+        Workload::Pod => check_pod_deletion(context, out),
     }
 }
 
-fn check_replacement(look: &RuleContext<'_>, workload: Workload, out: &mut Findings) {
+fn check_replacement(context: &RuleContext<'_>, workload: Workload, out: &mut Findings) {
     match workload {
         Workload::ReplicaSet | Workload::ReplicationController => {
-            if declared_pods(&look.case.id, look.before()) > 0 {
+            if declared_pods(&context.case.id, context.before()) > 0 {
                 out.add(OUTAGE, CERTAIN, "workload.replaced", "all its pods stop first");
             }
         }
-        Workload::Pod => check_pod_deletion(look, out),
+        Workload::Pod => check_pod_deletion(context, out),
         Workload::Deployment
         | Workload::StatefulSet
         | Workload::DaemonSet
@@ -101,8 +105,8 @@ fn check_replacement(look: &RuleContext<'_>, workload: Workload, out: &mut Findi
     }
 }
 
-fn check_pod_deletion(look: &RuleContext<'_>, out: &mut Findings) {
-    if controller(look.before()).is_some() {
+fn check_pod_deletion(context: &RuleContext<'_>, out: &mut Findings) {
+    if controller(context.before()).is_some() {
         out.add(DISRUPTIVE, CERTAIN, "pod.owned", "its controller starts another");
     } else {
         out.add(OUTAGE, CERTAIN, "pod.bare", "nothing starts it again");
@@ -110,13 +114,13 @@ fn check_pod_deletion(look: &RuleContext<'_>, out: &mut Findings) {
 }
 
 /// A new controller adopts the bare pods that it selects and deletes any surplus.
-fn check_adoption(look: &RuleContext<'_>, out: &mut Findings) {
-    let adopted = look.incoming("adopts").filter(|edge| edge.after || edge.before);
+fn check_adoption(context: &RuleContext<'_>, out: &mut Findings) {
+    let adopted = context.incoming("adopts").filter(|edge| edge.after || edge.before);
     let adopted = u64::try_from(adopted.count()).unwrap_or(u64::MAX);
-    let surplus = match look.kind() {
+    let surplus = match context.kind() {
         // An adopted pod is restarted with the new template.
         "StatefulSet" => adopted > 0,
-        _ => adopted > declared_pods(&look.case.id, look.after()),
+        _ => adopted > declared_pods(&context.case.id, context.after()),
     };
     if surplus {
         out.add(
@@ -130,17 +134,17 @@ fn check_adoption(look: &RuleContext<'_>, out: &mut Findings) {
     }
 }
 
-fn check_update(look: &RuleContext<'_>, workload: Workload, out: &mut Findings) {
-    let template = look.differs(workload.template_pointer());
+fn check_update(context: &RuleContext<'_>, workload: Workload, out: &mut Findings) {
+    let template = context.differs(workload.template_pointer());
     match workload {
         Workload::Deployment => {
             if template {
-                check_deployment_rollout(look, out);
+                check_deployment_rollout(context, out);
             }
-            check_replicas(look, out);
+            check_replicas(context, out);
         }
-        Workload::DaemonSet if template => check_daemon_set_rollout(look, out),
-        Workload::ReplicaSet | Workload::ReplicationController => check_replicas(look, out),
+        Workload::DaemonSet if template => check_daemon_set_rollout(context, out),
+        Workload::ReplicaSet | Workload::ReplicationController => check_replicas(context, out),
         // StatefulSets and Pods have their own modules, and the tables cover Jobs.
         Workload::DaemonSet
         | Workload::StatefulSet
@@ -153,8 +157,8 @@ fn check_update(look: &RuleContext<'_>, workload: Workload, out: &mut Findings) 
 const ROLLOUT_RULE: &str = "workload.rolls";
 
 /// A rollout is an outage if all pods can be down at once, by `Recreate` or `maxUnavailable`.
-fn check_deployment_rollout(look: &RuleContext<'_>, out: &mut Findings) {
-    let after = look.after();
+fn check_deployment_rollout(context: &RuleContext<'_>, out: &mut Findings) {
+    let after = context.after();
     let n = number(after, "/spec/replicas").unwrap_or(1).max(0);
     if n == 0 || is_true_at(after, "/spec/paused") {
         out.add(MUTATING, CERTAIN, ROLLOUT_RULE, "takes effect later");
@@ -175,9 +179,9 @@ fn check_deployment_rollout(look: &RuleContext<'_>, out: &mut Findings) {
     }
 }
 
-fn check_daemon_set_rollout(look: &RuleContext<'_>, out: &mut Findings) {
-    let after = look.after();
-    if narrower_placement(look.before(), after) {
+fn check_daemon_set_rollout(context: &RuleContext<'_>, out: &mut Findings) {
+    let after = context.after();
+    if narrower_placement(context.before(), after) {
         let says = "its pods stop on nodes that no longer match";
         out.add(OUTAGE, POSSIBLE, "daemonset.placement", says);
     }
@@ -205,13 +209,13 @@ fn narrower_placement(before: &Value, after: &Value) -> bool {
 
 /// Checks a change to the replica count. An autoscaler may override it, except that a count of 0
 /// disables the autoscaler.
-pub(super) fn check_replicas(look: &RuleContext<'_>, out: &mut Findings) {
-    if !look.differs("/spec/replicas") {
+pub(super) fn check_replicas(context: &RuleContext<'_>, out: &mut Findings) {
+    if !context.differs("/spec/replicas") {
         return;
     }
-    let [before, after] =
-        [look.before(), look.after()].map(|object| number(object, "/spec/replicas").unwrap_or(1));
-    let certainty = match look.declared() {
+    let [before, after] = [context.before(), context.after()]
+        .map(|object| number(object, "/spec/replicas").unwrap_or(1));
+    let certainty = match context.declared() {
         Some(fact) if fact.max.is_some() => POSSIBLE,
         Some(_) => CERTAIN,
         None => Certainty::Unknown,

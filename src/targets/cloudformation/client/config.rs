@@ -42,10 +42,10 @@ impl AwsConfig {
         profile: Option<String>,
         region: &str,
         endpoint: Option<String>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Self {
         let region = region.to_owned();
-        Self { profile, region, endpoint, timeout: patience, credentials: None, http: None }
+        Self { profile, region, endpoint, timeout, credentials: None, http: None }
     }
 }
 

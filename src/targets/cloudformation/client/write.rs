@@ -16,8 +16,8 @@ pub struct Writer {
 
 impl Writer {
     /// Creates a writer that uses this connection.
-    pub fn new(service: &AwsClient) -> Self {
-        Self { service: service.clone() }
+    pub fn new(client: &AwsClient) -> Self {
+        Self { service: client.clone() }
     }
 
     /// Executes a change set by ARN. `keeps` disables rollback for an existing stack; pass `None`

@@ -63,8 +63,8 @@ pub struct StackContext<'a> {
 }
 
 impl Execute for StackTarget<'_> {
-    fn execute(&self, plan: &Plan, run: &ExecuteContext<'_>) -> Report {
-        execute(plan, run, StackContext { target: self, timeouts: StackTimeouts::default() })
+    fn execute(&self, plan: &Plan, context: &ExecuteContext<'_>) -> Report {
+        execute(plan, context, StackContext { target: self, timeouts: StackTimeouts::default() })
     }
 
     fn report_abandoned(&self, plan: &Plan, attempts: &[ApprovalId], ledger: &Ledger) -> Report {
@@ -77,10 +77,10 @@ impl Execute for StackTarget<'_> {
     }
 }
 
-/// Applies a plan, or resumes it if `run` continues earlier attempts.
-pub fn execute(plan: &Plan, run: &ExecuteContext<'_>, place: StackContext<'_>) -> Report {
+/// Applies a plan, or resumes it if `context` continues earlier attempts.
+pub fn execute(plan: &Plan, context: &ExecuteContext<'_>, place: StackContext<'_>) -> Report {
     let mut report = outcome::initial_report(plan);
-    match StackExecutor::new(plan, run, place).and_then(|work| work.apply(&mut report)) {
+    match StackExecutor::new(plan, context, place).and_then(|work| work.apply(&mut report)) {
         Ok(ended) => outcome::build_report(plan, &ended, place.target.connector.vault()),
         Err(stop) => {
             report.set_stop(stop);

@@ -139,7 +139,7 @@ fn digest(change: &Change) -> Option<Digest> {
 }
 
 /// The stack's outputs, with values derived from secrets hidden.
-fn outputs(plan: &Plan, now: &LiveStack, vault: &Vault) -> BTreeMap<String, String> {
+fn outputs(plan: &Plan, live: &LiveStack, vault: &Vault) -> BTreeMap<String, String> {
     let Some(stack) = &plan.document().effect.stack else { return BTreeMap::new() };
     let none = serde_json::Value::Null;
     let secrets = Secrets::new(&none, &stack.template, &stack.not_secret);
@@ -157,5 +157,5 @@ fn outputs(plan: &Plan, now: &LiveStack, vault: &Vault) -> BTreeMap<String, Stri
         true => HIDDEN.to_owned(),
         false => vault.redact(&output.value),
     };
-    now.outputs.iter().map(|output| (output.key.clone(), shown(output))).collect()
+    live.outputs.iter().map(|output| (output.key.clone(), shown(output))).collect()
 }

@@ -55,11 +55,11 @@ impl<'b> RecordedOperations<'b> {
     /// Operations started by others are ignored.
     pub(super) fn find(
         &self,
-        here: &AccountConnection,
+        connection: &AccountConnection,
     ) -> Result<Option<(String, EventCursor)>, AwsError> {
         for stack in &self.stacks {
-            let Some(now) = here.service.stack(stack)? else { continue };
-            let events = here.service.events(stack, "")?;
+            let Some(now) = connection.service.stack(stack)? else { continue };
+            let events = connection.service.events(stack, "")?;
             let own = |event: &&StackEvent| event.physical == **stack;
             let ours = |event: &&StackEvent| self.tokens.contains(&event.token);
             // The oldest stack-level event with our token marks the start.
@@ -84,17 +84,23 @@ impl<'b> RecordedOperations<'b> {
     }
 
     /// Deletes the empty stacks left by recorded change sets that were never executed.
-    pub(super) fn delete_empty_stacks(&self, here: &AccountConnection) -> Result<(), AwsError> {
+    pub(super) fn delete_empty_stacks(
+        &self,
+        connection: &AccountConnection,
+    ) -> Result<(), AwsError> {
         for stack in &self.stacks {
-            here.service.preview().delete_empty_stack(stack)?;
+            connection.service.preview().delete_empty_stack(stack)?;
         }
         Ok(())
     }
 
     /// Deletes the recorded change sets so that they can no longer be executed.
-    pub(super) fn delete_change_sets(&self, here: &AccountConnection) -> Result<(), AwsError> {
+    pub(super) fn delete_change_sets(
+        &self,
+        connection: &AccountConnection,
+    ) -> Result<(), AwsError> {
         for change_set in &self.change_sets {
-            here.service.preview().delete(change_set)?;
+            connection.service.preview().delete(change_set)?;
         }
         Ok(())
     }

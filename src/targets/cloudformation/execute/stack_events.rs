@@ -28,14 +28,14 @@ pub(super) struct OperationState {
 }
 
 impl OperationState {
-    fn new(now: LiveStack, mut events: Vec<StackEvent>) -> Self {
-        let mut status = now.status.clone();
-        if let Some(next) = next_operation_start(&events, &now.id) {
+    fn new(live: LiveStack, mut events: Vec<StackEvent>) -> Self {
+        let mut status = live.status.clone();
+        if let Some(next) = next_operation_start(&events, &live.id) {
             events.truncate(next);
-            let last = events.iter().rev().find(|event| event.physical == now.id);
+            let last = events.iter().rev().find(|event| event.physical == live.id);
             status = last.map(|event| event.status.clone()).unwrap_or_default();
         }
-        Self { stack: now, events, status }
+        Self { stack: live, events, status }
     }
 }
 
@@ -164,14 +164,14 @@ fn is_terminal_status(status: &str) -> bool {
 
 /// Fetches the events starting at `mark`, oldest first.
 fn fetch_events(
-    here: &AccountConnection,
+    connection: &AccountConnection,
     stack: &str,
     mark: &EventCursor,
 ) -> Result<Vec<StackEvent>, AwsError> {
     let mut events = match mark {
-        EventCursor::After(id) => here.service.events(stack, id)?,
+        EventCursor::After(id) => connection.service.events(stack, id)?,
         EventCursor::From(id) => {
-            let mut events = here.service.events(stack, "")?;
+            let mut events = connection.service.events(stack, "")?;
             let first = events.iter().position(|event| event.id == *id);
             events.truncate(first.map_or(events.len(), |at| at + 1));
             events

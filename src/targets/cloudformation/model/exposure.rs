@@ -36,9 +36,9 @@ const PUBLIC_VALUES: [(&str, &str); 4] = [
     ("Scheme", "internet-facing"),
 ];
 
-pub(super) fn check(look: &StackRuleContext<'_>, out: &mut Findings) {
-    let (before, after) = (look.before(), look.after());
-    let kind = look.kind();
+pub(super) fn check(context: &StackRuleContext<'_>, out: &mut Findings) {
+    let (before, after) = (context.before(), context.after());
+    let kind = context.kind();
     // A stack's parameters are assessed through the resources that use them.
     if after.is_null() || kind == STACK_TYPE {
         return;

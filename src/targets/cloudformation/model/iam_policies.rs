@@ -41,39 +41,39 @@ struct Grants {
     exceeds_limit: bool,
 }
 
-pub(super) fn check(look: &StackRuleContext<'_>, out: &mut Findings) {
+pub(super) fn check(context: &StackRuleContext<'_>, out: &mut Findings) {
     // A stack's parameters are assessed through the resources that use them.
-    if look.kind() == STACK_TYPE {
+    if context.kind() == STACK_TYPE {
         return;
     }
     let (before, mut after) =
-        (Grants::from_resource(look.before()), Grants::from_resource(&with_references(look)));
-    if look.kind() == "AWS::EC2::VPCEndpoint" {
-        return check_endpoint_policy(&before, &after, look, out);
+        (Grants::from_resource(context.before()), Grants::from_resource(&with_references(context)));
+    if context.kind() == "AWS::EC2::VPCEndpoint" {
+        return check_endpoint_policy(&before, &after, context, out);
     }
-    after.allow.retain(|grant| !grant.delegates_to_account(look.account));
+    after.allow.retain(|grant| !grant.delegates_to_account(context.account));
     let mut flag = |flag, says| out.flag(flag, "stack.grant", says);
     let held = |grant: &&Grant| !before.allows(grant);
     let new: Vec<&Grant> = after.allow.iter().filter(held).collect();
     let inverse = after.inverse.difference(&before.inverse).next().is_some();
     let managed: Vec<&String> = after.managed.difference(&before.managed).collect();
-    let stays = !look.after().is_null();
+    let stays = !context.after().is_null();
     // Deleting a policy lifts its denials from whatever it was attached to.
     let lost = before.denies_more_than(&after);
-    let detached = look.case.actions == [Step::Delete] && look.kind().contains("Policy");
+    let detached = context.case.actions == [Step::Delete] && context.kind().contains("Policy");
     if lost && (stays || detached) {
         flag(Flag::GuardRemoved, "no longer denies what it denied");
         flag(Flag::Privilege, "allows what it did not allow");
     }
     let boundary = |side: &Value| side.pointer("/Properties/PermissionsBoundary").cloned();
     let unbound = stays
-        && boundary(look.before()).is_some()
-        && boundary(look.before()) != boundary(look.after());
+        && boundary(context.before()).is_some()
+        && boundary(context.before()) != boundary(context.after());
     if !new.is_empty() || inverse || !managed.is_empty() || after.exceeds_limit || unbound {
         flag(Flag::Privilege, "allows what it did not allow");
     }
     // A key policy applies only to its key, and a new key has not encrypted anything yet.
-    let of_new_key = look.kind() == "AWS::KMS::Key" && look.before().is_null();
+    let of_new_key = context.kind() == "AWS::KMS::Key" && context.before().is_null();
     let takes_over = inverse
         || after.exceeds_limit
         || (!of_new_key && new.iter().any(|grant| grant.escalates()))
@@ -81,19 +81,19 @@ pub(super) fn check(look: &StackRuleContext<'_>, out: &mut Findings) {
     if takes_over {
         flag(Flag::Escalation, "allows enough to take over");
     }
-    if new.iter().any(|grant| grant.is_external(look.account)) {
+    if new.iter().any(|grant| grant.is_external(context.account)) {
         flag(Flag::Exposure, "can be reached from more places, or by more");
     }
-    check_admin_access(look, out);
+    check_admin_access(context, out);
 }
 
 /// The resource after the change. If a condition refers to a stack resource that has no ARN yet,
 /// the template's reference is restored so that the condition still restricts the grant.
-fn with_references<'a>(look: &StackRuleContext<'a>) -> Cow<'a, Value> {
-    let resources = look.stack.template.get("Resources");
-    let own = resources.and_then(|all| all.get(&look.case.resource.name));
-    let mut after = Cow::Borrowed(look.after());
-    for at in look.case.unknown.iter().filter(|at| at.as_str().contains("/Condition/")) {
+fn with_references<'a>(context: &StackRuleContext<'a>) -> Cow<'a, Value> {
+    let resources = context.stack.template.get("Resources");
+    let own = resources.and_then(|all| all.get(&context.case.resource.name));
+    let mut after = Cow::Borrowed(context.after());
+    for at in context.case.unknown.iter().filter(|at| at.as_str().contains("/Condition/")) {
         let Some(value) = own.and_then(|own| own.pointer(at.as_str())) else { continue };
         let named = value.get("Ref").or_else(|| value.pointer("/Fn::GetAtt/0"));
         let named = named.and_then(Value::as_str);
@@ -116,10 +116,10 @@ fn with_references<'a>(look: &StackRuleContext<'a>) -> Cow<'a, Value> {
 fn check_endpoint_policy(
     before: &Grants,
     after: &Grants,
-    look: &StackRuleContext<'_>,
+    context: &StackRuleContext<'_>,
     out: &mut Findings,
 ) {
-    let both = !look.before().is_null() && !look.after().is_null();
+    let both = !context.before().is_null() && !context.after().is_null();
     let limits = |grants: &Grants| !grants.allow.is_empty() || !grants.deny.is_empty();
     let covered = |new: &Grant| before.allows(new);
     let lost = before.denies_more_than(after);
@@ -129,13 +129,13 @@ fn check_endpoint_policy(
 }
 
 /// Flags administrative access that is granted without a policy document.
-fn check_admin_access(look: &StackRuleContext<'_>, out: &mut Findings) {
-    if look.after().is_null() || look.before() == look.after() {
+fn check_admin_access(context: &StackRuleContext<'_>, out: &mut Findings) {
+    if context.after().is_null() || context.before() == context.after() {
         return;
     }
     let says = "allows enough to take over";
-    let text = look.after().to_string();
-    let administers = match look.kind() {
+    let text = context.after().to_string();
+    let administers = match context.kind() {
         "AWS::EKS::AccessEntry" => {
             text.contains("system:masters") || text.contains("AmazonEKSClusterAdminPolicy")
         }

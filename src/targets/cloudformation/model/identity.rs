@@ -35,33 +35,33 @@ const IDENTITY_TYPES: [&str; 8] = [
     "AWS::SSO::Assignment",
 ];
 
-pub(super) fn check(look: &StackRuleContext<'_>, out: &mut Findings) {
-    let (before, after) = (look.before(), look.after());
+pub(super) fn check(context: &StackRuleContext<'_>, out: &mut Findings) {
+    let (before, after) = (context.before(), context.after());
     if after.is_null() {
         return;
     }
-    let kind = look.kind();
+    let kind = context.kind();
     if IDENTITY_TYPES.contains(&kind) {
         out.flag(Flag::Identity, "stack.identity", "gives an identity, or is one");
     }
     let role = |name: &String| ROLE_PROPERTIES.contains(&name.as_str());
-    if look.changed.iter().any(|changed| changed.segments.iter().any(role)) {
+    if context.changed.iter().any(|changed| changed.segments.iter().any(role)) {
         out.flag(Flag::Identity, "stack.identity", "another identity is used, or may be taken");
     }
     let admits = kind.starts_with("AWS::CloudFormation::")
         && (kind.contains("Hook") || kind.ends_with("::Macro"));
-    let itself = look.case.resource.namespace.is_empty();
+    let itself = context.case.resource.namespace.is_empty();
     let differs = |at: &str| before.pointer(at) != after.pointer(at);
     let rewrites = itself
-        && look.case.actions == [Step::Update]
+        && context.case.actions == [Step::Update]
         && (differs("/Properties/RoleARN") || differs("/Properties/Hooks"));
     if admits || rewrites {
         out.flag(Flag::Admission, "stack.admission", "changes what the service accepts or may do");
     }
     // The change set may show the resolved value instead of the dynamic reference.
-    let [asked, deployed] = look.templates.each_ref().map(|template| {
-        let resource = template.as_ref()?.resource(&look.case.resource.name);
-        resource.filter(|_| !look.case.resource.namespace.is_empty())
+    let [asked, deployed] = context.templates.each_ref().map(|template| {
+        let resource = template.as_ref()?.resource(&context.case.resource.name);
+        resource.filter(|_| !context.case.resource.namespace.is_empty())
     });
     let mut found = unversioned_references(after);
     found.extend(asked.as_ref().map(unversioned_references).unwrap_or_default());

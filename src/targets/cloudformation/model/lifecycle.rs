@@ -29,44 +29,46 @@ enum Remnant {
     Nothing,
 }
 
-pub(super) fn check(look: &StackRuleContext<'_>, out: &mut Findings) {
-    if look.case.resource.namespace.is_empty() {
-        return check_stack(look, out);
+pub(super) fn check(context: &StackRuleContext<'_>, out: &mut Findings) {
+    if context.case.resource.namespace.is_empty() {
+        return check_stack(context, out);
     }
-    let replaces = look.replacement();
-    let action = look.reported.map_or("", |said| said.action.as_str());
-    if is_nested(look) && look.stack.nested.contains_key(&look.case.resource.name) {
+    let replaces = context.replacement();
+    let action = context.reported.map_or("", |said| said.action.as_str());
+    if is_nested(context) && context.stack.nested.contains_key(&context.case.resource.name) {
         // Its resources are listed as separate changes.
-        let class = if look.creates() { Class::Additive } else { Class::Mutating };
+        let class = if context.creates() { Class::Additive } else { Class::Mutating };
         return out.add(class, Certainty::Certain, "stack.nested", "has its changes listed");
     }
     if action == "Dynamic" {
         let says = "what it changes is known only while it is applied";
         out.add(Class::DataLoss, Certainty::Unknown, "stack.dynamic", says);
     }
-    if look.creates() {
-        let sure = match categories(look.kind(), look.after()).contains(&DataRetention::Custom) {
-            true => Certainty::Unknown,
-            false => Certainty::Certain,
-        };
+    if context.creates() {
+        let sure =
+            match categories(context.kind(), context.after()).contains(&DataRetention::Custom) {
+                true => Certainty::Unknown,
+                false => Certainty::Certain,
+            };
         out.add(Class::Additive, sure, "stack.create", "");
-    } else if look.deletes() {
-        check_removal(look, out);
+    } else if context.deletes() {
+        check_removal(context, out);
     } else if replaces != Replacement::No {
-        check_replacement(look, replaces, out);
+        check_replacement(context, replaces, out);
     }
 }
 
 /// Classifies a change to the stack itself.
-fn check_stack(look: &StackRuleContext<'_>, out: &mut Findings) {
-    let (class, rule, says) = match (look.creates(), look.deletes()) {
+fn check_stack(context: &StackRuleContext<'_>, out: &mut Findings) {
+    let (class, rule, says) = match (context.creates(), context.deletes()) {
         (true, _) => (Class::Additive, "stack.made", ""),
         (_, true) => (Class::Mutating, "stack.deleted", "goes with everything that it lists"),
         _ => (Class::Mutating, "stack.settings", ""),
     };
     out.add(class, Certainty::Certain, rule, says);
-    let (before, after) = (look.before(), look.after());
-    if !lost_exports(before, after, &look.case.resource.name, &look.stack.exports).is_empty() {
+    let (before, after) = (context.before(), context.after());
+    if !lost_exports(before, after, &context.case.resource.name, &context.stack.exports).is_empty()
+    {
         let says = "takes an export away that other stacks import";
         out.add(Class::Outage, Certainty::Possible, "stack.export", says);
     }
@@ -89,11 +91,11 @@ pub fn lost_exports<'e>(
 }
 
 /// What remains of a removed resource under the deployed `DeletionPolicy`.
-fn remnant_on_removal(look: &StackRuleContext<'_>) -> Remnant {
-    let kind = look.kind();
-    let said = look.reported.map(|said| said.policy.as_str()).unwrap_or_default();
-    let asked = if said.is_empty() { text(look.before(), "/DeletionPolicy") } else { said };
-    let member = look.before().pointer("/Properties/DBClusterIdentifier").is_some();
+fn remnant_on_removal(context: &StackRuleContext<'_>) -> Remnant {
+    let kind = context.kind();
+    let said = context.reported.map(|said| said.policy.as_str()).unwrap_or_default();
+    let asked = if said.is_empty() { text(context.before(), "/DeletionPolicy") } else { said };
+    let member = context.before().pointer("/Properties/DBClusterIdentifier").is_some();
     let own = match kind {
         "AWS::RDS::DBCluster" => "Snapshot",
         "AWS::RDS::DBInstance" if !member => "Snapshot",
@@ -104,19 +106,19 @@ fn remnant_on_removal(look: &StackRuleContext<'_>) -> Remnant {
 
 /// What remains of the old resource after a replacement. The new template's policy counts only if
 /// the deployed template agrees.
-fn remnant_on_replacement(look: &StackRuleContext<'_>) -> Remnant {
-    let said = look.reported.map(|said| said.policy.as_str()).unwrap_or_default();
+fn remnant_on_replacement(context: &StackRuleContext<'_>) -> Remnant {
+    let said = context.reported.map(|said| said.policy.as_str()).unwrap_or_default();
     if let Some(policy) = said.strip_prefix("ReplaceAnd") {
-        return remnant_for_policy(policy, look.kind());
+        return remnant_for_policy(policy, context.kind());
     }
-    let sides = [look.before(), look.after()].map(|side| text(side, "/UpdateReplacePolicy"));
-    let [before, after] = sides.map(|policy| remnant_for_policy(policy, look.kind()));
+    let sides = [context.before(), context.after()].map(|side| text(side, "/UpdateReplacePolicy"));
+    let [before, after] = sides.map(|policy| remnant_for_policy(policy, context.kind()));
     before.max(after)
 }
 
 /// Whether replacing the resource destroys its data.
-pub(super) fn is_lost_on_replacement(look: &StackRuleContext<'_>) -> bool {
-    remnant_on_replacement(look) == Remnant::Nothing
+pub(super) fn is_lost_on_replacement(context: &StackRuleContext<'_>) -> bool {
+    remnant_on_replacement(context) == Remnant::Nothing
 }
 
 fn remnant_for_policy(policy: &str, kind: &str) -> Remnant {
@@ -127,14 +129,14 @@ fn remnant_for_policy(policy: &str, kind: &str) -> Remnant {
     }
 }
 
-fn check_removal(look: &StackRuleContext<'_>, out: &mut Findings) {
+fn check_removal(context: &StackRuleContext<'_>, out: &mut Findings) {
     let mut add = |class, sure, rule: &str, says| out.add(class, sure, rule, says);
     let (sure, maybe, unknown) = (Certainty::Certain, Certainty::Possible, Certainty::Unknown);
-    if is_deletion_protected(look.before()) {
+    if is_deletion_protected(context.before()) {
         let says = "is protected from deletion, and stays";
         return add(Class::Mutating, sure, "stack.held", says);
     }
-    match remnant_on_removal(look) {
+    match remnant_on_removal(context) {
         Remnant::All => {
             let says = "leaves the stack and stays, in nobody's care";
             add(Class::Mutating, sure, "stack.retained", says);
@@ -145,12 +147,12 @@ fn check_removal(look: &StackRuleContext<'_>, out: &mut Findings) {
         }
         Remnant::Nothing => {}
     }
-    for sort in categories(look.kind(), look.before()) {
+    for sort in categories(context.kind(), context.before()) {
         match sort {
             DataRetention::Data => add(Class::DataLoss, sure, "stack.data", "loses what it stores"),
             DataRetention::Guarded
-                if is_emptied_on_delete(look.kind(), look.before())
-                    || look.graph.is_used_by_custom_resource(&look.case.id) =>
+                if is_emptied_on_delete(context.kind(), context.before())
+                    || context.graph.is_used_by_custom_resource(&context.case.id) =>
             {
                 add(
                     Class::DataLoss,
@@ -171,7 +173,9 @@ fn check_removal(look: &StackRuleContext<'_>, out: &mut Findings) {
                     "loses the storage that is attached to it",
                 );
             }
-            DataRetention::Endpoint if is_deleted_only_if_unused(look.kind(), look.before()) => {
+            DataRetention::Endpoint
+                if is_deleted_only_if_unused(context.kind(), context.before()) =>
+            {
                 let says = "goes only if nothing uses it";
                 add(Class::Mutating, sure, "stack.removed", says);
             }
@@ -183,7 +187,7 @@ fn check_removal(look: &StackRuleContext<'_>, out: &mut Findings) {
             }
             DataRetention::Stateless => {
                 add(Class::Mutating, sure, "stack.removed", "");
-                if look.graph.is_imported(&look.case.id) {
+                if context.graph.is_imported(&context.case.id) {
                     add(Class::Outage, maybe, "stack.imported", "other stacks import what it is");
                 }
             }
@@ -202,15 +206,15 @@ fn check_removal(look: &StackRuleContext<'_>, out: &mut Findings) {
     }
 }
 
-fn check_replacement(look: &StackRuleContext<'_>, replaces: Replacement, out: &mut Findings) {
+fn check_replacement(context: &StackRuleContext<'_>, replaces: Replacement, out: &mut Findings) {
     let (maybe, unknown) = (Certainty::Possible, Certainty::Unknown);
-    let sure = match (replaces, look.reported) {
+    let sure = match (replaces, context.reported) {
         (Replacement::Yes, Some(said)) if is_replacement_certain(said) => Certainty::Certain,
         _ => maybe,
     };
-    let left = remnant_on_replacement(look);
+    let left = remnant_on_replacement(context);
     let mut add = |class, sure, rule: &str, says| out.add(class, sure, rule, says);
-    for sort in categories(look.kind(), look.before()) {
+    for sort in categories(context.kind(), context.before()) {
         match (sort, left) {
             (DataRetention::Data, Remnant::Nothing) => {
                 add(
@@ -251,7 +255,9 @@ fn check_replacement(look: &StackRuleContext<'_>, replaces: Replacement, out: &m
                     "is recreated, under another name or address",
                 );
             }
-            (DataRetention::Needed | DataRetention::Stateless, _) if is_revision(look.kind()) => {
+            (DataRetention::Needed | DataRetention::Stateless, _)
+                if is_revision(context.kind()) =>
+            {
                 add(Class::Mutating, sure, "stack.revision", "gets a new revision");
             }
             (DataRetention::Needed | DataRetention::Stateless, _)
@@ -292,6 +298,6 @@ fn is_replacement_certain(said: &Said) -> bool {
 }
 
 /// Whether the resource is a nested stack, which has its own change set.
-pub(super) fn is_nested(look: &StackRuleContext<'_>) -> bool {
-    look.kind() == STACK_TYPE && !look.case.resource.namespace.is_empty()
+pub(super) fn is_nested(context: &StackRuleContext<'_>) -> bool {
+    context.kind() == STACK_TYPE && !context.case.resource.namespace.is_empty()
 }

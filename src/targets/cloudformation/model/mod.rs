@@ -44,10 +44,10 @@ pub struct Model;
 impl target::Model for Model {
     fn validate<'s>(
         &self,
-        basis: ModelInput<'_>,
+        input: ModelInput<'_>,
         changes: &'s [ObservedChange],
     ) -> Result<Vec<ValidatedChange<'s>>, DeriveError> {
-        let ModelInput { proposal, target, stack, module: _, files } = basis;
+        let ModelInput { proposal, target, stack, module: _, files } = input;
         match stack.filter(|_| files.is_empty()) {
             Some(stack) => validate::validate_changes(proposal, target, stack, changes),
             None => Err(DeriveError::Target),
@@ -57,12 +57,12 @@ impl target::Model for Model {
     /// The rules need nothing but the plan's stack data.
     fn assess(
         &self,
-        basis: ModelInput<'_>,
+        input: ModelInput<'_>,
         cases: &[ChangeView<'_>],
         facts: Facts,
     ) -> (Facts, Vec<Assessment>) {
-        match basis.stack {
-            Some(stack) => assess_changes(cases, basis.target, stack),
+        match input.stack {
+            Some(stack) => assess_changes(cases, input.target, stack),
             None => (facts, cases.iter().map(|_| Assessment::unknown()).collect()),
         }
     }
@@ -273,18 +273,18 @@ fn assess_changes(
     (Facts { edges: edges.into_iter().collect(), ..Facts::default() }, judgements)
 }
 
-fn assess_change(look: &StackRuleContext<'_>) -> Assessment {
+fn assess_change(context: &StackRuleContext<'_>) -> Assessment {
     let mut found = Findings::default();
-    if !look.case.actions.is_empty() {
-        lifecycle::check(look, &mut found);
-        property_changes::check(look, &mut found);
-        protections::check(look, &mut found);
-        identity::check(look, &mut found);
-        unpinned_code::check(look, &mut found);
-        exposure::check(look, &mut found);
-        iam_policies::check(look, &mut found);
+    if !context.case.actions.is_empty() {
+        lifecycle::check(context, &mut found);
+        property_changes::check(context, &mut found);
+        protections::check(context, &mut found);
+        identity::check(context, &mut found);
+        unpinned_code::check(context, &mut found);
+        exposure::check(context, &mut found);
+        iam_policies::check(context, &mut found);
     }
-    let least = match look.case.actions {
+    let least = match context.case.actions {
         [] => (Class::None, Certainty::Certain),
         [Step::Create] => (Class::Additive, Certainty::Unknown),
         [Step::Update] => (Class::Mutating, Certainty::Unknown),
@@ -292,11 +292,11 @@ fn assess_change(look: &StackRuleContext<'_>) -> Assessment {
     };
     let (class, certainty) =
         found.worst().filter(|(class, _)| *class > Class::None).unwrap_or(least);
-    let itself = look.case.resource.namespace.is_empty();
-    let certainty = match look.case.preview.state {
+    let itself = context.case.resource.namespace.is_empty();
+    let certainty = match context.case.preview.state {
         // Whatever the service thinks of it, it does not say it.
         PreviewState::Local
-            if look.case.preview.because == Because::AbsentFromChangeSet && !itself =>
+            if context.case.preview.because == Because::AbsentFromChangeSet && !itself =>
         {
             Certainty::Unknown
         }

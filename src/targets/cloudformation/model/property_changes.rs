@@ -17,34 +17,34 @@ use crate::targets::cloudformation::resource_types::{
     DataRetention, categories, is_single_instance,
 };
 
-pub(super) fn check(look: &StackRuleContext<'_>, out: &mut Findings) {
-    if look.case.actions != [Step::Update] || look.case.resource.namespace.is_empty() {
+pub(super) fn check(context: &StackRuleContext<'_>, out: &mut Findings) {
+    if context.case.actions != [Step::Update] || context.case.resource.namespace.is_empty() {
         return;
     }
-    if lifecycle::is_nested(look) {
-        if look.stack.nested.contains_key(&look.case.resource.name) {
+    if lifecycle::is_nested(context) {
+        if context.stack.nested.contains_key(&context.case.resource.name) {
             return;
         }
         let says = "its own resources change, and nobody has said how";
         return out.add(Class::DataLoss, Certainty::Unknown, "stack.nested", says);
     }
-    let unknown = match categories(look.kind(), look.object()).as_slice() {
+    let unknown = match categories(context.kind(), context.object()).as_slice() {
         [DataRetention::Custom] => Some("its own code decides what the change does"),
         [DataRetention::Unknown] => Some("its type is not known"),
         _ => None,
     };
     // `lifecycle` already reports a possible replacement, which is at least as severe.
-    let may_be_replaced = look.replacement() == Replacement::Maybe;
-    for (at, property) in changed_properties(look) {
+    let may_be_replaced = context.replacement() == Replacement::Maybe;
+    for (at, property) in changed_properties(context) {
         let Some(property) = property else {
             out.add_at(&at, Class::Mutating, Certainty::Certain, "stack.attribute", "");
             continue;
         };
         if let Some(says) = unknown {
             out.add_at(&at, Class::Disruptive, Certainty::Unknown, "stack.unknown", says);
-        } else if causes_interruption(look, &property) {
+        } else if causes_interruption(context, &property) {
             let says = "is interrupted";
-            match is_single_instance(look.kind(), look.after()) {
+            match is_single_instance(context.kind(), context.after()) {
                 true => {
                     out.add_at(&at, Class::Outage, Certainty::Possible, "stack.interrupted", says)
                 }
@@ -59,24 +59,24 @@ pub(super) fn check(look: &StackRuleContext<'_>, out: &mut Findings) {
         } else if !may_be_replaced {
             out.add_at(&at, Class::Mutating, Certainty::Certain, "stack.property", "");
         }
-        if PROPERTIES.routes.iter().any(|kind| kind == look.kind()) {
+        if PROPERTIES.routes.iter().any(|kind| kind == context.kind()) {
             let says = "can lead requests elsewhere, or nowhere";
             out.add_at(&at, Class::Outage, Certainty::Possible, "stack.route", says);
         }
-        check_unreported_replacement(look, &at, &property, out);
+        check_unreported_replacement(context, &at, &property, out);
     }
-    check_scale_down(look, out);
-    check_removed_rules(look, out);
-    check_firewall(look, out);
+    check_scale_down(context, out);
+    check_removed_rules(context, out);
+    check_firewall(context, out);
 }
 
 /// The changed paths, each with its top-level property. The property is `None` for changes that
 /// interrupt nothing: tags, metadata, descriptions, policies and `DependsOn`.
-fn changed_properties(look: &StackRuleContext<'_>) -> BTreeSet<(Pointer, Option<String>)> {
-    let seen = look.changed.iter().map(|changed| changed.pointer.clone());
+fn changed_properties(context: &StackRuleContext<'_>) -> BTreeSet<(Pointer, Option<String>)> {
+    let seen = context.changed.iter().map(|changed| changed.pointer.clone());
     let mut places: BTreeSet<Pointer> = seen.collect();
     // Include reported paths without a visible difference; only CloudFormation knows their effect.
-    for detail in look.reported.into_iter().flat_map(|said| &said.details) {
+    for detail in context.reported.into_iter().flat_map(|said| &said.details) {
         let known = places.iter().any(|at| at.is_within(&detail.path) || detail.path.is_within(at));
         if !known {
             places.insert(detail.path.clone());
@@ -96,15 +96,15 @@ fn changed_properties(look: &StackRuleContext<'_>) -> BTreeSet<(Pointer, Option<
 }
 
 /// Whether changing a property interrupts the running resource.
-fn causes_interruption(look: &StackRuleContext<'_>, property: &str) -> bool {
-    let after = look.after();
-    match (look.kind(), property) {
+fn causes_interruption(context: &StackRuleContext<'_>, property: &str) -> bool {
+    let after = context.after();
+    match (context.kind(), property) {
         // Only when backups are turned on or off.
         ("AWS::RDS::DBInstance", "BackupRetentionPeriod") => {
             let none = |side: &Value| {
                 as_integer(side.pointer("/Properties/BackupRetentionPeriod")) == Some(0)
             };
-            none(look.before()) != none(after)
+            none(context.before()) != none(after)
         }
         // Without such an update policy, only instances launched later are affected.
         (
@@ -119,17 +119,17 @@ fn causes_interruption(look: &StackRuleContext<'_>, property: &str) -> bool {
 
 /// Checks for properties that replace the whole data store, which change sets do not report.
 fn check_unreported_replacement(
-    look: &StackRuleContext<'_>,
+    context: &StackRuleContext<'_>,
     at: &Pointer,
     property: &str,
     out: &mut Findings,
 ) {
-    let rule = |one: &&ReplacementRule| one.kind == look.kind() && one.property == property;
+    let rule = |one: &&ReplacementRule| one.kind == context.kind() && one.property == property;
     let Some(rule) = PROPERTIES.replaces.iter().find(rule) else { return };
-    if is_on(look.after(), &format!("/UpdatePolicy/{}", rule.unless)) {
+    if is_on(context.after(), &format!("/UpdatePolicy/{}", rule.unless)) {
         return;
     }
-    let (class, says) = match lifecycle::is_lost_on_replacement(look) {
+    let (class, says) = match lifecycle::is_lost_on_replacement(context) {
         true => {
             (Class::DataLoss, "is recreated, and empty, unless its update policy says otherwise")
         }
@@ -139,15 +139,16 @@ fn check_unreported_replacement(
 }
 
 /// Checks for reduced counts and disabled settings.
-fn check_scale_down(look: &StackRuleContext<'_>, out: &mut Findings) {
+fn check_scale_down(context: &StackRuleContext<'_>, out: &mut Findings) {
     for Switch { kind, property, value: word, effect } in &PROPERTIES.off {
-        if *kind != look.kind() {
+        if *kind != context.kind() {
             continue;
         }
         let at = property
             .split('/')
             .fold(Pointer::default().join("Properties"), |at, name| at.join(name));
-        let [before, after] = [look.before(), look.after()].map(|side| side.pointer(at.as_str()));
+        let [before, after] =
+            [context.before(), context.after()].map(|side| side.pointer(at.as_str()));
         if before == after {
             continue;
         }
@@ -187,14 +188,14 @@ pub(super) fn as_integer(value: Option<&Value>) -> Option<i64> {
 }
 
 /// Checks for removed security group rules, which clients may rely on.
-fn check_removed_rules(look: &StackRuleContext<'_>, out: &mut Findings) {
+fn check_removed_rules(context: &StackRuleContext<'_>, out: &mut Findings) {
     for name in ["SecurityGroupIngress", "SecurityGroupEgress"] {
         let at = Pointer::default().join("Properties").join(name);
         let rules = |side: &Value| -> BTreeSet<String> {
             let list = side.pointer(at.as_str()).and_then(Value::as_array);
             list.into_iter().flatten().map(ToString::to_string).collect()
         };
-        if !rules(look.before()).is_subset(&rules(look.after())) {
+        if !rules(context.before()).is_subset(&rules(context.after())) {
             let says = "closes what was open";
             out.add_at(&at, Class::Outage, Certainty::Possible, "stack.closed", says);
         }
@@ -202,11 +203,11 @@ fn check_removed_rules(look: &StackRuleContext<'_>, out: &mut Findings) {
 }
 
 /// Checks for a web ACL that blocks requests it used to allow.
-fn check_firewall(look: &StackRuleContext<'_>, out: &mut Findings) {
-    if look.kind() != "AWS::WAFv2::WebACL" {
+fn check_firewall(context: &StackRuleContext<'_>, out: &mut Findings) {
+    if context.kind() != "AWS::WAFv2::WebACL" {
         return;
     }
-    let [before, after] = [look.before(), look.after()].map(blocking_rules);
+    let [before, after] = [context.before(), context.after()].map(blocking_rules);
     if let Some(at) = after.difference(&before).next() {
         let says = "blocks requests that it let through";
         out.add_at(at, Class::Outage, Certainty::Possible, "stack.blocks", says);

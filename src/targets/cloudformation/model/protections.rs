@@ -103,11 +103,11 @@ const PROTECTIVE_TYPES: [&str; 14] = [
 
 const RULE: &str = "stack.guard";
 
-pub(super) fn check(look: &StackRuleContext<'_>, out: &mut Findings) {
-    if PROTECTIVE_TYPES.contains(&look.kind()) && look.case.actions.contains(&Step::Delete) {
+pub(super) fn check(context: &StackRuleContext<'_>, out: &mut Findings) {
+    if PROTECTIVE_TYPES.contains(&context.kind()) && context.case.actions.contains(&Step::Delete) {
         out.flag(Flag::GuardRemoved, RULE, "watches or protects others, and goes");
     }
-    if look.changed.is_empty() {
+    if context.changed.is_empty() {
         return;
     }
     for policy in ["DeletionPolicy", "UpdateReplacePolicy"] {
@@ -116,13 +116,13 @@ pub(super) fn check(look: &StackRuleContext<'_>, out: &mut Findings) {
             let policy = side.get(policy).and_then(Value::as_str).unwrap_or_default();
             policy.starts_with("Retain") || policy == "Snapshot"
         };
-        if keeps(look.before()) && !keeps(look.after()) {
+        if keeps(context.before()) && !keeps(context.after()) {
             let says = "loses the policy that keeps what it stores";
             out.flag(Flag::GuardRemoved, RULE, says);
             out.add_at(&at, Class::Mutating, Certainty::Certain, RULE, says);
         }
     }
-    for changed in look.changed {
+    for changed in context.changed {
         let Some(name) = changed.segments.last() else { continue };
         let named = |known: &str| changed.segments.iter().skip(1).any(|segment| segment == known);
         let (before, after) = (changed.before, changed.after);
@@ -173,19 +173,19 @@ pub(super) fn check(look: &StackRuleContext<'_>, out: &mut Findings) {
             }
         }
     }
-    if min_expiration_days(look.after()) < min_expiration_days(look.before()) {
+    if min_expiration_days(context.after()) < min_expiration_days(context.before()) {
         out.flag(Flag::GuardRemoved, RULE, "keeps less, or not as long");
         let at = Pointer::default().join("Properties").join("LifecycleConfiguration");
         let says = "what is older than the new limit goes";
         out.add_at(&at, Class::DataLoss, Certainty::Possible, "stack.expires", says);
     }
-    if is_protected_balancer(look.before()) && !is_protected_balancer(look.after()) {
+    if is_protected_balancer(context.before()) && !is_protected_balancer(context.after()) {
         out.flag(Flag::GuardRemoved, RULE, "a protection is turned off");
     }
     let ages = |side: &Value| {
         side.pointer("/Properties/TimeToLiveSpecification/Enabled").is_some_and(is_on)
     };
-    if ages(look.after()) && !ages(look.before()) {
+    if ages(context.after()) && !ages(context.before()) {
         let at = Pointer::default().join("Properties").join("TimeToLiveSpecification");
         let says = "deletes what has expired from now on";
         out.add_at(&at, Class::DataLoss, Certainty::Possible, "stack.expires", says);

@@ -47,11 +47,11 @@ enum UnpinnedKind {
     Script,
 }
 
-pub(super) fn check(look: &StackRuleContext<'_>, out: &mut Findings) {
+pub(super) fn check(context: &StackRuleContext<'_>, out: &mut Findings) {
     let (mut known, mut new) = (BTreeSet::new(), BTreeSet::new());
-    collect_unpinned(look.before(), &mut known);
-    collect_unpinned(look.after(), &mut new);
-    let anew = look.case.actions.contains(&Step::Create);
+    collect_unpinned(context.before(), &mut known);
+    collect_unpinned(context.after(), &mut new);
+    let anew = context.case.actions.contains(&Step::Create);
     for one in new {
         let is_known = known.contains(&one);
         match one.0 {

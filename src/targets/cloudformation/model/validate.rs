@@ -232,16 +232,16 @@ fn unmasked_secret_error(operation: &Operation, what: &str) -> DeriveError {
 /// Returns the paths of a change's secrets, checking that each is masked.
 fn sensitive_paths(
     operation: &Operation,
-    seen: &ObservedChange,
+    observed: &ObservedChange,
     secrets: &Secrets<'_>,
 ) -> Result<Vec<Pointer>, DeriveError> {
     let mut found = BTreeSet::new();
-    for object in [&seen.before, &seen.after] {
-        for at in secrets.in_change(&seen.resource, object) {
+    for object in [&observed.before, &observed.after] {
+        for at in secrets.in_change(&observed.resource, object) {
             if !object.pointer(at.as_str()).is_some_and(vault::is_masked) {
                 return Err(unmasked_secret_error(
                     operation,
-                    &format!("{}: {at}", seen.resource.id()),
+                    &format!("{}: {at}", observed.resource.id()),
                 ));
             }
             found.insert(at);
@@ -251,23 +251,25 @@ fn sensitive_paths(
 }
 
 /// Checks the invariants that hold for every stack change.
-fn check_invariants(operation: &Operation, seen: &ObservedChange) -> Result<(), DeriveError> {
-    let id = seen.resource.id();
+fn check_invariants(operation: &Operation, observed: &ObservedChange) -> Result<(), DeriveError> {
+    let id = observed.resource.id();
     let refuse = |message: &str| Err(mismatch_error(operation, &format!("{id}: {message}")));
-    if !seen.force.is_empty() || !seen.without_effect.is_empty() {
+    if !observed.force.is_empty() || !observed.without_effect.is_empty() {
         return refuse("a stack has no field managers");
     }
-    let physical = seen.guard.get("physicalId").is_some_and(|id| !id.is_empty());
-    let guarded = seen.guard.is_empty() || (physical && seen.guard.len() == 1);
-    if !guarded || (seen.before.is_null() && physical) {
+    let physical = observed.guard.get("physicalId").is_some_and(|id| !id.is_empty());
+    let guarded = observed.guard.is_empty() || (physical && observed.guard.len() == 1);
+    if !guarded || (observed.before.is_null() && physical) {
         return refuse("`guard` does not match the existing resource");
     }
-    if let Some(path) = seen.unknown.iter().find(|at| seen.after.pointer(at.as_str()).is_some()) {
+    if let Some(path) =
+        observed.unknown.iter().find(|at| observed.after.pointer(at.as_str()).is_some())
+    {
         return refuse(&format!("{path} is set, but is listed in `unknown`"));
     }
-    for object in [&seen.before, &seen.after] {
+    for object in [&observed.before, &observed.after] {
         let kind = object.get("Type").and_then(Value::as_str);
-        if !object.is_null() && kind != Some(&seen.resource.kind) {
+        if !object.is_null() && kind != Some(&observed.resource.kind) {
             return refuse("its type does not match the change");
         }
     }
@@ -277,17 +279,17 @@ fn check_invariants(operation: &Operation, seen: &ObservedChange) -> Result<(), 
 /// Validates a change that the change set reports.
 fn validate_reported<'s>(
     operation: &Operation,
-    seen: &'s ObservedChange,
+    observed: &'s ObservedChange,
     said: &Said,
     stack: &str,
 ) -> Result<ValidatedChange<'s>, DeriveError> {
-    let id = seen.resource.id();
+    let id = observed.resource.id();
     let refuse = |message: &str| Err(mismatch_error(operation, &format!("{id}: {message}")));
-    let named = diff::resource_ref(stack, &seen.resource.kind, &seen.resource.name);
-    if named != seen.resource {
+    let named = diff::resource_ref(stack, &observed.resource.kind, &observed.resource.name);
+    if named != observed.resource {
         return refuse("`resource` is not a resource of this stack");
     }
-    let (there, stays) = (!seen.before.is_null(), !seen.after.is_null());
+    let (there, stays) = (!observed.before.is_null(), !observed.after.is_null());
     let fits = match said.action.as_str() {
         "Add" => !there && stays,
         "Remove" => there && !stays,
@@ -297,7 +299,7 @@ fn validate_reported<'s>(
     if !fits {
         return refuse("`before` and `after` do not match its action");
     }
-    let replaces = replacement(said, &seen.after);
+    let replaces = replacement(said, &observed.after);
     let actions = match said.action.as_str() {
         "Add" => vec![Step::Create],
         "Remove" => vec![Step::Delete],
@@ -309,12 +311,12 @@ fn validate_reported<'s>(
     let paths: BTreeSet<Pointer> = paths.map(|detail| detail.path.clone()).collect();
     let consent = match replaces {
         // The old revision remains available to anything that still runs it.
-        Replacement::Yes => !resource_types::is_revision(&seen.resource.kind),
+        Replacement::Yes => !resource_types::is_revision(&observed.resource.kind),
         // Stateless types lose nothing, and many routine deployments may replace one.
-        Replacement::Maybe => !resource_types::is_stateless(&seen.resource.kind),
+        Replacement::Maybe => !resource_types::is_stateless(&observed.resource.kind),
         Replacement::No => false,
     };
-    let shown = seen.preview.state;
+    let shown = observed.preview.state;
     let preview = match shown == PreviewState::Server || shown == PreviewState::Unpreviewable {
         _ if consent && operation.replace == Consent::Refused => {
             let what = match (replaces, paths.first()) {
@@ -328,38 +330,38 @@ fn validate_reported<'s>(
         }
         _ if said.action == "Remove"
             && said.policy != "Retain"
-            && resource_types::is_deletion_protected(&seen.before) =>
+            && resource_types::is_deletion_protected(&observed.before) =>
         {
             deletion_protected_preview()
         }
-        true => seen.preview.clone(),
+        true => observed.preview.clone(),
         // A blocked change makes the whole plan unappliable, so its reason needs no check.
-        false if shown == PreviewState::Blocked => seen.preview.clone(),
+        false if shown == PreviewState::Blocked => observed.preview.clone(),
         false => return refuse("`preview` does not fit what the change set says"),
     };
     check_preview_reason(operation, &preview)?;
     let replace_paths = paths.into_iter().collect();
-    Ok(ValidatedChange { preview, replace_paths, ..validated_change(operation, seen, actions) })
+    Ok(ValidatedChange { preview, replace_paths, ..validated_change(operation, observed, actions) })
 }
 
 /// Validates a template difference that the change set omits.
 fn validate_unreported<'s>(
     operation: &Operation,
-    seen: &'s ObservedChange,
+    observed: &'s ObservedChange,
     one: &TemplateChange,
     stack: &Stack,
 ) -> Result<ValidatedChange<'s>, DeriveError> {
-    let id = seen.resource.id();
+    let id = observed.resource.id();
     let TemplateChange { resource, before, after } = one;
-    if (resource, before, after) != (&seen.resource, &seen.before, &seen.after) {
+    if (resource, before, after) != (&observed.resource, &observed.before, &observed.after) {
         return Err(mismatch_error(operation, &format!("{id}: it is not what the templates say")));
     }
     let because = match stack.template.is_null() {
         true => Because::NoChangeSet,
         false => Because::AbsentFromChangeSet,
     };
-    let fits = match seen.preview.state {
-        PreviewState::Local => seen.preview.because == because,
+    let fits = match observed.preview.state {
+        PreviewState::Local => observed.preview.because == because,
         // CloudFormation sees no difference, so it will not make the change.
         PreviewState::Blocked => true,
         PreviewState::Server | PreviewState::Deferred | PreviewState::Unpreviewable => false,
@@ -368,8 +370,8 @@ fn validate_unreported<'s>(
         let message = format!("{id}: `preview` is invalid for a change that the change set omits");
         return Err(mismatch_error(operation, &message));
     }
-    check_preview_reason(operation, &seen.preview)?;
-    let plain = validated_change(operation, seen, derive_steps(before, after, false));
+    check_preview_reason(operation, &observed.preview)?;
+    let plain = validated_change(operation, observed, derive_steps(before, after, false));
     Ok(match after.is_null() && resource_types::is_deletion_protected(before) {
         true => ValidatedChange { preview: deletion_protected_preview(), ..plain },
         false => plain,
@@ -394,9 +396,9 @@ fn check_preview_reason(operation: &Operation, preview: &Preview) -> Result<(), 
 
 fn validated_change<'s>(
     operation: &Operation,
-    seen: &'s ObservedChange,
+    observed: &'s ObservedChange,
     actions: Vec<Step>,
 ) -> ValidatedChange<'s> {
-    let difference = ObjectDiff::between(&seen.resource, &seen.before, &seen.after);
-    ValidatedChange::new(operation, seen, difference.into(), actions)
+    let difference = ObjectDiff::between(&observed.resource, &observed.before, &observed.after);
+    ValidatedChange::new(operation, observed, difference.into(), actions)
 }

@@ -23,12 +23,12 @@ pub struct ChangeSetGuard {
 
 impl ChangeSetGuard {
     pub(super) fn new(
-        service: &AwsClient,
+        client: &AwsClient,
         (id, stack_id): (String, String),
         new: bool,
         nests: bool,
     ) -> Self {
-        Self { service: service.clone(), id, stack_id, new, has_nested: nests, armed: true }
+        Self { service: client.clone(), id, stack_id, new, has_nested: nests, armed: true }
     }
 
     /// ARN of the change set.

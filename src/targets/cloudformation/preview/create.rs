@@ -39,13 +39,13 @@ pub(super) type ChangeSetPreview = Option<ChangeSet>;
 pub(super) fn preview(
     operation: &Operation,
     body: &StackBody,
-    wanted: &DesiredStack,
+    desired: &DesiredStack,
     now: Option<&LiveStack>,
     (reach, here): (&AwsConnector, &AccountConnection),
 ) -> Result<(ChangeSetPreview, Option<ChangeSetGuard>), ObserveError> {
     let refuse =
         |message: String| Err(ObserveError::Operation { operation: operation.id.clone(), message });
-    let (made, found) = create_and_wait(operation, body, wanted, now, (reach, here))?;
+    let (made, found) = create_and_wait(operation, body, desired, now, (reach, here))?;
     if found.status == "FAILED" {
         let reason = reach.vault().redact(&failure_reason(&here.service, &found));
         made.delete().map_err(|failure| reach.request_error(failure))?;
@@ -54,7 +54,7 @@ pub(super) fn preview(
             false => refuse(rejection_message(&reason)),
         };
     }
-    if let Some(other) = find_mismatch(&found, wanted) {
+    if let Some(other) = find_mismatch(&found, desired) {
         made.delete().map_err(|failure| reach.request_error(failure))?;
         return refuse(other);
     }
@@ -62,13 +62,13 @@ pub(super) fn preview(
 }
 
 /// Returns why a change set failed, following references to failed nested change sets.
-fn failure_reason(service: &AwsClient, failed: &ChangeSet) -> String {
+fn failure_reason(client: &AwsClient, failed: &ChangeSet) -> String {
     let (mut reason, mut seen) = (failed.reason.clone(), vec![failed.id.clone()]);
     loop {
         let words = reason.split([' ', ',']).map(|word| word.trim_end_matches('.'));
         let inner = words.filter(|word| word.contains(":changeSet/")).map(str::to_owned);
         let Some(inner) = inner.into_iter().find(|id| !seen.contains(id)) else { return reason };
-        match service.change_set(&inner) {
+        match client.change_set(&inner) {
             Ok(Some(found)) if !found.reason.is_empty() => reason = found.reason,
             Ok(_) | Err(_) => return reason,
         }
@@ -80,13 +80,13 @@ fn failure_reason(service: &AwsClient, failed: &ChangeSet) -> String {
 pub(super) fn expand(
     operation: &Operation,
     body: &StackBody,
-    wanted: &DesiredStack,
+    desired: &DesiredStack,
     now: Option<&LiveStack>,
     (reach, here): (&AwsConnector, &AccountConnection),
 ) -> Result<Value, ObserveError> {
     let refuse =
         |message: String| Err(ObserveError::Operation { operation: operation.id.clone(), message });
-    let (made, found) = create_and_wait(operation, body, wanted, now, (reach, here))?;
+    let (made, found) = create_and_wait(operation, body, desired, now, (reach, here))?;
     if found.status == "FAILED" && !has_no_changes(&found) {
         let reason = reach.vault().redact(&found.reason);
         made.delete().map_err(|failure| reach.request_error(failure))?;
@@ -125,7 +125,7 @@ pub(super) fn has_no_changes(found: &ChangeSet) -> bool {
 fn create_and_wait(
     operation: &Operation,
     body: &StackBody,
-    wanted: &DesiredStack,
+    desired: &DesiredStack,
     now: Option<&LiveStack>,
     (reach, here): (&AwsConnector, &AccountConnection),
 ) -> Result<(ChangeSetGuard, ChangeSet), ObserveError> {
@@ -143,7 +143,7 @@ fn create_and_wait(
                 "{said}, but CloudFormation accepts at most {MAX_S3_BYTES}; split it"
             ));
         }
-        let Some(bucket) = &wanted.bucket else {
+        let Some(bucket) = &desired.bucket else {
             return refuse(format!(
                 "{said}, but the inline limit is {MAX_INLINE_BYTES}; name a `bucket` for it in countersign.toml"
             ));
@@ -158,7 +158,7 @@ fn create_and_wait(
         }
         Err(error) => return refuse(error_chain::to_line(&error)),
     };
-    let express = express_disables_rollback(wanted);
+    let express = express_disables_rollback(desired);
     let nests = nested::logical_ids(&body.template).next().is_some();
     let new = NewChangeSet {
         name: name.clone(),
@@ -166,16 +166,16 @@ fn create_and_wait(
         exists: now.is_some(),
         template: Zeroizing::new(if url.is_empty() { template } else { String::new() }),
         template_url: url,
-        parameters: wanted.parameters.clone(),
+        parameters: desired.parameters.clone(),
         capabilities: body.capabilities.clone(),
-        role: wanted.role.clone(),
-        notifications: wanted.notifications.clone(),
-        rollback: wanted.rollback.clone(),
-        tags: wanted.tags.clone(),
+        role: desired.role.clone(),
+        notifications: desired.notifications.clone(),
+        rollback: desired.rollback.clone(),
+        tags: desired.tags.clone(),
         nested: nests,
         // For an update, this is set at execution time.
         on_failure: match (now, express) {
-            (None, None) => wanted.on_failure.to_owned(),
+            (None, None) => desired.on_failure.to_owned(),
             _ => String::new(),
         },
         express,
@@ -203,14 +203,14 @@ fn create_and_wait(
 }
 
 /// For an express deployment, whether rollback is disabled.
-fn express_disables_rollback(wanted: &DesiredStack) -> Option<bool> {
-    (wanted.deployment_mode == "EXPRESS").then_some(wanted.on_failure == "DO_NOTHING")
+fn express_disables_rollback(desired: &DesiredStack) -> Option<bool> {
+    (desired.deployment_mode == "EXPRESS").then_some(desired.on_failure == "DO_NOTHING")
 }
 
 /// Explains how a change set differs from the request or cannot be represented in a plan.
-fn find_mismatch(found: &ChangeSet, wanted: &DesiredStack) -> Option<String> {
-    let express = express_disables_rollback(wanted);
-    if found.mode != wanted.deployment_mode
+fn find_mismatch(found: &ChangeSet, desired: &DesiredStack) -> Option<String> {
+    let express = express_disables_rollback(desired);
+    if found.mode != desired.deployment_mode
         || express.is_some_and(|keeps| found.disable_rollback != keeps)
     {
         let (mode, keeps) =
@@ -241,19 +241,19 @@ pub(super) fn find_unsupported_action(found: &ChangeSet) -> Option<String> {
 /// Converts a failed `CreateChangeSet` request to an error.
 fn creation_error(
     failure: AwsError,
-    reach: &AwsConnector,
+    connector: &AwsConnector,
     refuse: impl Fn(String) -> Result<(ChangeSetGuard, ChangeSet), ObserveError>,
 ) -> Result<(ChangeSetGuard, ChangeSet), ObserveError> {
     match failure.why {
         AwsErrorKind::Capabilities => {
-            let message = reach.redact(failure).message;
+            let message = connector.redact(failure).message;
             refuse(format!(
                 "{}; acknowledge that with `--capabilities CAPABILITY_IAM`, or the one that it names",
                 rejection_message(&message)
             ))
         }
         AwsErrorKind::Invalid | AwsErrorKind::NotFound => {
-            refuse(rejection_message(&reach.redact(failure).message))
+            refuse(rejection_message(&connector.redact(failure).message))
         }
         AwsErrorKind::Denied
         | AwsErrorKind::Credentials
@@ -261,35 +261,35 @@ fn creation_error(
         | AwsErrorKind::Outdated
         | AwsErrorKind::AlreadyStarted
         | AwsErrorKind::NoResponse
-        | AwsErrorKind::Other => Err(reach.request_error(failure)),
+        | AwsErrorKind::Other => Err(connector.request_error(failure)),
     }
 }
 
 /// Deletes a change set whose creation was never confirmed, and its empty stack.
-fn delete_unconfirmed(service: &AwsClient, stack: &str, name: &str) -> Result<(), AwsError> {
-    let Some(stack) = service.stack(stack)? else { return Ok(()) };
-    for one in service.change_sets(&stack.id)? {
+fn delete_unconfirmed(client: &AwsClient, stack: &str, name: &str) -> Result<(), AwsError> {
+    let Some(stack) = client.stack(stack)? else { return Ok(()) };
+    for one in client.change_sets(&stack.id)? {
         if one.name == name {
-            service.preview().delete(&one.id)?;
+            client.preview().delete(&one.id)?;
         }
     }
-    service.preview().delete_empty_stack(&stack.id).map(|_| ())
+    client.preview().delete_empty_stack(&stack.id).map(|_| ())
 }
 
 /// Polls until the change set is ready or has failed.
 pub(super) fn wait_for_change_set(
-    service: &AwsClient,
+    client: &AwsClient,
     id: &str,
-    reach: &AwsConnector,
+    connector: &AwsConnector,
 ) -> Result<ChangeSet, ObserveError> {
     let (since, (mut pause, longest)) = (Instant::now(), POLL_INTERVALS);
     loop {
-        let found = service.change_set(id).map_err(|failure| reach.request_error(failure))?;
+        let found = client.change_set(id).map_err(|failure| connector.request_error(failure))?;
         let found = found.ok_or(ObserveError::Vanished)?;
         if !["CREATE_PENDING", "CREATE_IN_PROGRESS"].contains(&&*found.status) {
             return Ok(found);
         }
-        if reach.is_interrupted() {
+        if connector.is_interrupted() {
             return Err(ObserveError::Interrupted);
         }
         if since.elapsed() >= CREATE_TIMEOUT {
@@ -301,28 +301,32 @@ pub(super) fn wait_for_change_set(
 }
 
 /// Deletes change sets left by runs that were killed. Age is measured by CloudFormation's clock.
-fn delete_leftovers(service: &AwsClient, (stack, own): (&str, &str), left_over: Duration) {
-    let Ok(mut listed) = service.change_sets(stack) else { return };
+fn delete_leftovers(client: &AwsClient, (stack, own): (&str, &str), left_over: Duration) {
+    let Ok(mut listed) = client.change_sets(stack) else { return };
     let Some(now) = listed.iter().find(|one| one.name == own).map(|one| one.created) else {
         return;
     };
     listed.retain(|one| one.name != own);
-    delete_old(service, &listed, now, left_over);
+    delete_old(client, &listed, now, left_over);
 }
 
 /// Deletes leftover change sets, and their empty stack, when the preview creates no change set.
 /// The local clock is accurate enough, because AWS rejects requests that are off by minutes.
-pub(super) fn clean_before_deletion(service: &AwsClient, stack: &LiveStack, reach: &AwsConnector) {
-    let (Some(now), Some(left_over)) = (reach.now(), reach.cleanup_age()) else { return };
-    let Ok(listed) = service.change_sets(&stack.id) else { return };
-    if delete_old(service, &listed, now.unix_seconds(), left_over) {
-        let _deleted = service.preview().delete_empty_stack(&stack.id);
+pub(super) fn clean_before_deletion(
+    client: &AwsClient,
+    stack: &LiveStack,
+    connector: &AwsConnector,
+) {
+    let (Some(now), Some(left_over)) = (connector.now(), connector.cleanup_age()) else { return };
+    let Ok(listed) = client.change_sets(&stack.id) else { return };
+    if delete_old(client, &listed, now.unix_seconds(), left_over) {
+        let _deleted = client.preview().delete_empty_stack(&stack.id);
     }
 }
 
 /// Deletes Countersign's old change sets and returns whether there were any.
 fn delete_old(
-    service: &AwsClient,
+    client: &AwsClient,
     listed: &[ChangeSetSummary],
     now: i64,
     left_over: Duration,
@@ -332,7 +336,7 @@ fn delete_old(
     let mut found = false;
     for one in listed.iter().filter(old) {
         // Another process may be deleting it too.
-        let _deleted = service.preview().delete(&one.id);
+        let _deleted = client.preview().delete(&one.id);
         found = true;
     }
     found

@@ -30,32 +30,32 @@ pub(super) struct StackDetails {
 
 /// Reads the template, the importers and a stuck stack's remaining resources concurrently.
 pub(super) fn read(
-    now: &LiveStack,
-    reach: &AwsConnector,
-    here: &AccountConnection,
+    live: &LiveStack,
+    connector: &AwsConnector,
+    connection: &AccountConnection,
 ) -> Result<StackDetails, ObserveError> {
-    let service = &here.service;
+    let service = &connection.service;
     let (template, importers, left) = std::thread::scope(|scope| {
-        let exported = now.outputs.iter().filter(|output| !output.export.is_empty());
+        let exported = live.outputs.iter().filter(|output| !output.export.is_empty());
         let asked: Vec<_> = exported
             .map(|output| (&output.export, scope.spawn(|| service.importers(&output.export))))
             .collect();
-        let stuck = STUCK_STATUSES.contains(&&*now.status);
-        let left = stuck.then(|| scope.spawn(|| service.resources(&now.id)));
-        let template = service.template(&now.id).and_then(|text| match parse_template(&text) {
+        let stuck = STUCK_STATUSES.contains(&&*live.status);
+        let left = stuck.then(|| scope.spawn(|| service.resources(&live.id)));
+        let template = service.template(&live.id).and_then(|text| match parse_template(&text) {
             Ok(template) if unpinned::has_macros(&template) => {
-                Ok(parse_template(&service.processed_template(&now.id)?))
+                Ok(parse_template(&service.processed_template(&live.id)?))
             }
             template => Ok(template),
         });
         let told: Vec<_> = asked.into_iter().map(|(name, one)| (name, join_thread(one))).collect();
         (template, told, left.map(join_thread).transpose())
     });
-    let template = template.map_err(|failure| reach.request_error(failure))?;
-    let left = left.map_err(|failure| reach.request_error(failure))?;
+    let template = template.map_err(|failure| connector.request_error(failure))?;
+    let left = left.map_err(|failure| connector.request_error(failure))?;
     let mut exports = Vec::new();
     for (name, importers) in importers {
-        let importers = importers.map_err(|failure| reach.request_error(failure))?;
+        let importers = importers.map_err(|failure| connector.request_error(failure))?;
         let importers: BTreeSet<String> = importers.into_iter().collect();
         if !importers.is_empty() {
             exports.push(Export { name: name.clone(), importers });
@@ -80,12 +80,12 @@ impl StackDetails {
     /// Returns the deployed stack with secrets masked.
     pub(super) fn to_deployed(
         &self,
-        now: &LiveStack,
+        live: &LiveStack,
         mask: &StackMasker<'_>,
         stack: &ResourceId,
     ) -> Result<Deployed, ObserveError> {
         let mut parameters = BTreeMap::new();
-        for (name, parameter) in &now.parameters {
+        for (name, parameter) in &live.parameters {
             let secret = mask.secrets.parameters().contains(name);
             let value = match secret && parameter.value == NO_ECHO_PLACEHOLDER {
                 // CloudFormation never reveals the value.
@@ -95,27 +95,27 @@ impl StackDetails {
             parameters.insert(name.clone(), value);
         }
         Ok(Deployed {
-            template: self.retain_existing(now, mask.template(stack, self.template.clone())?),
+            template: self.retain_existing(live, mask.template(stack, self.template.clone())?),
             parameters,
-            role: now.role.clone(),
-            notifications: now.notifications.clone(),
-            rollback: desired::rollback_to_json(&now.rollback),
-            tags: now.tags.clone(),
-            capabilities: now.capabilities.clone(),
-            protected: now.protected,
+            role: live.role.clone(),
+            notifications: live.notifications.clone(),
+            rollback: desired::rollback_to_json(&live.rollback),
+            tags: live.tags.clone(),
+            capabilities: live.capabilities.clone(),
+            protected: live.protected,
         })
     }
 
     /// Removes resources and outputs that do not exist. Masking must run first, on the full
     /// template.
-    fn retain_existing(&self, now: &LiveStack, mut template: Value) -> Value {
+    fn retain_existing(&self, live: &LiveStack, mut template: Value) -> Value {
         let declared = template.get("Resources").and_then(Value::as_object);
         let known = |name: &String| declared.is_some_and(|all| all.contains_key(name));
         // If a macro or module generated other resources, there is no way to match them up.
         let Some(left) = self.remaining.as_ref().filter(|left| left.keys().all(known)) else {
             return template;
         };
-        let outputs = now.outputs.iter().map(|output| &output.key).collect();
+        let outputs = live.outputs.iter().map(|output| &output.key).collect();
         let left: BTreeSet<&String> = left.keys().collect();
         for (part, there) in [("Resources", left), ("Outputs", outputs)] {
             if let Some(Value::Object(all)) = template.get_mut(part) {

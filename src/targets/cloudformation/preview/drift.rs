@@ -20,14 +20,14 @@ const CONCURRENCY: usize = 8;
 pub fn drift_notes(
     effect: &Effect,
     target: &CloudformationTarget,
-    reach: &AwsConnector,
+    connector: &AwsConnector,
 ) -> Vec<String> {
     let (Some(stack), TargetIdentity::Cloudformation { stack: name, stack_id, .. }) =
         (&effect.stack, &effect.target)
     else {
         return Vec::new();
     };
-    let Ok(here) = reach.connection(target) else { return Vec::new() };
+    let Ok(here) = connector.connection(target) else { return Vec::new() };
     let there = |change: &&Change| {
         change.resource.namespace == *name && !change.before.is_null() && !change.after.is_null()
     };
@@ -47,7 +47,7 @@ pub fn drift_notes(
         for (change, found) in some.iter().zip(found) {
             match found {
                 Ok(Some(drift)) => {
-                    notes.push(reach.vault().redact(&describe_drift(change, &drift, &secrets)))
+                    notes.push(connector.vault().redact(&describe_drift(change, &drift, &secrets)))
                 }
                 Ok(None) => {}
                 Err(failure) => denied |= failure.why == AwsErrorKind::Denied,

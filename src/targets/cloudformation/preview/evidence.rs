@@ -23,10 +23,10 @@ const MAX_SERVICES: usize = 20;
 pub(super) fn gather(
     question: &Question,
     target: &CloudformationTarget,
-    reach: &AwsConnector,
+    connector: &AwsConnector,
 ) -> Result<FactSet, ObserveError> {
-    let service = &reach.connection(target)?.service;
-    let stacks = service.stacks().map_err(|failure| reach.request_error(failure))?;
+    let service = &connector.connection(target)?.service;
+    let stacks = service.stacks().map_err(|failure| connector.request_error(failure))?;
     let mut stacks: Vec<LiveStack> =
         stacks.into_iter().filter(|stack| target.covers_stack(&stack.name)).collect();
     let has_failed =
@@ -77,10 +77,10 @@ pub(super) fn gather(
 fn template_fact(
     stack: &LiveStack,
     target: &CloudformationTarget,
-    service: &AwsClient,
+    client: &AwsClient,
 ) -> Result<Fact, String> {
     const HIDDEN: &str = "<hidden>";
-    let text = service.template(&stack.id).map_err(|error| error.to_string())?;
+    let text = client.template(&stack.id).map_err(|error| error.to_string())?;
     // The parser's message can quote the template.
     let template = parse_template(&text).map_err(|_| "it cannot be parsed".to_owned())?;
     let secrets = Secrets::new(&template, &Value::Null, &target.not_secret);
@@ -102,8 +102,8 @@ fn template_fact(
 }
 
 /// Adds the firing alarms that belong to the stacks or monitor one of their resources.
-fn gather_alarms(physical_ids: &[String], service: &AwsClient, gathered: &mut FactSet) {
-    let alarms = match service.alarms() {
+fn gather_alarms(physical_ids: &[String], client: &AwsClient, gathered: &mut FactSet) {
+    let alarms = match client.alarms() {
         Ok(alarms) => alarms,
         Err(error) => return gathered.record_failure("alarms", error.to_string()),
     };
@@ -130,8 +130,8 @@ fn gather_alarms(physical_ids: &[String], service: &AwsClient, gathered: &mut Fa
 }
 
 /// Adds a stack's latest failures, or its latest events if nothing failed.
-fn gather_events(stack: &LiveStack, service: &AwsClient, gathered: &mut FactSet) {
-    let events = match service.events(&stack.id, "") {
+fn gather_events(stack: &LiveStack, client: &AwsClient, gathered: &mut FactSet) {
+    let events = match client.events(&stack.id, "") {
         Ok(events) => events,
         Err(failure) => {
             return gathered
@@ -159,8 +159,8 @@ fn gather_events(stack: &LiveStack, service: &AwsClient, gathered: &mut FactSet)
     gathered.facts.push(fact);
 }
 
-fn gather_cost(service: &AwsClient, gathered: &mut FactSet) {
-    let mut spent = match service.cost_by_service(Instant::now()) {
+fn gather_cost(client: &AwsClient, gathered: &mut FactSet) {
+    let mut spent = match client.cost_by_service(Instant::now()) {
         Ok(spent) => spent,
         Err(failure) => return gathered.record_failure("cost", failure.to_string()),
     };
@@ -176,7 +176,7 @@ fn gather_cost(service: &AwsClient, gathered: &mut FactSet) {
     fact.details = spent
         .into_iter()
         .take(MAX_SERVICES)
-        .map(|(service, spent)| format!("{service}: {spent}"))
+        .map(|(client, spent)| format!("{client}: {spent}"))
         .collect();
     gathered.facts.push(fact);
 }

@@ -55,25 +55,25 @@ const NO_DIFFERENCE_REASON: &str = "the service sees no difference, and will not
 pub fn observe(
     proposal: Proposal,
     target: &CloudformationTarget,
-    reach: &AwsConnector,
+    connector: &AwsConnector,
 ) -> Result<Observed, ObserveError> {
-    let proposal = expand_macros(proposal, target, reach)?;
+    let proposal = expand_macros(proposal, target, connector)?;
     let (operation, body) = single_operation(&proposal)?;
     if !target.covers_stack(&body.name) {
-        let (operation, target) = (operation.id.clone(), reach.target().clone());
+        let (operation, target) = (operation.id.clone(), connector.target().clone());
         return Err(ObserveError::Scope { operation, stack: body.name.clone(), target });
     }
-    let (here, now) = reach.stack(target, &body.name)?;
+    let (here, now) = connector.stack(target, &body.name)?;
     if let (true, Some(now)) = (body.template.is_null(), &now) {
-        create::clean_before_deletion(&here.service, now, reach);
+        create::clean_before_deletion(&here.service, now, connector);
     }
     let now = desired::check_usable(now, body)?;
-    reach.set_last_updated(now.as_ref().map_or("", |now| &now.last_updated));
+    connector.set_last_updated(now.as_ref().map_or("", |now| &now.last_updated));
     let identity = identity(here, target, body, now.as_ref());
     let (known, asked) = std::thread::scope(|scope| {
-        let read = |now| scope.spawn(move || deployed::read(now, reach, here));
+        let read = |now| scope.spawn(move || deployed::read(now, connector, here));
         let known = now.as_ref().map(read);
-        let asked = preview_stack(operation, body, target, now.as_ref(), (reach, here));
+        let asked = preview_stack(operation, body, target, now.as_ref(), (connector, here));
         (known.map(join_thread), asked)
     });
     let (wanted, answer, made) = asked?;
@@ -83,16 +83,16 @@ pub fn observe(
         body,
         identity: &identity,
         live: now.as_ref(),
-        connector: reach,
+        connector,
         connection: here,
     };
     let (stack, changes, unresolved) = of.observe_stack(known, wanted, answer)?;
-    made.map_or(Ok(()), |made| reach.keep_or_delete(made))?;
-    if reach.is_interrupted() {
+    made.map_or(Ok(()), |made| connector.keep_or_delete(made))?;
+    if connector.is_interrupted() {
         return Err(ObserveError::Interrupted);
     }
     let masking = match has_masks(&stack, &changes) {
-        true => reach.vault().key_id().to_owned(),
+        true => connector.vault().key_id().to_owned(),
         false => String::new(),
     };
     let surroundings = RelatedObjects { unresolved, ..RelatedObjects::default() };
@@ -116,17 +116,17 @@ pub fn observe(
 fn expand_macros(
     mut proposal: Proposal,
     target: &CloudformationTarget,
-    reach: &AwsConnector,
+    connector: &AwsConnector,
 ) -> Result<Proposal, ObserveError> {
     let (operation, body) = single_operation(&proposal)?;
     let runs = body.capabilities.iter().any(|one| one == unpinned::AUTO_EXPAND);
     if !runs || !target.covers_stack(&body.name) || !unpinned::has_macros(&body.template) {
         return Ok(proposal);
     }
-    let (here, now) = reach.stack(target, &body.name)?;
+    let (here, now) = connector.stack(target, &body.name)?;
     let now = desired::check_usable(now, body)?;
-    let wanted = DesiredStack::new(operation, body, target, now.as_ref(), reach.vault())?;
-    let made = create::expand(operation, body, &wanted, now.as_ref(), (reach, here))?;
+    let wanted = DesiredStack::new(operation, body, target, now.as_ref(), connector.vault())?;
+    let made = create::expand(operation, body, &wanted, now.as_ref(), (connector, here))?;
     for operation in &mut proposal.operations {
         if let Action::Stack(body) = &mut operation.action {
             body.template.clone_from(&made);
@@ -182,13 +182,13 @@ fn single_operation(proposal: &Proposal) -> Result<(&Operation, &StackBody), Obs
 }
 
 fn identity(
-    here: &AccountConnection,
+    connection: &AccountConnection,
     target: &CloudformationTarget,
     body: &StackBody,
     now: Option<&LiveStack>,
 ) -> TargetIdentity {
     TargetIdentity::Cloudformation {
-        partition: here.partition.clone(),
+        partition: connection.partition.clone(),
         account: target.account.clone(),
         region: target.region.clone(),
         stack: body.name.clone(),
@@ -220,12 +220,12 @@ impl StackObserver<'_> {
     fn observe_stack(
         &self,
         known: Option<StackDetails>,
-        wanted: DesiredStack,
+        desired: DesiredStack,
         answer: Option<ChangeSetPreview>,
     ) -> Result<StackObservation, ObserveError> {
         let none = serde_json::Value::Null;
         let template = known.as_ref().map_or(&none, |known| &known.template);
-        let plain = wanted.not_secret.clone();
+        let plain = desired.not_secret.clone();
         let secrets = Secrets::new(template, &self.body.template, &plain);
         let mask = StackMasker {
             secrets: &secrets,
@@ -233,7 +233,7 @@ impl StackObserver<'_> {
             operation: self.operation,
         };
         let stack_id = super::template::diff::stack_ref(&self.body.name).id();
-        let parameters = wanted.masked_parameters(&mask, &stack_id)?;
+        let parameters = desired.masked_parameters(&mask, &stack_id)?;
         let said = answer.as_ref().and_then(Option::as_ref).map(|said| &said.parameters);
         let said = said.or(self.live.map(|now| &now.parameters));
         let resolved = match said {
@@ -247,7 +247,7 @@ impl StackObserver<'_> {
             (Some(now), Some(known)) => Some(known.to_deployed(now, &mask, &stack_id)?),
             _ => None,
         };
-        let mut stack = wanted.into_stack(self.body, parameters, resolved, deployed, exports);
+        let mut stack = desired.into_stack(self.body, parameters, resolved, deployed, exports);
         deployed::clear_unreadable_secrets(&mut stack, mask.secrets);
         let (changes, unresolved) =
             self.collect_changes(self.identity, &mask, &mut stack, answer)?;

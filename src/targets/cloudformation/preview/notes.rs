@@ -13,10 +13,10 @@ use crate::targets::cloudformation::template::nested::StackNode;
 pub(super) fn notes(
     effect: &Effect,
     target: &CloudformationTarget,
-    reach: &AwsConnector,
+    connector: &AwsConnector,
 ) -> Vec<String> {
     let told = secret_output_notes(effect).into_iter().chain(importers_note(effect));
-    told.chain(drift_notes(effect, target, reach)).collect()
+    told.chain(drift_notes(effect, target, connector)).collect()
 }
 
 /// Warns about new or changed outputs that reveal a secret.

@@ -25,16 +25,16 @@ use crate::plan::Plan;
 pub use write::{WriteError, write};
 
 impl Execute for Directory<'_> {
-    fn execute(&self, plan: &Plan, run: &ExecuteContext<'_>) -> Report {
+    fn execute(&self, plan: &Plan, context: &ExecuteContext<'_>) -> Report {
         let files = planned_files(plan);
         match self.open_root(&files) {
             Ok(folder) if plan.document().proposal.edit().is_some() => {
-                execute_edits(&files, &folder, run)
+                execute_edits(&files, &folder, context)
             }
-            Ok(folder) => execute(&files, &folder, run),
+            Ok(folder) => execute(&files, &folder, context),
             Err(error) => {
                 let mut report = report_open_failure(&files, error);
-                mark_unchecked(run, &mut report);
+                mark_unchecked(context, &mut report);
                 report
             }
         }
@@ -69,14 +69,18 @@ fn planned_files(plan: &Plan) -> Vec<FileChange> {
 /// Files recorded per durable ledger write.
 const RECORD_BATCH_SIZE: usize = 64;
 
-/// Writes `files` under `folder`, the target's root. `run` determines whether this resumes.
-pub fn execute(files: &[FileChange], folder: &Folder, run: &ExecuteContext<'_>) -> Report {
-    write_and_report(files, folder, (run, run.resumes()))
+/// Writes `files` under `folder`, the target's root. `context` determines whether this resumes.
+pub fn execute(files: &[FileChange], folder: &Folder, context: &ExecuteContext<'_>) -> Report {
+    write_and_report(files, folder, (context, context.resumes()))
 }
 
 /// Like [`execute`], for edited files that merging their pull request may already have written.
-pub fn execute_edits(files: &[FileChange], folder: &Folder, run: &ExecuteContext<'_>) -> Report {
-    write_and_report(files, folder, (run, true))
+pub fn execute_edits(
+    files: &[FileChange],
+    folder: &Folder,
+    context: &ExecuteContext<'_>,
+) -> Report {
+    write_and_report(files, folder, (context, true))
 }
 
 /// `written` allows files to have their new contents already.
@@ -138,17 +142,17 @@ fn write_files(
 fn prepare_root(
     files: &[FileChange],
     folder: &Folder,
-    run: &ExecuteContext<'_>,
+    context: &ExecuteContext<'_>,
 ) -> Result<Folder, StopReason> {
     for change in files {
         write::check_path(folder, &change.path)?;
     }
-    folder.tagged(run.spent.apply_id().as_str()).map_err(|source| file_stop(".", source))
+    folder.tagged(context.spent.apply_id().as_str()).map_err(|source| file_stop(".", source))
 }
 
 /// Marks the outcome as unknown if earlier attempts started writes that could not be checked.
-pub(super) fn mark_unchecked(run: &ExecuteContext<'_>, report: &mut Report) {
-    if !run.spent.begun_before().is_empty() {
+pub(super) fn mark_unchecked(context: &ExecuteContext<'_>, report: &mut Report) {
+    if !context.spent.begun_before().is_empty() {
         report.mark_indeterminate();
     }
 }
@@ -157,32 +161,32 @@ pub(super) fn mark_unchecked(run: &ExecuteContext<'_>, report: &mut Report) {
 fn write_batch(
     some: &[(usize, &FileChange)],
     root: &Folder,
-    run: &ExecuteContext<'_>,
+    context: &ExecuteContext<'_>,
     report: &mut Report,
 ) -> Result<(), StopReason> {
-    run.ensure_not_interrupted()?;
-    run.ensure_not_expired()?;
+    context.ensure_not_interrupted()?;
+    context.ensure_not_expired()?;
     for (at, change) in some {
         ensure_unchanged(*at, change, root, report)?;
     }
     let items = some
         .iter()
         .map(|(_, change)| (change.path.as_str(), digest(&change.before), digest(&change.after)));
-    let begun = run.ledger.begin_all(run.spent, items);
+    let begun = context.ledger.begin_all(context.spent, items);
     let begun = begun.map_err(|error| StopReason::Ledger(Box::new(error)))?;
     for (index, (recorded, (at, change))) in begun.into_iter().zip(some).enumerate() {
         if index > 0 {
-            run.ensure_not_interrupted()?;
+            context.ensure_not_interrupted()?;
         }
         // Syncing the records and writing the earlier files may have taken a long time.
-        run.ensure_not_expired()?;
+        context.ensure_not_expired()?;
         ensure_unchanged(*at, change, root, report)?;
         let written = write(recorded, change, root).map_err(|error| {
             report_write_error(report, *at, &error);
             StopReason::Write { path: change.path.clone(), source: Box::new(error) }
         })?;
         report.mark_written(*at, digest(&change.after));
-        let noted = run.ledger.record_done(run.spent, written);
+        let noted = context.ledger.record_done(context.spent, written);
         noted.map_err(|error| StopReason::Ledger(Box::new(error)))?;
     }
     Ok(())

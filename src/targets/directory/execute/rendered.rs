@@ -10,10 +10,10 @@ use crate::ledger::Ledger;
 use crate::plan::Plan;
 
 impl Execute for RenderedDirectory<'_> {
-    fn execute(&self, plan: &Plan, run: &ExecuteContext<'_>) -> Report {
+    fn execute(&self, plan: &Plan, context: &ExecuteContext<'_>) -> Report {
         let planned = planned_files(plan);
         let found = match self.first_mismatch(&planned) {
-            Ok(None) => return self.directory().execute(plan, run),
+            Ok(None) => return self.directory().execute(plan, context),
             Ok(Some(path)) => format!("{path} is not built as planned"),
             Err(error) => error.to_string(),
         };

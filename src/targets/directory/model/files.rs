@@ -263,8 +263,8 @@ fn is_kustomization_path(path: &str) -> bool {
     path.rsplit('/').next().is_some_and(object::is_kustomization_name)
 }
 
-fn edit_for<'c>(case: &ChangeView<'c>) -> Edit<'c> {
-    if case.after.is_null() { Edit::Remove } else { Edit::Put(case.after) }
+fn edit_for<'c>(change: &ChangeView<'c>) -> Edit<'c> {
+    if change.after.is_null() { Edit::Remove } else { Edit::Put(change.after) }
 }
 
 /// Collects a document's objects with their references as written. Skips non-objects, and rejects

@@ -13,34 +13,34 @@ use crate::objects::validate::{DeriveError, ValidatedChange, derive_steps, misma
 
 pub(super) fn validate_change<'s>(
     operation: &Operation,
-    seen: &'s ObservedChange,
+    observed: &'s ObservedChange,
     difference: Arc<ObjectDiff<'s>>,
     default: Option<&Label>,
     budget: &mut PatchBudget,
 ) -> Result<ValidatedChange<'s>, DeriveError> {
-    let after = evaluate_action(&operation.action, &seen.before, default, budget)
+    let after = evaluate_action(&operation.action, &observed.before, default, budget)
         .map_err(|message| mismatch_error(operation, &message))?;
-    if after != *seen.after {
+    if after != *observed.after {
         return Err(mismatch_error(
             operation,
             "`after` is not what the operation makes of `before`",
         ));
     }
-    let observed_nothing = seen.unknown.is_empty()
-        && seen.force.is_empty()
-        && seen.warnings.is_empty()
-        && seen.guard.keys().all(|name| name == FILE_GUARD && seen.before.is_null());
+    let observed_nothing = observed.unknown.is_empty()
+        && observed.force.is_empty()
+        && observed.warnings.is_empty()
+        && observed.guard.keys().all(|name| name == FILE_GUARD && observed.before.is_null());
     if !observed_nothing {
         let message = "a folder of manifests has no unknown, force, warnings or fields without effect, and only a new object has a guard: its file";
         return Err(mismatch_error(operation, message));
     }
-    Ok(from_difference(operation, seen, difference))
+    Ok(from_difference(operation, observed, difference))
 }
 
 /// Derives a change from an object's difference, for both operations and edited files.
 pub(super) fn from_difference<'s>(
     operation: &Operation,
-    seen: &'s ObservedChange,
+    observed: &'s ObservedChange,
     difference: Arc<ObjectDiff<'s>>,
 ) -> ValidatedChange<'s> {
     let replace_paths = difference.immutable_paths().to_vec();
@@ -55,10 +55,10 @@ pub(super) fn from_difference<'s>(
         Some(_) | None => Because::Evaluated,
     };
     let state = if blocked { PreviewState::Blocked } else { PreviewState::Local };
-    let actions = derive_steps(&seen.before, &seen.after, !replace_paths.is_empty());
+    let actions = derive_steps(&observed.before, &observed.after, !replace_paths.is_empty());
     let preview = Preview { state, because, by: String::new() };
-    let sensitive = class::sensitive_paths(&seen.resource, &seen.before, &seen.after);
+    let sensitive = class::sensitive_paths(&observed.resource, &observed.before, &observed.after);
     // No propagation policy: the tool that syncs the folder decides how dependents are deleted.
-    let plain = ValidatedChange::new(operation, seen, difference, actions);
+    let plain = ValidatedChange::new(operation, observed, difference, actions);
     ValidatedChange { preview, replace_paths, sensitive, ..plain }
 }

@@ -48,10 +48,10 @@ pub(super) struct UnrecognizedPart {
 }
 
 impl ParsedManifest {
-    /// Parses a file, expanding aliases to at most `most` bytes. A file that cannot be parsed
+    /// Parses a file, expanding aliases to at most `limit` bytes. A file that cannot be parsed
     /// becomes a single unrecognized part.
-    pub(super) fn parse(bytes: &[u8], most: usize, max_depth: usize) -> Self {
-        let content = Self::parse_unmasked(bytes, most, max_depth);
+    pub(super) fn parse(bytes: &[u8], limit: usize, max_depth: usize) -> Self {
+        let content = Self::parse_unmasked(bytes, limit, max_depth);
         if !content.secrets {
             return content;
         }
@@ -59,7 +59,7 @@ impl ParsedManifest {
             secret_files::mask_file(bytes).map(|text| text.unwrap_or_default().into_bytes());
         let closed = match masked {
             Ok(masked) => {
-                let seen = Self::parse_unmasked(&masked, most.max(masked.len()), max_depth);
+                let seen = Self::parse_unmasked(&masked, limit.max(masked.len()), max_depth);
                 if !seen.secrets {
                     return Self { masked: Some(masked), ..seen };
                 }
@@ -72,7 +72,7 @@ impl ParsedManifest {
         content
     }
 
-    fn parse_unmasked(bytes: &[u8], most: usize, max_depth: usize) -> Self {
+    fn parse_unmasked(bytes: &[u8], limit: usize, max_depth: usize) -> Self {
         let unreadable = |cause: Problem| {
             let cause = if is_template(bytes) { template_problem(&cause) } else { cause };
             Self {
@@ -84,7 +84,7 @@ impl ParsedManifest {
             Ok(text) => text,
             Err(problem) => return unreadable(problem),
         };
-        let limits = manifest::Limits { max_bytes: most, max_depth };
+        let limits = manifest::Limits { max_bytes: limit, max_depth };
         let documents = match read::documents(text, &limits) {
             Ok(documents) => documents,
             Err(problems) => {

@@ -52,7 +52,7 @@ impl ClusterConfig {
         context: &str,
         environment: &[(OsString, OsString)],
         directory: &Path,
-        patience: Duration,
+        timeout: Duration,
     ) -> Self {
         let variable = |name: &str| {
             let found = environment.iter().find(|(known, _)| known == name);
@@ -68,13 +68,7 @@ impl ClusterConfig {
             (None, Some(home)) => vec![PathBuf::from(home).join(".kube/config")],
             (None, None) => Vec::new(),
         };
-        Self {
-            kubeconfig,
-            context: context.to_owned(),
-            timeout: patience,
-            proxies,
-            in_cluster: pod,
-        }
+        Self { kubeconfig, context: context.to_owned(), timeout, proxies, in_cluster: pod }
     }
 }
 

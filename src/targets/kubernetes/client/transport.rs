@@ -286,8 +286,8 @@ fn transport_error(message: String) -> TransportError {
     TransportError { unsent: false, untrusted: false, permanent: false, message }
 }
 
-fn timeout_error(patience: Duration) -> TransportError {
-    transport_error(format!("nothing came within {} s", patience.as_secs_f32()))
+fn timeout_error(timeout: Duration) -> TransportError {
+    transport_error(format!("nothing came within {} s", timeout.as_secs_f32()))
 }
 
 /// Joins an error and its causes, removing text that an error repeats from its source.

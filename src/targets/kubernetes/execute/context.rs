@@ -39,11 +39,11 @@ impl ClusterContext<'_> {
     pub(super) fn normalize_and_mask(
         &self,
         task: &ChangeTask<'_>,
-        lens: &Normalizer,
+        normalizer: &Normalizer,
         object: &Value,
     ) -> Result<Value, String> {
         let (action, resource) = (&task.operation.action, &task.change.resource);
-        let mut seen = lens.normalize(object);
+        let mut seen = normalizer.normalize(object);
         if is_aggregated(&seen)
             && let Some(members) = seen.as_object_mut()
         {

@@ -95,8 +95,8 @@ pub struct ExecutionTarget<'a> {
 }
 
 impl Execute for ClusterTarget<'_> {
-    fn execute(&self, plan: &Plan, run: &ExecuteContext<'_>) -> Report {
-        execute(plan, run, self.execution_target())
+    fn execute(&self, plan: &Plan, context: &ExecuteContext<'_>) -> Report {
+        execute(plan, context, self.execution_target())
     }
 
     fn report_abandoned(&self, plan: &Plan, _attempts: &[ApprovalId], _ledger: &Ledger) -> Report {
@@ -114,11 +114,11 @@ impl ClusterTarget<'_> {
     }
 }
 
-/// Executes the changes of a plan. `run` determines whether this resumes an earlier attempt.
-pub fn execute(plan: &Plan, run: &ExecuteContext<'_>, place: ExecutionTarget<'_>) -> Report {
+/// Executes the changes of a plan. `context` determines whether this resumes an earlier attempt.
+pub fn execute(plan: &Plan, context: &ExecuteContext<'_>, place: ExecutionTarget<'_>) -> Report {
     let ids = plan.document().effect.waves.iter().flatten();
     let mut report = Report::new(ids.map(ToString::to_string));
-    if let Err(stop) = execute_waves(plan, run, place, &mut report) {
+    if let Err(stop) = execute_waves(plan, context, place, &mut report) {
         report.set_stop(stop);
     }
     report
@@ -178,7 +178,7 @@ impl<'p> PlanExecution<'p> {
 
 fn execute_waves(
     plan: &Plan,
-    run: &ExecuteContext<'_>,
+    context: &ExecuteContext<'_>,
     place: ExecutionTarget<'_>,
     report: &mut Report,
 ) -> Result<(), StopReason> {
@@ -189,7 +189,7 @@ fn execute_waves(
     let mut begun = match looked {
         Ok(begun) => begun,
         Err(stop) => {
-            if !run.spent.begun_before().is_empty() {
+            if !context.spent.begun_before().is_empty() {
                 // Writes that earlier attempts started may have taken effect, and were not checked.
                 report.mark_changed();
             }
@@ -197,30 +197,31 @@ fn execute_waves(
         }
     };
     let past = |task: &ChangeTask<'_>| EarlierAttempts {
-        resumes: run.resumes(),
-        begun: run.spent.begun_before().contains(&task.id),
-        done: run.spent.done_before().contains(&task.id),
+        resumes: context.resumes(),
+        begun: context.spent.begun_before().contains(&task.id),
+        done: context.spent.done_before().contains(&task.id),
     };
     check_objects(&mut begun.tasks, begun.context, &past, report)?;
     // A resumed apply has not repeated the dry runs.
-    let previewed = (!run.resumes()).then(Monotonic::now);
+    let previewed = (!context.resumes()).then(Monotonic::now);
     for (index, of) in begun.waves.clone().into_iter().enumerate() {
         if of.clone().any(|at| is_pending(report, at)) {
             let needed = wave_prerequisites(&begun.tasks, of.clone());
-            wait_until_ready(&mut begun, needed, run, report)?;
-            (run.recheck)(index).map_err(|found| StopReason::RelatedObjectsChanged { found })?;
+            wait_until_ready(&mut begun, needed, context, report)?;
+            (context.recheck)(index)
+                .map_err(|found| StopReason::RelatedObjectsChanged { found })?;
             if index > 0 {
-                recheck_namespaces(plan, &begun, run, report)?;
+                recheck_namespaces(plan, &begun, context, report)?;
             }
-            wait_for_kinds(&mut begun, of.clone(), run)?;
-            write::write_wave(run, &mut begun, of, report, previewed)?;
+            wait_for_kinds(&mut begun, of.clone(), context)?;
+            write::write_wave(context, &mut begun, of, report, previewed)?;
         }
     }
     let all = (0..begun.tasks.len()).collect();
-    wait_until_ready(&mut begun, all, run, report)?;
+    wait_until_ready(&mut begun, all, context, report)?;
     let made = |at: usize| report.fate(at) == Some(Fate::Written);
     match (0..begun.tasks.len()).any(made) {
-        true => recheck_namespaces(plan, &begun, run, report),
+        true => recheck_namespaces(plan, &begun, context, report),
         false => Ok(()),
     }
 }
@@ -229,10 +230,10 @@ fn execute_waves(
 fn wait_until_ready(
     begun: &mut PlanExecution<'_>,
     these: Vec<usize>,
-    run: &ExecuteContext<'_>,
+    context: &ExecuteContext<'_>,
     report: &mut Report,
 ) -> Result<(), StopReason> {
-    wait::wait(run, begun.context, &begun.tasks, &these, report)?;
+    wait::wait(context, begun.context, &begun.tasks, &these, report)?;
     for at in these {
         if let Some(task) = begun.tasks.get_mut(at) {
             task.settled = true;
@@ -263,7 +264,7 @@ fn wave_prerequisites(tasks: &[ChangeTask<'_>], wave: std::ops::Range<usize>) ->
 fn recheck_namespaces(
     plan: &Plan,
     begun: &PlanExecution<'_>,
-    run: &ExecuteContext<'_>,
+    context: &ExecuteContext<'_>,
     report: &mut Report,
 ) -> Result<(), StopReason> {
     let (since, patience) = (Monotonic::now(), begun.context.timeouts);
@@ -273,7 +274,7 @@ fn recheck_namespaces(
             Err(StopReason::Cluster(error))
                 if matches!(error.downcast_ref(), Some(ClusterError::Unanswered(_)))
                     && since.elapsed() < patience.max_outage
-                    && run.ensure_not_interrupted().is_ok() =>
+                    && context.ensure_not_interrupted().is_ok() =>
             {
                 std::thread::sleep(patience.poll_interval(since));
             }
@@ -308,7 +309,7 @@ const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 fn wait_for_kinds(
     begun: &mut PlanExecution<'_>,
     of: std::ops::Range<usize>,
-    run: &ExecuteContext<'_>,
+    context: &ExecuteContext<'_>,
 ) -> Result<(), StopReason> {
     let since = Monotonic::now();
     loop {
@@ -321,7 +322,7 @@ fn wait_for_kinds(
             let (kind, api_version) = (resource.kind.clone(), resource.api_version.clone());
             return Err(cluster_stop(ClusterError::KindNotServed { kind, api_version }));
         }
-        run.ensure_not_interrupted()?;
+        context.ensure_not_interrupted()?;
         let kinds =
             discover_kinds(begun.context, |cluster| async move { cluster.refresh_kinds().await })?;
         let missing = begun.tasks.get_mut(of.clone()).into_iter().flatten();

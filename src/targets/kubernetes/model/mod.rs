@@ -27,10 +27,10 @@ pub struct Model;
 impl target::Model for Model {
     fn validate<'s>(
         &self,
-        basis: ModelInput<'_>,
+        input: ModelInput<'_>,
         changes: &'s [ObservedChange],
     ) -> Result<Vec<ValidatedChange<'s>>, DeriveError> {
-        let ModelInput { proposal, target, stack, module: _, files } = basis;
+        let ModelInput { proposal, target, stack, module: _, files } = input;
         let TargetIdentity::Kubernetes { namespaces, .. } = target else {
             return Err(DeriveError::Target);
         };

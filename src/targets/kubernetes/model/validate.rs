@@ -19,53 +19,53 @@ use crate::objects::validate::{DeriveError, ValidatedChange, derive_steps, misma
 
 pub(super) fn validate_change<'s>(
     operation: &Operation,
-    seen: &'s ObservedChange,
+    observed: &'s ObservedChange,
     difference: Arc<ObjectDiff<'s>>,
     makers: &BTreeMap<String, &Label>,
 ) -> Result<ValidatedChange<'s>, DeriveError> {
     let refuse = |message: &str| Err(mismatch_error(operation, message));
     let deletes = match &operation.action {
         Action::Apply(_) => false,
-        Action::Patch(_) if seen.before.is_null() => return refuse("the object is not there"),
+        Action::Patch(_) if observed.before.is_null() => return refuse("the object is not there"),
         Action::Patch(_) => false,
-        Action::Delete(_) if seen.before.is_null() => return refuse("the object is not there"),
+        Action::Delete(_) if observed.before.is_null() => return refuse("the object is not there"),
         Action::Delete(_) => true,
         Action::Stack(_) => return refuse("a cluster has no stacks"),
         Action::Module(_) => return refuse("a cluster has no modules"),
         Action::Edit(_) => return refuse("a cluster has no files"),
     };
-    if seen.after.is_null() != deletes {
+    if observed.after.is_null() != deletes {
         return refuse("`after` is not what the operation asks for");
     }
     check_no_omitted_fields(operation)?;
-    check_guard(operation, seen)?;
-    check_secrets_masked(operation, seen)?;
-    check_unknown_fields(operation, seen)?;
-    let of_others = seen.force.iter().any(|field| !is_kubectl(&field.manager));
+    check_guard(operation, observed)?;
+    check_secrets_masked(operation, observed)?;
+    check_unknown_fields(operation, observed)?;
+    let of_others = observed.force.iter().any(|field| !is_kubectl(&field.manager));
     if of_others && operation.force == Consent::Refused {
         return refuse("fields of others are taken over, and the operation lacks `force: allowed`");
     }
-    let Preview { state, because, by } = &seen.preview;
-    let own_id = seen.resource.id().to_string();
+    let Preview { state, because, by } = &observed.preview;
+    let own_id = observed.resource.id().to_string();
     let replaces = *state == PreviewState::Deferred && *because == Because::Replacement;
     let told = !because.is_empty();
     let good = match state {
-        PreviewState::Server => !told && by.is_empty() && seen.replace_paths.is_empty(),
+        PreviewState::Server => !told && by.is_empty() && observed.replace_paths.is_empty(),
         PreviewState::Deferred if replaces => {
             operation.replace == Consent::Allowed
                 && *by == own_id
-                && !seen.before.is_null()
-                && !seen.replace_paths.is_empty()
-                && contains_body(operation, seen)
+                && !observed.before.is_null()
+                && !observed.replace_paths.is_empty()
+                && contains_body(operation, observed)
         }
         PreviewState::Deferred => {
             let maker = makers.get(by.as_str()).is_some_and(|maker| **maker != operation.id);
             // An existing object can only be deferred for its CRD, and keeps its other fields.
-            let asked = match seen.before.is_null() {
-                true => equals_body(operation, seen),
-                false => *because == Because::Kind && contains_body(operation, seen),
+            let asked = match observed.before.is_null() {
+                true => equals_body(operation, observed),
+                false => *because == Because::Kind && contains_body(operation, observed),
             };
-            told && maker && seen.replace_paths.is_empty() && asked
+            told && maker && observed.replace_paths.is_empty() && asked
         }
         PreviewState::Blocked | PreviewState::Unpreviewable => told && by.is_empty(),
         PreviewState::Local => false,
@@ -77,7 +77,7 @@ pub(super) fn validate_change<'s>(
     if let Some(maker) = makers.get(by.as_str()).filter(|maker| **maker != &operation.id) {
         needs.push((*maker).clone());
     }
-    let actions = derive_steps(&seen.before, &seen.after, replaces);
+    let actions = derive_steps(&observed.before, &observed.after, replaces);
     let propagation = match &operation.action {
         Action::Delete(body) => Some(body.propagation),
         // The old object's dependents must be gone before the new one is created.
@@ -88,12 +88,12 @@ pub(super) fn validate_change<'s>(
         | Action::Edit(_) => actions.contains(&Step::Delete).then_some(Propagation::Foreground),
     };
     Ok(ValidatedChange {
-        replace_paths: seen.replace_paths.clone(),
-        without_effect: seen.without_effect.clone(),
-        sensitive: class::sensitive_paths(&seen.resource, &seen.before, &seen.after),
+        replace_paths: observed.replace_paths.clone(),
+        without_effect: observed.without_effect.clone(),
+        sensitive: class::sensitive_paths(&observed.resource, &observed.before, &observed.after),
         propagation,
         needs,
-        ..ValidatedChange::new(operation, seen, difference, actions)
+        ..ValidatedChange::new(operation, observed, difference, actions)
     })
 }
 
@@ -109,9 +109,9 @@ fn check_no_omitted_fields(operation: &Operation) -> Result<(), DeriveError> {
 }
 
 /// Checks that the guard has the object's uid if, and only if, the object exists.
-fn check_guard(operation: &Operation, seen: &ObservedChange) -> Result<(), DeriveError> {
-    let uid = seen.guard.get("uid").map(String::as_str);
-    match (&*seen.before, uid, seen.guard.len()) {
+fn check_guard(operation: &Operation, observed: &ObservedChange) -> Result<(), DeriveError> {
+    let uid = observed.guard.get("uid").map(String::as_str);
+    match (&*observed.before, uid, observed.guard.len()) {
         (Value::Null, None, 0) => Ok(()),
         (before, Some(uid), 1) if !before.is_null() && !uid.is_empty() => Ok(()),
         _ => Err(mismatch_error(operation, "`guard` does not name the object that is there")),
@@ -119,10 +119,13 @@ fn check_guard(operation: &Operation, seen: &ObservedChange) -> Result<(), Deriv
 }
 
 /// Checks that all Secret values in the change are masked.
-fn check_secrets_masked(operation: &Operation, seen: &ObservedChange) -> Result<(), DeriveError> {
-    let bare = [&seen.before, &seen.after]
+fn check_secrets_masked(
+    operation: &Operation,
+    observed: &ObservedChange,
+) -> Result<(), DeriveError> {
+    let bare = [&observed.before, &observed.after]
         .into_iter()
-        .find_map(|object| vault::find_unmasked(&seen.resource, object));
+        .find_map(|object| vault::find_unmasked(&observed.resource, object));
     match bare {
         Some(at) => {
             let message = format!("{at} holds a secret value, and a plan holds masks only");
@@ -133,8 +136,11 @@ fn check_secrets_masked(operation: &Operation, seen: &ObservedChange) -> Result<
 }
 
 /// Checks that neither the operation nor `after` sets a field that is marked unknown.
-fn check_unknown_fields(operation: &Operation, seen: &ObservedChange) -> Result<(), DeriveError> {
-    for path in &seen.unknown {
+fn check_unknown_fields(
+    operation: &Operation,
+    observed: &ObservedChange,
+) -> Result<(), DeriveError> {
+    for path in &observed.unknown {
         let set = match &operation.action {
             Action::Apply(body) => body.pointer(path.as_str()).is_some(),
             Action::Patch(_)
@@ -143,7 +149,7 @@ fn check_unknown_fields(operation: &Operation, seen: &ObservedChange) -> Result<
             | Action::Module(_)
             | Action::Edit(_) => false,
         };
-        if set || seen.after.pointer(path.as_str()).is_some() {
+        if set || observed.after.pointer(path.as_str()).is_some() {
             let message = format!("{path} is set, but is also listed in `unknown`");
             return Err(mismatch_error(operation, &message));
         }
@@ -152,13 +158,13 @@ fn check_unknown_fields(operation: &Operation, seen: &ObservedChange) -> Result<
 }
 
 /// Whether `after` equals the body, ignoring secrets, as it must if nothing has evaluated it.
-fn equals_body(operation: &Operation, seen: &ObservedChange) -> bool {
-    body_and_after(operation, seen).is_some_and(|[asked, told]| asked == told)
+fn equals_body(operation: &Operation, observed: &ObservedChange) -> bool {
+    body_and_after(operation, observed).is_some_and(|[asked, told]| asked == told)
 }
 
 /// Whether `after` contains the body, ignoring secrets.
-fn contains_body(operation: &Operation, seen: &ObservedChange) -> bool {
-    body_and_after(operation, seen)
+fn contains_body(operation: &Operation, observed: &ObservedChange) -> bool {
+    body_and_after(operation, observed)
         .is_some_and(|[asked, told]| subset::missing(&asked, &told).is_empty())
 }
 

@@ -107,42 +107,42 @@ fn check_against_crd(subject: &ResolvedOperation) -> Result<(), ObserveError> {
         .map_or(Ok(()), |why| Err(operation_error(subject, &why)))
 }
 
-async fn attempt_preview(scene: &PreviewBuilder<'_>) -> Result<PreviewAttempt, ObserveError> {
-    let needs_one = matches!(scene.action(), Action::Patch(_) | Action::Delete(_));
-    if scene.live.is_none() && needs_one {
-        return Err(operation_error(scene.subject, NOT_PRESENT));
+async fn attempt_preview(builder: &PreviewBuilder<'_>) -> Result<PreviewAttempt, ObserveError> {
+    let needs_one = matches!(builder.action(), Action::Patch(_) | Action::Delete(_));
+    if builder.live.is_none() && needs_one {
+        return Err(operation_error(builder.subject, NOT_PRESENT));
     }
     let ending = |live: &Value| live.pointer("/metadata/deletionTimestamp").is_some();
-    if scene.live.is_some_and(ending) {
-        return Ok(scene.blocked("the object is being deleted already")?.into());
+    if builder.live.is_some_and(ending) {
+        return Ok(builder.blocked("the object is being deleted already")?.into());
     }
-    let (answer, taken) = dry_run_with_conflicts(scene).await?;
-    if let Some(round) = preview_without_dropped_fields(scene, &answer, &taken).await? {
+    let (answer, taken) = dry_run_with_conflicts(builder).await?;
+    if let Some(round) = preview_without_dropped_fields(builder, &answer, &taken).await? {
         return Ok(round);
     }
     let (object, mut warnings) = match answer? {
         DryRunResult::Accepted { object, warnings } => (object, warnings),
-        DryRunResult::Immutable(paths) => return handle_immutable_fields(scene, &paths).await,
+        DryRunResult::Immutable(paths) => return handle_immutable_fields(builder, &paths).await,
         other @ (DryRunResult::ObjectChanged
         | DryRunResult::Blocked(_)
         | DryRunResult::AwaitsCrd(_)
         | DryRunResult::Unpreviewable(_)
-        | DryRunResult::Conflict(_)) => return handle_rejection(scene, other),
+        | DryRunResult::Conflict(_)) => return handle_rejection(builder, other),
     };
-    if scene.live.is_some() {
-        return Ok(scene.with_result(&object, None, &taken, &warnings)?.into());
+    if builder.live.is_some() {
+        return Ok(builder.with_result(&object, None, &taken, &warnings)?.into());
     }
-    match dry_run_operation(scene, !taken.is_empty()).await? {
+    match dry_run_operation(builder, !taken.is_empty()).await? {
         DryRunResult::Accepted { object: again, warnings: more } => {
             warnings.extend(more);
-            Ok(scene.with_result(&object, Some(&again), &taken, &warnings)?.into())
+            Ok(builder.with_result(&object, Some(&again), &taken, &warnings)?.into())
         }
         other @ (DryRunResult::ObjectChanged
         | DryRunResult::Blocked(_)
         | DryRunResult::AwaitsCrd(_)
         | DryRunResult::Unpreviewable(_)
         | DryRunResult::Immutable(_)
-        | DryRunResult::Conflict(_)) => handle_rejection(scene, other),
+        | DryRunResult::Conflict(_)) => handle_rejection(builder, other),
     }
 }
 
@@ -151,10 +151,10 @@ type FieldConflicts = Vec<(String, String)>;
 
 /// Sends the dry run, repeating it with force if there are conflicts. Also returns the conflicts.
 async fn dry_run_with_conflicts(
-    scene: &PreviewBuilder<'_>,
+    builder: &PreviewBuilder<'_>,
 ) -> Result<(Result<DryRunResult, ObserveError>, FieldConflicts), ObserveError> {
-    match dry_run_operation(scene, false).await {
-        Ok(DryRunResult::Conflict(fields)) => Ok((dry_run_operation(scene, true).await, fields)),
+    match dry_run_operation(builder, false).await {
+        Ok(DryRunResult::Conflict(fields)) => Ok((dry_run_operation(builder, true).await, fields)),
         Err(error) if !error.is_operation_error() => Err(error),
         answer @ (Ok(_) | Err(_)) => Ok((answer, Vec::new())),
     }
@@ -163,7 +163,7 @@ async fn dry_run_with_conflicts(
 /// Previews the change without any fields that only `kubectl` applied and the manifest now omits.
 /// Also tried after a rejection, which those leftover fields may have caused.
 async fn preview_without_dropped_fields(
-    scene: &PreviewBuilder<'_>,
+    builder: &PreviewBuilder<'_>,
     answer: &Result<DryRunResult, ObserveError>,
     taken: &[(String, String)],
 ) -> Result<Option<PreviewAttempt>, ObserveError> {
@@ -172,42 +172,45 @@ async fn preview_without_dropped_fields(
         Err(error) if error.is_operation_error() => None,
         Ok(_) | Err(_) => return Ok(None),
     };
-    let (action, Some(live)) = (scene.action(), scene.live) else { return Ok(None) };
+    let (action, Some(live)) = (builder.action(), builder.live) else { return Ok(None) };
     let Some(operations) = kubectl::patch_without_dropped_fields(action, live, result) else {
         return Ok(None);
     };
-    let call = request::json_patch_request(scene.place, live, operations);
-    let (object, warnings) = match send_dry_run(scene, call).await {
+    let call = request::json_patch_request(builder.place, live, operations);
+    let (object, warnings) = match send_dry_run(builder, call).await {
         Ok(DryRunResult::Accepted { object, warnings }) => (object, warnings),
         Ok(DryRunResult::ObjectChanged) => return Ok(Some(PreviewAttempt::ObjectChanged)),
         Err(error) if !error.is_operation_error() => return Err(error),
         // The server does not report a failed `test` as a conflict.
-        Err(_) if dry_run_result::has_changed(scene.observer, scene.place, Some(live)).await? => {
+        Err(_)
+            if dry_run_result::has_changed(builder.observer, builder.place, Some(live)).await? =>
+        {
             return Ok(Some(PreviewAttempt::ObjectChanged));
         }
         // The dropped fields cannot be removed, so they stay.
         Ok(_) | Err(_) => return Ok(None),
     };
-    let change = scene.with_result(&object, None, taken, &warnings)?;
+    let change = builder.with_result(&object, None, taken, &warnings)?;
     let handed = kubectl::prepare_handover(action, live, &change.before, &change.after);
     Ok(handed.map(|_| change.into()))
 }
 
 /// Builds and sends the operation's dry run.
 async fn dry_run_operation(
-    scene: &PreviewBuilder<'_>,
+    builder: &PreviewBuilder<'_>,
     force: bool,
 ) -> Result<DryRunResult, ObserveError> {
-    let vault = scene.observer.vault();
-    let call = request::operation_request(scene.action(), scene.place, scene.live, force, vault);
-    send_dry_run(scene, call).await
+    let vault = builder.observer.vault();
+    let call =
+        request::operation_request(builder.action(), builder.place, builder.live, force, vault);
+    send_dry_run(builder, call).await
 }
 
 async fn send_dry_run(
-    scene: &PreviewBuilder<'_>,
+    builder: &PreviewBuilder<'_>,
     call: Result<ObjectRequest, String>,
 ) -> Result<DryRunResult, ObserveError> {
-    let PreviewBuilder { observer, subject, place, live, .. } = *scene;
+    let PreviewBuilder { observer, subject, place, live, .. } = *builder;
     let call = call.map_err(|message| operation_error(subject, &message))?;
     let answer = observer.cluster().dry_run().send(call).await;
     dry_run_result::interpret(observer, subject, place, live, answer).await
@@ -215,19 +218,19 @@ async fn send_dry_run(
 
 /// Handles a dry run that returned no object.
 fn handle_rejection(
-    scene: &PreviewBuilder<'_>,
+    builder: &PreviewBuilder<'_>,
     answer: DryRunResult,
 ) -> Result<PreviewAttempt, ObserveError> {
     let change = match answer {
         DryRunResult::ObjectChanged => return Ok(PreviewAttempt::ObjectChanged),
-        DryRunResult::Blocked(because) => scene.blocked(&because)?,
-        DryRunResult::Unpreviewable(because) => scene.without_result(Preview {
+        DryRunResult::Blocked(because) => builder.blocked(&because)?,
+        DryRunResult::Unpreviewable(because) => builder.without_result(Preview {
             because: because.into(),
             ..plain_preview(PreviewState::Unpreviewable)
         })?,
         DryRunResult::AwaitsCrd(by) => {
-            check_against_crd(scene.subject)?;
-            scene.without_result(Preview {
+            check_against_crd(builder.subject)?;
+            builder.without_result(Preview {
                 state: PreviewState::Deferred,
                 because: Because::Kind,
                 by: by.to_string(),
@@ -235,7 +238,7 @@ fn handle_rejection(
         }
         // A forced request has no conflicts, and one that passed once changes no immutable fields.
         DryRunResult::Accepted { .. } | DryRunResult::Immutable(_) | DryRunResult::Conflict(_) => {
-            scene.blocked("unstable: two dry runs gave two answers")?
+            builder.blocked("unstable: two dry runs gave two answers")?
         }
     };
     Ok(change.into())
@@ -243,42 +246,42 @@ fn handle_rejection(
 
 /// Handles a change to immutable fields by replacing the object, if that is allowed.
 async fn handle_immutable_fields(
-    scene: &PreviewBuilder<'_>,
+    builder: &PreviewBuilder<'_>,
     paths: &[Pointer],
 ) -> Result<PreviewAttempt, ObserveError> {
     let paths = preview_builder::immutable_paths(paths);
-    let replaceable = matches!(scene.action(), Action::Apply(_));
+    let replaceable = matches!(builder.action(), Action::Apply(_));
     let (Consent::Allowed, Some(live), true) =
-        (scene.subject.operation.replace, scene.live, replaceable)
+        (builder.subject.operation.replace, builder.live, replaceable)
     else {
         let lacks = match replaceable {
             true => "the operation lacks `replace: allowed`",
             false => "only an `apply` can replace the object",
         };
         let because = format!("immutable: {}; {lacks}", preview_builder::format_paths(&paths));
-        let change = scene.blocked(&because)?;
+        let change = builder.blocked(&because)?;
         return Ok(ObservedChange { replace_paths: paths, ..change }.into());
     };
-    if let Some(because) = scene.force_required_reason(&[]) {
-        return Ok(scene.blocked(&because)?.into());
+    if let Some(because) = builder.force_required_reason(&[]) {
+        return Ok(builder.blocked(&because)?.into());
     }
-    let call = request::delete_request(scene.place, live, Propagation::Foreground);
-    match send_dry_run(scene, call).await? {
+    let call = request::delete_request(builder.place, live, Propagation::Foreground);
+    match send_dry_run(builder, call).await? {
         DryRunResult::Accepted { .. } => {}
         other @ (DryRunResult::ObjectChanged
         | DryRunResult::Blocked(_)
         | DryRunResult::AwaitsCrd(_)
         | DryRunResult::Unpreviewable(_)
         | DryRunResult::Immutable(_)
-        | DryRunResult::Conflict(_)) => return handle_rejection(scene, other),
+        | DryRunResult::Conflict(_)) => return handle_rejection(builder, other),
     }
     // A user who may delete but not create would lose the object.
-    permissions::check_creation(scene.observer, scene.place).await?;
+    permissions::check_creation(builder.observer, builder.place).await?;
     let preview = Preview {
         because: Because::Replacement,
-        by: scene.subject.resource.id().to_string(),
+        by: builder.subject.resource.id().to_string(),
         ..plain_preview(PreviewState::Deferred)
     };
-    let change = replacement_preview::preview_replacement(scene, preview).await?;
+    let change = replacement_preview::preview_replacement(builder, preview).await?;
     Ok(ObservedChange { replace_paths: paths, ..change }.into())
 }

@@ -13,7 +13,7 @@ use crate::targets::kubernetes::client::{FIELD_MANAGER, ManagedEntry, ManagedFie
 
 /// The sorted paths that we no longer own in the previewed object, but that keep their value
 /// because another manager owns them.
-pub(super) fn find(live: &Value, previewed: &Value, lens: &Normalizer) -> Vec<Pointer> {
+pub(super) fn find(live: &Value, previewed: &Value, normalizer: &Normalizer) -> Vec<Pointer> {
     // Fast path: if we own the same fields as before, nothing was removed.
     let (was, is) = (our_fields_v1(live), our_fields_v1(previewed));
     if was.is_none() || was == is {
@@ -34,7 +34,7 @@ pub(super) fn find(live: &Value, previewed: &Value, lens: &Normalizer) -> Vec<Po
         let old =
             field_path::to_pointer(&steps, live).and_then(|at| live.pointer(at.as_str()).cloned());
         let same = old.as_ref() == previewed.pointer(place.as_str());
-        if same && !lens.ignores(&place, previewed) {
+        if same && !normalizer.ignores(&place, previewed) {
             found.insert(place);
         }
     }

@@ -12,12 +12,16 @@ use crate::manifest::subset;
 use crate::targets::directory::model::{PatchBudget, evaluate_action};
 
 /// The best local estimate of an operation's result; null for a deletion.
-pub(super) fn estimate_result(action: &Action, live: Option<&Value>, lens: &Normalizer) -> Value {
+pub(super) fn estimate_result(
+    action: &Action,
+    live: Option<&Value>,
+    normalizer: &Normalizer,
+) -> Value {
     let after = match (action, live) {
         (Action::Apply(body), None) => return body.clone(),
         (Action::Apply(_), Some(live)) => simulate_apply(action, live).unwrap_or_default(),
         (Action::Patch(body), live) => {
-            let before = live.map(|live| lens.normalize(live)).unwrap_or_default();
+            let before = live.map(|live| normalizer.normalize(live)).unwrap_or_default();
             match &body.patch {
                 Patch::Merge(patch) => {
                     let mut after = before;
@@ -34,7 +38,7 @@ pub(super) fn estimate_result(action: &Action, live: Option<&Value>, lens: &Norm
             return Value::Null;
         }
     };
-    lens.normalize(&after)
+    normalizer.normalize(&after)
 }
 
 /// Merges the body of an `apply` into the live object; `None` for any other operation.

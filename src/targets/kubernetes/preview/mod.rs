@@ -71,11 +71,11 @@ pub use target::ClusterTarget;
 pub fn observe(
     proposal: Proposal,
     target: &KubernetesTarget,
-    reach: &ClusterConnection,
+    connection: &ClusterConnection,
 ) -> Result<Observed, ObserveError> {
-    let observer = Observer::connect(target, reach)?;
+    let observer = Observer::connect(target, connection)?;
     let mut proposal = proposal;
-    if let Some(namespace) = reach.namespace() {
+    if let Some(namespace) = connection.namespace() {
         resolve::apply_default_namespace(&mut proposal.operations, namespace, &observer)?;
     }
     // Operations contain whole objects, so share them instead of copying.
@@ -92,7 +92,7 @@ pub fn observe(
         namespaces,
     };
     let secrets = changes.iter().any(|change| change.resource.is_secret());
-    let masking = if secrets { reach.vault().key_id().to_owned() } else { String::new() };
+    let masking = if secrets { connection.vault().key_id().to_owned() } else { String::new() };
     let (files, surroundings) = (BTreeMap::new(), RelatedObjects::default());
     Ok(Observed {
         proposal,
@@ -117,12 +117,12 @@ pub fn list_related_objects(
     wanted: &BTreeSet<ResourceList>,
     known: &Arc<BTreeSet<ResourceId>>,
     target: &KubernetesTarget,
-    reach: &ClusterConnection,
+    connection: &ClusterConnection,
 ) -> Result<RelatedObjects, ObserveError> {
     if wanted.is_empty() {
         return Ok(RelatedObjects::default());
     }
-    let observer = Observer::connect(target, reach)?;
+    let observer = Observer::connect(target, connection)?;
     let (cluster, wanted, known) = (observer.cluster().clone(), wanted.clone(), Arc::clone(known));
     let around = cluster.run(async move { related_objects::list(&observer, wanted, &known).await });
     around.ok_or(ObserveError::Internal)?

@@ -43,14 +43,14 @@ impl Observer {
     /// See [`ClusterConnection::cluster`].
     pub fn connect(
         target: &KubernetesTarget,
-        reach: &ClusterConnection,
+        connection: &ClusterConnection,
     ) -> Result<Self, ObserveError> {
-        let cluster = reach.cluster(target)?.clone();
+        let cluster = connection.cluster(target)?.clone();
         let inner = Inner {
-            context: reach.context().to_owned(),
-            name: reach.target().clone(),
+            context: connection.context().to_owned(),
+            name: connection.target().clone(),
             target: target.clone(),
-            vault: Arc::clone(reach.vault()),
+            vault: Arc::clone(connection.vault()),
         };
         Ok(Self { cluster, inner: Arc::new(inner) })
     }

@@ -36,9 +36,9 @@ struct UsageIncrease {
 pub fn exceeded_quotas(
     changes: &[Change],
     target: &KubernetesTarget,
-    reach: &ClusterConnection,
+    connection: &ClusterConnection,
 ) -> Result<Vec<String>, ObserveError> {
-    let observer = Observer::connect(target, reach)?;
+    let observer = Observer::connect(target, connection)?;
     let cluster = observer.cluster().clone();
     let asked = cluster.clone();
     let kinds = cluster.run(async move { asked.kinds().await }).ok_or(ObserveError::Internal)?;

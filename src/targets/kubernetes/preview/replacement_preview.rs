@@ -24,12 +24,12 @@ const NAME_DIGEST_LENGTH: usize = 24;
 /// # Errors
 /// [`ObserveError`].
 pub(super) async fn preview_replacement(
-    scene: &PreviewBuilder<'_>,
+    builder: &PreviewBuilder<'_>,
     preview: Preview,
 ) -> Result<ObservedChange, ObserveError> {
-    let PreviewBuilder { observer, subject, place, .. } = *scene;
+    let PreviewBuilder { observer, subject, place, .. } = *builder;
     let vault = observer.vault();
-    let call = request::operation_request(scene.action(), place, None, false, vault);
+    let call = request::operation_request(builder.action(), place, None, false, vault);
     let call = call.map_err(|message| operation_error(subject, &message))?;
     let digest = Digest::of(subject.resource.id().to_string().as_bytes()).to_string();
     let other =
@@ -40,7 +40,7 @@ pub(super) async fn preview_replacement(
     for _ in 0..2 {
         match observer.cluster().dry_run().send(call.clone()).await {
             Ok(ApiResponse { object, warnings: said }) => {
-                objects.push(scene.normalize(&restore_name(&object, &own)));
+                objects.push(builder.normalize(&restore_name(&object, &own)));
                 warnings.extend(said.iter().map(|text| own(&vault.redact(text))));
             }
             Err(ApiError::Refused(refused)) => {
@@ -51,26 +51,26 @@ pub(super) async fn preview_replacement(
                 );
                 return Ok(ObservedChange {
                     warnings: vec![warning],
-                    ..scene.change_to(scene.body(), preview)?
+                    ..builder.change_to(builder.body(), preview)?
                 });
             }
             Err(failure @ ApiError::Unanswered(_)) => return Err(observer.redact_error(failure)),
         }
     }
     let (Some(again), Some(mut after)) = (objects.pop(), objects.pop()) else {
-        return scene.change_to(scene.body(), preview);
+        return builder.change_to(builder.body(), preview);
     };
-    let (action, resource) = (scene.action(), &subject.resource);
+    let (action, resource) = (builder.action(), &subject.resource);
     let unknown =
         match server_generated::find_fields(action, resource, &Value::Null, &after, Some(&again)) {
             Ok(unknown) => unknown,
-            Err(place) => return scene.blocked(&server_generated::unstable_reason(&place)),
+            Err(place) => return builder.blocked(&server_generated::unstable_reason(&place)),
         };
     for pointer in &unknown {
         field_path::remove(&mut after, pointer);
     }
     let warnings = warnings.into_iter().collect();
-    Ok(ObservedChange { unknown, warnings, ..scene.change_to(after, preview)? })
+    Ok(ObservedChange { unknown, warnings, ..builder.change_to(after, preview)? })
 }
 
 /// The same request for a different object name.

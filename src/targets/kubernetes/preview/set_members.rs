@@ -16,10 +16,10 @@ const LABEL_COPYING_KINDS: [&str; 2] = ["Endpoints", "EndpointSlice"];
 /// Searches every listable kind in the target's namespaces.
 pub(super) fn list_members(
     target: &KubernetesTarget,
-    reach: &ClusterConnection,
+    connection: &ClusterConnection,
     selector: String,
 ) -> Result<SetMembers, ObserveError> {
-    let observer = Observer::connect(target, reach)?;
+    let observer = Observer::connect(target, connection)?;
     let cluster = observer.cluster().clone();
     let (namespaces, everywhere) = (target.namespaces.clone(), target.cluster_scoped);
     let asked = observer.clone();

@@ -64,10 +64,10 @@ pub(super) fn assess_changes(
     (Facts { edges: edges.into_iter().collect(), ..Facts::default() }, judgements)
 }
 
-fn assess_change(case: &ChangeView<'_>, around: &ModuleRuleContext<'_>) -> Assessment {
-    let Some(planned) = around.planned.get(&case.id) else { return Assessment::unknown() };
+fn assess_change(change: &ChangeView<'_>, around: &ModuleRuleContext<'_>) -> Assessment {
+    let Some(planned) = around.planned.get(&change.id) else { return Assessment::unknown() };
     let mut out = Findings::default();
-    match case.resource.kind.as_str() {
+    match change.resource.kind.as_str() {
         OUTPUT => {}
         CHECK => out.add(Class::None, Certainty::Certain, "module.check", "did not pass"),
         EXTERNAL => {
@@ -75,17 +75,17 @@ fn assess_change(case: &ChangeView<'_>, around: &ModuleRuleContext<'_>) -> Asses
             out.flag(Flag::RunsCommands, "module.external", says);
         }
         _ => {
-            check_lifecycle(case, planned, around.module, &mut out);
-            check_code(case, planned, around, &mut out);
+            check_lifecycle(change, planned, around.module, &mut out);
+            check_code(change, planned, around, &mut out);
         }
     }
-    let least = match case.actions {
+    let least = match change.actions {
         [] => (Class::None, Certainty::Certain),
-        [Step::Create] if case.resource.kind != OUTPUT => (Class::Additive, Certainty::Certain),
+        [Step::Create] if change.resource.kind != OUTPUT => (Class::Additive, Certainty::Certain),
         _ => (Class::None, Certainty::Certain),
     };
     let (class, certainty) = out.worst().filter(|(class, _)| *class > Class::None).unwrap_or(least);
-    let certainty = match case.preview.state {
+    let certainty = match change.preview.state {
         PreviewState::Server => certainty,
         PreviewState::Local
         | PreviewState::Deferred
@@ -98,7 +98,7 @@ fn assess_change(case: &ChangeView<'_>, around: &ModuleRuleContext<'_>) -> Asses
 
 /// Classifies a change by its actions.
 fn check_lifecycle(
-    case: &ChangeView<'_>,
+    change: &ChangeView<'_>,
     planned: &PlannedChange,
     module: &RootModule,
     out: &mut Findings,
@@ -113,18 +113,18 @@ fn check_lifecycle(
     if !planned.moved_from.is_empty() {
         out.flag(Flag::Moves, "module.moved", "gets another address");
     }
-    match case.actions {
+    match change.actions {
         [] | [Step::Create] => {}
         [Step::Update] if planned.forgets() => {}
         [Step::Update] => {
-            let changed = &case.difference.changed;
-            if !changed.is_empty() || !case.unknown.is_empty() {
+            let changed = &change.difference.changed;
+            if !changed.is_empty() || !change.unknown.is_empty() {
                 out.add(Class::Mutating, sure, "module.update", "");
             }
             let stops = changed.iter().find(|one| {
                 one.segments
                     .first()
-                    .is_some_and(|name| resource_types::causes_restart(&case.resource.kind, name))
+                    .is_some_and(|name| resource_types::causes_restart(&change.resource.kind, name))
             });
             if let Some(one) = stops {
                 let says = "stops while this is changed";
@@ -137,9 +137,9 @@ fn check_lifecycle(
                 );
             }
         }
-        _ => check_deletion(case, planned, module, out),
+        _ => check_deletion(change, planned, module, out),
     }
-    for one in &case.difference.changed {
+    for one in &change.difference.changed {
         let [name] = one.segments.as_slice() else { continue };
         let is = |side: Option<&Value>, on: bool| side.and_then(Value::as_bool) == Some(on);
         let off =
@@ -154,14 +154,14 @@ fn check_lifecycle(
 
 /// Classifies a deletion or replacement.
 fn check_deletion(
-    case: &ChangeView<'_>,
+    change: &ChangeView<'_>,
     planned: &PlannedChange,
     module: &RootModule,
     out: &mut Findings,
 ) {
-    let replaced = case.actions.len() > 1;
-    let kind = &case.resource.kind;
-    let kept = resource_types::retention_reason(case.before);
+    let replaced = change.actions.len() > 1;
+    let kind = &change.resource.kind;
+    let kept = resource_types::retention_reason(change.before);
     let lost = if replaced { "is recreated, and empty" } else { "loses what it stores" };
     match (resource_types::stored_content(kind), kept) {
         (StoredContent::Data | StoredContent::Unknown, Some(says)) => {
@@ -190,16 +190,16 @@ fn check_deletion(
 
 /// Flags the code that runs for a change, and where it comes from.
 fn check_code(
-    case: &ChangeView<'_>,
+    change: &ChangeView<'_>,
     planned: &PlannedChange,
     around: &ModuleRuleContext<'_>,
     out: &mut Findings,
 ) {
-    if case.actions.is_empty() {
+    if change.actions.is_empty() {
         return;
     }
-    let address = address_of(&case.id).unwrap_or_default();
-    let made = case.actions != [Step::Update];
+    let address = address_of(&change.id).unwrap_or_default();
+    let made = change.actions != [Step::Update];
     if made && around.module.commands.contains(&files::strip_instance_keys(&address)) {
         let says = "runs programs on this machine or another one";
         out.flag(Flag::RunsCommands, "module.provisioner", says);
@@ -222,7 +222,7 @@ fn check_code(
     if !planned.unmarked.is_empty() {
         out.flag(Flag::UnmarksSecret, "module.unmarked", "shows a secret from now on");
     }
-    if around.renamed.contains(&case.id) {
+    if around.renamed.contains(&change.id) {
         let says =
             "is deleted and created under two addresses, in no order; a `moved` block keeps it";
         out.flag(Flag::Renamed, "module.renamed", says);

@@ -29,11 +29,11 @@ pub struct Model;
 impl target::Model for Model {
     fn validate<'s>(
         &self,
-        basis: ModelInput<'_>,
+        input: ModelInput<'_>,
         changes: &'s [ObservedChange],
     ) -> Result<Vec<ValidatedChange<'s>>, DeriveError> {
-        match basis.module.filter(|_| basis.files.is_empty()) {
-            Some(module) => validate::validate_changes(basis.proposal, module, changes),
+        match input.module.filter(|_| input.files.is_empty()) {
+            Some(module) => validate::validate_changes(input.proposal, module, changes),
             None => Err(DeriveError::Target),
         }
     }
@@ -41,11 +41,11 @@ impl target::Model for Model {
     /// The rules need nothing but the plan's module data.
     fn assess(
         &self,
-        basis: ModelInput<'_>,
+        input: ModelInput<'_>,
         cases: &[ChangeView<'_>],
         facts: Facts,
     ) -> (Facts, Vec<Assessment>) {
-        match (basis.module, basis.target) {
+        match (input.module, input.target) {
             (Some(module), TargetIdentity::Opentofu { program, .. }) => {
                 assess::assess_changes(cases, module, program)
             }

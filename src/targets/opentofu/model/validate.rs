@@ -66,14 +66,14 @@ pub(super) fn validate_changes<'s>(
 
 fn validate_change<'s>(
     operation: &Operation,
-    seen: &'s ObservedChange,
+    observed: &'s ObservedChange,
     planned: &PlannedChange,
     module: &RootModule,
 ) -> Result<ValidatedChange<'s>, DeriveError> {
-    let id = seen.resource.id();
+    let id = observed.resource.id();
     let refuse = |message: &str| Err(mismatch_error(operation, &format!("{id}: {message}")));
     let Some(actions) = planned.steps() else { return refuse("no plan can show its actions") };
-    let sides = (seen.before.is_null(), seen.after.is_null());
+    let sides = (observed.before.is_null(), observed.after.is_null());
     let fits = match actions.as_slice() {
         [] => true,
         [Step::Create] => sides == (true, false),
@@ -83,19 +83,22 @@ fn validate_change<'s>(
     if !fits {
         return refuse("`before` and `after` are not what its actions make of it");
     }
-    if !seen.force.is_empty() || !seen.without_effect.is_empty() || !seen.guard.is_empty() {
+    if !observed.force.is_empty()
+        || !observed.without_effect.is_empty()
+        || !observed.guard.is_empty()
+    {
         return refuse("a module has no fields that others hold");
     }
     let mut sensitive = BTreeSet::new();
-    for object in [&seen.before, &seen.after] {
+    for object in [&observed.before, &observed.after] {
         if let Some(at) = find_unmasked(object, &module.not_secret) {
             return refuse(&format!("{at} holds a secret value, and a plan holds masks only"));
         }
         collect_masked_paths(object, &Pointer::default(), &mut sensitive);
     }
-    let difference = ObjectDiff::between(&seen.resource, &seen.before, &seen.after);
-    let plain = ValidatedChange::new(operation, seen, difference.into(), actions);
-    let replace_paths = seen.replace_paths.clone();
+    let difference = ObjectDiff::between(&observed.resource, &observed.before, &observed.after);
+    let plain = ValidatedChange::new(operation, observed, difference.into(), actions);
+    let replace_paths = observed.replace_paths.clone();
     Ok(ValidatedChange { sensitive: sensitive.into_iter().collect(), replace_paths, ..plain })
 }
 

@@ -43,7 +43,7 @@ const MAX_PLAN_BYTES: u64 = 2 << 30;
 /// Plans the module of a proposal.
 pub(super) fn observe(
     proposal: Proposal,
-    of: &ModuleTarget<'_>,
+    module_target: &ModuleTarget<'_>,
 ) -> Result<(Observed, PreparedModule), Error> {
     let (operation, body) = match proposal.operations.as_slice() {
         [one] => match &one.action {
@@ -56,27 +56,28 @@ pub(super) fn observe(
         },
         [] | [_, _, ..] => return Err(Error::NoOperation),
     };
-    for (name, value) in &of.target.variables {
+    for (name, value) in &module_target.target.variables {
         if body.variables.get(name) != Some(value) {
             return Err(Error::VariableChanged(name.clone()));
         }
     }
-    let run = ModuleObserver { module_target: of, operation: &operation, body: &body };
+    let run = ModuleObserver { module_target, operation: &operation, body: &body };
     let sources = run.sources()?;
     let name = format!("{}-{}", proposal.environment, proposal.target);
-    let room = WorkDir::create(&of.work_root, &name, &sources.root, of.sandboxed)?;
+    let room =
+        WorkDir::create(&module_target.work_root, &name, &sources.root, module_target.sandboxed)?;
     let (program, backend) = run.initialize(&sources, &room)?;
     let planned = run.plan(&program, &room, &sources)?;
     let (module, projection) =
         run.describe_module(&planned, (&program, &room, &sources), backend)?;
     let identity = TargetIdentity::Opentofu {
         program: program.name().to_owned(),
-        path: of.target.path.to_string(),
-        workspace: of.target.workspace.clone(),
+        path: module_target.target.path.to_string(),
+        workspace: module_target.target.workspace.clone(),
         lineage: planned.lineage.clone(),
     };
     let masked = has_mask(&module, &projection.changes);
-    let masking = if masked { of.vault.key_id().to_owned() } else { String::new() };
+    let masking = if masked { module_target.vault.key_id().to_owned() } else { String::new() };
     let observed = Observed {
         proposal,
         target: identity,
@@ -103,10 +104,12 @@ pub(super) fn observe(
 }
 
 /// Whether any of these files is a source of the module, or was one before it was deleted.
-pub(super) fn reads_any(of: &ModuleTarget<'_>, files: &BTreeSet<String>) -> Result<bool, Error> {
+pub(super) fn reads_any(
+    module_target: &ModuleTarget<'_>,
+    files: &BTreeSet<String>,
+) -> Result<bool, Error> {
     let (operation, body) = (default_operation_id()?, ModuleBody::default());
-    let sources =
-        ModuleObserver { module_target: of, operation: &operation, body: &body }.sources()?;
+    let sources = ModuleObserver { module_target, operation: &operation, body: &body }.sources()?;
     let folder = |path: &str| path.rsplit_once('/').map_or("", |(folder, _)| folder).to_owned();
     let modules: BTreeSet<String> = sources
         .files
@@ -120,12 +123,11 @@ pub(super) fn reads_any(of: &ModuleTarget<'_>, files: &BTreeSet<String>) -> Resu
 
 /// Returns the module's files that have changed since planning.
 pub(super) fn edited_since(
-    of: &ModuleTarget<'_>,
+    module_target: &ModuleTarget<'_>,
     planned: &BTreeMap<String, Digest>,
 ) -> Result<Vec<String>, Error> {
     let (operation, body) = (default_operation_id()?, ModuleBody::default());
-    let sources =
-        ModuleObserver { module_target: of, operation: &operation, body: &body }.sources()?;
+    let sources = ModuleObserver { module_target, operation: &operation, body: &body }.sources()?;
     let now: BTreeMap<&String, Digest> =
         sources.files.iter().map(|(path, file)| (path, Digest::of(&file.bytes))).collect();
     let all: BTreeSet<&String> = planned.keys().chain(now.keys().copied()).collect();
@@ -137,19 +139,22 @@ pub(super) fn edited_since(
 ///
 /// # Errors
 /// [`Error`].
-pub fn inspect_state(of: &ModuleTarget<'_>) -> Result<(Backend, String), Error> {
-    let (_, backend, state) = read_state(of)?;
+pub fn inspect_state(module_target: &ModuleTarget<'_>) -> Result<(Backend, String), Error> {
+    let (_, backend, state) = read_state(module_target)?;
     Ok((backend, str_field(&state, "lineage").to_owned()))
 }
 
 /// Reads a module's files, backend and raw state, without planning and without secret variables.
-pub(super) fn read_state(of: &ModuleTarget<'_>) -> Result<(Sources, Backend, Value), Error> {
+pub(super) fn read_state(
+    module_target: &ModuleTarget<'_>,
+) -> Result<(Sources, Backend, Value), Error> {
     let operation = default_operation_id()?;
-    let mut body = ModuleBody { variables: of.target.variables.clone(), ..ModuleBody::default() };
+    let mut body =
+        ModuleBody { variables: module_target.target.variables.clone(), ..ModuleBody::default() };
     body.variables.retain(|_, value| vault::reference(value).is_none());
-    let run = ModuleObserver { module_target: of, operation: &operation, body: &body };
+    let run = ModuleObserver { module_target, operation: &operation, body: &body };
     let sources = run.sources()?;
-    let work_dir = WorkDir::create(&of.work_root, "init", &sources.root, false)?;
+    let work_dir = WorkDir::create(&module_target.work_root, "init", &sources.root, false)?;
     let (program, backend) = run.initialize(&sources, &work_dir)?;
     let state = program.raw_state().map_err(|failure| run.redacted_error(failure))?;
     Ok((sources, backend, state))
@@ -218,7 +223,7 @@ impl ModuleObserver<'_> {
     fn plan(
         &self,
         program: &Program,
-        room: &WorkDir,
+        work_dir: &WorkDir,
         sources: &Sources,
     ) -> Result<SavedPlan, Error> {
         let open: BTreeMap<&String, &Value> = self
@@ -231,14 +236,14 @@ impl ModuleObserver<'_> {
             .target()
             .variable_files
             .iter()
-            .map(|path| room.tree().join(format!("{}{path}", sources.prefix)))
+            .map(|path| work_dir.tree().join(format!("{}{path}", sources.prefix)))
             .collect();
         if !open.is_empty() {
             let text = serde_json::to_string(&open).unwrap_or_default();
-            variables.push(room.write_support_file("variables.tfvars.json", &text)?);
+            variables.push(work_dir.write_support_file("variables.tfvars.json", &text)?);
         }
         let options = PlanOptions {
-            out: room.path("plan"),
+            out: work_dir.path("plan"),
             lock_timeout: self.module_target.will_apply.then_some(self.target().lock_seconds),
             variables,
             replace: self.body.replace.clone(),
@@ -252,7 +257,7 @@ impl ModuleObserver<'_> {
             while let Some(left) = second.remaining() {
                 std::thread::sleep(left);
             }
-            let out = room.path("plan-again");
+            let out = work_dir.path("plan-again");
             let again = self.plan_once(program, &PlanOptions { out, ..options })?;
             let read = |one: &SavedPlan| {
                 let from = (&one.mask, self.target());

@@ -28,7 +28,7 @@ impl ModuleObserver<'_> {
     pub(super) fn initialize(
         &self,
         sources: &Sources,
-        room: &WorkDir,
+        work_dir: &WorkDir,
     ) -> Result<(Program, Backend), Error> {
         let own = self.module_target.project.join(self.target().path.as_str());
         if own.join("terraform.d/plugins").is_dir() {
@@ -37,22 +37,22 @@ impl ModuleObserver<'_> {
             );
         }
         for (path, file) in &sources.files {
-            room.copy(path, &file.bytes, file.executable)?;
+            work_dir.copy(path, &file.bytes, file.executable)?;
         }
         let from = self.provider_source();
         let cache = self.module_target.work_root.join("providers");
         let cache_folder = files::open_or_create_private_folder(&cache)?;
         // Sandboxed code must not write to a cache that other runs use.
         let cache = Some(cache.as_path()).filter(|_| !self.module_target.sandboxed);
-        let settings = room.write_support_file("settings", &cli_config(&from, cache))?;
-        let data = room.path("data");
-        let environment = self.environment(&settings, &data, room)?;
+        let settings = work_dir.write_support_file("settings", &cli_config(&from, cache))?;
+        let data = work_dir.path("data");
+        let environment = self.environment(&settings, &data, work_dir)?;
         let interrupted = Arc::clone(&self.module_target.interrupted);
         let name = self.target().program.name();
-        let program = Program::find(name, environment, room.module_dir(), interrupted);
+        let program = Program::find(name, environment, work_dir.module_dir(), interrupted);
         let mut program = program.ok_or(Error::NoProgram(name))?;
         if self.module_target.sandboxed {
-            program = self.wrap_in_sandbox(program, &from, room)?;
+            program = self.wrap_in_sandbox(program, &from, work_dir)?;
         }
         let init = |program: &Program| {
             // The provider cache does not support concurrent installs.
@@ -73,14 +73,14 @@ impl ModuleObserver<'_> {
         if let Some((state, workspaces)) = backend::local_state_paths(noted.as_ref(), &own) {
             let name = sources.unused_name("countersign_override");
             let (state, workspaces) = match self.module_target.sandboxed {
-                true => self.copy_state((state, workspaces), room)?,
+                true => self.copy_state((state, workspaces), work_dir)?,
                 false => (state, workspaces),
             };
-            room.write_module_file(&name, &local_backend(&state, &workspaces))?;
+            work_dir.write_module_file(&name, &local_backend(&state, &workspaces))?;
             init(&program)?;
         }
         if !self.body.import.is_empty() {
-            room.write_module_file(
+            work_dir.write_module_file(
                 &sources.unused_name("countersign_import"),
                 &import_blocks(&self.body.import),
             )?;
@@ -93,11 +93,11 @@ impl ModuleObserver<'_> {
         &self,
         program: Program,
         from: &ProviderSource,
-        room: &WorkDir,
+        work_dir: &WorkDir,
     ) -> Result<Program, Error> {
         let bubblewrap = find_in_path(BUBBLEWRAP, &self.module_target.environment)
             .ok_or(ModuleRefusal::NoSandbox)?;
-        let mut sandbox = Sandbox::new(bubblewrap, room.path(""));
+        let mut sandbox = Sandbox::new(bubblewrap, work_dir.path(""));
         if let ProviderSource::Mirror(place) = from
             && !place.starts_with("https://")
         {
@@ -126,7 +126,7 @@ impl ModuleObserver<'_> {
     fn copy_state(
         &self,
         (state, workspaces): (PathBuf, PathBuf),
-        room: &WorkDir,
+        work_dir: &WorkDir,
     ) -> Result<(PathBuf, PathBuf), Error> {
         let workspace = &self.target().workspace;
         let (from, to) = match workspace.as_str() {
@@ -146,9 +146,9 @@ impl ModuleObserver<'_> {
             if !is_state {
                 return Err(outside());
             }
-            room.write_support_file(&to, &text)?;
+            work_dir.write_support_file(&to, &text)?;
         }
-        Ok((room.path("state/terraform.tfstate"), room.path("state/workspaces")))
+        Ok((work_dir.path("state/terraform.tfstate"), work_dir.path("state/workspaces")))
     }
 
     fn provider_source(&self) -> ProviderSource {
@@ -166,10 +166,10 @@ impl ModuleObserver<'_> {
         &self,
         settings: &Path,
         data: &Path,
-        room: &WorkDir,
+        work_dir: &WorkDir,
     ) -> Result<Vec<(OsString, OsString)>, Error> {
         let mut given: BTreeMap<OsString, OsString> = BTreeMap::new();
-        given.insert("HOME".into(), room.path("").into());
+        given.insert("HOME".into(), work_dir.path("").into());
         for (name, value) in &self.module_target.environment {
             let text = name.to_string_lossy();
             let is_hidden = self.module_target.sandboxed && !Sandbox::allows_variable(&text);

@@ -102,10 +102,10 @@ pub(super) fn find(
 /// Returns `None` before the first commit.
 fn git_files(
     top: &Path,
-    surroundings: &GitEnvironment,
+    environment: &GitEnvironment,
     committed: bool,
 ) -> Result<Option<BTreeSet<String>>, ObserveError> {
-    let repository = Repository::open(top, surroundings.clone())?;
+    let repository = Repository::open(top, environment.clone())?;
     let Some(head) = repository.head()? else { return Ok(None) };
     let mut paths: BTreeSet<String> =
         repository.tree(&head, None)?.into_iter().map(|entry| entry.path).collect();

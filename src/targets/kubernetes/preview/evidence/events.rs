@@ -13,9 +13,9 @@ pub(super) fn keep_warning(event: Value) -> Option<Value> {
     if text(&event, "/type") == "Normal" { None } else { strip_annotations(event) }
 }
 
-pub(super) fn add_facts(lists: &ClusterSnapshot, question: &Question, gathered: &mut FactSet) {
+pub(super) fn add_facts(snapshot: &ClusterSnapshot, question: &Question, gathered: &mut FactSet) {
     let mut groups: BTreeMap<[&str; 4], (u64, &str, &Value)> = BTreeMap::new();
-    for event in lists.of_kind("Event") {
+    for event in snapshot.of_kind("Event") {
         let key = [
             text(event, "/involvedObject/namespace"),
             text(event, "/involvedObject/kind"),
@@ -39,7 +39,7 @@ pub(super) fn add_facts(lists: &ClusterSnapshot, question: &Question, gathered: 
         fact.details.push(text(event, "/message").to_owned());
         fact.weight = 5;
         fact.is_quoted = true;
-        let owner = lists.pods.iter().find(|pod| pod.namespace == namespace && pod.name == name);
+        let owner = snapshot.pods.iter().find(|pod| pod.namespace == namespace && pod.name == name);
         fact.is_asked_for = question.is_about(kind, namespace, name)
             || (kind == "Pod" && owner.is_some_and(|pod| pod.is_asked_for(question)));
         gathered.facts.push(fact);

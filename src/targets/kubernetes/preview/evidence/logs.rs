@@ -18,12 +18,12 @@ const TAIL_LINES: u32 = 5_000;
 const MAX_LINE_GROUPS: usize = 40;
 
 pub(super) async fn add_facts(
-    lists: &ClusterSnapshot,
+    snapshot: &ClusterSnapshot,
     question: &Question,
     cluster: &Cluster,
     gathered: &mut FactSet,
 ) {
-    let (chosen, more) = select_logs(lists, question);
+    let (chosen, more) = select_logs(snapshot, question);
     if more > 0 {
         let limit = "only the first pods with each problem are read";
         gathered.record_failure(format!("{more} more logs"), limit);
@@ -75,12 +75,12 @@ pub(super) async fn add_facts(
 
 /// Selects a few logs per owner and problem, worst first. Also returns how many exceed the limit.
 fn select_logs(
-    lists: &ClusterSnapshot,
+    snapshot: &ClusterSnapshot,
     question: &Question,
 ) -> (Vec<(LogRequest, u8, bool)>, usize) {
     let mut each: BTreeMap<(&str, &(String, String), String), usize> = BTreeMap::new();
     let mut chosen: Vec<(LogRequest, u8, bool)> = Vec::new();
-    for pod in &lists.pods {
+    for pod in &snapshot.pods {
         let asked = pod.is_asked_for(question);
         for container in &pod.containers {
             let fault = container.problem.clone().or_else(|| {

@@ -63,9 +63,9 @@ impl ClusterSnapshot {
 pub fn gather(
     question: &Question,
     target: &KubernetesTarget,
-    reach: &ClusterConnection,
+    connection: &ClusterConnection,
 ) -> Result<FactSet, ObserveError> {
-    let observer = Observer::connect(target, reach)?;
+    let observer = Observer::connect(target, connection)?;
     let cluster = observer.cluster().clone();
     let (question, target) = (question.clone(), target.clone());
     let found = cluster.run(async move {

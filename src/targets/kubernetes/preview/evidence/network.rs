@@ -8,8 +8,8 @@ use super::workloads::object_fact;
 use crate::evidence::object::{list, number, text};
 use crate::evidence::{Fact, FactSet, Question, Source, Topic};
 
-pub(super) fn add_facts(lists: &ClusterSnapshot, question: &Question, gathered: &mut FactSet) {
-    for service in lists.of_kind("Service") {
+pub(super) fn add_facts(snapshot: &ClusterSnapshot, question: &Question, gathered: &mut FactSet) {
+    for service in snapshot.of_kind("Service") {
         let kind = text(service, "/spec/type");
         let ports: Vec<String> = list(service, "/spec/ports")
             .iter()
@@ -22,8 +22,8 @@ pub(super) fn add_facts(lists: &ClusterSnapshot, question: &Question, gathered: 
                 && selector.iter().all(|(name, value)| one.labels.get(name) == Some(value))
         };
         let chosen =
-            if selector.is_empty() { 0 } else { lists.pods.iter().filter(selects).count() };
-        let ready = lists.pods.iter().filter(selects).filter(|pod| pod.is_ready).count();
+            if selector.is_empty() { 0 } else { snapshot.pods.iter().filter(selects).count() };
+        let ready = snapshot.pods.iter().filter(selects).filter(|pod| pod.is_ready).count();
         if !selector.is_empty() && (chosen == 0 || ready == 0) {
             let line = match chosen {
                 0 => "selects no pod, so nothing answers".to_owned(),
@@ -42,7 +42,7 @@ pub(super) fn add_facts(lists: &ClusterSnapshot, question: &Question, gathered: 
         }
     }
     for (kind, hosts) in [("Ingress", "/spec/rules"), ("HTTPRoute", "/spec/hostnames")] {
-        for route in lists.of_kind(kind) {
+        for route in snapshot.of_kind(kind) {
             let hosts: Vec<&str> = list(route, hosts)
                 .iter()
                 .map(|one| one.as_str().unwrap_or_else(|| text(one, "/host")))
@@ -58,11 +58,14 @@ pub(super) fn add_facts(lists: &ClusterSnapshot, question: &Question, gathered: 
             gathered.facts.push(fact);
         }
     }
-    let guarded: BTreeSet<&str> =
-        lists.of_kind("NetworkPolicy").iter().map(|one| text(one, "/metadata/namespace")).collect();
-    let used: BTreeSet<&str> = lists.pods.iter().map(|pod| pod.namespace.as_str()).collect();
-    let is_known = |lists: &ClusterSnapshot| lists.objects.contains_key("NetworkPolicy");
-    for namespace in used.difference(&guarded).filter(|_| is_known(lists)) {
+    let guarded: BTreeSet<&str> = snapshot
+        .of_kind("NetworkPolicy")
+        .iter()
+        .map(|one| text(one, "/metadata/namespace"))
+        .collect();
+    let used: BTreeSet<&str> = snapshot.pods.iter().map(|pod| pod.namespace.as_str()).collect();
+    let is_known = |snapshot: &ClusterSnapshot| snapshot.objects.contains_key("NetworkPolicy");
+    for namespace in used.difference(&guarded).filter(|_| is_known(snapshot)) {
         let id = format!("networkpolicy/{namespace}");
         let line = "no NetworkPolicy: every pod can be reached by every other".to_owned();
         gathered

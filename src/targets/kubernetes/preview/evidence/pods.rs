@@ -181,10 +181,10 @@ impl PodSummary {
 type Group<'p> = (&'p str, &'p (String, String), String);
 
 /// Adds one fact per group of pods with the same owner and problems.
-pub(super) fn add_facts(lists: &ClusterSnapshot, question: &Question, gathered: &mut FactSet) {
+pub(super) fn add_facts(snapshot: &ClusterSnapshot, question: &Question, gathered: &mut FactSet) {
     let mut totals: BTreeMap<(&str, &(String, String)), usize> = BTreeMap::new();
     let mut groups: BTreeMap<Group<'_>, Vec<&PodSummary>> = BTreeMap::new();
-    for pod in &lists.pods {
+    for pod in &snapshot.pods {
         *totals.entry((&pod.namespace, &pod.owner)).or_default() += 1;
         let faults = pod.problems();
         if !faults.is_empty() {

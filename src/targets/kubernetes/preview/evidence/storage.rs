@@ -18,13 +18,13 @@ pub(super) fn trim_node(node: Value) -> Option<Value> {
     Some(node)
 }
 
-pub(super) fn add_facts(lists: &ClusterSnapshot, question: &Question, gathered: &mut FactSet) {
-    let mounted: BTreeSet<(&str, &str)> = lists
+pub(super) fn add_facts(snapshot: &ClusterSnapshot, question: &Question, gathered: &mut FactSet) {
+    let mounted: BTreeSet<(&str, &str)> = snapshot
         .pods
         .iter()
         .flat_map(|pod| pod.claims.iter().map(|claim| (pod.namespace.as_str(), claim.as_str())))
         .collect();
-    for claim in lists.of_kind("PersistentVolumeClaim") {
+    for claim in snapshot.of_kind("PersistentVolumeClaim") {
         let (namespace, name) = crate::evidence::object::namespace_and_name(claim);
         let (phase, size) =
             (text(claim, "/status/phase"), text(claim, "/spec/resources/requests/storage"));
@@ -40,7 +40,7 @@ pub(super) fn add_facts(lists: &ClusterSnapshot, question: &Question, gathered: 
         fact.weight = weight;
         gathered.facts.push(fact);
     }
-    for node in lists.of_kind("Node") {
+    for node in snapshot.of_kind("Node") {
         let pressure = ["MemoryPressure", "DiskPressure", "PIDPressure", "NetworkUnavailable"];
         let wrong = bad_conditions(node, &["Ready"], &pressure);
         let unknown = crate::evidence::object::list(node, "/status/conditions")

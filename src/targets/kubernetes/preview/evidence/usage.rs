@@ -15,9 +15,9 @@ const HIGH_USAGE_PERCENT: i128 = 85;
 const NANOS_PER_UNIT: i128 = 1_000_000_000;
 const MIB: i128 = 1 << 20;
 
-pub(super) fn add_facts(lists: &ClusterSnapshot, question: &Question, gathered: &mut FactSet) {
-    gathered.facts.extend(pod_usage_facts(lists, question));
-    for scaler in lists.of_kind("HorizontalPodAutoscaler") {
+pub(super) fn add_facts(snapshot: &ClusterSnapshot, question: &Question, gathered: &mut FactSet) {
+    gathered.facts.extend(pod_usage_facts(snapshot, question));
+    for scaler in snapshot.of_kind("HorizontalPodAutoscaler") {
         let (now, most) =
             (number(scaler, "/status/currentReplicas"), number(scaler, "/spec/maxReplicas"));
         let of = text(scaler, "/spec/scaleTargetRef/name");
@@ -33,7 +33,7 @@ pub(super) fn add_facts(lists: &ClusterSnapshot, question: &Question, gathered: 
         fact.details = wrong;
         gathered.facts.push(fact);
     }
-    for quota in lists.of_kind("ResourceQuota") {
+    for quota in snapshot.of_kind("ResourceQuota") {
         let hard = quota.pointer("/status/hard").and_then(Value::as_object).into_iter().flatten();
         for (name, most) in hard {
             let key = name.replace('~', "~0").replace('/', "~1");
@@ -51,14 +51,14 @@ pub(super) fn add_facts(lists: &ClusterSnapshot, question: &Question, gathered: 
 }
 
 /// The total usage of each owner's pods, and the container closest to a limit.
-fn pod_usage_facts(lists: &ClusterSnapshot, question: &Question) -> Vec<Fact> {
-    let metrics: BTreeMap<(&str, &str), &Value> = lists
+fn pod_usage_facts(snapshot: &ClusterSnapshot, question: &Question) -> Vec<Fact> {
+    let metrics: BTreeMap<(&str, &str), &Value> = snapshot
         .of_kind("PodMetrics")
         .iter()
         .map(|one| ((text(one, "/metadata/namespace"), text(one, "/metadata/name")), one))
         .collect();
     let mut found: BTreeMap<(&str, &str, &str), OwnerUsage> = BTreeMap::new();
-    for pod in &lists.pods {
+    for pod in &snapshot.pods {
         let Some(measured) = metrics.get(&(pod.namespace.as_str(), pod.name.as_str())) else {
             continue;
         };

@@ -27,13 +27,13 @@ pub(super) fn trim_workload(object: Value) -> Option<Value> {
     Some(object)
 }
 
-pub(super) fn add_facts(lists: &ClusterSnapshot, question: &Question, gathered: &mut FactSet) {
+pub(super) fn add_facts(snapshot: &ClusterSnapshot, question: &Question, gathered: &mut FactSet) {
     for kind in ["Deployment", "StatefulSet", "DaemonSet"] {
-        for object in lists.of_kind(kind) {
-            gathered.facts.push(workload_fact(kind, object, lists, question));
+        for object in snapshot.of_kind(kind) {
+            gathered.facts.push(workload_fact(kind, object, snapshot, question));
         }
     }
-    for job in lists.of_kind("Job") {
+    for job in snapshot.of_kind("Job") {
         let wrong = bad_conditions(job, &[], &["Failed"]);
         if !wrong.is_empty() {
             let mut fact = object_fact("Job", job, Topic::Broken, "failed".to_owned(), question);
@@ -43,7 +43,7 @@ pub(super) fn add_facts(lists: &ClusterSnapshot, question: &Question, gathered: 
             gathered.facts.push(fact);
         }
     }
-    gathered.facts.extend(rollout_facts(lists, question));
+    gathered.facts.extend(rollout_facts(snapshot, question));
 }
 
 pub(super) fn object_fact(
@@ -59,7 +59,12 @@ pub(super) fn object_fact(
     Fact { is_asked_for: question.is_about(kind, namespace, name), ..fact }
 }
 
-fn workload_fact(kind: &str, object: &Value, lists: &ClusterSnapshot, question: &Question) -> Fact {
+fn workload_fact(
+    kind: &str,
+    object: &Value,
+    snapshot: &ClusterSnapshot,
+    question: &Question,
+) -> Fact {
     let (wanted, ready) = match kind {
         "DaemonSet" => (
             number(object, "/status/desiredNumberScheduled"),
@@ -77,7 +82,7 @@ fn workload_fact(kind: &str, object: &Value, lists: &ClusterSnapshot, question: 
         (false, 0) => Topic::Unused,
         (false, _) => Topic::Slow,
     };
-    let scaled = describe_autoscaler(object, kind, lists);
+    let scaled = describe_autoscaler(object, kind, snapshot);
     let line = format!("{ready} of {wanted} ready{}", scaled.unwrap_or_default());
     let mut fact = object_fact(kind, object, topic, line, question);
     fact.weight = match () {
@@ -93,9 +98,9 @@ fn workload_fact(kind: &str, object: &Value, lists: &ClusterSnapshot, question: 
 }
 
 /// Describes the replica range of a workload's autoscaler.
-fn describe_autoscaler(object: &Value, kind: &str, lists: &ClusterSnapshot) -> Option<String> {
+fn describe_autoscaler(object: &Value, kind: &str, snapshot: &ClusterSnapshot) -> Option<String> {
     let (namespace, name) = namespace_and_name(object);
-    let scaler = lists.of_kind("HorizontalPodAutoscaler").iter().find(|one| {
+    let scaler = snapshot.of_kind("HorizontalPodAutoscaler").iter().find(|one| {
         text(one, "/metadata/namespace") == namespace
             && text(one, "/spec/scaleTargetRef/kind") == kind
             && text(one, "/spec/scaleTargetRef/name") == name
@@ -105,9 +110,9 @@ fn describe_autoscaler(object: &Value, kind: &str, lists: &ClusterSnapshot) -> O
 }
 
 /// The newest revisions of Deployments, and what differs from the one before.
-fn rollout_facts(lists: &ClusterSnapshot, question: &Question) -> Vec<Fact> {
+fn rollout_facts(snapshot: &ClusterSnapshot, question: &Question) -> Vec<Fact> {
     let mut by_owner: BTreeMap<(String, String), Vec<&Value>> = BTreeMap::new();
-    for set in lists.of_kind("ReplicaSet") {
+    for set in snapshot.of_kind("ReplicaSet") {
         let owner = list(set, "/metadata/ownerReferences").first();
         if let Some(owner) = owner.filter(|one| text(one, "/kind") == "Deployment") {
             let namespace = text(set, "/metadata/namespace").to_owned();
