@@ -4,6 +4,7 @@
 mod unpinned_code;
 mod exposure;
 mod property_changes;
+mod iam_grants;
 mod iam_policies;
 mod graph;
 mod protections;

@@ -135,7 +135,7 @@ mod tests {
                         "attributes": {"instance_type": "t3.small", "port": 5432, "user_data": "canary", "pin": 1234},
                         "sensitive_attributes": [[{"type": "get_attr", "value": "pin"}]],
         });
-        let target = toml::from_str("path = '.'").unwrap();
+        let target = toml::from_str("program = 'tofu'\npath = '.'").unwrap();
         assert_eq!(
             safe_attributes(&instance, &target),
             ["instance_type = \"t3.small\"", "port = 5432"]
