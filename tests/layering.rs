@@ -269,3 +269,15 @@ fn every_form_of_layering_violation_is_detected() {
         assert!(!violations(&layers, &module, source).is_empty(), "{source}");
     }
 }
+
+#[test]
+fn the_core_and_the_interfaces_match_on_no_target_kind() {
+    let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+    let mut files = Vec::new();
+    for module in ["plan", "gate", "apply", "review", "workflow", "mcp", "web", "cli"] {
+        sources(&src.join(module), &mut files);
+    }
+    let variant = regex::Regex::new(r"\bTarget(Identity)?::[A-Z]").unwrap();
+    files.retain(|file| variant.is_match(&std::fs::read_to_string(file).unwrap()));
+    assert!(files.is_empty(), "ask the target's traits instead: {files:#?}");
+}

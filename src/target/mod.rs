@@ -123,6 +123,11 @@ pub trait Model: fmt::Debug + Sync {
     /// The noun for one unit of writing, such as `file` or `object`.
     fn item_noun(&self) -> &'static str;
 
+    /// How an applied plan of this target is reversed.
+    fn undo(&self, _target: &TargetIdentity) -> Undo {
+        Undo::REVERT_COMMIT
+    }
+
     /// Describes what an apply waits for after writing an object of this kind, if anything.
     fn readiness(&self, _group: &str, _kind: &str) -> Option<&'static str> {
         None
@@ -269,4 +274,37 @@ pub trait Preview: fmt::Debug {
     fn notes(&self, _effect: &Effect) -> Vec<String> {
         Vec::new()
     }
+}
+
+/// How `plan --undo` reverses an applied plan.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Undo {
+    /// Restore the previous contents of the files.
+    RestoreFiles,
+    /// Plan the inverse of each change.
+    InvertChanges,
+    /// The plan does not record the full previous state. Has a hint on what to do instead.
+    Unsupported(&'static str),
+}
+
+impl Undo {
+    /// For targets that are built from files in Git.
+    pub const REVERT_COMMIT: Self =
+        Self::Unsupported("revert the commit that it came with, then run `countersign plan`");
+}
+
+/// Permissions that let an agent read and plan a target, but not write to it.
+#[derive(Debug)]
+pub struct AgentPermissions {
+    /// The name of their file in [`AgentPermissions::FOLDER`].
+    pub file: String,
+    /// Its contents.
+    pub text: String,
+    /// The command that grants them, as unquoted arguments.
+    pub grant: Vec<String>,
+}
+
+impl AgentPermissions {
+    /// The folder for the files, relative to the project.
+    pub const FOLDER: &str = "agent";
 }

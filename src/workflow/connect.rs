@@ -53,7 +53,7 @@ pub(crate) fn open_target<'a>(
         external_access::ensure_confirmed(config, session)?;
         session.catch_signals().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
     }
-    if let Some(Target::Directory(directory)) = target
+    if let Some(directory) = target.and_then(Target::as_directory)
         && directory.render.is_some()
         && let Some(built) = rendered::targets(config)
             .find(|one| (one.environment, one.name) == (&proposal.environment, &proposal.target))

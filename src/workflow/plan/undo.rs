@@ -5,7 +5,7 @@ use std::path::Path;
 use serde_json::{Map, Value, json};
 
 use super::{PlanningContext, observe_and_plan, observe_error, write};
-use crate::document::effect::{Change, Class, FileChange, TargetIdentity};
+use crate::document::effect::{Change, Class, FileChange};
 use crate::document::exit_code::Code;
 use crate::document::ids::{Digest, Pointer};
 use crate::document::operation::Consent;
@@ -15,6 +15,8 @@ use crate::manifest::kustomization::split;
 use crate::manifest::{object, secret_files};
 use crate::plan::{self, Plan, PlanError};
 use crate::request::{ProposalMetadata, edit_proposal, operations_proposal};
+use crate::target::Undo;
+use crate::targets;
 use crate::workflow::checkout::request_error;
 use crate::workflow::connect::{self, ConnectOptions};
 use crate::workflow::plan_folder::file_error;
@@ -50,12 +52,13 @@ pub(super) fn plan(
         requested_by: args.requested_by.clone(),
         ..ProposalMetadata::from_proposal(&document.proposal)
     };
-    match &document.effect.target {
-        TargetIdentity::Directory { render: None, .. } => {
+    let target = &document.effect.target;
+    match targets::model(target).undo(target) {
+        Undo::RestoreFiles => {
             let (plan, notes) = plan_file_restore(document, names, context, session)?;
             Ok((plan, notes, input))
         }
-        TargetIdentity::Kubernetes { .. } => {
+        Undo::InvertChanges => {
             let mut notes = Vec::new();
             let changes = &document.effect.changes;
             let operations =
@@ -66,21 +69,11 @@ pub(super) fn plan(
             notes.extend(more);
             Ok((plan, notes, input))
         }
-        TargetIdentity::Directory { render: Some(_), .. } => Err(unsupported_error(
-            "revert the commit that it came with, then run `countersign plan`",
-        )),
-        TargetIdentity::Cloudformation { .. } => Err(unsupported_error(
-            "plan the former template again: `countersign plan -f TEMPLATE --stack NAME`",
-        )),
-        TargetIdentity::Opentofu { .. } => Err(unsupported_error(
-            "revert the commit that it came with, then run `countersign plan`",
-        )),
+        Undo::Unsupported(hint) => {
+            let message = "this plan does not record the full previous state";
+            Err(WorkflowError::new(Code::NotApplyable, message).hint(hint))
+        }
     }
-}
-
-fn unsupported_error(hint: &str) -> WorkflowError {
-    WorkflowError::new(Code::NotApplyable, "this plan does not record the full previous state")
-        .hint(hint)
 }
 
 /// Plans restoring the previous file contents. The files must be unchanged since the apply.

@@ -1,6 +1,7 @@
 //! Derives the class, certainty, flags and dependents of each stack change from the change set,
 //! both templates and the resource type tables. All rules run, and the most severe result wins.
 
+pub(crate) mod agent_permissions;
 mod unpinned_code;
 mod exposure;
 mod property_changes;
@@ -36,7 +37,7 @@ use crate::objects::class::field_diff::ChangedField;
 use crate::objects::class::rule_context::Findings;
 use crate::objects::observed::ObservedChange;
 use crate::objects::validate::{DeriveError, ValidatedChange};
-use crate::target::{self, DescriptionPart, ModelInput};
+use crate::target::{self, DescriptionPart, ModelInput, Undo};
 
 /// The target model for CloudFormation stacks.
 #[derive(Debug)]
@@ -97,6 +98,12 @@ impl target::Model for Model {
             parts.extend([DescriptionPart::text(", partition "), DescriptionPart::name(partition)]);
         }
         parts
+    }
+
+    fn undo(&self, _target: &TargetIdentity) -> Undo {
+        Undo::Unsupported(
+            "plan the former template again: `countersign plan -f TEMPLATE --stack NAME`",
+        )
     }
 
     fn item_noun(&self) -> &'static str {

@@ -13,7 +13,7 @@ use crate::manifest::object;
 use crate::objects::assessment::ChangeView;
 use crate::objects::observed::ObservedChange;
 use crate::objects::validate::{DeriveError, ValidatedChange, validate_pairs};
-use crate::target::{self, DescriptionPart, FileTexts, ModelInput, WrittenFile};
+use crate::target::{self, DescriptionPart, FileTexts, ModelInput, Undo, WrittenFile};
 
 pub use edited_objects::{EditedObject, edited_objects};
 pub use files::FilesError;
@@ -95,6 +95,13 @@ impl target::Model for Model {
             DescriptionPart::text(format!("; manifests without a namespace are in {namespace}"))
         }));
         parts
+    }
+
+    fn undo(&self, target: &TargetIdentity) -> Undo {
+        match matches!(target, TargetIdentity::Directory { render: None, .. }) {
+            true => Undo::RestoreFiles,
+            false => Undo::REVERT_COMMIT,
+        }
     }
 
     fn item_noun(&self) -> &'static str {

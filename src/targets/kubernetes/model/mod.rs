@@ -1,5 +1,6 @@
 //! The model of a cluster. The server reports each result, which is checked against its operation.
 
+pub(crate) mod agent_permissions;
 mod omitted_fields;
 mod readiness;
 mod validate;
@@ -10,7 +11,7 @@ use crate::document::effect::{Effect, TargetIdentity};
 use crate::document::ids::Label;
 use crate::objects::observed::ObservedChange;
 use crate::objects::validate::{DeriveError, ValidatedChange, validate_pairs};
-use crate::target::{self, DescriptionPart, ModelInput};
+use crate::target::{self, DescriptionPart, ModelInput, Undo};
 
 pub use omitted_fields::find_omitted_field;
 
@@ -67,6 +68,10 @@ impl target::Model for Model {
     fn describe(&self, target: &TargetIdentity) -> Vec<DescriptionPart> {
         let TargetIdentity::Kubernetes { cluster_uid, .. } = target else { return Vec::new() };
         vec![DescriptionPart::text("kubernetes, cluster "), DescriptionPart::name(cluster_uid)]
+    }
+
+    fn undo(&self, _target: &TargetIdentity) -> Undo {
+        Undo::InvertChanges
     }
 
     fn item_noun(&self) -> &'static str {
