@@ -203,13 +203,25 @@ pub(super) fn build_request(bundle: &Bundle, task: Task) -> Request {
     Request { task, sets: sets.into_iter().filter(held).collect(), plan_bytes: 0 }
 }
 
+/// Whether a user's file may refer to a built-in test package. If not, a verdict need not lint
+/// these packages, which are half of the built-in code.
+fn names_builtin_tests(bundle: &Bundle) -> bool {
+    let (builtin, own): (Vec<_>, Vec<_>) =
+        bundle.files().iter().partition(|file| file.bundle == builtin::NAME);
+    let tests = builtin.iter().filter(|file| file.role == FileRole::Tests);
+    let mut packages = tests.map(|file| file.path.trim_end_matches(".rego"));
+    packages.any(|package| own.iter().any(|file| file.text.contains(package)))
+}
+
 fn modules(bundle: &Bundle, input: PolicyInput, task: Task) -> Vec<ModuleFile> {
     let files = bundle.files().iter().filter(|file| file.input == input);
+    let skips_builtin_tests = task == Task::Judge && !names_builtin_tests(bundle);
     let modules = files.filter_map(|file| {
         let tests = match file.role {
             FileRole::Rules => false,
             // Conftest tests may call functions that only `conftest verify` provides.
             FileRole::Tests if input != PolicyInput::Plan && task == Task::Judge => return None,
+            FileRole::Tests if skips_builtin_tests && file.bundle == builtin::NAME => return None,
             FileRole::Tests => true,
             FileRole::Data => return None,
         };
