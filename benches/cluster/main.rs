@@ -13,7 +13,7 @@
 mod evidence;
 mod floor;
 mod objects;
-#[path = "../whole_way/process.rs"]
+#[path = "../folders/process.rs"]
 #[allow(dead_code, reason = "another bench's, of which this uses a part")]
 mod process;
 mod requests;

@@ -6,7 +6,7 @@
 //! `-- --rounds N` defaults to 3.
 #![expect(clippy::expect_used, reason = "a measurement stops at the first surprise")]
 
-#[path = "../whole_way/process.rs"]
+#[path = "../folders/process.rs"]
 #[allow(dead_code, reason = "another bench's, of which this uses a part")]
 mod process;
 

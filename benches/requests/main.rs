@@ -3,7 +3,7 @@
 //! is asserted about time.
 #![expect(clippy::expect_used, reason = "a measurement stops at the first surprise")]
 
-#[path = "../whole_way/process.rs"]
+#[path = "../folders/process.rs"]
 #[expect(dead_code, reason = "another measurement uses the rest")]
 mod process;
 mod overlay;

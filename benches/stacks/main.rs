@@ -9,7 +9,7 @@
 #![expect(clippy::expect_used, reason = "a measurement stops at the first surprise")]
 
 mod aws_cli;
-#[path = "../whole_way/process.rs"]
+#[path = "../folders/process.rs"]
 #[allow(dead_code, reason = "another bench's, of which this uses a part")]
 mod process;
 mod setup;

@@ -36,7 +36,8 @@ fn model() -> Model {
             "--port",
             &address.port().to_string(),
         ])
-        .args(["-c", "8192", "-t", "2", "--no-webui", "--temp", "0"])
+        // Several threads spin while they wait for each other, which takes minutes on busy cores.
+        .args(["-c", "8192", "-t", "1", "--flash-attn", "off", "--no-webui", "--temp", "0"])
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::null())

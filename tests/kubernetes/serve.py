@@ -138,7 +138,11 @@ class Cluster:
         self.running[name] = subprocess.Popen(
             [self.binaries[name], *arguments],
             cwd=self.folder,
-            env={"PATH": os.environ.get("PATH", ""), "HOME": self.folder, "TMPDIR": self.folder},
+            env={
+                "PATH": os.environ.get("PATH", ""), "HOME": self.folder, "TMPDIR": self.folder,
+                # Less time for garbage collection.
+                "GOGC": "400",
+            },
             stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
         )
         log.close()

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use crate::cli::shop::{Run, Shop};
 use crate::support::canary::Canary;
+use crate::support::git::write_script;
 use crate::support::localstack;
 
 /// How every secret value of these tests begins.
@@ -107,6 +108,10 @@ impl World {
     pub(super) fn of_aws(program: &'static str) -> Self {
         let world = Self::bare(program);
         world.shop.write("alice/.terraformrc", settings(&INSTALLED.aws));
+        // The provider starts many times, and spends much of each start on garbage collection.
+        let tofu = world.shop.path("bin/tofu");
+        std::fs::remove_file(&tofu).unwrap();
+        write_script(&tofu, &format!("GOGC=800 exec '{}' \"$@\"", INSTALLED.tofu.display()));
         for (name, value) in [
             ("AWS_ENDPOINT_URL", localstack::address()),
             ("AWS_ACCESS_KEY_ID", localstack::ACCOUNT),

@@ -37,7 +37,7 @@ fn a_login_that_nobody_knows_may_be_that_of_an_approver() {
     let shop = Shop::approved();
     let event = opened_by(&shop, "alice-smith");
     let said = ci(&shop, &shop.path(), &event, &["request"]);
-    said.assert_message(Code::ApprovalRequired, "approved it, and may be alice-smith, who asks");
+    said.assert_message(Code::ApprovalRequired, "approved it, and may be alice-smith, the author");
 }
 
 #[test]

@@ -17,6 +17,8 @@ fn only_alarms_of_the_stacks_are_evidence() {
         json!({
             "AlarmName": "orders-wait", "MetricName": "ApproximateAgeOfOldestMessage", "Namespace": "AWS/SQS",
             "Statistic": "Maximum", "Period": 60, "EvaluationPeriods": 1, "Threshold": 600.0,
+            // Otherwise the first evaluation can reset the state that is set below.
+            "TreatMissingData": "ignore",
             "ComparisonOperator": "GreaterThanThreshold",
             "Dimensions": [{"Name": "QueueName", "Value": "orders"}],
         }),

@@ -12,7 +12,7 @@ use crate::document::ids::Label;
 use crate::files::{self, Folder, Mode};
 use crate::review;
 use crate::target::AgentPermissions;
-use crate::targets::agent_permissions;
+use crate::targets;
 use crate::workflow::WorkflowError;
 use crate::workflow::plan_folder::file_error;
 
@@ -32,7 +32,7 @@ pub(super) fn write(
         one.targets.iter().map(move |(name, target)| (format!("{environment}-{name}"), target))
     });
     let rights: Vec<AgentPermissions> =
-        targets.filter_map(|(name, target)| agent_permissions(&name, target, user)).collect();
+        targets.filter_map(|(name, target)| targets::agent_permissions(&name, target, user)).collect();
     for one in &rights {
         create_file(&root, one)?;
     }
