@@ -156,6 +156,7 @@ def large(page, folder):
         page.evaluate(shown)
         loads.append(round(time.monotonic() - began, 3))
     page.screenshot(path=folder / "large.png")
+    elements = page.locator("*").count()
     group = page.locator("details.group").last
     group.locator("summary").first.click()
     group.locator("details.change").nth(199).wait_for(state="attached")
@@ -180,7 +181,7 @@ def large(page, folder):
     row.locator("summary").first.click()
     row.locator(".diff").first.wait_for()
     print(json.dumps({"first": loads[0], "loaded": min(loads), "frame": round(frames[len(frames) // 2], 1),
-                      "slow": round(frames[int(len(frames) * 0.95)], 1), "found": round(found, 3)}))
+                      "slow": round(frames[int(len(frames) * 0.95)], 1), "found": round(found, 3), "elements": elements}))
 
 
 def main():

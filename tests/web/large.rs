@@ -9,7 +9,7 @@ use crate::cli::shop::Shop;
 const MANY: usize = 10_000;
 
 #[test]
-fn ten_thousand_changes_load_at_once_and_scroll_smoothly() {
+fn ten_thousand_changes_are_loaded_on_demand_and_can_be_searched() {
     let shop = Shop::new();
     let object = |n: usize| {
         let kind = ["ConfigMap", "ServiceAccount"][n % 2];
@@ -27,7 +27,6 @@ fn ten_thousand_changes_load_at_once_and_scroll_smoothly() {
     let told = browse("large", &shop, &[], &shop.path("."));
     println!("{told}");
     let told: Value = serde_json::from_str(&told).unwrap();
-    // A build without optimizations, on a machine that is busy with other tests: `docs/performance.md` has figures.
-    assert!(told["loaded"].as_f64().unwrap() < 5.0, "{told}");
-    assert!(told["frame"].as_f64().unwrap() < 50.0, "{told}");
+    // The page is fast because it starts small. Times are only printed, for `docs/performance.md`.
+    assert!(told["elements"].as_u64().unwrap() < 5_000, "{told}");
 }

@@ -71,7 +71,7 @@ fn a_branch_of_something_else_is_neither_read_nor_written() {
     {
         let error = refused.unwrap_err();
         let StoreError::Unusable { source, .. } = &error else { panic!("{error:?}") };
-        assert!(source.to_string().contains("name"), "{source}");
+        assert!(source.to_string().contains("branch"), "{source}");
     }
     assert_eq!(server.tip("main"), before);
 }
