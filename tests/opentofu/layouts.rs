@@ -92,3 +92,25 @@ fn environments_that_share_modules_are_a_target_each() {
         assert_eq!(world.shop.names("shop/plans"), ["dev", "dev-2", "prod", "prod-2"]);
     }
 }
+
+#[test]
+fn ignored_variable_files_count_and_outputs_can_be_partly_unknown() {
+    let module = r#"
+variable "text" { default = "default" }
+resource "terraform_data" "one" { input = var.text }
+output "both" { value = [var.text, terraform_data.one.id] }
+"#;
+    let world = World::new("tofu", module);
+    let root = world.shop.path("shop");
+    world.write(".gitignore", ".terraform/\n*.tfvars\n");
+    world.write("terraform.tfvars", "text = \"local\"\n");
+    git(&root, &["init", "-q", "-b", "main"]);
+    git(&root, &["add", "--all"]);
+    git(&root, &["-c", "user.name=a", "-c", "user.email=a@example.org", "commit", "-qm", "all"]);
+    let plan = world.approved();
+    let output = world.change(&plan, "output.both");
+    assert_eq!(output["after"]["value"][0], "local");
+    assert_eq!(output["unknown"], serde_json::json!(["/value/1"]));
+    world.write("terraform.tfvars", "text = \"other\"\n");
+    world.apply(&plan, &[]).exits(13);
+}

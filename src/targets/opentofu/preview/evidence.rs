@@ -58,7 +58,7 @@ pub(super) fn gather(
     };
     let details = variable_names(&sources).into_iter().map(describe).collect();
     gathered.facts.push(Fact {
-        weight: 4,
+        weight: 5,
         details,
         ..Fact::new(Topic::Slow, Source::Objects, "module", line)
     });

@@ -191,7 +191,7 @@ impl PlanJsonReader<'_> {
         let reference = resource(OUTPUT, &format!("output.{name}"));
         let id = reference.id();
         let marks = merge_marks(part("before_sensitive"), part("after_sensitive"));
-        let is_unknown = *part("after_unknown") == Value::Bool(true);
+
         let side = |value: &Value, is_there: bool| -> Result<Value, ObserveError> {
             if !is_there {
                 return Ok(Value::Null);
@@ -206,8 +206,13 @@ impl PlanJsonReader<'_> {
         };
         let before = side(part("before"), actions != ["create"])?;
         let after = side(part("after"), actions != ["delete"])?;
-        let at = || Pointer::default().join("value");
-        let unknown = is_unknown.then(at).into_iter().collect();
+        let mut unknown = BTreeSet::new();
+        collect_marked_paths(
+            part("after_unknown"),
+            &Pointer::default().join("value"),
+            &mut unknown,
+        );
+        let unknown = unknown.into_iter().collect();
         let seen = ObservedChange { unknown, ..self.change(reference, (before, after)) };
         found.add(seen, planned_change(&actions));
         Ok(())

@@ -76,7 +76,10 @@ pub(super) fn find(
     if !search.found.files.keys().any(|path| is_configuration(path)) {
         return Err(ObserveError::NoModule(target.path.to_string()));
     }
-    for name in search.list_files(&root) {
+    // The usual .gitignore excludes variable files, but the program still reads them.
+    for name in
+        search.list_files(&root).into_iter().chain(search.list_on_disk(&root, RawEntryKind::File))
+    {
         let of_variables = name == "terraform.tfvars"
             || name == "terraform.tfvars.json"
             || name.ends_with(".auto.tfvars")
