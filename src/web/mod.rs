@@ -74,6 +74,10 @@ pub fn serve(
     tell: &mut dyn FnMut(&LoginLink),
 ) -> Result<(), WorkflowError> {
     let context = Arc::new(context.with_empty_cache().in_folder(context.project()?));
+    if settings.applies {
+        // Fail now instead of when someone presses the button.
+        context.trusted_folder(true)?;
+    }
     let failed = |error: std::io::Error| WorkflowError::from_error(Code::Error, &error);
     context.catch_signals().map_err(failed)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();

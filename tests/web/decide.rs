@@ -25,7 +25,8 @@ fn an_approval_asks_what_the_terminal_asks() {
     let shop = Shop::new();
     losing(&shop);
     let web = Web::of(&shop, &[]);
-    web.get("/").has(200, &["drop-orders", "data-loss", "waiting for you", "identifies you as alice"]);
+    web.get("/")
+        .has(200, &["drop-orders", "data-loss", "waiting for you", "identifies you as alice"]);
     web.get("/plans/drop-orders").has(200, &["NOT APPROVED", "Approve…", "tidy up"]);
     let digest = shop.digest("drop-orders");
     let page = web.get(&format!("/plans/drop-orders/approve?digest={digest}"));
@@ -168,4 +169,9 @@ fn apply_needs_the_flag_and_outlives_the_page() {
     web.get("/history").has(200, &["APPLIED", "scale-web", "read it", "prod/manifests"]);
     web.get("/history?since=2999-01-01").has(200, &["No receipts found"]);
     web.get("/plans/scale-web").has(200, &["applied"]);
+}
+
+#[test]
+fn a_server_that_could_never_apply_does_not_start() {
+    Shop::new().run(&["web", "--apply", "--no-browser"]).exits(64).says(&["`--trusted DIR`"]);
 }
