@@ -257,7 +257,10 @@ static SECRET_PATTERNS: LazyLock<[Regex; 6]> = LazyLock::new(|| {
     [
         // Credentials in URLs: everything before the last `@`, if it contains a colon.
         pattern(r#"[A-Za-z][A-Za-z0-9+.-]*://([^\s/"'<>]+|[^\s"'<>]+:[^\s"'<>]+)@"#),
-        pattern(r"(?i)\b(?:bearer|basic)\s+([A-Za-z0-9._~+/=-]{8,})"),
+        // Base64, unlike "basic monitoring", has more than lower-case letters after its start.
+        pattern(
+            r"\b(?i:bearer)\s+([A-Za-z0-9._~+/=-]{8,})|\b(?i:basic)\s+([A-Za-z0-9+/]+[A-Z0-9+/][A-Za-z0-9+/=]{4,})",
+        ),
         pattern(
             r"-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----((?:(?:\s|\\[nr])*[A-Za-z0-9+/=]{16,})+(?:(?:\s|\\[nr])*[A-Za-z0-9+/=]+)?)",
         ),
@@ -277,14 +280,16 @@ static SECRET_PATTERNS: LazyLock<[Regex; 6]> = LazyLock::new(|| {
 /// Patterns for values that follow a secret-like name. The capture group is the value.
 static NAMED_VALUE_PATTERNS: LazyLock<[Regex; 4]> = LazyLock::new(|| {
     // At the end of a name: `DB_PASSWORD`, `apiKey`, `pass`; not `passed` or `max_tokens`.
+    // The clearest words count anywhere: `SECRET_KEY_BASE`.
     let name = concat!(
         r"(?:[\w.-]*(?:password|passwd|passphrase|secret|credentials?|session[_-]?id|signature|",
         r"(?:api|access|private|signing|encryption|master|license|account|shared|secret)[_-]?key)",
+        r"|[\w.-]*(?:password|passwd|(?:api|secret)[_-]?key)_\w+",
         r"|(?:[\w.-]*[_.-])?(?:pass|pwd|auth|token|sid)|[a-z]+Token)",
     );
     let quote = r#"\\?["']?"#;
     // A string in nested JSON, a quoted string, or a bare word that may include placeholders.
-    let value = r#"(?:\\"((?:[^"\\]|\\\\.)+)|"((?:[^"\\]|\\.)+)|'([^']+)|((?:<hidden \d+>|[^\s"',;&)}\]\\])+))"#;
+    let value = r#"(?:\\"((?:[^"\\]|\\\\.)+)|"((?:[^"\\]|\\.)+)|'([^']+)|((?:<hidden \d+>|[^\s"',;)}\]\\])+))"#;
     [
         pattern(&format!(r"(?i)\b{name}{quote}\s*(?:=>|:=|[:=])\s*{value}")),
         // Command-line options, including in argument arrays.
@@ -299,7 +304,7 @@ static NAMED_VALUE_PATTERNS: LazyLock<[Regex; 4]> = LazyLock::new(|| {
 
 /// A terminal control sequence, raw or escaped as in JSON.
 static ANSI_ESCAPE: LazyLock<Regex> =
-    LazyLock::new(|| pattern(r"(?:\x1b|\\u001[bB]|\\x1[bB])\[[0-9;:?]*[A-Za-z]"));
+    LazyLock::new(|| pattern(r"(?:\x1b|\\u001[bB]|\\x1[bB])[\[(][0-9;:?]*[A-Za-z]"));
 
 fn pattern(text: &str) -> Regex {
     // Tests compile every pattern. An invalid one would fail closed and hide all text.
@@ -358,6 +363,13 @@ mod tests {
             ),
             ("\x1b[36mpassword\x1b[0m=hunter2", "password=<hidden 1>"),
             (r"\u001b[36mtoken\u001b[0m: hunter2", "token: <hidden 1>"),
+            ("\x1b[1mtoken\x1b(B\x1b[m=hunter2", "token=<hidden 1>"),
+            (
+                "SECRET_KEY_BASE=abc DB_PASSWORD_PROD=def",
+                "SECRET_KEY_BASE=<hidden 1> DB_PASSWORD_PROD=<hidden 2>",
+            ),
+            ("password=ab&hunter2", "password=<hidden 1>"),
+            ("sent Basic dXNlcjpwYXNz", "sent Basic <hidden 1>"),
             ("password is hunter2", "password is <hidden 1>"),
             ("token=a1b2c3 again token=a1b2c3", "token=<hidden 1> again token=<hidden 1>"),
         ] {
@@ -375,6 +387,7 @@ mod tests {
             "GET /login 200 in 12 ms",
             "pod web-7c9f8d6b5-x2x4z was killed: OOMKilled",
             "password is not set",
+            "Add basic monitoring",
             "2026-12-18T15:00:00Z level=info msg=\"listening on :8080\"",
             "image registry.example/team/web@sha256:0f3a",
             "java.lang.IllegalStateException: the pool is closed",

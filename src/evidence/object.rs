@@ -81,11 +81,12 @@ pub fn bad_conditions(object: &Value, good: &[&str], bad: &[&str]) -> Vec<String
 
 /// Describes each container. Environment variables are listed without their values.
 pub fn describe_containers(object: &Value) -> Vec<String> {
-    let paths =
-        ["/spec/template/spec/containers", "/spec/jobTemplate/spec/template/spec/containers"];
-    let containers = paths.into_iter().flat_map(|path| list(object, path));
-    containers
-        .map(|one| {
+    let pods = ["/spec/template/spec", "/spec/jobTemplate/spec/template/spec"];
+    let pod = pods.into_iter().find_map(|path| object.pointer(path)).unwrap_or(&Value::Null);
+    let labelled = |path, label| list(pod, path).iter().map(move |one| (label, one));
+    labelled("/containers", "container")
+        .chain(labelled("/initContainers", "init container"))
+        .map(|(label, one)| {
             let variables: Vec<String> = list(one, "/env").iter().map(describe_variable).collect();
             let ports: Vec<String> = list(one, "/ports")
                 .iter()
@@ -96,7 +97,7 @@ pub fn describe_containers(object: &Value) -> Vec<String> {
                 probes.into_iter().filter(|probe| one.get(probe).is_some()).collect();
             let or_none = |all: String| if all.is_empty() { "none".to_owned() } else { all };
             format!(
-                "container {}: image {}; requests {}; limits {}; ports {}; probes {}; variables {}",
+                "{label} {}: image {}; requests {}; limits {}; ports {}; probes {}; variables {}",
                 text(one, "/name"),
                 text(one, "/image"),
                 format_pairs(one, "/resources/requests"),
@@ -148,6 +149,8 @@ const SAFE_FIELDS: [&str; 20] = [
 const MAX_FIELDS: usize = 40;
 /// Maximum nesting depth to search.
 const MAX_DEPTH: usize = 12;
+/// Parts of the names of fields whose contents are secret, or long and uninformative.
+const SKIPPED_FIELDS: [&str; 4] = ["secret", "credential", "stringdata", "schema"];
 
 /// Lists the non-secret settings of an object of any kind: `spec.values.image.tag = 1.2`.
 pub fn safe_fields(object: &Value) -> Vec<String> {
@@ -170,9 +173,14 @@ fn walk(value: &Value, path: &str, depth: usize, found: &mut Vec<String>) {
         if found.len() >= MAX_FIELDS || depth > MAX_DEPTH {
             return;
         }
+        let lower = name.to_ascii_lowercase();
+        if SKIPPED_FIELDS.iter().any(|part| lower.contains(part)) {
+            continue;
+        }
         let path = format!("{path}.{name}");
         let text = match one {
-            Value::String(text) => Some(text.clone()),
+            // A query or a connection string can have a password.
+            Value::String(text) => text.split(['?', ';', '=']).next().map(str::to_owned),
             Value::Number(_) | Value::Bool(_) => Some(one.to_string()),
             Value::Null | Value::Array(_) | Value::Object(_) => None,
         };
@@ -183,5 +191,21 @@ fn walk(value: &Value, path: &str, depth: usize, found: &mut Vec<String>) {
             Some(_) => {}
             None => walk(one, &path, depth + 1, found),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn safe_fields_omit_secrets_queries_and_schemas() {
+        let object = json!({"spec": {
+            "db": {"host": "db;Password=canary"},
+            "repository": "https://x/y?token=canary",
+            "secret": {"host": "canary"},
+            "versions": [{"schema": {"type": "object"}}],
+        }});
+        assert_eq!(safe_fields(&object), ["spec.db.host = db", "spec.repository = https://x/y"]);
     }
 }

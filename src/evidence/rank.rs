@@ -1,6 +1,8 @@
 //! Ranks facts by relevance to a question. Deterministic: the same facts give the same evidence.
 
-use super::{Fact, Question, Topic};
+use std::cmp::Reverse;
+
+use super::{Fact, Question, Source, Topic};
 
 /// Word stems that suggest each topic.
 const TOPIC_KEYWORDS: [(Topic, &[&str]); 6] = [
@@ -70,6 +72,8 @@ pub(super) fn sort(facts: &mut Vec<Fact>, question: &Question) {
             !of_topic && fact.weight < 5,
             9 - fact.weight.min(9),
             fact.topic,
+            // The lines of commits and receipts begin with their time: newest first.
+            Reverse((fact.source == Source::Changes).then(|| fact.line.clone())),
             fact.id.clone(),
         )
     });

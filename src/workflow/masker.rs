@@ -11,7 +11,8 @@ use crate::custody::masked::Masker;
 use crate::files;
 use crate::gate::Trusted;
 
-/// Upper-case substrings that mark an environment variable as secret.
+/// Upper-case substrings that mark an environment variable as secret. A final `_` also matches
+/// the end of the name.
 const SECRET_NAME_PARTS: [&str; 9] = [
     "TOKEN",
     "SECRET",
@@ -21,7 +22,7 @@ const SECRET_NAME_PARTS: [&str; 9] = [
     "API_KEY",
     "ACCESS_KEY",
     "MASKING_KEY",
-    "_PAT",
+    "_PAT_",
 ];
 /// The size limit for a file of secrets.
 const MAX_FILE_BYTES: u64 = 1 << 20;
@@ -74,8 +75,9 @@ pub(crate) fn redact_quoted(text: &str, known: &str) -> String {
 
 /// Secrets from environment variables and AWS profiles. Needs no project.
 pub(crate) fn environment_secrets(context: &Context) -> Vec<Zeroizing<Vec<u8>>> {
-    let telling =
-        |name: &str| SECRET_NAME_PARTS.iter().any(|part| name.to_ascii_uppercase().contains(part));
+    let telling = |name: &str| {
+        SECRET_NAME_PARTS.iter().any(|part| (name.to_ascii_uppercase() + "_").contains(part))
+    };
     let named = context
         .environment
         .iter()

@@ -381,6 +381,9 @@ fn plan_from_input(
         Some(again) => (again, None),
         None => input::read_proposal(args, name, &planner.principal, trusted, session)?,
     };
+    if args.model_digests.is_some() {
+        input::refuse_copies(&proposal)?;
+    }
     if let Ok(target) = trusted.config.target(&proposal.environment, &proposal.target) {
         for operation in &mut proposal.operations {
             let added = target.add_configured_values(&mut operation.action);

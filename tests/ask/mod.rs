@@ -127,8 +127,10 @@ fn a_model_is_told_what_is_wrong_with_its_proposal_twice_at_most() {
 /// An operation can have an error quote any value of the target, which nobody agreed to send.
 #[test]
 fn errors_tell_a_model_nothing_of_the_target() {
-    let copy = "```yaml\napiVersion: countersign/v1\nkind: Proposal\nname: a\noperations:\n- id: web\n  patch:\n    resource: {apiVersion: apps/v1, kind: Deployment, namespace: shop, name: web}\n    json:\n    - {op: copy, from: /spec/template/spec/containers/0/env/0/value, path: /spec/replicas}\n```";
-    let server = Server::answering([copy, "I give up."]);
+    let copy = "```yaml\napiVersion: countersign/v1\nkind: Proposal\nname: a\noperations:\n- id: web\n  patch:\n    resource: {apiVersion: apps/v1, kind: Deployment, namespace: shop, name: web}\n    operations:\n    - {op: copy, from: /spec/template/spec/containers/0/env/0/value, path: /metadata/name}\n```";
+    let test =
+        copy.replace("copy, from", "test, path").replace("path: /metadata/name", "value: guess");
+    let server = Server::answering([copy, &test, "I give up."]);
     let shop = shop(&server);
     let web = shop.text("shop/manifests/shop/web.yaml");
     let secret = web.replace(
@@ -142,9 +144,9 @@ fn errors_tell_a_model_nothing_of_the_target() {
         "{run:#?}"
     );
     let requests = server.requests();
-    assert_eq!(requests.len(), 2);
-    assert!(!requests[1].to_string().contains("canary"), "{}", requests[1]);
-    assert!(requests[1].to_string().contains("/spec/replicas"), "{}", requests[1]);
+    assert_eq!(requests.len(), 3);
+    assert!(!requests[2].to_string().contains("canary"), "{}", requests[2]);
+    assert!(requests[1].to_string().contains("may not use `copy`"), "{}", requests[1]);
 }
 
 #[test]

@@ -31,8 +31,9 @@ pub(super) fn write(
     let targets = config.environments.iter().flat_map(|(environment, one)| {
         one.targets.iter().map(move |(name, target)| (format!("{environment}-{name}"), target))
     });
-    let rights: Vec<AgentPermissions> =
-        targets.filter_map(|(name, target)| targets::agent_permissions(&name, target, user)).collect();
+    let rights: Vec<AgentPermissions> = targets
+        .filter_map(|(name, target)| targets::agent_permissions(&name, target, user))
+        .collect();
     for one in &rights {
         create_file(&root, one)?;
     }

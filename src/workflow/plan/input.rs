@@ -5,6 +5,7 @@ use super::{PlanRequest, target, template};
 use crate::document::exit_code::Code;
 use crate::document::ids::{Digest, Label};
 use crate::document::operation::Wait;
+use crate::document::operation::{Action, Patch};
 use crate::document::proposal::Proposal;
 use crate::error_chain;
 use crate::files::FileError;
@@ -114,4 +115,21 @@ fn input_error(error: &intake::IntakeError) -> WorkflowError {
         fault = fault.because(problem.to_string_with_hint()).problem(problem);
     }
     fault
+}
+
+/// Refuses `copy` and `move` in a model's JSON patches. They could put a value that the evidence
+/// omits into a field that an error names, and errors are sent back to the model.
+pub(super) fn refuse_copies(proposal: &Proposal) -> Result<(), WorkflowError> {
+    for operation in &proposal.operations {
+        if let Action::Patch(body) = &operation.action
+            && let Patch::Operations(steps) = &body.patch
+            && steps.as_array().into_iter().flatten().any(|step| step.get("from").is_some())
+        {
+            let message =
+                format!("operation {}: a model may not use `copy` or `move`", operation.id);
+            return Err(WorkflowError::new(Code::Error, message)
+                .hint("use `add` or `replace` with a value"));
+        }
+    }
+    Ok(())
 }
