@@ -201,7 +201,7 @@ services(change, side) := [{"unit": "load_balancer", "size": "", "range": [1, 1]
 ]
 
 # Why a change costs something that its plan does not say.
-uncounted(change) := reasons_of_kind(change) | {"without requests" |
+uncounted(change) := reasons_of_kind(change) | resized_custom(change) | {"without requests" |
 	some side in ["before", "after"]
 	some container in array_of(pod(change, side), "containers")
 	some resource in ["cpu", "memory"]
@@ -211,6 +211,21 @@ uncounted(change) := reasons_of_kind(change) | {"without requests" |
 reasons_of_kind(change) := {because |
 	because := by_kind[concat("/", array.slice(split(change.id, "/"), 0, 2))]
 	not counts_with_its_workload(change)
+}
+
+# Only its operator knows what a custom resource runs, so a new size is named and not computed.
+resized_custom(change) := {"its operator decides what runs" |
+	group := split(change.id, "/")[0]
+	contains(group, ".")
+	not endswith(group, ".k8s.io")
+	sizes(change.before) != sizes(change.after)
+}
+
+sizes(resource) := {[path, value] |
+	some path, value
+	walk(resource.spec, [path, value])
+	some name in path
+	name in {"count", "cpu", "instances", "memory", "replicaCount", "replicas", "shards", "size", "storage"}
 }
 
 by_kind := {

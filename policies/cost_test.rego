@@ -279,3 +279,10 @@ strange := [
 	{"Properties": {"DBInstanceClass": {"Ref": "A"}, "AllocatedStorage": {"Ref": "B"}}},
 	{"instance_type": null},
 ]
+
+test_a_resized_custom_resource_is_named if {
+	change := {"id": "monitoring.coreos.com/Prometheus/shop/main", "before": {"spec": {"replicas": 2}}}
+	count(clusters.uncounted(object.union(change, {"after": {"spec": {"replicas": 50}}}))) == 1
+	count(clusters.uncounted(object.union(change, {"after": null}))) == 1
+	count(clusters.uncounted(object.union(change, {"after": {"spec": {"replicas": 2, "paused": true}}}))) == 0
+}

@@ -192,7 +192,9 @@ fn a_killed_apply_can_be_given_up_and_grants_nothing_afterwards() {
         let said = project.apply_with(&["--abandon", "--reason", "the runner died"]);
         match said.code {
             // Nothing was begun, or all of it was done.
-            Code::Error => assert!(said.err.contains("no unfinished apply"), "{step}: {}", said.err),
+            Code::Error => {
+                assert!(said.err.contains("no unfinished apply"), "{step}: {}", said.err)
+            }
             Code::Ok => {
                 left.retain(|name, _| !own(name));
                 given_up.fetch_add(1, Ordering::SeqCst);
