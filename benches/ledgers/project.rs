@@ -93,7 +93,7 @@ impl Project {
             Counter::Program(_) | Counter::Server(_) => "kind = \"git\"\n".to_owned(),
             Counter::Proxy(proxy) if self.kind == Kind::Kubernetes => {
                 let (namespace, user) = cluster::ledger::ledger_namespace_and_user();
-                user.kubeconfig_by(&self.path("home"), proxy);
+                user.kubeconfig_via(&self.path("home"), proxy);
                 let ClusterIdentity { uid, ca_spki } = cluster::ledger::identity();
                 format!(
                     "kind = \"kubernetes\"\ncontext = \"prod\"\ncluster = \"{uid}\"\n\

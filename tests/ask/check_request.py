@@ -16,7 +16,9 @@ if wire == "chat":
 else:
     from anthropic.types.message_create_params import MessageCreateParamsNonStreaming as Params
 
-TypeAdapter(Params).validate_python(body)
+adapter = TypeAdapter(Params)
+# Messages are validated only when they are iterated.
+list(adapter.validate_python(body)["messages"])
 # The types let misspelt members pass.
 known = Params.__required_keys__ | Params.__optional_keys__
 unknown = set(body) - known
