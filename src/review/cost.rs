@@ -17,7 +17,7 @@ pub(super) fn lines(cost: &Cost) -> Vec<Line> {
     let has_price = cost.units.iter().any(|unit| unit.priced);
     let mut lines = Vec::new();
     if has_price || changed.is_empty() {
-        lines.push(total(cost, !changed.is_empty()));
+        lines.push(total(cost, !changed.is_empty() || !cost.uncounted.is_empty()));
     }
     let lead = if has_price { "Without a price: " } else { "Cost, without prices: " };
     lines.extend(list(lead, &changed, |(unit, by)| quantity(unit, *by)));
