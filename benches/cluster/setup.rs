@@ -24,7 +24,6 @@ const SETTINGS: &str = r#"{"settings": {"max_changes": 1000000, "max_deletes": 1
 /// How `kubectl` is to apply: as the release build does.
 const KUBECTL: [&str; 3] = ["--server-side", "--field-manager=countersign", "-f"];
 
-/// See the module.
 pub(crate) struct Scene {
     root: tempfile::TempDir,
     theirs: Namespace,

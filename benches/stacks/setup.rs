@@ -20,7 +20,6 @@ const SETTINGS: &str = r#"{"settings": {"max_changes": 1000000}}"#;
 const THEIRS: &str = "shop-theirs";
 const OURS: &str = "shop-ours";
 
-/// See the module.
 pub(crate) struct Scene {
     root: tempfile::TempDir,
     account: Account,

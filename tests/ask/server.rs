@@ -43,7 +43,6 @@ pub(super) struct Heard {
     pub(super) body: Value,
 }
 
-/// See the module.
 pub(crate) struct Server {
     listener: Listener,
     heard: Arc<Mutex<Vec<Heard>>>,

@@ -22,7 +22,6 @@ pub(crate) const OURS: &str = "countersign";
 /// Somebody else's.
 pub(crate) const THEIRS: &str = "somebody";
 
-/// See the module.
 pub(crate) struct KubeProject<'c> {
     pub(crate) cluster: &'c Cluster,
     pub(crate) namespace: Namespace,

@@ -67,7 +67,6 @@ pub(super) fn usual() -> Vec<&'static str> {
     programs().into_iter().take(if all { 2 } else { 1 }).collect()
 }
 
-/// See the module.
 pub(super) struct World {
     pub(super) shop: Shop,
     pub(super) program: &'static str,

@@ -13,7 +13,6 @@ use crate::support::localstack;
 use crate::support::proxy::Proxy;
 use crate::support::stacks::{Account, REGION};
 
-/// See the module.
 pub(super) struct Project {
     pub(super) account: Account,
     pub(super) shop: Shop,
