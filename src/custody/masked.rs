@@ -142,7 +142,10 @@ impl Masker {
         let known = search.iter().flat_map(|known| known.find_iter(text));
         let mut found: Vec<(usize, usize)> = known.map(|one| (one.start(), one.end())).collect();
         for shape in SECRET_PATTERNS.iter() {
-            let values = shape.captures_iter(text).filter_map(|shape| captured_range(&shape));
+            let values = shape
+                .captures_iter(text)
+                .filter(|found| !is_prose(found))
+                .filter_map(|shape| captured_range(&shape));
             // `image@sha256:…` is not `user@host`.
             let digest =
                 |end: usize| text.get(end..).is_some_and(|rest| rest.starts_with("@sha256:"));
@@ -257,10 +260,7 @@ static SECRET_PATTERNS: LazyLock<[Regex; 6]> = LazyLock::new(|| {
     [
         // Credentials in URLs: everything before the last `@`, if it contains a colon.
         pattern(r#"[A-Za-z][A-Za-z0-9+.-]*://([^\s/"'<>]+|[^\s"'<>]+:[^\s"'<>]+)@"#),
-        // Base64, unlike "basic monitoring", has more than lower-case letters after its start.
-        pattern(
-            r"\b(?i:bearer)\s+([A-Za-z0-9._~+/=-]{8,})|\b(?i:basic)\s+([A-Za-z0-9+/]+[A-Z0-9+/][A-Za-z0-9+/=]{4,})",
-        ),
+        pattern(r"(?i)\b(?:bearer|basic)\s+([A-Za-z0-9._~+/=-]{8,})"),
         pattern(
             r"-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----((?:(?:\s|\\[nr])*[A-Za-z0-9+/=]{16,})+(?:(?:\s|\\[nr])*[A-Za-z0-9+/=]+)?)",
         ),
@@ -278,7 +278,7 @@ static SECRET_PATTERNS: LazyLock<[Regex; 6]> = LazyLock::new(|| {
 });
 
 /// Patterns for values that follow a secret-like name. The capture group is the value.
-static NAMED_VALUE_PATTERNS: LazyLock<[Regex; 4]> = LazyLock::new(|| {
+static NAMED_VALUE_PATTERNS: LazyLock<[Regex; 5]> = LazyLock::new(|| {
     // At the end of a name: `DB_PASSWORD`, `apiKey`, `pass`; not `passed` or `max_tokens`.
     // The clearest words count anywhere: `SECRET_KEY_BASE`.
     let name = concat!(
@@ -292,6 +292,8 @@ static NAMED_VALUE_PATTERNS: LazyLock<[Regex; 4]> = LazyLock::new(|| {
     let value = r#"(?:\\"((?:[^"\\]|\\\\.)+)|"((?:[^"\\]|\\.)+)|'([^']+)|((?:<hidden \d+>|[^\s"',;)}\]\\])+))"#;
     [
         pattern(&format!(r"(?i)\b{name}{quote}\s*(?:=>|:=|[:=])\s*{value}")),
+        // A bare value continues past `&`, and can swallow the name of a quoted one.
+        pattern(&format!(r#"(?i)&{name}=\\?["']([^"']+)"#)),
         // Command-line options, including in argument arrays.
         pattern(&format!(r#"(?i)--?{name}{quote}\s*,?\s+{value}"#)),
         pattern(r"(?i)\b(?:password|passphrase)\s+(?:is|was)\s+((?:<hidden \d+>|\S)+)"),
@@ -301,6 +303,12 @@ static NAMED_VALUE_PATTERNS: LazyLock<[Regex; 4]> = LazyLock::new(|| {
         ),
     ]
 });
+
+/// Whether a match is a phrase such as "basic monitoring" and not an HTTP credential.
+fn is_prose(found: &Captures<'_>) -> bool {
+    let word = found.get(0).and_then(|all| all.as_str().strip_prefix("basic "));
+    word.is_some_and(|word| word.bytes().all(|byte| byte.is_ascii_lowercase()))
+}
 
 /// A terminal control sequence, raw or escaped as in JSON.
 static ANSI_ESCAPE: LazyLock<Regex> =
@@ -370,6 +378,8 @@ mod tests {
             ),
             ("password=ab&hunter2", "password=<hidden 1>"),
             ("sent Basic dXNlcjpwYXNz", "sent Basic <hidden 1>"),
+            ("sent Basic abcd_efgh-12", "sent Basic <hidden 1>"),
+            ("token=abc&password='x y z'", "token=<hidden 1>'<hidden 2>'"),
             ("password is hunter2", "password is <hidden 1>"),
             ("token=a1b2c3 again token=a1b2c3", "token=<hidden 1> again token=<hidden 1>"),
         ] {

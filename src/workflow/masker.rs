@@ -11,8 +11,7 @@ use crate::custody::masked::Masker;
 use crate::files;
 use crate::gate::Trusted;
 
-/// Upper-case substrings that mark an environment variable as secret. A final `_` also matches
-/// the end of the name.
+/// Upper-case substrings that mark an environment variable as secret.
 const SECRET_NAME_PARTS: [&str; 9] = [
     "TOKEN",
     "SECRET",
@@ -22,7 +21,7 @@ const SECRET_NAME_PARTS: [&str; 9] = [
     "API_KEY",
     "ACCESS_KEY",
     "MASKING_KEY",
-    "_PAT_",
+    "_PAT",
 ];
 /// The size limit for a file of secrets.
 const MAX_FILE_BYTES: u64 = 1 << 20;
@@ -73,15 +72,18 @@ pub(crate) fn redact_quoted(text: &str, known: &str) -> String {
     out + rest
 }
 
+fn is_secret_variable(name: &str) -> bool {
+    // `_PAT`, for personal access tokens, must not match `_PATH`.
+    let name = name.to_ascii_uppercase().replace("_PATH", "");
+    SECRET_NAME_PARTS.iter().any(|part| name.contains(part))
+}
+
 /// Secrets from environment variables and AWS profiles. Needs no project.
 pub(crate) fn environment_secrets(context: &Context) -> Vec<Zeroizing<Vec<u8>>> {
-    let telling = |name: &str| {
-        SECRET_NAME_PARTS.iter().any(|part| (name.to_ascii_uppercase() + "_").contains(part))
-    };
     let named = context
         .environment
         .iter()
-        .filter(|(name, _)| name.to_str().is_some_and(telling))
+        .filter(|(name, _)| name.to_str().is_some_and(is_secret_variable))
         .map(|(_, value)| Zeroizing::new(value.as_bytes().to_vec()));
     named.chain(aws_profile_secrets(context)).collect()
 }
@@ -115,5 +117,11 @@ mod tests {
         assert_eq!(redact_quoted(error, "the web of things"), left);
         assert_eq!(redact_quoted("cut \"off", "off"), "cut \"off\"");
         assert_eq!(redact_quoted("cut \"canary", ""), "cut (a value)");
+    }
+
+    #[test]
+    fn a_path_is_not_a_personal_access_token() {
+        assert!(is_secret_variable("GH_PAT") && is_secret_variable("gh_pat2"));
+        assert!(!is_secret_variable("CHART_PATH"));
     }
 }
