@@ -194,6 +194,7 @@ mod tests {
             ("-_", json!("-_")),
             ("1-2", json!("1-2")),
             ("-.nan", json!("-.nan")),
+            (".nAn", json!(".nAn")),
         ] {
             assert_eq!(parse_plain(text), PlainScalar::Value(value), "{text}");
         }

@@ -20,7 +20,7 @@ fn rough_text(text: &str) -> bool {
     }
     let bare = text.replace('_', "");
     let bare = bare.strip_prefix(['-', '+']).unwrap_or(&bare);
-    if [".inf", ".nan"].contains(&bare.to_lowercase().as_str()) {
+    if [".inf", ".Inf", ".INF", ".nan", ".NaN", ".NAN"].contains(&bare) {
         return false;
     }
     !(integer(bare) || float(bare) || sixty(bare) || date(bare))
