@@ -44,6 +44,11 @@ impl WorkflowError {
         fault
     }
 
+    /// Like [`Self::from_error`], with the general exit code.
+    pub fn general(error: impl StdError + 'static) -> Self {
+        Self::from_error(Code::Error, &error)
+    }
+
     /// The error for a Cargo feature that this build lacks.
     pub fn missing_feature(feature: &str) -> Self {
         Self::new(Code::Error, format!("this program was built without `{feature}`"))
@@ -62,6 +67,12 @@ impl WorkflowError {
     pub fn because(mut self, cause: impl Into<String>) -> Self {
         self.causes.push(cause.into());
         self
+    }
+
+    /// Adds several causes.
+    #[must_use]
+    pub fn because_all(self, causes: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        causes.into_iter().fold(self, Self::because)
     }
 
     /// Adds a hint.

@@ -16,9 +16,7 @@ use countersign_core::trust::quorum::QuorumStatus;
 use countersign_plan::Plan;
 
 use crate::files::{self, failpoints};
-use crate::git::{
-    CommitAuthor, Edit, GitError, IndexUpdate, NewCommit, ObjectId, RefName, Repository,
-};
+use crate::git::{CommitAuthor, Edit, GitError, NewCommit, ObjectId, RefName, Repository};
 use crate::ledger::store::BranchUpdate;
 use crate::secrets::manifest_files;
 
@@ -47,7 +45,8 @@ pub struct CommitBase {
 #[derive(Debug)]
 pub(super) struct PendingCommit {
     id: ObjectId,
-    staged: Vec<IndexUpdate>,
+    edits: Vec<Edit>,
+    blobs: Vec<ObjectId>,
 }
 
 /// A commit that was pushed to the remote branch.
@@ -61,12 +60,6 @@ pub struct PushedCommit {
     pub checkout_errors: Vec<String>,
 }
 
-/// The details of an apply that go into its commit.
-pub(super) struct CommitDetails<'a> {
-    pub(super) receipt: &'a Receipt,
-    pub(super) quorum: &'a QuorumStatus,
-}
-
 impl CommitBase {
     /// The branch that gets the commit.
     pub fn branch(&self) -> &str {
@@ -78,20 +71,20 @@ impl CommitBase {
         &self,
         plan: &Plan,
         envelope: &[u8],
-        told: &CommitDetails<'_>,
+        receipt: &Receipt,
+        quorum: &QuorumStatus,
     ) -> Result<PendingCommit, GitError> {
         let files = plan.document().effect.files();
         let edits: Result<Vec<Edit>, GitError> = files.iter().map(|file| self.edit(file)).collect();
         let mut edits = edits?;
         edits.push(Edit::Put {
-            path: format!("{}receipts/{}", self.plan, super::receipt_name(told.receipt)),
+            path: format!("{}receipts/{}", self.plan, super::receipt_name(receipt)),
             bytes: envelope.to_vec(),
             executable: false,
         });
-        let author =
-            self.author.clone().unwrap_or_else(|| fallback_author(&told.receipt.principal));
-        let message = commit_message(plan, told);
-        let new = NewCommit { parent: Some(&self.head), edits: edits.clone(), author, message };
+        let author = self.author.clone().unwrap_or_else(|| fallback_author(&receipt.principal));
+        let message = commit_message(plan, receipt, quorum);
+        let new = NewCommit { parent: Some(&self.head), edits, author, message };
         // Commit what was written even after an interrupt.
         let repository = self.repository.uninterruptible();
         let made = repository.commit(&new)?;
@@ -99,14 +92,7 @@ impl CommitBase {
             true => repository.sign_commit(&made.commit, &new)?,
             false => made.commit,
         };
-        let mut blobs = made.blobs.into_iter();
-        let staged = edits.into_iter().map(|edit| match edit {
-            Edit::Put { path, executable, .. } => {
-                IndexUpdate { path, blob: blobs.next().map(|id| (id, executable)) }
-            }
-            Edit::Remove { path } => IndexUpdate { path, blob: None },
-        });
-        Ok(PendingCommit { id, staged: staged.collect() })
+        Ok(PendingCommit { id, edits: new.edits, blobs: made.blobs })
     }
 
     fn edit(&self, file: &FileChange) -> Result<Edit, GitError> {
@@ -149,14 +135,10 @@ impl CommitBase {
         let followed =
             repository.move_head(branch, &self.head, &committed.id, why).and_then(|()| {
                 failpoints::step("git index");
-                repository.stage(&committed.staged)
+                repository.stage(&committed.edits, &committed.blobs)
             });
         failpoints::step("git index: done");
-        let behind = followed.err().map(|error| {
-            let mut told = vec![error.to_string()];
-            told.extend(countersign_core::error_chain::causes(&error));
-            told
-        });
+        let behind = followed.err().map(|error| super::describe_chain(&error));
         PushedCommit {
             commit: committed.id.as_str().to_owned(),
             branch: self.branch.short().to_owned(),
@@ -174,8 +156,7 @@ fn fallback_author(principal: &Label) -> CommitAuthor {
 }
 
 /// The commit message. It contains no free text from the proposal.
-fn commit_message(plan: &Plan, told: &CommitDetails<'_>) -> String {
-    let CommitDetails { receipt, quorum: standing } = told;
+fn commit_message(plan: &Plan, receipt: &Receipt, quorum: &QuorumStatus) -> String {
     let proposal = &plan.document().proposal;
     let (name, environment, target) = (&proposal.name, &proposal.environment, &proposal.target);
     let count = receipt.items.len();
@@ -187,7 +168,7 @@ fn commit_message(plan: &Plan, told: &CommitDetails<'_>) -> String {
     if let Some(requester) = &proposal.requested_by {
         text.push_str(&format!("Requested-by: {requester}\n"));
     }
-    let people: BTreeSet<&Label> = standing.counted.iter().map(|one| &one.principal).collect();
+    let people: BTreeSet<&Label> = quorum.counted.iter().map(|one| &one.principal).collect();
     for person in people {
         text.push_str(&format!("Approved-by: {person}\n"));
     }

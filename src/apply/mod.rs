@@ -26,7 +26,7 @@ use receipt::{ReceiptDetails, sign_receipt};
 pub use context::ExecuteContext;
 pub use error::ApplyError;
 pub use receipt::receipt_name;
-pub use report::{ItemReport, Report, StopReason};
+pub use report::{Report, StopReason};
 
 /// A connection that can also write to its target. Each write needs the permission that the ledger
 /// returns after recording the intention.
@@ -99,20 +99,8 @@ pub fn apply(authorized: Authorized, context: ApplyContext<'_>) -> Result<ApplyR
         recheck: &recheck,
     };
     let report = context.target.execute(&parts.plan, &run);
-    let stop = report.stop().map(describe_stop);
-    let snippet = report.snippet.clone();
-    let interrupted = matches!(report.stop(), Some(StopReason::Interrupted));
-    let AuthorizedParts {
-        plan,
-        mut spent,
-        started_at,
-        applier,
-        policy,
-        trust_version,
-        quorum: standing,
-        basis,
-        ..
-    } = parts;
+
+    let AuthorizedParts { plan, mut spent, started_at, applier, policy, trust_version, .. } = parts;
     let said = ReceiptDetails {
         principal: applier,
         apply_id: spent.apply_id().clone(),
@@ -121,39 +109,34 @@ pub fn apply(authorized: Authorized, context: ApplyContext<'_>) -> Result<ApplyR
         policy_digest: policy,
         trust_version,
         approvals: spent.approvals().iter().cloned().collect(),
-        items: report.receipt_items(),
-        outputs: report.outputs().clone(),
         reason: String::new(),
-        basis,
+        basis: parts.basis,
     };
-    let (receipt, envelope) = sign_receipt(&plan, said, spent.lock().previous_receipt(), &context)?;
+    let (receipt, envelope) =
+        sign_receipt(&plan, &report, said, spent.lock().previous_receipt(), &context)?;
     if let Some(update) = (context.recorder)(&plan, &report, &receipt) {
         spent.set_applied(update);
     }
-    let landed = finish_attempt(&plan, spent, (&receipt, &envelope), &standing, &context)?;
-    let (items, stop) = (item_noun(&plan), stop.unwrap_or_default());
+    let pushed = finish_attempt(&plan, spent, (&receipt, &envelope), &parts.quorum, &context)?;
     Ok(ApplyResult {
-        receipt,
-        item_noun: items,
-        envelope,
-        stop,
-        interrupted,
-        snippet,
-        pushed: landed,
+        stop: describe_stop(&report),
+        interrupted: matches!(report.stop(), Some(StopReason::Interrupted)),
+        snippet: report.snippet,
+        pushed,
+        ..result_from_receipt(&plan, receipt, envelope)
     })
 }
 
 /// Reconstructs the result of an earlier apply that stored its receipt but died before reporting.
 pub fn result_from_receipt(plan: &Plan, receipt: Receipt, envelope: Vec<u8>) -> ApplyResult {
-    let (stop, interrupted, landed) = (Vec::new(), false, None);
     ApplyResult {
         receipt,
-        item_noun: item_noun(plan),
+        item_noun: check::of(&plan.document().effect.target).item_noun(),
         envelope,
-        stop,
+        stop: Vec::new(),
         snippet: String::new(),
-        interrupted,
-        pushed: landed,
+        interrupted: false,
+        pushed: None,
     }
 }
 
@@ -171,7 +154,7 @@ fn finish_attempt(
         context.ledger.finish(spent, envelope, None).map_err(receipt_not_stored)?;
         return Ok(None);
     };
-    let committed = base.commit(plan, envelope, &commit::CommitDetails { receipt, quorum });
+    let committed = base.commit(plan, envelope, receipt, quorum);
     let committed = committed.map_err(|error| ApplyError::CommitFailed(Box::new(error)))?;
     let finished = context.ledger.finish(spent, envelope, Some(base.branch_update(&committed)));
     finished.map_err(|error| {
@@ -200,16 +183,14 @@ fn ensure_no_risk_increase(
     }
 }
 
-/// The noun for what this plan's target writes, such as `file`.
-fn item_noun(plan: &Plan) -> &'static str {
-    check::of(&plan.document().effect.target).item_noun()
+/// Why an apply stopped, outermost first.
+fn describe_stop(report: &Report) -> Vec<String> {
+    report.stop().map(|stop| describe_chain(stop)).unwrap_or_default()
 }
 
-/// Why an apply stopped, outermost first.
-fn describe_stop(stop: &StopReason) -> Vec<String> {
-    let mut told = vec![stop.to_string()];
-    told.extend(error_chain::causes(stop));
-    told
+/// An error and its causes, outermost first.
+fn describe_chain(error: &(dyn std::error::Error + 'static)) -> Vec<String> {
+    [vec![error.to_string()], error_chain::causes(error)].concat()
 }
 
 /// Abandons an unfinished attempt of this plan: stores a receipt and unlocks the target, without
@@ -245,27 +226,15 @@ pub fn abandon(
         policy_digest: policy,
         trust_version,
         approvals: open.approvals.iter().cloned().collect(),
-        items: report.receipt_items(),
-        outputs: report.outputs().clone(),
         reason: reason.to_owned(),
         basis: None,
     };
-    let (receipt, envelope) = sign_receipt(plan, said, lock.previous_receipt(), &context)?;
+    let (receipt, envelope) = sign_receipt(plan, &report, said, lock.previous_receipt(), &context)?;
     if let Some(update) = (context.recorder)(plan, &report, &receipt) {
         lock.set_applied(update);
     }
     context.ledger.abandon(lock, &apply_id, &envelope, now).map_err(receipt_not_stored)?;
-    let stop = report.stop().map(describe_stop).unwrap_or_default();
-    let items = item_noun(plan);
-    Ok(ApplyResult {
-        receipt,
-        item_noun: items,
-        envelope,
-        stop,
-        interrupted: false,
-        snippet: String::new(),
-        pushed: None,
-    })
+    Ok(ApplyResult { stop: describe_stop(&report), ..result_from_receipt(plan, receipt, envelope) })
 }
 
 /// The arguments of [`abandon`].

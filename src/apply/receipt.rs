@@ -1,19 +1,15 @@
 //! Builds, signs and names the receipt of an apply.
 
-use std::collections::BTreeMap;
-
 use countersign_core::document::basis::Basis;
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::document::statement::{
-    ApprovalId, GENERATOR, Outcome, Receipt, ReceiptItem, Statement,
-};
+use countersign_core::document::statement::{ApprovalId, GENERATOR, Outcome, Receipt, Statement};
 use countersign_core::instant::Instant;
 use countersign_core::trust::envelope;
 use countersign_plan::Plan;
 use countersign_policy::builtin;
 
-use super::ApplyContext;
 use super::error::ApplyError;
+use super::{ApplyContext, Report};
 
 /// The file name of a receipt in its plan's folder.
 pub fn receipt_name(receipt: &Receipt) -> String {
@@ -46,10 +42,6 @@ pub(super) struct ReceiptDetails {
     pub(super) trust_version: u64,
     /// Approvals spent, sorted.
     pub(super) approvals: Vec<ApprovalId>,
-    /// The result of each change.
-    pub(super) items: Vec<ReceiptItem>,
-    /// The target's outputs.
-    pub(super) outputs: BTreeMap<String, String>,
     /// The reason given by the user, if any.
     pub(super) reason: String,
     /// What allowed the apply, if not the usual quorum.
@@ -59,41 +51,29 @@ pub(super) struct ReceiptDetails {
 /// Builds and signs the receipt of a plan.
 pub(super) fn sign_receipt(
     plan: &Plan,
+    report: &Report,
     said: ReceiptDetails,
     previous: Option<Digest>,
     context: &ApplyContext<'_>,
 ) -> Result<(Receipt, Vec<u8>), ApplyError> {
-    let ReceiptDetails {
-        principal,
-        apply_id,
-        outcome,
-        started_at,
-        policy_digest,
-        trust_version,
-        approvals,
-        items,
-        outputs,
-        reason,
-        basis,
-    } = said;
     let proposal = &plan.document().proposal;
     let receipt = Receipt {
-        principal,
-        apply_id,
-        outcome,
-        started_at,
+        principal: said.principal,
+        apply_id: said.apply_id,
+        outcome: said.outcome,
+        started_at: said.started_at,
         finished_at: (context.clock)(),
         generator: format!("{GENERATOR}, {}", builtin::version()),
         environment: proposal.environment.clone(),
         target: proposal.target.clone(),
-        policy_digest,
-        trust_version: trust_version.to_string(),
-        approvals,
-        items,
-        outputs,
+        policy_digest: said.policy_digest,
+        trust_version: said.trust_version.to_string(),
+        approvals: said.approvals,
+        items: report.items().to_vec(),
+        outputs: report.outputs().clone(),
         previous: previous.map(|digest| digest.to_string()).unwrap_or_default(),
-        reason,
-        basis,
+        reason: said.reason,
+        basis: said.basis,
     };
     let statement = Statement { plan: plan.digest(), predicate: receipt };
     let envelope = envelope::seal(&statement.to_bytes()?, context.signer)?;

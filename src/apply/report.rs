@@ -86,25 +86,11 @@ pub enum StopReason {
     Ledger(#[source] Box<LedgerError>),
 }
 
-/// The result of one change.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ItemReport {
-    /// Resource id, or path in the target's folder.
-    pub item: String,
-    /// Whether it was written.
-    pub fate: Fate,
-    /// Digest of the written content; `None` if the item was deleted or not written.
-    pub digest: Option<Digest>,
-    /// Why it failed, is not ready or was not started, or what it gained beyond the plan. Empty if
-    /// an earlier item stopped the apply.
-    pub because: String,
-}
-
 /// What an apply did.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Report {
     /// In the order of execution.
-    items: Vec<ItemReport>,
+    items: Vec<ReceiptItem>,
     /// Why it stopped early.
     stop: Option<StopReason>,
     indeterminate: bool,
@@ -124,7 +110,7 @@ pub struct Report {
 
 impl Report {
     /// The result of each item, in execution order.
-    pub fn items(&self) -> &[ItemReport] {
+    pub fn items(&self) -> &[ReceiptItem] {
         &self.items
     }
 
@@ -135,7 +121,7 @@ impl Report {
 
     /// How it ended.
     pub fn outcome(&self) -> Outcome {
-        let written = |item: &ItemReport| match item.fate {
+        let written = |item: &ReceiptItem| match item.fate {
             Fate::Written | Fate::AlreadyWritten => true,
             Fate::NotWritten | Fate::Failed => false,
         };
@@ -157,39 +143,14 @@ impl Report {
         &self.outputs
     }
 
-    /// The items for the receipt.
-    pub fn receipt_items(&self) -> Vec<ReceiptItem> {
-        let line = |item: &ItemReport| {
-            let ItemReport { item, fate, digest, because } = item;
-            ReceiptItem {
-                item: item.clone(),
-                fate: *fate,
-                digest: digest.map(|digest| digest.to_string()).unwrap_or_default(),
-                because: because.clone(),
-            }
-        };
-        self.items.iter().map(line).collect()
-    }
-
     pub(crate) fn new(items: impl IntoIterator<Item = String>) -> Self {
-        let item = |item| ItemReport {
+        let item = |item| ReceiptItem {
             item,
             fate: Fate::NotWritten,
-            digest: None,
+            digest: String::new(),
             because: String::new(),
         };
-        let items = items.into_iter().map(item).collect();
-        Self {
-            items,
-            stop: None,
-            indeterminate: false,
-            changed: false,
-            unready: false,
-            rolled_back: false,
-            snippet: String::new(),
-            objects: BTreeMap::new(),
-            outputs: BTreeMap::new(),
-        }
+        Self { items: items.into_iter().map(item).collect(), ..Self::default() }
     }
 
     pub(crate) fn fate(&self, at: usize) -> Option<Fate> {
@@ -270,7 +231,7 @@ impl Report {
     fn set(&mut self, at: usize, fate: Fate, digest: Option<Digest>, because: String) {
         if let Some(item) = self.items.get_mut(at) {
             item.fate = fate;
-            item.digest = digest;
+            item.digest = digest.map(|digest| digest.to_string()).unwrap_or_default();
             item.because = because;
         }
     }

@@ -1,10 +1,6 @@
 //! `countersign apply`
 
-use std::path::PathBuf;
-
-use clap::Args;
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::{Fate, Outcome};
 use countersign_plan::manifest::object;
 use serde_json::json;
@@ -12,82 +8,13 @@ use serde_json::json;
 use super::session::Session;
 use crate::apply::ApplyResult;
 use crate::review::Untrusted;
-use crate::workflow::{self, AppliedPlan, ApplyRequest, ExposedKeys, PlanOrigin, WorkflowError};
+use crate::workflow::{self, AppliedPlan, ApplyRequest, WorkflowError};
 
-/// Verify a plan, apply exactly the approved bytes, and sign a receipt
-///
-/// Example: countersign apply plans/scale-web --trusted .
-#[derive(Debug, Default, Args)]
-pub(super) struct ApplyArgs {
-    /// The plan's folder, or its plan.json
-    #[arg(value_name = "PLAN")]
-    plan: PathBuf,
-    /// An additional folder of approvals
-    #[arg(long, value_name = "DIR")]
-    approvals: Vec<PathBuf>,
-    /// Apply the plan only if it has this digest
-    #[arg(long, value_name = "SHA256")]
-    digest: Option<Digest>,
-    /// Ignore approvals by people whose private key this user can read without a passphrase
-    #[arg(long)]
-    refuse_exposed_keys: bool,
-    /// The applier's key; defaults to COUNTERSIGN_APPLIER_KEY, or the key that `init` created
-    #[arg(long)]
-    key: Option<String>,
-    /// Resume a partial apply of this plan
-    #[arg(long, conflicts_with = "abandon")]
-    resume: bool,
-    /// Abandon a partial apply of this plan
-    #[arg(long, requires = "reason")]
-    abandon: bool,
-    /// The reason for abandoning the apply
-    #[arg(long, requires = "abandon")]
-    reason: Option<String>,
-    /// Also write the receipt to this file
-    #[arg(long, value_name = "FILE")]
-    receipt: Option<PathBuf>,
-    #[arg(skip)]
-    origin: PlanOrigin,
-    /// Commit the changed files and the receipt, and push the commit atomically with the ledger
-    /// record. Partial changes are never committed
-    #[arg(long, conflicts_with = "abandon")]
-    commit: bool,
-    /// The branch to commit to when HEAD is detached
-    #[arg(long, value_name = "NAME", requires = "commit")]
-    branch: Option<String>,
-}
-
-impl ApplyArgs {
-    /// Adds what the check of the merge knows.
-    pub(super) fn with_origin(self, origin: PlanOrigin, resume: bool) -> Self {
-        Self { origin, resume, ..self }
-    }
-
-    /// The arguments that a pipeline uses after a merge.
-    pub(super) fn for_pipeline(plan: PathBuf, commit: bool, branch: Option<String>) -> Self {
-        Self { plan, commit, branch, ..Self::default() }
-    }
-}
-
-pub(super) fn run(args: &ApplyArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
-    let request = ApplyRequest {
-        plan: args.plan.clone(),
-        approvals: args.approvals.clone(),
-        digest: args.digest,
-        exposed_keys: match args.refuse_exposed_keys {
-            true => ExposedKeys::Refuse,
-            false => ExposedKeys::Count,
-        },
-        key: args.key.clone(),
-        resume: args.resume,
-        abandon: args.abandon,
-        reason: args.reason.clone(),
-        receipt: args.receipt.clone(),
-        origin: args.origin.clone(),
-        commit: args.commit,
-        branch: args.branch.clone(),
-    };
-    let done = workflow::apply(&request, &mut session.workflow())?;
+pub(super) fn run(
+    args: &ApplyRequest,
+    session: &mut Session<'_, '_>,
+) -> Result<Code, WorkflowError> {
+    let done = workflow::apply(args, &mut session.workflow())?;
     let (applied, code) = (&done.applied, exit_code(&done.applied));
     if session.json() && code == Code::Ok {
         session.print_json(&json!({
@@ -117,7 +44,7 @@ fn report_commit(applied: &ApplyResult, session: &mut Session<'_, '_>) {
 }
 
 fn report_outcome(
-    args: &ApplyArgs,
+    args: &ApplyRequest,
     done: &AppliedPlan,
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
@@ -173,11 +100,9 @@ fn report_outcome(
             session.print(&format!("{indent}{}\n", Untrusted::prose(line.trim_start())));
         }
     }
-    let mut fault = WorkflowError::new(code, message);
-    for cause in &applied.stop {
-        fault = fault.because(cause);
-    }
-    fault = fault.hint(format!("{written} written, {left} not; receipt {shown}"));
+    let mut fault = WorkflowError::new(code, message)
+        .because_all(&applied.stop)
+        .hint(format!("{written} written, {left} not; receipt {shown}"));
     if receipt.outcome == Outcome::RolledBack {
         return Err(fault.hint("the target is free: fix the cause, then plan again"));
     }

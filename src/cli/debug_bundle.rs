@@ -8,8 +8,7 @@ use countersign_core::document::exit_code::Code;
 
 use super::session::Session;
 use crate::files::{self, Mode};
-use crate::workflow::plan_folder::file_error;
-use crate::workflow::{self, WorkflowError, masker};
+use crate::workflow::{self, User, WorkflowError, masker};
 
 /// How many bytes to include from the end of a log.
 const MAX_LOG_BYTES: usize = 256 << 10;
@@ -45,17 +44,17 @@ pub(super) fn run(
     session.page_untrusted(text.as_str());
     if !args.yes {
         let question = format!("Type yes to write this to {}:", args.file.display());
-        if session.prompt(&question, "--yes")? != "yes" {
+        if session.ask(&question, "--yes")? != "yes" {
             session.note("Nothing was written.");
             return Ok(Code::Ok);
         }
     }
     let path = session.path(&args.file);
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default().to_owned();
-    let folder = files::open_folder(path.parent().unwrap_or(Path::new("/")));
-    let folder = folder.map_err(|error| file_error(&error))?;
+    let folder = files::open_folder(path.parent().unwrap_or(Path::new("/")))?;
     let written = folder.create(&name, text.as_str().as_bytes(), Mode::Private);
-    written.map_err(|error| file_error(&error).hint("name a file that does not exist yet"))?;
+    written
+        .map_err(|error| WorkflowError::from(error).hint("name a file that does not exist yet"))?;
     session.print_line(&format!("Wrote {}. Review it before you share it.", args.file.display()));
     Ok(Code::Ok)
 }
@@ -93,8 +92,7 @@ fn sections(
         },
     ));
     if let Some(typed) = &args.include {
-        let bytes =
-            files::read_path(&session.path(typed), 64 << 20).map_err(|error| file_error(&error))?;
+        let bytes = files::read_path(&session.path(typed), 64 << 20)?;
         let end = bytes.get(bytes.len().saturating_sub(MAX_LOG_BYTES)..).unwrap_or_default();
         sections.push(("Log", String::from_utf8_lossy(end).into_owned()));
     }
@@ -131,14 +129,13 @@ fn tool_versions() -> String {
         });
         format!("{name}: {}\n", said.unwrap_or_else(|_| "not found".to_owned()))
     };
-    let all: [(&str, &[&str]); 4] = [
+    // OpenSSH is left out: it prints its version only to the stderr of `ssh -V`.
+    let all: [(&str, &[&str]); 3] = [
         ("git", &["--version"]),
-        ("ssh-keygen", &["-?"]),
         ("kubectl", &["version", "--client"]),
         ("helm", &["version", "--short"]),
     ];
-    // OpenSSH prints its version only to the stderr of `ssh -V`.
-    all.iter().filter(|(name, _)| *name != "ssh-keygen").map(version).collect()
+    all.iter().map(version).collect()
 }
 
 /// Values of a few variables, and the names of others that the program looks at.

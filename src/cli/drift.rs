@@ -1,8 +1,6 @@
 //! `countersign drift`
 
-use clap::Args;
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::ids::Label;
 use serde_json::{Value, json};
 
 use super::OutputFormat;
@@ -19,55 +17,22 @@ const MAX_VALUE_CHARS: usize = 120;
 /// How much Markdown all targets may take together, so that it fits in an issue or a comment.
 const MAX_MARKDOWN_BYTES: usize = 50_000;
 
-/// Compare each target with what was last applied to it, without changing anything
-///
-/// Exits with 0 if there is no drift, with 2 if there is, and with 1 if something could not be compared.
-///
-/// Example: countersign drift --env prod --plan
-#[derive(Debug, Args)]
-pub(super) struct DriftArgs {
-    /// Only the targets of this environment
-    #[arg(long, value_name = "ENVIRONMENT")]
-    env: Option<Label>,
-    /// Only the targets with this name
-    #[arg(long)]
-    target: Option<Label>,
-    /// Also write the plans that restore what was applied
-    #[arg(long)]
-    plan: bool,
-    /// The person requesting those plans, who then cannot approve them
-    #[arg(long, value_name = "PERSON", requires = "plan")]
-    requested_by: Option<Label>,
-}
-
-pub(super) fn run(args: &DriftArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
-    let DriftArgs { env, target, plan, requested_by } = args;
-    let request = DriftRequest {
-        env: env.clone(),
-        target: target.clone(),
-        plan: *plan,
-        requested_by: requested_by.clone(),
-    };
-    let targets = workflow::drift(&request, &mut session.workflow())?;
+pub(super) fn run(
+    args: &DriftRequest,
+    session: &mut Session<'_, '_>,
+) -> Result<Code, WorkflowError> {
+    let targets = workflow::drift(args, &mut session.workflow())?;
     let state = targets.iter().map(|one| one.state).max().unwrap_or(DriftState::Unreadable);
-    match session.options().output {
-        OutputFormat::Json => session.print_json(&json!({"state": state, "targets": targets})),
-        format @ (OutputFormat::Text
-        | OutputFormat::Markdown
-        | OutputFormat::Html
-        | OutputFormat::Csv) => {
-            let page = Page { is_markdown: format == OutputFormat::Markdown };
-            let budget = if page.is_markdown {
-                MAX_MARKDOWN_BYTES / targets.len().max(1)
-            } else {
-                usize::MAX
-            };
-            let sections: Vec<String> =
-                targets.iter().map(|one| page.section(one, budget)).collect();
-            session.print(&sections.join("\n"));
-            if !plan && targets.iter().any(|one| !one.items.is_empty()) {
-                session.note("To restore what was applied, run `countersign drift --plan`. To keep a change, plan and apply it.");
-            }
+    if session.json() {
+        session.print_json(&json!({"state": state, "targets": targets}));
+    } else {
+        let page = Page { is_markdown: session.options().output == OutputFormat::Markdown };
+        let budget =
+            if page.is_markdown { MAX_MARKDOWN_BYTES / targets.len().max(1) } else { usize::MAX };
+        let sections: Vec<String> = targets.iter().map(|one| page.section(one, budget)).collect();
+        session.print(&sections.join("\n"));
+        if !args.plan && targets.iter().any(|one| !one.items.is_empty()) {
+            session.note("To restore what was applied, run `countersign drift --plan`. To keep a change, plan and apply it.");
         }
     }
     Ok(match state {

@@ -11,7 +11,6 @@ use super::session::Session;
 use crate::evidence::{Evidence, Question};
 use crate::files::Mode;
 use crate::workflow::evidence::DEFAULT_TOKENS;
-use crate::workflow::plan_folder::file_error;
 use crate::workflow::{self, EvidenceRequest, WorkflowError};
 
 /// Show the masked evidence that `ask` would send about a target, without sending it
@@ -93,7 +92,7 @@ fn save(
     let (Some(folder), Some(name)) = (path.parent(), name) else {
         return Err(WorkflowError::new(Code::Usage, "--save must name a file"));
     };
-    let folder = crate::files::open_folder(folder).map_err(|error| file_error(&error))?;
+    let folder = crate::files::open_folder(folder)?;
     let written = folder.create(name, found.text().as_str().as_bytes(), Mode::Private);
-    written.map_err(|error| file_error(&error).hint("name a file that does not exist yet"))
+    written.map_err(|error| WorkflowError::from(error).hint("name a file that does not exist yet"))
 }

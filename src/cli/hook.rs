@@ -120,7 +120,7 @@ fn read_event(
     (&mut session.process().stdin)
         .take(MAX_EVENT_BYTES)
         .read_to_end(&mut bytes)
-        .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+        .map_err(WorkflowError::general)?;
     let event: Value = serde_json::from_slice(&bytes).unwrap_or_default();
     let text = |pointer: &str| event.pointer(pointer).and_then(Value::as_str);
     let command = text(if agent == Agent::Cursor { "/command" } else { "/tool_input/command" });

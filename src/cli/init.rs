@@ -18,13 +18,10 @@ use serde_json::json;
 use super::ledger;
 use super::session::Session;
 use crate::config::Config;
-use crate::custody::state_dir::StateDir;
 use crate::files::{self, Folder};
 use crate::targets::directory::init as folders;
 use crate::targets::init::{DiscoveredTarget, Host, MAIN, Message};
-use crate::workflow::plan_folder::file_error;
-use crate::workflow::state_error;
-use crate::workflow::{WorkflowError, external_access};
+use crate::workflow::{WorkflowError, external_access, keys};
 use attributes::Attributes;
 use policies::Policies;
 
@@ -102,9 +99,9 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
         return agent::write(user, &path, session);
     }
     let root = files::open_folder(&path).map_err(|error| {
-        file_error(&error).hint("run init in an existing folder that contains manifests")
+        WorkflowError::from(error).hint("run init in an existing folder that contains manifests")
     })?;
-    let there = |name| root.kind(name).map_err(|error| file_error(&error));
+    let there = |name| root.kind(name).map_err(WorkflowError::from);
     if there("countersign.toml")?.is_some() {
         return match discover_target(root.path(), args, session)? {
             Some(found) => print_target_config(&*found, &root, args, session),
@@ -137,20 +134,18 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
         .hint("rename it"));
     }
 
-    let state = StateDir::open_or_create(&session.state()?)
-        .map_err(|error| state_error(Code::Error, &error))?;
+    let state = session.ensure_state(Code::Error)?;
     let (planner, _) = scaffold::ensure_machine_key(&state, &project, "planner")?;
     let (applier, _) = scaffold::ensure_machine_key(&state, &project, "applier")?;
     scaffold::ensure_masking_key(&state)?;
     let toml = scaffold::toml(
         &project,
-        &scaffold::random_project_id()?,
+        &keys::random_hex::<6>()?,
         &first.toml(&args.env)?,
         policies.folder,
     );
     // Validate the generated configuration, which also determines the ledger's name.
-    let config =
-        Config::parse(&toml).map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+    let config = Config::parse(&toml).map_err(WorkflowError::general)?;
     let ledger = ledger::create(&config, &config.ledger, session)?.place;
     let trust = TrustRoot::initial(&InitialRoot {
         person: &person,
@@ -318,7 +313,7 @@ impl InitialTarget {
 }
 
 fn default_target_name() -> Result<Label, WorkflowError> {
-    MAIN.parse().map_err(|error| WorkflowError::from_error(Code::Error, &error))
+    MAIN.parse().map_err(WorkflowError::general)
 }
 
 /// Prints the configuration for adding a target to an existing project, without changing it.
@@ -328,7 +323,7 @@ fn print_target_config(
     args: &InitArgs,
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
-    let text = root.read("countersign.toml", 1 << 20).map_err(|error| file_error(&error))?;
+    let text = root.read("countersign.toml", 1 << 20)?;
     let main = default_target_name()?;
     // Leave an invalid configuration for the next command to report.
     let config = std::str::from_utf8(&text).ok().and_then(|text| Config::parse(text).ok());

@@ -10,11 +10,9 @@ use super::session::Session;
 use crate::config::{self, Config};
 use crate::ledger::{Ledger, LedgerSummary};
 use crate::review::sanitize::sanitize_prose;
-use crate::workflow::WorkflowError;
-use crate::workflow::keys;
-use crate::workflow::ledger::ledger_error;
 use crate::workflow::ledger::open::{OpenBackend, OpenMode};
 use crate::workflow::ledger::selection::LedgerSelection;
+use crate::workflow::{WorkflowError, keys};
 
 /// Manage the ledger, which lets each approval be used once
 #[derive(Debug, Subcommand)]
@@ -115,15 +113,13 @@ pub(super) fn create(
     session: &mut Session<'_, '_>,
 ) -> Result<CreatedLedger, WorkflowError> {
     let (id, now) = (keys::random_id()?, session.now());
-    let opened = crate::workflow::ledger::open::open(
+    let OpenBackend { backend: home, proof } = crate::workflow::ledger::open::open(
         config,
         ledger,
         OpenMode::Create,
         &mut session.workflow(),
-    )?;
-    let OpenBackend { backend: home, proof } = opened.map_err(|error| ledger_error(&error))?;
-    let ledger =
-        Ledger::create(home, &config.name, id, now).map_err(|error| ledger_error(&error))?;
+    )??;
+    let ledger = Ledger::create(home, &config.name, id, now)?;
     Ok(CreatedLedger { place: ledger.location(), proof })
 }
 
@@ -131,7 +127,7 @@ fn show(selection: &LedgerSelection, session: &mut Session<'_, '_>) -> Result<()
     let trusted = session.trusted(false)?;
     let ledger =
         selection.clone().resolve(&trusted.config)?.open(&trusted, &mut session.workflow())?;
-    let found = ledger.describe().map_err(|error| ledger_error(&error))?;
+    let found = ledger.describe()?;
     if session.json() {
         session.print_json(&found);
     } else {
@@ -192,7 +188,7 @@ fn unlock(args: &UnlockArgs, session: &mut Session<'_, '_>) -> Result<(), Workfl
     let ledger =
         args.whose.clone().resolve(&trusted.config)?.open(&trusted, &mut session.workflow())?;
     session.progress("checking whether the holder of the lock is alive");
-    let was = ledger.unlock(&args.id).map_err(|error| ledger_error(&error))?;
+    let was = ledger.unlock(&args.id)?;
     let holder = &was.lock.holder;
     if session.json() {
         session.print_json(&json!({"unlocked": args.id, "target": was.target, "was": was.lock}));
@@ -213,8 +209,7 @@ fn forget(args: &ForgetArgs, session: &mut Session<'_, '_>) -> Result<(), Workfl
         &trusted.config,
         configured,
         &mut session.workflow(),
-    )?;
-    let memory = memory.map_err(|error| ledger_error(&error))?;
+    )??;
     match memory.ledger() {
         Some(id) if id == args.id => {}
         Some(id) => {
@@ -228,7 +223,7 @@ fn forget(args: &ForgetArgs, session: &mut Session<'_, '_>) -> Result<(), Workfl
             return Err(WorkflowError::new(Code::Error, "this machine has seen no ledger there"));
         }
     }
-    memory.forget().map_err(|error| ledger_error(&error))?;
+    memory.forget()?;
     if session.json() {
         session.print_json(&json!({"forgot": args.id}));
     } else {

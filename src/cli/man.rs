@@ -9,7 +9,6 @@ use serde_json::json;
 use super::session::Session;
 use crate::files;
 use crate::workflow::WorkflowError;
-use crate::workflow::plan_folder::file_error;
 
 /// Write the man pages of all commands into a folder
 ///
@@ -27,9 +26,8 @@ pub(super) fn run(
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
     let folder = session.path(&args.folder);
-    files::open_or_create_folder(&folder).map_err(|error| file_error(&error))?;
-    clap_mangen::generate_to(command, &folder)
-        .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+    files::open_or_create_folder(&folder)?;
+    clap_mangen::generate_to(command, &folder).map_err(WorkflowError::general)?;
     if session.json() {
         session.print_json(&json!({"folder": folder}));
     } else {

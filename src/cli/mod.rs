@@ -44,7 +44,7 @@ use clap::{Args, CommandFactory as _, Parser, Subcommand, ValueEnum};
 use countersign_core::document::exit_code::Code;
 use countersign_policy::worker;
 
-use crate::workflow::{WorkflowError, masker};
+use crate::workflow::{ApplyRequest, DriftRequest, WorkflowError, masker};
 use process::ProcessContext;
 use session::Session;
 
@@ -154,8 +154,8 @@ enum Command {
     Approve(approve::ApproveArgs),
     Reject(approve::RejectArgs),
     Verify(verify::VerifyArgs),
-    Apply(apply::ApplyArgs),
-    Drift(drift::DriftArgs),
+    Apply(ApplyRequest),
+    Drift(DriftRequest),
     #[command(subcommand)]
     Ci(ci::CiCommand),
     Doctor(doctor::DoctorArgs),

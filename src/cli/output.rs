@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::OutputFormat;
 use super::process::ProcessContext;
-use crate::review::{self, escape};
+use crate::review::escape;
 use crate::workflow::WorkflowError;
 
 /// Writes text verbatim and flushes the stream.
@@ -25,11 +25,6 @@ pub(super) fn write(stream: &mut dyn Write, text: &str) -> io::Result<()> {
 /// Writes text and ignores errors, for when there is nowhere to report them.
 pub(super) fn write_best_effort(stream: &mut dyn Write, text: &str) {
     let _nobody_to_tell = write(stream, text);
-}
-
-/// Writes a sanitized one-line message.
-pub(super) fn write_line(stream: &mut dyn Write, text: &str, columns: Option<usize>) {
-    write_best_effort(stream, &review::message("", text, columns));
 }
 
 /// Formats a value as a JSON document.

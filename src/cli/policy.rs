@@ -11,9 +11,7 @@ use super::session::Session;
 use crate::policy::evaluate::run_tests;
 use crate::policy::evaluate::{WorkerLimits, evaluate_plan};
 use crate::review::{self, Untrusted};
-use crate::workflow::WorkflowError;
-use crate::workflow::plan::policy_error;
-use crate::workflow::plan_folder;
+use crate::workflow::{WorkflowError, plan_folder};
 
 /// Evaluate and test the trusted policies
 #[derive(Debug, Subcommand)]
@@ -59,8 +57,7 @@ fn check(args: &CheckArgs, session: &mut Session<'_, '_>) -> Result<Code, Workfl
             plan_folder::open(typed, trusted.config.limits.max_plan_bytes, &session.workflow())?;
         let plan = folder.plan()?;
         session.progress("evaluating policies");
-        let verdict = evaluate_plan(&worker, &trusted.bundle, &plan, WorkerLimits::default())
-            .map_err(|error| policy_error(&error))?;
+        let verdict = evaluate_plan(&worker, &trusted.bundle, &plan, WorkerLimits::default())?;
         verdicts.push((folder.raw_path, folder.display_path, verdict));
     }
     let denied = verdicts.iter().any(|(_, _, verdict)| !verdict.passes());
@@ -82,8 +79,7 @@ fn test(session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     let trusted = session.trusted(false)?;
     let worker = session.process().program.clone();
     session.progress("running the tests");
-    let report = run_tests(&worker, &trusted.bundle, WorkerLimits::default())
-        .map_err(|error| policy_error(&error))?;
+    let report = run_tests(&worker, &trusted.bundle, WorkerLimits::default())?;
     if session.json() {
         session.print_json(&report);
     } else {

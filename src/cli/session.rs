@@ -36,7 +36,7 @@ pub(crate) struct Session<'s, 'w> {
 
 /// Sanitizes an untrusted line, preserving its spaces.
 fn sanitize_line(line: &str) -> String {
-    sanitize(line, TextKind::Source, usize::MAX).text
+    sanitize(line, TextKind::Source, usize::MAX)
 }
 
 impl Deref for Session<'_, '_> {
@@ -160,11 +160,6 @@ impl<'s, 'w> Session<'s, 'w> {
         self.page(&format!("{}\n{quoted}", sanitize_prose(lead)));
     }
 
-    /// Asks for one line.
-    pub(super) fn prompt(&mut self, question: &str, flag: &str) -> Result<String, WorkflowError> {
-        self.ask(question, flag)
-    }
-
     /// Writes text to stdout.
     pub(super) fn print(&mut self, text: &str) {
         self.progress.pause();
@@ -209,10 +204,9 @@ impl<'s, 'w> Session<'s, 'w> {
 
     /// Writes a sanitized message to stderr, even with `--quiet`.
     pub(super) fn warn(&mut self, text: &str) {
-        self.progress.pause();
         let columns =
             output::terminal_width(std::io::stderr()).filter(|_| self.process.real_streams);
-        output::write_line(self.process.stderr, text, columns);
+        self.print_stderr(&review::message("", text, columns));
     }
 
     /// Reports the current step if the command takes longer than half a second.

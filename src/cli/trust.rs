@@ -20,9 +20,7 @@ use serde_json::json;
 use super::session::Session;
 use crate::files::{self, FileError};
 use crate::gate::read_settings;
-use crate::workflow::WorkflowError;
-use crate::workflow::keys;
-use crate::workflow::plan_folder::file_error;
+use crate::workflow::{WorkflowError, keys};
 
 /// Manage who may approve what; every change increments the version of trust.json
 #[derive(Debug, Subcommand)]
@@ -155,13 +153,13 @@ pub(super) fn run(
     command: &TrustCommand,
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
-    let folder = files::open_folder(&session.trusted_folder(false)?).map_err(|e| file_error(&e))?;
+    let folder = files::open_folder(&session.trusted_folder(false)?)?;
     let bytes = folder.read("trust.json", MAX_FILE_BYTES).map_err(|error| {
         WorkflowError::from_error(Code::TrustInvalid, &error).hint(
             "restore it (`git checkout trust.json`); in a new project `countersign init` makes it",
         )
     })?;
-    let root = TrustRoot::parse(&bytes).map_err(|error| root_error(&error))?;
+    let root = TrustRoot::parse(&bytes).map_err(root_error)?;
     let changed = match command {
         TrustCommand::Show => {
             show::show(&root, session);
@@ -179,11 +177,11 @@ pub(super) fn run(
         }
         TrustCommand::Add(args) => add(args, &root, session)?,
         TrustCommand::Remove(args) => {
-            let changed = root.without_principal(&args.name).map_err(|e| root_error(&e))?;
+            let changed = root.without_principal(&args.name).map_err(root_error)?;
             crate::workflow::past::keep_root(&root, session)?;
             changed
         }
-        TrustCommand::Revoke(args) => root.revoke(&args.id).map_err(|e| root_error(&e))?,
+        TrustCommand::Revoke(args) => root.revoke(&args.id).map_err(root_error)?,
         TrustCommand::Quorum(args) => {
             warn_unknown_environment(&args.environment, session);
             root.with_quorum(
@@ -192,7 +190,7 @@ pub(super) fn run(
                 &args.require,
                 args.requester_may_approve,
             )
-            .map_err(|e| root_error(&e))?
+            .map_err(root_error)?
         }
         TrustCommand::Emergency(args) => {
             let (environment, review_hours) = (args.environment.clone(), args.review_hours);
@@ -205,16 +203,16 @@ pub(super) fn run(
                     root.without_emergencies(&environment)
                 }
             }
-            .map_err(|e| root_error(&e))?
+            .map_err(root_error)?
         }
         TrustCommand::Renew(args) => {
             let at = session.now().plus_seconds(i64::from(args.days) * 86_400);
-            root.renewed(at, args.approval_max_hours).map_err(|e| root_error(&e))?
+            root.renewed(at, args.approval_max_hours).map_err(root_error)?
         }
     };
     folder
         .replace_if("trust.json", changed.to_bytes(), MAX_FILE_BYTES, &|found| found == bytes)
-        .map_err(|error| write_error(&error))?;
+        .map_err(write_error)?;
     if session.json() {
         session.print_json(&json!({"version": changed.version(), "digest": changed.digest()}));
     } else {
@@ -240,18 +238,18 @@ fn warn_unknown_environment(named: &Label, session: &mut Session<'_, '_>) {
 }
 
 /// Converts a write error. A concurrent edit is reported, never silently lost.
-fn write_error(error: &FileError) -> WorkflowError {
+fn write_error(error: FileError) -> WorkflowError {
     match matches!(error, FileError::Changed { .. }) {
         true => {
             WorkflowError::new(Code::TrustInvalid, "trust.json changed meanwhile; run it again")
                 .hint("the other change was kept, and this one was not made")
         }
-        false => file_error(error),
+        false => error.into(),
     }
 }
 
-fn root_error(error: &RootError) -> WorkflowError {
-    WorkflowError::from_error(Code::TrustInvalid, error).hint("trust.json is unchanged")
+fn root_error(error: RootError) -> WorkflowError {
+    WorkflowError::from_error(Code::TrustInvalid, &error).hint("trust.json is unchanged")
 }
 
 fn add(
@@ -266,7 +264,7 @@ fn add(
     };
     let addition =
         NewPrincipal { id: args.name.clone(), kind: nature, key, roles: args.role.clone() };
-    let changed = root.with_principal(&addition).map_err(|error| root_error(&error))?;
+    let changed = root.with_principal(&addition).map_err(root_error)?;
     if !args.machine && root.principal(&args.name).is_none() {
         warn_of_self_approval(&changed, session);
     }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Config, Ledger, Target};
+use super::{Config, Ledger};
 
 impl Config {
     /// Describes each setting that runs a program or contacts a URL, for the user to review.
@@ -29,24 +29,19 @@ impl Config {
                 more.unwrap_or_default()
             )
         });
-        let targets = self.environments.values().flat_map(|environment| &environment.targets);
-        let endpoints = targets.clone().filter_map(|(name, target)| match target {
-            Target::Cloudformation(target) => {
-                Some(format!("target {name} is at {}", target.endpoint.as_ref()?))
-            }
-            Target::Directory(_) | Target::Kubernetes(_) | Target::Opentofu(_) => None,
+        let endpoints = self.all_targets().filter_map(|(_, name, target)| {
+            Some(format!("target {name} is at {}", target.as_stacks()?.endpoint.as_ref()?))
         });
-        let run = targets.clone().filter_map(|(name, target)| match target {
-            Target::Opentofu(target) => Some(target.describe_external_access(name)),
-            Target::Directory(_) | Target::Kubernetes(_) | Target::Cloudformation(_) => None,
+        let run = self.all_targets().filter_map(|(_, name, target)| {
+            Some(target.as_module()?.describe_external_access(name))
         });
-        let built = targets.clone().filter_map(|(name, target)| {
+        let built = self.all_targets().filter_map(|(_, name, target)| {
             let rendering = target.render_settings()?;
             let with = rendering.renderer.name();
             Some(format!("target {name} is built by {with} from {}", rendering.folder.as_str()))
         });
         let own = self.environments.values().filter_map(|environment| environment.ledger.as_ref());
-        let ledgers = targets.filter_map(|(_, target)| target.ledger()).chain(own);
+        let ledgers = self.all_targets().filter_map(|(.., target)| target.ledger()).chain(own);
         let ledgers = ledgers.chain([&self.ledger]).filter_map(describe_ledger_address);
         let built = built.chain(self.gitops.external_access());
         commands.chain(models).chain(endpoints).chain(run).chain(built).chain(ledgers).collect()

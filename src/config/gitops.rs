@@ -6,7 +6,7 @@ use countersign_core::document::effect::Renderer;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Config, ConfigError, DirectoryTarget, Target, TargetPath};
+use super::{Config, ConfigError, DirectoryTarget, TargetPath};
 
 /// Settings for all targets that Flux or Argo CD deploys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -74,8 +74,7 @@ impl Config {
         &'c self,
         target: &'c DirectoryTarget,
     ) -> impl Iterator<Item = &'c DirectoryTarget> {
-        let all = self.environments.values().flat_map(|one| one.targets.values());
-        all.filter_map(Target::as_directory).filter(move |one| {
+        self.all_targets().filter_map(|(.., one)| one.as_directory()).filter(move |one| {
             (&one.path, one.render, &one.helm, &one.namespace)
                 == (&target.path, target.render, &target.helm, &target.namespace)
         })
@@ -95,7 +94,7 @@ pub(super) fn check(config: &Config) -> Result<(), ConfigError> {
             return wrong("gitops", message);
         }
     }
-    for (name, target) in config.environments.values().flat_map(|one| &one.targets) {
+    for (_, name, target) in config.all_targets() {
         let part = format!("target {name}");
         let is_entry = target.render_settings().is_some_and(|one| one.renderer.is_controller());
         let Some(target) = target.as_directory() else {

@@ -6,7 +6,7 @@ use countersign_core::document::ids::Label;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Config, QualifiedTargetName, Target, validate};
+use super::{Config, validate};
 
 /// Maximum lease, in seconds. A target stays locked for this long after a runner dies.
 const MAX_LEASE_SECONDS: u64 = 3600;
@@ -213,22 +213,14 @@ pub(super) fn validate_ledger(ledger: &Ledger) -> Result<(), String> {
 
 /// Finds a target whose scope includes the ledger's namespace, so that its plans could modify the
 /// ledger.
-pub(super) fn find_covering_target<'c>(
-    ledger: &Ledger,
-    config: &'c Config,
-) -> Option<QualifiedTargetName<'c>> {
+pub(super) fn find_covering_target(ledger: &Ledger, config: &Config) -> Option<String> {
     let Ledger::Kubernetes(ledger) = ledger else {
         return None;
     };
-    config.environments.iter().find_map(|(environment, inner)| {
-        let (name, _) = inner.targets.iter().find(|(_, target)| match target {
-            Target::Kubernetes(target) => {
-                let named = |name: &Label| name.as_str() == ledger.namespace;
-                target.cluster == ledger.cluster && target.namespaces.iter().any(named)
-            }
-            Target::Directory(_) | Target::Cloudformation(_) | Target::Opentofu(_) => false,
-        })?;
-        Some(QualifiedTargetName(environment, name))
+    config.all_targets().find_map(|(environment, name, target)| {
+        let target = target.as_cluster().filter(|target| target.cluster == ledger.cluster)?;
+        let covers = target.namespaces.iter().any(|one| one.as_str() == ledger.namespace);
+        covers.then(|| format!("{environment}/{name}"))
     })
 }
 

@@ -396,16 +396,22 @@ impl Config {
         }
     }
 
+    /// Every target, with its environment and its name.
+    pub fn all_targets(&self) -> impl Iterator<Item = (&Label, &Label, &Target)> {
+        self.environments.iter().flat_map(|(environment, inner)| {
+            inner.targets.iter().map(move |(name, target)| (environment, name, target))
+        })
+    }
+
     /// Whether any directory target has a default namespace.
     pub fn has_default_namespace(&self) -> bool {
-        let mut targets = self.environments.values().flat_map(|one| one.targets.values());
-        targets.any(|one| matches!(one, Target::Directory(folder) if folder.namespace.is_some()))
+        self.all_targets()
+            .any(|(.., one)| one.as_directory().is_some_and(|one| one.namespace.is_some()))
     }
 
     /// The `not-secret` names of all CloudFormation targets.
     pub fn not_secret(&self) -> BTreeSet<String> {
-        let targets = self.environments.values().flat_map(|one| one.targets.values());
-        let names = targets.filter_map(|target| match target {
+        let names = self.all_targets().filter_map(|(.., target)| match target {
             Target::Cloudformation(stacks) => Some(&stacks.not_secret),
             Target::Kubernetes(cluster) => Some(&cluster.not_secret),
             Target::Opentofu(module) => Some(&module.not_secret),
@@ -432,19 +438,14 @@ impl Config {
 
     /// Whether any target renders its manifests.
     pub fn has_rendered_target(&self) -> bool {
-        let mut targets = self.environments.values().flat_map(|one| one.targets.values());
-        targets.any(|target| target.render_settings().is_some())
+        self.all_targets().any(|(.., target)| target.render_settings().is_some())
     }
 
     /// Environment and name of every target whose manifests come from files of the project.
     pub fn file_backed_targets(&self) -> impl Iterator<Item = (&Label, &Label)> {
-        self.environments.iter().flat_map(|(environment, inner)| {
-            let folders = inner
-                .targets
-                .iter()
-                .filter(|(_, one)| one.folder().is_some() || one.render_settings().is_some());
-            folders.map(move |(name, _)| (environment, name))
-        })
+        self.all_targets()
+            .filter(|(.., one)| one.folder().is_some() || one.render_settings().is_some())
+            .map(|(environment, name, _)| (environment, name))
     }
 
     /// The ledger of a target: its own, else its environment's, else the project's.
@@ -479,16 +480,8 @@ impl Config {
     }
 }
 
-fn join_names<'l>(names: impl Iterator<Item = &'l Label>) -> String {
-    let names: Vec<_> = names.map(Label::as_str).collect();
+/// Lists names for a message.
+pub(crate) fn join_names(names: impl Iterator<Item = impl ToString>) -> String {
+    let names: Vec<_> = names.map(|name| name.to_string()).collect();
     if names.is_empty() { "none".to_owned() } else { names.join(", ") }
 }
-
-impl std::fmt::Display for QualifiedTargetName<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}/{}", self.0, self.1)
-    }
-}
-
-/// `environment/target`, for messages.
-struct QualifiedTargetName<'c>(&'c Label, &'c Label);

@@ -207,14 +207,13 @@ pub(super) fn validate_model(entry: &ModelEntry) -> Result<(), String> {
         "model",
         "messages",
         "system",
-        "max_tokens",
         "max_completion_tokens",
         "stream",
         "input",
         "instructions",
         "max_output_tokens",
     ];
-    match entry.extra.keys().find(|name| ours.contains(&name.as_str()) && *name != "max_tokens") {
+    match entry.extra.keys().find(|name| ours.contains(&name.as_str())) {
         Some(name) => Err(format!("`extra` names {name}, which Countersign sets itself")),
         None => Ok(()),
     }

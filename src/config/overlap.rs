@@ -2,20 +2,16 @@
 
 use countersign_core::document::ids::Label;
 
-use super::{Config, ConfigError, DirectoryTarget, QualifiedTargetName, Target};
+use super::{Config, ConfigError, DirectoryTarget, Target};
 
 pub(super) fn check(config: &Config) -> Result<(), ConfigError> {
-    let all: Vec<_> = config
-        .environments
-        .iter()
-        .flat_map(|(env, e)| e.targets.iter().map(move |(name, target)| (env, name, target)))
-        .collect();
+    let all: Vec<_> = config.all_targets().collect();
     for (index, (env, name, target)) in all.iter().enumerate() {
         let others = all.iter().skip(index + 1).filter(|(other, ..)| other != env);
         for (other_env, other_name, other) in others {
             if targets_overlap(target, other) {
-                let first = QualifiedTargetName(env, name).to_string();
-                let second = QualifiedTargetName(other_env, other_name).to_string();
+                let first = format!("{env}/{name}");
+                let second = format!("{other_env}/{other_name}");
                 let hint = match target {
                     Target::Directory(_) => "; `exclude` leaves the folder of one out of the other",
                     Target::Kubernetes(_) | Target::Cloudformation(_) | Target::Opentofu(_) => "",

@@ -29,10 +29,7 @@ impl Target {
 
     /// The directory settings, if this is a directory target.
     pub fn as_directory(&self) -> Option<&DirectoryTarget> {
-        match self {
-            Self::Directory(target) => Some(target),
-            Self::Kubernetes(_) | Self::Cloudformation(_) | Self::Opentofu(_) => None,
-        }
+        if let Self::Directory(target) = self { Some(target) } else { None }
     }
 
     /// The target's ledger override.
@@ -62,10 +59,7 @@ impl Target {
     /// The operation that plans the target from its current files; `None` if it needs explicit
     /// input.
     pub fn default_operation(&self) -> Option<Action> {
-        match self {
-            Self::Opentofu(target) => Some(target.default_operation()),
-            Self::Directory(_) | Self::Kubernetes(_) | Self::Cloudformation(_) => None,
-        }
+        self.as_module().map(|target| target.default_operation())
     }
 
     /// Adds configured values to an operation.

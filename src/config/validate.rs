@@ -5,8 +5,8 @@ use countersign_core::document::ids::{Digest, Pointer};
 use countersign_policy::input::PolicyInput;
 
 use super::{
-    Config, ConfigError, DeploymentMode, Limits, OnFailure, PolicyFolder, QualifiedTargetName,
-    Secret, Target, TargetPath, model, render,
+    Config, ConfigError, DeploymentMode, Limits, OnFailure, PolicyFolder, Secret, Target,
+    TargetPath, model, render,
 };
 
 pub(super) fn check_settings(config: &Config) -> Result<(), ConfigError> {
@@ -31,26 +31,18 @@ pub(super) fn check_settings(config: &Config) -> Result<(), ConfigError> {
         let message = format!("{} has `namespaces` without `input = \"object\"`", bundle.path);
         return wrong("policy.bundles".to_owned(), message);
     }
-    for (environment, inner) in &config.environments {
-        for (name, target) in &inner.targets {
-            let part = format!("environments.{environment}.targets.{name}");
-            let order = super::opentofu::validate_order(config, environment, name);
-            if let Err(message) = check_target(target).and(order) {
-                return wrong(part, message);
-            }
+    for (environment, name, target) in config.all_targets() {
+        let part = format!("environments.{environment}.targets.{name}");
+        let order = super::opentofu::validate_order(config, environment, name);
+        if let Err(message) = check_target(target).and(order) {
+            return wrong(part, message);
         }
     }
     let ledgers = config.environments.iter().flat_map(|(name, environment)| {
         let own =
             environment.ledger.iter().map(move |l| (format!("environments.{name}.ledger"), l));
         own.chain(environment.targets.iter().filter_map(move |(target, entry)| {
-            let ledger = match entry {
-                Target::Directory(t) => t.ledger.as_ref(),
-                Target::Kubernetes(t) => t.ledger.as_ref(),
-                Target::Cloudformation(t) => t.ledger.as_ref(),
-                Target::Opentofu(t) => t.ledger.as_ref(),
-            };
-            Some((format!("environments.{name}.targets.{target}.ledger"), ledger?))
+            Some((format!("environments.{name}.targets.{target}.ledger"), entry.ledger()?))
         }))
     });
     for (part, ledger) in std::iter::once(("ledger".to_owned(), &config.ledger)).chain(ledgers) {
@@ -81,11 +73,7 @@ fn check_secret(config: &Config, secret: &Secret) -> Result<(), String> {
         if found.peek().is_none() {
             return Err(format!("names target {target}, which no environment has"));
         }
-        let takes = |target: &Target| match target {
-            Target::Directory(_) => false,
-            Target::Kubernetes(_) | Target::Cloudformation(_) | Target::Opentofu(_) => true,
-        };
-        if !found.any(takes) {
+        if !found.any(Target::accepts_secrets) {
             return Err(format!(
                 "names target {target}, a folder of manifests, which takes no secrets"
             ));
@@ -226,15 +214,13 @@ fn check_limits(limits: &Limits) -> Result<(), ConfigError> {
 /// Checks that no target is inside a reserved path or a policy folder. A target may contain such
 /// paths; they are then excluded from it.
 pub(super) fn check_reserved_paths(config: &Config) -> Result<(), ConfigError> {
-    for (environment, inner) in &config.environments {
-        for (name, target) in &inner.targets {
-            let Some(path) = target.folder() else { continue };
-            let bundle = config.policy.folders().find(|one| path.relative_to(one).is_some());
-            let met = path.reserved().map(str::to_owned).or(bundle.map(ToString::to_string));
-            if let Some(reserved) = met {
-                let target = QualifiedTargetName(environment, name).to_string();
-                return Err(ConfigError::Reserved { target, path: path.clone(), reserved });
-            }
+    for (environment, name, target) in config.all_targets() {
+        let Some(path) = target.folder() else { continue };
+        let bundle = config.policy.folders().find(|one| path.relative_to(one).is_some());
+        let met = path.reserved().map(str::to_owned).or(bundle.map(ToString::to_string));
+        if let Some(reserved) = met {
+            let target = format!("{environment}/{name}");
+            return Err(ConfigError::Reserved { target, path: path.clone(), reserved });
         }
     }
     Ok(())

@@ -135,12 +135,6 @@ fn is_base64_key(text: &str) -> bool {
     holds(b"-----BEGIN") || holds(b"openssh-key-v1")
 }
 
-impl From<EnvKeyError> for SignerError {
-    fn from(error: EnvKeyError) -> Self {
-        Self::Setting(error)
-    }
-}
-
 impl EnvKeyError {
     /// What to do next.
     pub fn hint(&self) -> &'static str {

@@ -27,7 +27,7 @@ pub struct KeySearchPaths<'a> {
     pub agent: Option<&'a Path>,
 }
 
-/// A key specified by the user.
+/// Where a private key is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KeySpec {
     /// A file with a private key.
@@ -86,7 +86,7 @@ pub enum SignerError {
     },
     /// The environment variable does not yield a key.
     #[error("the key cannot be used")]
-    Setting(#[source] EnvKeyError),
+    Setting(#[from] EnvKeyError),
     /// `~/.ssh` cannot be listed.
     #[error("the folder of your keys cannot be listed")]
     Ssh(#[source] FileError),
@@ -103,19 +103,10 @@ pub struct Candidate {
     /// The public key.
     pub public: PublicKey,
     /// The location of the private key.
-    pub location: KeyLocation,
+    pub location: KeySpec,
 }
 
-/// Where a private key is.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum KeyLocation {
-    /// In a file.
-    File(PathBuf),
-    /// In the agent.
-    Agent(Fingerprint),
-}
-
-impl fmt::Display for KeyLocation {
+impl fmt::Display for KeySpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::File(path) => write!(f, "{}", path.display()),
@@ -203,20 +194,15 @@ pub fn resolve(
     ask: &mut PassphrasePrompt<'_>,
 ) -> Result<Signer, SignerError> {
     let place = match named {
-        Some(KeySpec::File(path)) => KeyLocation::File(path.clone()),
-        Some(KeySpec::Agent(fingerprint)) => KeyLocation::Agent(fingerprint.clone()),
+        Some(named) => named.clone(),
         None => {
             let KeySearch { candidates, searched: looked } = find_keys(places)?;
             let mut found: Vec<_> =
                 candidates.into_iter().filter(|one| accepts(&one.public)).collect();
-            match (found.pop(), found.is_empty()) {
-                (None, _) => return Err(SignerError::None { looked }),
-                (Some(one), true) => one.location,
-                (Some(last), false) => {
-                    found.push(last);
-                    return Err(SignerError::Several { found });
-                }
+            if found.len() > 1 {
+                return Err(SignerError::Several { found });
             }
+            found.pop().ok_or(SignerError::None { looked })?.location
         }
     };
     open(&place, places, ask)
@@ -237,13 +223,13 @@ pub fn from_env_var(
 }
 
 fn open(
-    place: &KeyLocation,
+    place: &KeySpec,
     places: KeySearchPaths<'_>,
     ask: &mut PassphrasePrompt<'_>,
 ) -> Result<Signer, SignerError> {
     let sign: Box<dyn Sign> = match place {
-        KeyLocation::File(path) => Box::new(SecretKey::read(path, ask).map_err(SignerError::File)?),
-        KeyLocation::Agent(fingerprint) => {
+        KeySpec::File(path) => Box::new(SecretKey::read(path, ask).map_err(SignerError::File)?),
+        KeySpec::Agent(fingerprint) => {
             let Some(socket) = places.agent else {
                 return Err(SignerError::NoAgent(fingerprint.clone()));
             };
@@ -263,7 +249,7 @@ fn search_agent(path: &Path, found: &mut KeySearch) {
                 holding.others
             ));
             for (public, _) in holding.keys {
-                let place = KeyLocation::Agent(public.fingerprint());
+                let place = KeySpec::Agent(public.fingerprint());
                 add_candidate(found, Candidate { public, location: place });
             }
         }
@@ -298,7 +284,7 @@ fn search_folder(path: &Path, found: &mut KeySearch) -> Result<(), SignerError> 
             Err(_) => continue,
         };
         count += 1;
-        add_candidate(found, Candidate { public, location: KeyLocation::File(path.join(private)) });
+        add_candidate(found, Candidate { public, location: KeySpec::File(path.join(private)) });
     }
     found.searched.push(format!("{}: {count} Ed25519 (id_*.pub)", path.display()));
     Ok(())

@@ -81,12 +81,8 @@ fn longest_increasing(pairs: &[(usize, usize)]) -> Vec<(usize, usize)> {
             None => ends.push(at),
         }
     }
-    let mut found = Vec::with_capacity(ends.len());
-    let mut at = ends.last().copied();
-    while let Some(index) = at {
-        found.extend(pairs.get(index).copied());
-        at = before.get(index).copied().flatten();
-    }
+    let back = std::iter::successors(ends.last().copied(), |at| *before.get(*at)?);
+    let mut found: Vec<_> = back.filter_map(|at| pairs.get(at).copied()).collect();
     found.reverse();
     found
 }

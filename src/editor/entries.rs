@@ -198,13 +198,9 @@ impl Editor<'_> {
         beside: Option<&Node>,
     ) -> String {
         let indent = self.indent();
-        let style = match beside.map(|beside| &beside.kind) {
-            Some(NodeKind::Scalar(style)) => Some(*style),
-            Some(NodeKind::Alias(_) | NodeKind::List { .. } | NodeKind::Map { .. }) | None => None,
-        };
-        match (value, style) {
-            (Value::String(text), Some(style)) if !text.contains('\n') => {
-                render_in_style(text, style, false)
+        match (value, beside.map(|beside| &beside.kind)) {
+            (Value::String(text), Some(NodeKind::Scalar(style))) if !text.contains('\n') => {
+                render_in_style(text, *style, false)
                     .map(|text| format!("-{}{text}\n", " ".repeat(indent.item - 1)))
                     .unwrap_or_else(|| emit::item(value, column, indent))
             }

@@ -6,7 +6,7 @@ use countersign_plan::manifest::kustomization::{split, with_updated_lists};
 use countersign_plan::manifest::{Limits, read};
 use serde_json::Value;
 
-use super::{EditError, EditOutcome, edit_values};
+use super::{EditError, edit_values};
 
 /// Updates the Kustomization at `path` for added and removed files, all given as root-relative
 /// paths. Returns `None` if nothing changes.
@@ -32,8 +32,7 @@ pub fn update_file_lists(
         return Ok(None);
     }
     *first = next;
-    let EditOutcome { text, .. } = edit_values(text, &values, false)?;
-    Ok(text)
+    edit_values(text, &values, false)
 }
 
 #[cfg(test)]

@@ -4,7 +4,6 @@
 
 use std::ops::Range;
 
-use countersign_plan::manifest::emit;
 use similar::{Algorithm, DiffOp, capture_diff_slices};
 
 use super::quoted;
@@ -319,9 +318,4 @@ fn split_line(
         // A trailing space or tab is escaped.
         false => (lead, bare.get(..=content.len()).unwrap_or_default(), false),
     }
-}
-
-/// Whether `text` can still be written as a multi-line plain scalar.
-pub(super) fn can_stay_plain(text: &str, old: &str, in_flow: bool) -> bool {
-    emit::can_stay_plain(&text.replace('\n', " "), old, in_flow)
 }

@@ -40,51 +40,33 @@ pub(super) fn detect(text: &str, document: Option<&Node>, all: &[Document]) -> I
 
 impl Votes {
     fn count(&mut self, text: &str, node: &Node) {
-        match &node.kind {
-            NodeKind::Map { flow: false, members, .. } => {
-                for (_, name, value) in members {
-                    let column = scan::column(text, name.start);
-                    match &value.kind {
-                        NodeKind::Map { flow: false, members, .. } => {
-                            let inner = members.first().map(|(_, name, _)| name.start);
-                            vote(&mut self.map, text, inner, column, 1);
-                        }
-                        NodeKind::List { flow: false, .. } => {
-                            let after = scan::after_colon(text, name.end);
-                            let dash = after.map(|after| scan::value_start(text, after).1);
-                            vote(&mut self.list, text, dash, column, 0);
-                        }
-                        NodeKind::Scalar(_)
-                        | NodeKind::Alias(_)
-                        | NodeKind::List { .. }
-                        | NodeKind::Map { .. } => {}
-                    }
-                    self.count(text, value);
+        if let NodeKind::Map { flow: false, members, .. } = &node.kind {
+            for (_, name, value) in members {
+                let column = scan::column(text, name.start);
+                vote(&mut self.map, text, first_key(value), column, 1);
+                if matches!(value.kind, NodeKind::List { flow: false, .. }) {
+                    let after = scan::after_colon(text, name.end);
+                    let dash = after.map(|after| scan::value_start(text, after).1);
+                    vote(&mut self.list, text, dash, column, 0);
                 }
+                self.count(text, value);
             }
-            NodeKind::List { flow: false, items } => {
-                for item in items {
-                    let start = match &item.kind {
-                        NodeKind::Map { flow: false, members, .. } => members.first(),
-                        NodeKind::Scalar(_)
-                        | NodeKind::Alias(_)
-                        | NodeKind::List { .. }
-                        | NodeKind::Map { .. } => None,
-                    };
-                    let start = start.map(|(_, name, _)| name.start);
-                    let dash = start.and_then(|start| scan::dash_before(text, start));
-                    if let Some(dash) = dash {
-                        vote(&mut self.item, text, start, scan::column(text, dash), 2);
-                    }
-                    self.count(text, item);
+        } else if let NodeKind::List { flow: false, items } = &node.kind {
+            for item in items {
+                let start = first_key(item);
+                if let Some(dash) = start.and_then(|start| scan::dash_before(text, start)) {
+                    vote(&mut self.item, text, start, scan::column(text, dash), 2);
                 }
+                self.count(text, item);
             }
-            NodeKind::Scalar(_)
-            | NodeKind::Alias(_)
-            | NodeKind::List { .. }
-            | NodeKind::Map { .. } => {}
         }
     }
+}
+
+/// The offset of the first key of a block map.
+fn first_key(node: &Node) -> Option<usize> {
+    let NodeKind::Map { flow: false, members, .. } = &node.kind else { return None };
+    members.first().map(|(_, name, _)| name.start)
 }
 
 /// Counts a vote for the indentation of `at` relative to `column`, if it is in `least..10`.

@@ -18,12 +18,10 @@ impl<'t> Style<'t> {
     /// Detects the style, or returns `None` for YAML. `known` means the file is known to be JSON.
     pub(super) fn detect(text: &'t str, root: &Node, known: bool) -> Option<Self> {
         let quoted = |at: usize| text.get(at..).is_some_and(|rest| rest.starts_with('"'));
-        let first = match &root.kind {
-            NodeKind::Map { flow: true, members, .. } => members.first(),
-            NodeKind::Scalar(_)
-            | NodeKind::Alias(_)
-            | NodeKind::List { .. }
-            | NodeKind::Map { .. } => None,
+        let first = if let NodeKind::Map { flow: true, members, .. } = &root.kind {
+            members.first()
+        } else {
+            None
         };
         let name = first.map(|(_, name, _)| name.clone());
         if !known && !name.as_ref().is_some_and(|name| quoted(name.start)) {

@@ -48,15 +48,6 @@ pub enum Edit<'v> {
     Remove,
 }
 
-/// The result of editing a file.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct EditOutcome {
-    /// The new text, or `None` if the last document was removed.
-    pub text: Option<String>,
-    /// The number of comments that the edit dropped.
-    pub comments_lost: u32,
-}
-
 /// Why a file cannot be edited.
 #[derive(Debug, Error)]
 pub enum EditError {
@@ -81,7 +72,7 @@ pub enum EditError {
 
 /// Applies edits to `text`, which has these `documents`, and
 /// which is `""` for a new file. If `json` is set, both the input and the
-/// output are JSON.
+/// output are JSON. Returns the new text, or `None` if the last document was removed.
 ///
 /// # Errors
 /// [`EditError`]. Edits are never partially applied.
@@ -90,7 +81,7 @@ pub fn edit_documents(
     documents: &[Document],
     edits: &BTreeMap<ResourceId, Edit<'_>>,
     json: bool,
-) -> Result<EditOutcome, EditError> {
+) -> Result<Option<String>, EditError> {
     let mut open: BTreeMap<&ResourceId, Edit<'_>> =
         edits.iter().map(|(id, edit)| (id, *edit)).collect();
     let kept: Vec<(&Document, Cow<'_, Value>)> = documents
@@ -111,7 +102,7 @@ pub fn edit_documents(
 ///
 /// # Errors
 /// Same as [`edit_documents`].
-pub fn edit_values(text: &str, values: &[Value], json: bool) -> Result<EditOutcome, EditError> {
+pub fn edit_values(text: &str, values: &[Value], json: bool) -> Result<Option<String>, EditError> {
     let documents = read::documents(text, &Limits::default()).map_err(EditError::Read)?;
     if documents.len() != values.len() {
         return Err(EditError::Unfaithful);
@@ -124,9 +115,9 @@ fn render_verified(
     source: Source<'_>,
     kept: &[(&Document, Cow<'_, Value>)],
     added: &[&Value],
-) -> Result<EditOutcome, EditError> {
+) -> Result<Option<String>, EditError> {
     if kept.is_empty() && added.is_empty() {
-        return Ok(EditOutcome { text: None, comments_lost: 0 });
+        return Ok(None);
     }
     let expected = || kept.iter().map(|(_, value)| value.as_ref()).chain(added.iter().copied());
     // In-place edits are almost always correct, so verify each one only if the result is wrong.
@@ -138,9 +129,7 @@ fn render_verified(
             |documents: &[Document]| documents.iter().map(|d| d.overridden.len()).sum::<usize>();
         let same = again.iter().map(|document| &document.value).eq(expected());
         if same && replaced(&again) <= replaced(source.documents) {
-            let count = |documents: &[Document]| documents.iter().map(|d| d.comments).sum::<u32>();
-            let comments_lost = count(source.documents).saturating_sub(count(&again));
-            return Ok(EditOutcome { text: Some(result), comments_lost });
+            return Ok(Some(result));
         }
     }
     Err(round_trip_error(source.text))

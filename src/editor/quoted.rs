@@ -56,17 +56,11 @@ pub(super) fn escape(text: &str) -> String {
 /// Unescapes one line of a double-quoted scalar.
 pub(super) fn unescape(source: &str) -> Option<String> {
     let mut text = String::with_capacity(source.len());
-    let mut at = 0;
-    while at < source.len() {
-        let rest = source.get(at..)?;
-        let plain = rest.find('\\').unwrap_or(rest.len());
-        text.push_str(rest.get(..plain)?);
-        at += plain;
-        if at < source.len() {
-            let (size, letter) = decode_char(source.get(at..)?)?;
-            text.push(letter);
-            at += size;
-        }
+    let mut rest = source;
+    while !rest.is_empty() {
+        let (size, letter) = decode_char(rest)?;
+        text.push(letter);
+        rest = rest.get(size..)?;
     }
     Some(text)
 }

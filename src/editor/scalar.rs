@@ -86,7 +86,9 @@ fn edit_multiline(
         ScalarStyle::DoubleQuoted => (FoldStyle::Double, "\""),
         ScalarStyle::Literal | ScalarStyle::Folded => return None,
     };
-    if prose == FoldStyle::Plain && !folding::can_stay_plain(new, source, place.in_flow) {
+    if prose == FoldStyle::Plain
+        && !emit::can_stay_plain(&new.replace('\n', " "), source, place.in_flow)
+    {
         return None;
     }
     let inner = source.strip_prefix(quote)?.strip_suffix(quote)?;

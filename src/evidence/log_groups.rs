@@ -47,7 +47,6 @@ pub struct LogGroups {
     rest: Vec<u8>,
     template: Vec<u8>,
     lines: u64,
-    others: u64,
     /// Inside a private key, whose lines cannot be recognized as secret on their own.
     in_key: bool,
 }
@@ -73,10 +72,8 @@ impl LogGroups {
 
     /// Returns the groups (errors first, then rarest first) and the total line count.
     pub fn finish(mut self, is_timed: bool) -> (Vec<LineGroup>, u64) {
-        if !self.rest.is_empty() {
-            let rest = std::mem::take(&mut self.rest);
-            self.add_line(&rest, is_timed);
-        }
+        let rest = std::mem::take(&mut self.rest);
+        self.add_line(&rest, is_timed);
         let mut groups: Vec<LineGroup> = self.groups.into_values().collect();
         groups.sort_by(|a, b| {
             (!a.is_error, a.count, &b.last, &a.text).cmp(&(!b.is_error, b.count, &a.last, &b.text))
@@ -114,7 +111,6 @@ impl LogGroups {
             return;
         }
         if self.groups.len() >= MAX_GROUPS {
-            self.others += 1;
             return;
         }
         let text = String::from_utf8_lossy(if is_cut { trim_partial_word(text) } else { text });
@@ -139,10 +135,7 @@ fn write_template(line: &[u8], template: &mut Vec<u8>) {
     let is_word = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
     let mut rest = line;
     while let Some(first) = rest.first() {
-        let length = match is_word(*first) {
-            true => rest.iter().position(|byte| !is_word(*byte)).unwrap_or(rest.len()),
-            false => rest.iter().position(|byte| is_word(*byte)).unwrap_or(rest.len()),
-        };
+        let length = rest.iter().take_while(|byte| is_word(**byte) == is_word(*first)).count();
         let (word, after) = rest.split_at(length);
         match word.iter().any(u8::is_ascii_digit) && !is_error_status(word, after) {
             true => template.push(b'#'),
@@ -159,10 +152,7 @@ fn is_error_status(word: &[u8], after: &[u8]) -> bool {
     is_status
         && !after.starts_with(b".")
         && !["ms", "us", "s ", "kb", "mb", "bytes"].iter().any(|name| {
-            unit.len() >= name.len()
-                && unit
-                    .get(..name.len())
-                    .is_some_and(|start| start.eq_ignore_ascii_case(name.as_bytes()))
+            unit.get(..name.len()).is_some_and(|start| start.eq_ignore_ascii_case(name.as_bytes()))
         })
 }
 

@@ -1,5 +1,7 @@
 //! Describes Kubernetes objects using only fields that hold no secrets.
 
+use countersign_core::document::json::members;
+pub use countersign_core::document::json::{list, text};
 use countersign_plan::manifest::subset::quantity_in_nanos;
 use serde_json::{Value, json};
 
@@ -27,19 +29,9 @@ pub fn keys_only(object: Value) -> Option<Value> {
     Some(object)
 }
 
-/// The string at a JSON pointer, or an empty string.
-pub fn text<'v>(value: &'v Value, at: &str) -> &'v str {
-    value.pointer(at).and_then(Value::as_str).unwrap_or_default()
-}
-
 /// The number at a JSON pointer, or 0.
 pub fn number(value: &Value, at: &str) -> u64 {
     value.pointer(at).and_then(Value::as_u64).unwrap_or_default()
-}
-
-/// The array at a JSON pointer, or an empty slice.
-pub fn list<'v>(value: &'v Value, at: &str) -> &'v [Value] {
-    value.pointer(at).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
 /// Namespace and name.
@@ -60,10 +52,7 @@ pub fn quantity(value: &Value, at: &str) -> Option<i128> {
 
 /// Formats a map as `cpu=250m memory=512Mi`, or `none` if it is empty.
 pub fn format_pairs(value: &Value, at: &str) -> String {
-    let members = value.pointer(at).and_then(Value::as_object);
-    let texts: Vec<String> = members
-        .into_iter()
-        .flatten()
+    let texts: Vec<String> = members(value, at)
         .map(|(name, value)| {
             format!("{name}={}", value.as_str().map_or_else(|| value.to_string(), str::to_owned))
         })
@@ -73,25 +62,25 @@ pub fn format_pairs(value: &Value, at: &str) -> String {
 
 /// Lists unhealthy conditions, each with its reason and message.
 pub fn bad_conditions(object: &Value, good: &[&str], bad: &[&str]) -> Vec<String> {
-    let conditions = list(object, "/status/conditions").iter();
-    let wrong = conditions.filter(|one| {
+    let describe = |one: &Value| {
         let (kind, status) = (text(one, "/type"), text(one, "/status"));
-        (good.contains(&kind) && status == "False") || (bad.contains(&kind) && status == "True")
-    });
-    wrong
-        .map(|one| {
-            let (kind, status) = (text(one, "/type"), text(one, "/status"));
-            format!("{kind}={status} {}: {}", text(one, "/reason"), text(one, "/message"))
-        })
-        .collect()
+        let is_wrong = (good.contains(&kind) && status == "False")
+            || (bad.contains(&kind) && status == "True");
+        is_wrong.then(|| describe_condition(one))
+    };
+    list(object, "/status/conditions").iter().filter_map(describe).collect()
+}
+
+/// `Ready=False Reason: message`
+pub(super) fn describe_condition(condition: &Value) -> String {
+    let [kind, status, reason, message] =
+        ["/type", "/status", "/reason", "/message"].map(|at| text(condition, at));
+    format!("{kind}={status} {reason}: {message}")
 }
 
 /// Summarizes an object's most relevant fields, without secrets.
 pub fn summarize(group: &str, kind: &str, object: &Value) -> String {
-    let names = |at: &str| {
-        let members = object.pointer(at).and_then(Value::as_object).into_iter().flatten();
-        members.map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(" ")
-    };
+    let names = |at: &str| members(object, at).map(|(name, _)| name).collect::<Vec<_>>().join(" ");
     match (group, kind) {
         ("apps", "Deployment" | "StatefulSet") => {
             let replicas = object.pointer("/spec/replicas").and_then(Value::as_u64).unwrap_or(1);

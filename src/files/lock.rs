@@ -3,10 +3,9 @@
 
 use std::fs::TryLockError;
 
-use cap_fs_ext::{FollowSymlinks, OpenOptionsFollowExt as _};
-use cap_std::fs::{OpenOptions, OpenOptionsExt as _};
+use cap_std::fs::OpenOptions;
 
-use super::read::{Folder, nonblock_flag};
+use super::read::Folder;
 use super::{FileError, check_entry_name};
 
 /// An exclusive file lock, released on drop.
@@ -41,15 +40,7 @@ impl Folder {
     }
 
     fn open_lock_file(&self, name: &str) -> Result<std::fs::File, FileError> {
-        let path = self.path.join(check_entry_name(&self.path, name)?);
-        let mut options = OpenOptions::new();
-        options.write(true).create(true).truncate(false).mode(0o600);
-        options.follow(FollowSymlinks::No).custom_flags(nonblock_flag());
-        let failed = |source| self.io_error(name, "opened", source);
-        let file = self.dir.open_with(name, &options).map_err(failed)?;
-        if !file.metadata().map_err(failed)?.is_file() {
-            return Err(FileError::Unsupported { path, what: "not a plain file" });
-        }
-        Ok(file.into_std())
+        check_entry_name(&self.path, name)?;
+        Ok(self.open_or_create_private(name, OpenOptions::new().write(true))?.into_std())
     }
 }

@@ -93,15 +93,7 @@ pub enum FileError {
 impl FileError {
     /// Whether the file or folder does not exist.
     pub fn is_absent(&self) -> bool {
-        match self {
-            Self::System { source, .. } => source.kind() == std::io::ErrorKind::NotFound,
-            Self::Unsupported { .. }
-            | Self::TooLarge { .. }
-            | Self::Exposed { .. }
-            | Self::Exists { .. }
-            | Self::Changed { .. }
-            | Self::Unsynced { .. } => false,
-        }
+        matches!(self, Self::System { source, .. } if source.kind() == std::io::ErrorKind::NotFound)
     }
 }
 

@@ -175,17 +175,27 @@ impl Folder {
     /// [`FileError`].
     pub fn append(&self, name: &str) -> Result<AppendFile, FileError> {
         let path = self.path.join(check_entry_name(&self.path, name)?);
-        let mut options = OpenOptions::new();
-        options.append(true).create(true).mode(Mode::Private.bits());
-        options.follow(FollowSymlinks::No).custom_flags(nonblock_flag());
-        let failed = |source| self.io_error(name, "opened", source);
         step(&format!("append {name}: open"));
-        let file = self.dir.open_with(name, &options).map_err(failed)?;
-        if !file.metadata().map_err(failed)?.is_file() {
-            return Err(FileError::Unsupported { path, what: "not a plain file" });
-        }
+        let file = self.open_or_create_private(name, OpenOptions::new().append(true))?;
         self.sync(name, &format!("append {name}"))?;
         Ok(AppendFile { file, name: name.to_owned(), path })
+    }
+
+    /// Opens the plain file with this checked name, creating it for the owner only if needed.
+    pub(super) fn open_or_create_private(
+        &self,
+        name: &str,
+        options: &mut OpenOptions,
+    ) -> Result<cap_std::fs::File, FileError> {
+        options.create(true).mode(Mode::Private.bits());
+        options.follow(FollowSymlinks::No).custom_flags(nonblock_flag());
+        let failed = |source| self.io_error(name, "opened", source);
+        let file = self.dir.open_with(name, options).map_err(failed)?;
+        if !file.metadata().map_err(failed)?.is_file() {
+            let path = self.path.join(name);
+            return Err(FileError::Unsupported { path, what: "not a plain file" });
+        }
+        Ok(file)
     }
 
     pub(super) fn create_subfolder(&self, name: &str) -> Result<(), FileError> {

@@ -1,6 +1,6 @@
 //! Detects drift: observing the target again must give the same changes, at no higher risk.
 
-use std::io::{self, Read as _};
+use std::io;
 use std::path::Path;
 
 use countersign_core::document::ids::Digest;
@@ -12,10 +12,7 @@ use flate2::read::{ZlibDecoder, ZlibEncoder};
 
 use super::refusal::Refusal;
 use super::trusted::Trusted;
-use crate::observe;
-use crate::observe::RiskMonitor;
-use crate::observe::{ObserveError, PendingObservation, Preview};
-use crate::observe::{PlanError, RiskIncrease};
+use crate::observe::{self, ObserveError, PlanError, Preview, RiskIncrease, RiskMonitor};
 use crate::policy::evaluate::{WorkerLimits, evaluate_plan};
 
 /// Plans again against the live target and compares the result with the signed plan.
@@ -57,14 +54,14 @@ pub fn ensure_no_drift(
 
     let digest = plan.digest();
     let (bytes, proposal) = plan.into_proposal();
-    let packed = CompressedPlan::compress(&bytes);
+    let packed = read_all(ZlibEncoder::new(bytes.as_slice(), Compression::fast()));
     drop(bytes);
-    let again = plan_again(proposal, begun, live);
-    match again {
+    let observed = begun(proposal).map_err(PlanError::from);
+    match observed.and_then(|observed| observe::plan_from_observed(observed, live)) {
         Ok(again) if again.digest() == digest => Ok(again),
         Ok(again) => {
             let unsaid = |error: String| stale(digest, vec![error]);
-            let bytes = packed.and_then(|packed| packed.decompress());
+            let bytes = packed.and_then(|packed| read_all(ZlibDecoder::new(packed.as_slice())));
             let bytes = bytes.map_err(|error| unsaid(to_line(&error)))?;
             let then = Plan::open(bytes).map_err(|error| unsaid(to_line(&error)))?;
             ensure_same_effect(then, &again, trusted, worker)
@@ -162,29 +159,10 @@ fn new_findings(
     Ok(found)
 }
 
-fn plan_again(
-    proposal: Proposal,
-    begun: PendingObservation<'_>,
-    live: &dyn Preview,
-) -> Result<Plan, PlanError> {
-    observe::plan_from_observed(begun(proposal)?, live)
-}
-
-/// A plan's compressed bytes, needed again only to describe drift.
-struct CompressedPlan(Vec<u8>);
-
-impl CompressedPlan {
-    fn compress(bytes: &[u8]) -> io::Result<Self> {
-        let mut packed = Vec::new();
-        ZlibEncoder::new(bytes, Compression::fast()).read_to_end(&mut packed)?;
-        Ok(Self(packed))
-    }
-
-    fn decompress(&self) -> io::Result<Vec<u8>> {
-        let mut bytes = Vec::new();
-        ZlibDecoder::new(self.0.as_slice()).read_to_end(&mut bytes)?;
-        Ok(bytes)
-    }
+fn read_all(mut reader: impl io::Read) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    reader.read_to_end(&mut bytes)?;
+    Ok(bytes)
 }
 
 /// Checks that a partially applied cluster plan may be resumed.

@@ -246,46 +246,18 @@ impl Refusal {
 
     /// Extra lines of detail that are not part of the error chain.
     pub fn details(&self) -> Vec<String> {
-        match self {
-            Self::Denied(findings) => findings
-                .iter()
-                .map(|f| format!("{} ({}:{}): {}", f.rule, f.file, f.line, f.message))
-                .collect(),
-            Self::BadApproval { faults, .. } => {
-                faults.iter().map(|(name, fault)| format!("{name}: {fault}")).collect()
-            }
-            Self::Stale { differences, .. } | Self::Unreadable(differences) => differences.clone(),
-            Self::NotStanding(reasons) => reasons.clone(),
-            Self::Plan(_)
-            | Self::TrustExpired { .. }
-            | Self::TrustRolledBack { .. }
-            | Self::TrustForked { .. }
-            | Self::TrustChanged
-            | Self::TrustUnreadable(_)
-            | Self::Project { .. }
-            | Self::Target(_)
-            | Self::TargetDiffers { .. }
-            | Self::OutOfScope { .. }
-            | Self::FilesOutOfScope { .. }
-            | Self::Incomplete(_)
-            | Self::PlannerMissing
-            | Self::PlannerSignature { .. }
-            | Self::PlannerUnknown { .. }
-            | Self::PlannerStatement(_)
-            | Self::PlannerSubject(_)
-            | Self::NoVerdict(_)
-            | Self::Quorum(_)
-            | Self::BelowQuorum(_)
-            | Self::Rejected(_)
-            | Self::ExpiredMeanwhile { .. }
-            | Self::ClockBehind { .. }
-            | Self::OtherTarget(_)
-            | Self::Unobservable(_)
-            | Self::NotApplier { .. }
-            | Self::Begun
-            | Self::BegunForBranch(_)
-            | Self::NothingBegun
-            | Self::Ledger(_) => Vec::new(),
+        if let Self::Denied(findings) = self {
+            let line = |f: &Finding| format!("{} ({}:{}): {}", f.rule, f.file, f.line, f.message);
+            findings.iter().map(line).collect()
+        } else if let Self::BadApproval { faults, .. } = self {
+            faults.iter().map(|(name, fault)| format!("{name}: {fault}")).collect()
+        } else if let Self::Stale { differences: lines, .. }
+        | Self::Unreadable(lines)
+        | Self::NotStanding(lines) = self
+        {
+            lines.clone()
+        } else {
+            Vec::new()
         }
     }
 

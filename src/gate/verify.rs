@@ -191,33 +191,26 @@ impl OfflineChecks {
         trusted: &Trusted,
         more: &Approval,
     ) -> Result<QuorumStatus, QuorumError> {
-        let valid = self.approvals.iter().filter_map(|weighed| weighed.result.as_ref().ok());
+        let valid = valid_approvals(&self.approvals);
         let statements: Vec<Approval> = valid.chain([more]).cloned().collect();
-        let lapsed = lapsed_approvals(&self.approvals);
-        let (plan, verdict) = (&self.plan, self.verdict.as_ref());
-        count_quorum(
-            plan,
-            self.planned.as_ref(),
-            quorum_class(plan),
-            trusted,
-            verdict,
-            (&statements, &lapsed),
-        )
+        self.count_among(trusted, &statements, &lapsed_approvals(&self.approvals))
     }
 
     /// Whether an approval would count in place of the others. The check of a pull request may find
     /// that those are by its authors.
     pub fn would_count_alone(&self, trusted: &Trusted, approval: &Approval) -> bool {
-        let alone = (std::slice::from_ref(approval), &[][..]);
-        count_quorum(
-            &self.plan,
-            self.planned.as_ref(),
-            quorum_class(&self.plan),
-            trusted,
-            self.verdict.as_ref(),
-            alone,
-        )
-        .is_ok_and(|status| !status.counted.is_empty())
+        self.count_among(trusted, std::slice::from_ref(approval), &[])
+            .is_ok_and(|status| !status.counted.is_empty())
+    }
+
+    fn count_among(
+        &self,
+        trusted: &Trusted,
+        valid: &[Approval],
+        lapsed: &[Approval],
+    ) -> Result<QuorumStatus, QuorumError> {
+        let (plan, planned, verdict) = (&self.plan, self.planned.as_ref(), self.verdict.as_ref());
+        count_quorum(plan, planned, quorum_class(plan), trusted, verdict, (valid, lapsed))
     }
 
     /// The planner's statement, if the planner signed it.

@@ -23,11 +23,9 @@ impl Repository {
         let arguments =
             [&["ls-remote", "--symref", "--", remote.as_str(), "HEAD"], patterns].concat();
         let call = GitCommand::new(format!("git ls-remote {remote}"), &arguments);
-        let listed = self.run(call)?.into_stdout()?;
+        let listed = self.run(call)?.into_text()?;
         let mut found = RemoteRefs::default();
-        for (value, name) in
-            String::from_utf8_lossy(&listed).lines().filter_map(|line| line.split_once('\t'))
-        {
+        for (value, name) in listed.lines().filter_map(|line| line.split_once('\t')) {
             match value.strip_prefix("ref: ") {
                 Some(branch) if name == "HEAD" => found.default = branch.parse().ok(),
                 Some(_) => {}
@@ -81,9 +79,7 @@ impl Repository {
     /// [`GitError`].
     pub fn committed_at(&self, commit: &ObjectId) -> Result<i64, GitError> {
         let arguments = ["rev-list", "--max-count=1", "--timestamp", commit.as_str(), "--"];
-        let line = self.run(GitCommand::new("git rev-list", &arguments))?.into_stdout()?;
-        let seconds =
-            String::from_utf8_lossy(&line).split(' ').next().and_then(|word| word.parse().ok());
-        seconds.ok_or_else(|| GitError::UnexpectedOutput("git rev-list".to_owned()))
+        let answer = self.run(GitCommand::new("git rev-list", &arguments))?;
+        answer.parse(|line| String::from_utf8_lossy(line).split(' ').next()?.parse().ok())
     }
 }

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::Repository;
+use super::commit::Edit;
 use super::environment::GitEnvironment;
 use super::error::GitError;
 use super::name::{ObjectId, RefName, Remote, check_path};
-use super::object::EntryKind;
 use super::run::GitCommand;
 
 /// The location of a folder in a work tree.
@@ -18,15 +18,6 @@ pub struct WorkTreeLocation {
     pub top: PathBuf,
     /// The path from the root, with a trailing `/`; empty for the root itself.
     pub prefix: String,
-}
-
-/// The new index entry for one file.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct IndexUpdate {
-    /// The path from the repository root.
-    pub path: String,
-    /// The blob and its executable bit; `None` to remove the entry.
-    pub blob: Option<(ObjectId, bool)>,
 }
 
 impl WorkTreeLocation {
@@ -47,17 +38,13 @@ impl WorkTreeLocation {
                 false => Err(answer.into_error()),
             };
         }
-        let what = answer.description.clone();
-        let text = String::from_utf8(answer.into_stdout()?);
-        let strange = || GitError::UnexpectedOutput(what.clone());
-        let text = text.map_err(|_| strange())?;
-        match text.split('\n').collect::<Vec<_>>().as_slice() {
+        answer.parse(|bytes| match *str::from_utf8(bytes).ok()?.split('\n').collect::<Vec<_>>() {
             ["true", top, prefix, ""] => {
-                Ok(Some(Self { top: PathBuf::from(top), prefix: (*prefix).to_owned() }))
+                Some(Some(Self { top: top.into(), prefix: prefix.into() }))
             }
             // This includes folder names that contain a newline.
-            _ => Err(strange()),
-        }
+            _ => None,
+        })
     }
 }
 
@@ -73,10 +60,8 @@ impl Repository {
     ) -> Result<Option<ObjectId>, GitError> {
         let call =
             GitCommand::new(format!("git ls-remote {remote}"), &["ls-remote", "--quiet", "--"]);
-        let answer = self.run(call.argument(remote.as_str()).argument(name.as_str()))?;
-        let text = answer.into_stdout()?;
+        let text = self.run(call.argument(remote.as_str()).argument(name.as_str()))?.into_text()?;
         // The pattern also matches longer names with the same suffix.
-        let text = String::from_utf8_lossy(&text);
         let exact = text.lines().filter_map(|line| line.split_once('\t'));
         let found = exact.filter(|(_, found)| *found == name.as_str()).map(|(id, _)| id).next();
         found.map(str::parse).transpose()
@@ -87,9 +72,8 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn config_values(&self, names: &[&str]) -> Result<BTreeMap<String, String>, GitError> {
-        let answer = self.run(GitCommand::new("git config", &["config", "--list", "-z"]))?;
-        let text = answer.into_stdout()?;
-        let text = String::from_utf8_lossy(&text);
+        let text =
+            self.run(GitCommand::new("git config", &["config", "--list", "-z"]))?.into_text()?;
         let entries = text.split('\0').filter_map(|entry| {
             // A key without a value means true.
             let (name, value) = entry.split_once('\n').unwrap_or((entry, "true"));
@@ -118,20 +102,15 @@ impl Repository {
             return Ok(BTreeMap::new());
         }
         let call = GitCommand::new("git check-attr", &["check-attr", "-z", "--stdin", "-a"]);
-        let answer = self.run(call.stdin(asked))?;
-        let what = answer.description.clone();
-        let text = answer.into_stdout()?;
-        let text = String::from_utf8_lossy(&text);
-        let mut found: BTreeMap<String, BTreeMap<String, String>> = BTreeMap::new();
-        let mut parts = text.split_terminator('\0');
-        while let Some(path) = parts.next() {
-            let (Some(name), Some(value)) = (parts.next(), parts.next()) else {
-                return Err(GitError::UnexpectedOutput(what));
-            };
-            let of_path = found.entry(path.to_owned()).or_default();
-            of_path.insert(name.to_owned(), value.to_owned());
-        }
-        Ok(found)
+        self.run(call.stdin(asked))?.parse(|bytes| {
+            let text = String::from_utf8_lossy(bytes);
+            let mut found: BTreeMap<String, BTreeMap<String, String>> = BTreeMap::new();
+            let mut parts = text.split_terminator('\0').map(str::to_owned);
+            while let Some(path) = parts.next() {
+                found.entry(path).or_default().insert(parts.next()?, parts.next()?);
+            }
+            Some(found)
+        })
     }
 
     /// The sorted paths whose index entries differ from a commit, optionally only those under
@@ -154,24 +133,22 @@ impl Repository {
             "-z",
         ];
         let call = GitCommand::new("git diff-index", &arguments);
-        let mut call = call.argument(commit.as_str()).argument("--");
-        if let Some(path) = beneath {
-            check_path(path)?;
-            call = call.argument(path);
-        }
-        let answer = self.run(call)?;
-        let bytes = answer.into_stdout()?;
-        let paths = bytes.split(|byte| *byte == 0).filter(|path| !path.is_empty());
-        Ok(paths.map(|path| String::from_utf8_lossy(path).into_owned()).collect())
+        let call = call.argument(commit.as_str()).argument("--").beneath(beneath)?;
+        let text = self.run(call)?.into_text()?;
+        Ok(text.split('\0').filter(|path| !path.is_empty()).map(str::to_owned).collect())
     }
 
-    /// Updates the index entries of these files only.
+    /// Updates the index entries of the edited files only. `blobs` are those of their commit.
     ///
     /// # Errors
     /// [`GitError`]; the index is then unchanged.
-    pub fn stage(&self, files: &[IndexUpdate]) -> Result<(), GitError> {
-        let mut lines = Vec::new();
-        for IndexUpdate { path, blob } in files {
+    pub fn stage(&self, edits: &[Edit], blobs: &[ObjectId]) -> Result<(), GitError> {
+        let (mut lines, mut blobs) = (Vec::new(), blobs.iter());
+        for edit in edits {
+            let (path, blob) = match edit {
+                Edit::Put { path, executable, .. } => (path, blobs.next().zip(Some(*executable))),
+                Edit::Remove { path } => (path, None),
+            };
             check_path(path)?;
             let line = match blob {
                 Some((id, true)) => format!("100755 {id}\t{path}\0"),
@@ -214,15 +191,5 @@ impl Repository {
         self.run(call.argument(name).argument(to.as_str()).argument(from.as_str()))?
             .into_stdout()
             .map(|_| ())
-    }
-}
-
-impl EntryKind {
-    /// Whether it is a file.
-    pub fn is_file(self) -> bool {
-        match self {
-            Self::File | Self::Executable => true,
-            Self::Symlink | Self::Submodule => false,
-        }
     }
 }

@@ -71,19 +71,14 @@ impl Repository {
         // one per object.
         let arguments = ["fast-import", "--quiet", "--done", "--date-format=raw-permissive"];
         let answer = self.run(GitCommand::new("git fast-import", &arguments).stdin(asked))?;
-        let what = answer.description.clone();
-        let bytes = answer.into_stdout()?;
-        let strange = || GitError::UnexpectedOutput(what.clone());
-        let text = std::str::from_utf8(&bytes).map_err(|_| strange())?;
-        let mut ids = Vec::new();
-        for line in text.lines() {
-            ids.push(line.parse::<ObjectId>().map_err(|_| strange())?);
-        }
         let puts = new.edits.iter().filter(|edit| matches!(edit, Edit::Put { .. })).count();
-        match ids.pop() {
-            Some(commit) if ids.len() == puts => Ok(CreatedCommit { commit, blobs: ids }),
-            Some(_) | None => Err(strange()),
-        }
+        answer.parse(|bytes| {
+            let lines = str::from_utf8(bytes).ok()?.lines();
+            let mut blobs: Vec<ObjectId> =
+                lines.map(|line| line.parse().ok()).collect::<Option<_>>()?;
+            let commit = blobs.pop()?;
+            (blobs.len() == puts).then_some(CreatedCommit { commit, blobs })
+        })
     }
 
     /// Whether `commit.gpgsign` is enabled.
@@ -116,9 +111,7 @@ impl Repository {
         arguments.push(&tree);
         let call = GitCommand::new("git commit-tree --gpg-sign", &arguments);
         let answer = self.run(call.stdin(format!("{}\n", message.trim_end()).into_bytes()))?;
-        let what = answer.description.clone();
-        let text = String::from_utf8_lossy(&answer.into_stdout()?).trim().to_owned();
-        text.parse().map_err(|_| GitError::UnexpectedOutput(what))
+        answer.parse(|bytes| String::from_utf8_lossy(bytes).trim().parse().ok())
     }
 
     /// Deletes a local ref regardless of its current value.
@@ -137,9 +130,7 @@ impl Repository {
 /// Builds the input for `git fast-import`.
 fn fast_import_stream(new: &NewCommit<'_>, seconds: i64, zero: &str) -> Result<Vec<u8>, GitError> {
     let NewCommit { parent, edits, author, message } = new;
-    let mut to = Vec::new();
-    let mut line = |text: String| to.extend_from_slice(text.as_bytes());
-    line("feature get-mark\nfeature done\n".to_owned());
+    let mut to = b"feature get-mark\nfeature done\n".to_vec();
     let mut mark = 1_usize;
     let mut changes = Vec::new();
     for edit in edits {

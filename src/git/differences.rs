@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::Repository;
 use super::error::GitError;
-use super::name::{ObjectId, check_path};
+use super::name::ObjectId;
 use super::object::EntryKind;
 use super::run::GitCommand;
 use crate::files::Scratch;
@@ -41,14 +41,6 @@ pub enum MergeOutcome {
 }
 
 impl Repository {
-    /// Resolves any Git revision, such as a branch, `origin/main` or `HEAD~2`, to a commit.
-    ///
-    /// # Errors
-    /// [`GitError`].
-    pub fn resolve_revision(&self, revision: &str) -> Result<Option<ObjectId>, GitError> {
-        self.rev_parse_commit(revision)
-    }
-
     /// The best common ancestor; `None` if the local history has none.
     ///
     /// # Errors
@@ -59,8 +51,7 @@ impl Repository {
         if answer.code == Some(1) {
             return Ok(None);
         }
-        let text = answer.into_stdout()?;
-        String::from_utf8_lossy(&text).trim_end().parse().map(Some)
+        answer.into_text()?.trim_end().parse().map(Some)
     }
 
     /// Merges two commits without a work tree. Writes only unreferenced objects.
@@ -71,13 +62,13 @@ impl Repository {
         let arguments = ["merge-tree", "--write-tree", "--no-messages", "--name-only", "-z"];
         let call = GitCommand::new("git merge-tree", &arguments);
         let answer = self.run(call.argument(a.as_str()).argument(b.as_str()))?;
-        let (code, what) = (answer.code, answer.description.clone());
+        let code = answer.code;
         if !matches!(code, Some(0 | 1)) {
             return Err(answer.into_error());
         }
         let text = String::from_utf8_lossy(&answer.stdout).into_owned();
         let mut parts = text.split('\0').filter(|part| !part.is_empty());
-        let tree = parts.next().ok_or(GitError::UnexpectedOutput(what))?.trim_end().parse()?;
+        let tree = parts.next().ok_or_else(|| answer.into_parse_error())?.trim_end().parse()?;
         Ok(match code {
             Some(0) => MergeOutcome::Tree(tree),
             Some(_) | None => MergeOutcome::Conflicts(parts.map(str::to_owned).collect()),
@@ -90,19 +81,15 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn snapshot_work_tree(&self, scratch: &Scratch) -> Result<ObjectId, GitError> {
-        let answer = self.run(GitCommand::new(
-            "git rev-parse",
-            &["rev-parse", "--path-format=absolute", "--git-path", "index"],
-        ))?;
-        let own = String::from_utf8_lossy(&answer.into_stdout()?).trim_end().to_owned();
+        let arguments = ["rev-parse", "--path-format=absolute", "--git-path", "index"];
+        let own = self.run(GitCommand::new("git rev-parse", &arguments))?.into_text()?;
         // Without a copy, git reads every file.
-        let _new_repository = scratch.copy(Path::new(&own), "index");
+        let _new_repository = scratch.copy(Path::new(own.trim_end()), "index");
         let index = scratch.path().join("index");
         let add = ["-c", "advice.addEmbeddedRepo=false", "add", "--all"];
         self.run(GitCommand::new("git add", &add).with_index(&index))?.into_stdout()?;
-        let written =
-            self.run(GitCommand::new("git write-tree", &["write-tree"]).with_index(&index))?;
-        String::from_utf8_lossy(&written.into_stdout()?).trim_end().parse()
+        let call = GitCommand::new("git write-tree", &["write-tree"]).with_index(&index);
+        self.run(call)?.into_text()?.trim_end().parse()
     }
 
     /// Where two commits or trees differ, sorted by path.
@@ -112,9 +99,7 @@ impl Repository {
     pub fn differences(&self, a: &ObjectId, b: &ObjectId) -> Result<Vec<Difference>, GitError> {
         let arguments = ["diff-tree", "-r", "--raw", "-z", "--no-renames", "--no-ext-diff"];
         let call = GitCommand::new("git diff-tree", &arguments);
-        let answer = self.run(call.argument(a.as_str()).argument(b.as_str()))?;
-        let what = answer.description.clone();
-        parse_raw_diff(&answer.into_stdout()?).ok_or(GitError::UnexpectedOutput(what))
+        self.run(call.argument(a.as_str()).argument(b.as_str()))?.parse(parse_raw_diff)
     }
 
     /// Paths in the work tree that may differ from a commit, optionally only those under `beneath`.
@@ -128,13 +113,6 @@ impl Repository {
         commit: &ObjectId,
         beneath: Option<&str>,
     ) -> Result<Vec<Difference>, GitError> {
-        let beneath = match beneath {
-            Some(path) => {
-                check_path(path)?;
-                vec![path]
-            }
-            None => Vec::new(),
-        };
         let arguments = [
             "--literal-pathspecs",
             "diff-index",
@@ -146,16 +124,13 @@ impl Repository {
         ];
         let call =
             GitCommand::new("git diff-index", &arguments).argument(commit.as_str()).argument("--");
-        let answer = self.run(beneath.iter().fold(call, |call, path| call.argument(path)))?;
-        let what = answer.description.clone();
-        let found =
-            parse_raw_diff(&answer.into_stdout()?).ok_or(GitError::UnexpectedOutput(what))?;
+        let found = self.run(call.beneath(beneath)?)?.parse(parse_raw_diff)?;
         let mut found: BTreeMap<String, Difference> =
             found.into_iter().map(|one| (one.path.clone(), one)).collect();
         let arguments =
             ["--literal-pathspecs", "ls-files", "--others", "--exclude-standard", "-z", "--"];
         let call = GitCommand::new("git ls-files", &arguments);
-        let answer = self.run(beneath.iter().fold(call, |call, path| call.argument(path)))?;
+        let answer = self.run(call.beneath(beneath)?)?;
         for path in answer.into_stdout()?.split(|byte| *byte == 0).filter(|path| !path.is_empty()) {
             let path = decode_path(path);
             // The file may be in the commit but not in the index.

@@ -26,8 +26,10 @@ impl Repository {
     pub fn import_folder(&self, folder: &Path) -> Result<ObjectId, GitError> {
         let add = GitCommand::new("git add", &["--git-dir=.", "--work-tree"]).argument(folder);
         self.run(add.argument("add").argument("--all"))?.into_stdout()?;
-        let tree = self.run(GitCommand::new("git write-tree", &["write-tree"]))?.into_stdout()?;
-        String::from_utf8_lossy(&tree).trim_end().parse()
+        self.run(GitCommand::new("git write-tree", &["write-tree"]))?
+            .into_text()?
+            .trim_end()
+            .parse()
     }
 
     /// The commit of each of a remote's branches and tags, and of its `HEAD`.
@@ -38,9 +40,8 @@ impl Repository {
         let url = remote.as_str();
         let arguments =
             ["-c", NO_REDIRECTS, "ls-remote", "--", url, "HEAD", "refs/heads/*", "refs/tags/*"];
-        let listed = self.run(GitCommand::new("git ls-remote", &arguments))?.into_stdout()?;
+        let listed = self.run(GitCommand::new("git ls-remote", &arguments))?.into_text()?;
         // An annotated tag is followed by its commit, which replaces it.
-        let listed = String::from_utf8_lossy(&listed);
         let rows = listed.lines().filter_map(|line| line.split_once('\t'));
         rows.map(|(id, name)| Ok((name.trim_end_matches("^{}").to_owned(), id.parse()?))).collect()
     }

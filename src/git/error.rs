@@ -67,34 +67,23 @@ pub enum GitError {
 impl GitError {
     /// Whether the remote was reached but has no such branch or tag.
     pub fn is_missing_ref(&self) -> bool {
-        self.stderr().is_some_and(|words| words.contains("couldn't find remote ref"))
+        self.says("couldn't find remote ref")
     }
 
     /// Whether another git process holds, or left behind, a conflicting lock.
     pub fn is_locked(&self) -> bool {
-        self.stderr().is_some_and(|words| {
-            words.contains("cannot lock ref")
-                || words.contains("Unable to create '") && words.contains(".lock'")
-                || words.contains("shallow file has changed since we read it")
-        })
+        self.says("cannot lock ref")
+            || self.says("Unable to create '") && self.says(".lock'")
+            || self.says("shallow file has changed since we read it")
     }
 
     /// Whether the remote does not support atomic pushes.
     pub fn is_atomic_unsupported(&self) -> bool {
-        self.stderr().is_some_and(|words| words.contains("does not support --atomic"))
+        self.says("does not support --atomic")
     }
 
-    /// Git's stderr, if it exited unsuccessfully.
-    pub(super) fn stderr(&self) -> Option<&str> {
-        match self {
-            Self::Failed { words, .. } => Some(words),
-            Self::Program { .. }
-            | Self::Timeout { .. }
-            | Self::Interrupted(_)
-            | Self::TooLarge { .. }
-            | Self::UnexpectedOutput(_)
-            | Self::Changed(_)
-            | Self::Name { .. } => None,
-        }
+    /// Whether git exited unsuccessfully and wrote this to stderr.
+    fn says(&self, text: &str) -> bool {
+        matches!(self, Self::Failed { words, .. } if words.contains(text))
     }
 }

@@ -48,7 +48,7 @@ impl Repository {
             &range,
             "--",
         ];
-        let answer = self.run(GitCommand::new("git log", &arguments))?.into_stdout()?;
+        let answer = self.run(GitCommand::new("git log", &arguments))?.into_text()?;
         // No path begins with a slash.
         let commit = |record: &str| {
             let mut fields =
@@ -59,7 +59,7 @@ impl Repository {
                 files: fields.filter(|file| !file.is_empty()).collect(),
             }
         };
-        Ok(String::from_utf8_lossy(&answer).split("\0/").skip(1).map(commit).collect())
+        Ok(answer.split("\0/").skip(1).map(commit).collect())
     }
 
     /// The files that match `pattern` and contained `text` in any first-parent commit of HEAD, oldest first.
@@ -83,12 +83,8 @@ impl Repository {
             "--",
             pattern,
         ];
-        let answer = self.run(GitCommand::new("git log", &arguments))?.into_stdout()?;
-        Ok(String::from_utf8_lossy(&answer)
-            .split('\0')
-            .filter(|file| !file.is_empty())
-            .map(str::to_owned)
-            .collect())
+        let answer = self.run(GitCommand::new("git log", &arguments))?.into_text()?;
+        Ok(answer.split('\0').filter(|file| !file.is_empty()).map(str::to_owned).collect())
     }
 
     /// The first-parent commits up to `tip` that change any of `paths`, oldest first.
@@ -105,7 +101,7 @@ impl Repository {
         let call = paths
             .iter()
             .fold(GitCommand::new("git rev-list", &arguments), |call, path| call.argument(path));
-        String::from_utf8_lossy(&self.run(call)?.into_stdout()?).lines().map(str::parse).collect()
+        self.run(call)?.into_text()?.lines().map(str::parse).collect()
     }
 
     /// The author and time of the last commit since `since` that changed a file, relative to where the
@@ -129,8 +125,7 @@ impl Repository {
             "--",
             path,
         ];
-        let answer = self.run(GitCommand::new("git log", &arguments))?.into_stdout()?;
-        let answer = String::from_utf8_lossy(&answer);
+        let answer = self.run(GitCommand::new("git log", &arguments))?.into_text()?;
         Ok(answer.trim_end().split_once('\0').map(|(name, at)| (name.to_owned(), at.to_owned())))
     }
 
@@ -148,8 +143,7 @@ impl Repository {
         let form = "--format=%x01%h%x02%cI%x02%s";
         let arguments = ["log", &count, form, "--name-only", "--relative", "--no-renames", "-z"];
         let call = GitCommand::new("git log", &arguments).argument("--").argument(".");
-        let answer = call.run(&self.folder, &self.environment)?.into_stdout()?;
-        let text = String::from_utf8_lossy(&answer);
+        let text = self.run(call)?.into_text()?;
         let commits = text.split('\u{1}').skip(1).map(|record| {
             let (head, files) = record.split_once(['\0', '\n']).unwrap_or((record, ""));
             let mut head = head.splitn(3, '\u{2}').map(str::to_owned);

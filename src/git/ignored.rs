@@ -26,7 +26,7 @@ impl Repository {
     pub fn ignored_paths(&self) -> Result<Vec<String>, GitError> {
         let arguments =
             ["ls-files", "--others", "--ignored", "--exclude-standard", "--directory", "-z"];
-        let listed = self.run(GitCommand::new("git ls-files", &arguments))?.into_stdout()?;
-        Ok(String::from_utf8_lossy(&listed).split_terminator('\0').map(str::to_owned).collect())
+        let listed = self.run(GitCommand::new("git ls-files", &arguments))?.into_text()?;
+        Ok(listed.split_terminator('\0').map(str::to_owned).collect())
     }
 }

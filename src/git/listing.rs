@@ -12,8 +12,8 @@ impl Repository {
     /// [`GitError`].
     pub fn listed_paths(&self) -> Result<Vec<String>, GitError> {
         let arguments = ["ls-files", "--cached", "--others", "--exclude-standard", "-z"];
-        let listed = self.run(GitCommand::new("git ls-files", &arguments))?.into_stdout()?;
-        Ok(String::from_utf8_lossy(&listed).split_terminator('\0').map(str::to_owned).collect())
+        let listed = self.run(GitCommand::new("git ls-files", &arguments))?.into_text()?;
+        Ok(listed.split_terminator('\0').map(str::to_owned).collect())
     }
 
     /// Makes a repository of a folder that is in none.

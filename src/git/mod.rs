@@ -27,7 +27,7 @@ use std::sync::{Arc, Mutex};
 
 pub use autocrlf::AutoCrlf;
 pub use branches::RemoteRefs;
-pub use checkout::{IndexUpdate, WorkTreeLocation};
+pub use checkout::WorkTreeLocation;
 pub use commit::{CommitAuthor, CreatedCommit, Edit, NewCommit};
 pub use differences::{Difference, Entry, MergeOutcome};
 pub use environment::GitEnvironment;
@@ -67,22 +67,18 @@ impl Repository {
             "--is-shallow-repository",
         ];
         let call = GitCommand::new(format!("git rev-parse in {}", folder.display()), &arguments);
-        let answer = call.run(folder, &environment)?;
-        let what = answer.description.clone();
-        let bytes = answer.into_stdout()?;
-        let strange = || GitError::UnexpectedOutput(what.clone());
-        let text = String::from_utf8(bytes).map_err(|_| strange())?;
-        let mut lines = text.lines();
-        let (common, format, shallow) = (lines.next(), lines.next(), lines.next());
-        let common = PathBuf::from(common.ok_or_else(strange)?);
-        let digits = match format {
-            Some("sha1") => 40,
-            Some("sha256") => 64,
-            Some(_) | None => return Err(strange()),
-        };
-        let shallow = shallow == Some("true");
+        let (common, id_len, shallow) = call.run(folder, &environment)?.parse(|bytes| {
+            let mut lines = str::from_utf8(bytes).ok()?.lines();
+            let common = PathBuf::from(lines.next()?);
+            let id_len = match lines.next()? {
+                "sha1" => 40,
+                "sha256" => 64,
+                _ => return None,
+            };
+            Some((common, id_len, lines.next() == Some("true")))
+        })?;
         let (folder, preloaded) = (folder.to_owned(), Arc::default());
-        Ok(Self { folder, common, id_len: digits, shallow, environment, preloaded })
+        Ok(Self { folder, common, id_len, shallow, environment, preloaded })
     }
 
     /// A handle that ignores interrupts, for recording work that has already started.
@@ -113,7 +109,7 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn resolve(&self, name: &RefName) -> Result<Option<ObjectId>, GitError> {
-        self.rev_parse_commit(name.as_str())
+        self.resolve_revision(name.as_str())
     }
 
     /// The commit that is checked out; `None` before the first one.
@@ -121,7 +117,7 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn head(&self) -> Result<Option<ObjectId>, GitError> {
-        self.rev_parse_commit("HEAD")
+        self.resolve_revision("HEAD")
     }
 
     /// The commits that the work tree is based on: both sides of an ongoing or just-committed
@@ -131,7 +127,7 @@ impl Repository {
     /// [`GitError`].
     pub fn base_commits(&self) -> Result<Vec<ObjectId>, GitError> {
         let found = |names: &[&str]| -> Result<Vec<ObjectId>, GitError> {
-            names.iter().filter_map(|name| self.rev_parse_commit(name).transpose()).collect()
+            names.iter().filter_map(|name| self.resolve_revision(name).transpose()).collect()
         };
         let sides = found(&["HEAD", "MERGE_HEAD"])?;
         let parents = found(&["HEAD^1", "HEAD^2"])?;
@@ -156,11 +152,14 @@ impl Repository {
         if answer.code == Some(1) {
             return Ok(None);
         }
-        let text = answer.into_stdout()?;
-        String::from_utf8_lossy(&text).trim_end().parse().map(Some)
+        answer.into_text()?.trim_end().parse().map(Some)
     }
 
-    fn rev_parse_commit(&self, name: &str) -> Result<Option<ObjectId>, GitError> {
+    /// Resolves any Git revision, such as a branch, `origin/main` or `HEAD~2`, to a commit.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn resolve_revision(&self, name: &str) -> Result<Option<ObjectId>, GitError> {
         let call = GitCommand::new(
             "git rev-parse",
             &["rev-parse", "--verify", "--quiet", "--end-of-options"],
@@ -170,8 +169,7 @@ impl Repository {
             return Ok(None);
         }
         // Some versions repeat `--end-of-options`.
-        let text = answer.into_stdout()?;
-        String::from_utf8_lossy(&text).lines().last().unwrap_or_default().parse().map(Some)
+        answer.into_text()?.lines().last().unwrap_or_default().parse().map(Some)
     }
 
     fn run(&self, call: GitCommand) -> Result<GitOutput, GitError> {

@@ -51,12 +51,10 @@ impl Repository {
             super::name::check_path(path)?;
             call = call.argument("--").argument(path);
         }
-        let answer = self.run(call)?;
-        let what = answer.description.clone();
-        let bytes = answer.into_stdout()?;
-        let lines = bytes.split(|byte| *byte == 0).filter(|line| !line.is_empty());
-        let entries: Option<Vec<_>> = lines.map(parse_tree_entry).collect();
-        entries.ok_or(GitError::UnexpectedOutput(what))
+        self.run(call)?.parse(|bytes| {
+            let lines = bytes.split(|byte| *byte == 0).filter(|line| !line.is_empty());
+            lines.map(parse_tree_entry).collect()
+        })
     }
 
     /// Reads blobs in the given order, up to `limit` bytes in total. An entry is `None` if the
@@ -73,11 +71,11 @@ impl Repository {
         let frame = u64::try_from(ids.len()).unwrap_or(u64::MAX).saturating_mul(128);
         let call = GitCommand::new("git cat-file", &["cat-file", "--batch"]);
         let answer = self.run(call.stdin(lines.into()).max_output(limit.saturating_add(frame)))?;
-        let what = answer.description.clone();
-        let bytes = answer.into_stdout()?;
-        let mut rest = bytes.as_slice();
-        let read: Option<Vec<_>> = ids.iter().map(|id| parse_batch_entry(&mut rest, id)).collect();
-        read.filter(|_| rest.is_empty()).ok_or(GitError::UnexpectedOutput(what))
+        answer.parse(|mut rest| {
+            let read: Option<Vec<_>> =
+                ids.iter().map(|id| parse_batch_entry(&mut rest, id)).collect();
+            read.filter(|_| rest.is_empty())
+        })
     }
 
     /// Reads blobs ahead, so that many small reads need no process each. If they have more than
@@ -105,8 +103,7 @@ impl Repository {
         path: &str,
         limit: u64,
     ) -> Result<Option<Vec<u8>>, GitError> {
-        let plain = |kind| matches!(kind, EntryKind::File | EntryKind::Executable);
-        let is_it = |entry: &TreeEntry| entry.path == path && plain(entry.kind);
+        let is_it = |entry: &TreeEntry| entry.path == path && entry.kind.is_file();
         let entry = self.tree(commit, Some(path))?.into_iter().find(is_it);
         let ids: Vec<ObjectId> = entry.into_iter().map(|entry| entry.id).collect();
         Ok(self.blobs(&ids, limit)?.pop().flatten())
@@ -151,6 +148,11 @@ impl EntryKind {
             file if file.starts_with("100") => Self::File,
             _ => return None,
         })
+    }
+
+    /// Whether it is a file.
+    pub fn is_file(self) -> bool {
+        matches!(self, Self::File | Self::Executable)
     }
 
     /// A description for messages.

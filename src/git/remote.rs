@@ -75,8 +75,8 @@ impl Repository {
             return Ok(redact::sanitize_line(remote.as_str()));
         }
         let call = GitCommand::new("git remote get-url", &["remote", "get-url", "--"]);
-        let answer = self.run(call.argument(remote.as_str()))?.into_stdout()?;
-        Ok(redact::sanitize_line(String::from_utf8_lossy(&answer).trim_end()))
+        let answer = self.run(call.argument(remote.as_str()))?.into_text()?;
+        Ok(redact::sanitize_line(answer.trim_end()))
     }
 
     /// Fetches refs without writing tags, other refs or `FETCH_HEAD`. Never makes a full clone

@@ -7,6 +7,7 @@ use std::process::ExitStatus;
 
 use super::environment::GitEnvironment;
 use super::error::GitError;
+use super::name::check_path;
 use super::redact;
 use crate::subprocess::{self, Limits, Output, RunError};
 
@@ -28,7 +29,7 @@ pub(super) struct GitCommand {
 /// The output of a finished git command.
 #[derive(Debug)]
 pub(super) struct GitOutput {
-    pub(super) description: String,
+    description: String,
     /// `None` if a signal ended it.
     pub(super) code: Option<i32>,
     pub(super) stdout: Vec<u8>,
@@ -52,6 +53,13 @@ impl GitCommand {
     pub(super) fn argument(mut self, argument: impl Into<OsString>) -> Self {
         self.arguments.push(argument.into());
         self
+    }
+
+    /// Adds a path of the repository, if there is one.
+    pub(super) fn beneath(self, path: Option<&str>) -> Result<Self, GitError> {
+        let Some(path) = path else { return Ok(self) };
+        check_path(path)?;
+        Ok(self.argument(path))
     }
 
     pub(super) fn stdin(mut self, bytes: Vec<u8>) -> Self {
@@ -111,6 +119,17 @@ impl GitOutput {
     /// Returns stdout if git succeeded, and an error otherwise.
     pub(super) fn into_stdout(self) -> Result<Vec<u8>, GitError> {
         if self.code == Some(0) { Ok(self.stdout) } else { Err(self.into_error()) }
+    }
+
+    /// Like [`Self::into_stdout`], as text. Bytes that are not UTF-8 are replaced.
+    pub(super) fn into_text(self) -> Result<String, GitError> {
+        Ok(String::from_utf8_lossy(&self.into_stdout()?).into_owned())
+    }
+
+    /// Parses stdout if git succeeded. `parse` returns `None` for unexpected output.
+    pub(super) fn parse<T>(self, parse: impl FnOnce(&[u8]) -> Option<T>) -> Result<T, GitError> {
+        let unexpected = GitError::UnexpectedOutput(self.description.clone());
+        parse(&self.into_stdout()?).ok_or(unexpected)
     }
 
     /// Converts the output to an error, regardless of the exit status.

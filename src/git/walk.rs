@@ -50,10 +50,10 @@ impl Repository {
             let (name, address) = (fields.next()?.to_owned(), fields.next()?.to_owned());
             Some((id.clone(), Commit { id, parents, date, name, address }))
         };
-        let output = self.run(call)?.into_stdout()?;
-        let found: Option<_> =
-            String::from_utf8_lossy(&output).split_terminator('\n').map(parse).collect();
-        found.ok_or_else(|| GitError::UnexpectedOutput("git rev-list".to_owned()))
+        let answer = self.run(call)?;
+        answer.parse(|bytes| {
+            String::from_utf8_lossy(bytes).split_terminator('\n').map(parse).collect()
+        })
     }
 
     /// How each commit differs from its first parent, optionally only in some `pathspecs`.

@@ -56,8 +56,7 @@ impl<'c> Context<'c> {
                 .insert(key(name.each_ref().map(String::as_str)), Arc::clone(output));
         }
         for one in output.controls.iter().filter(|one| Kind::of(one).is_none()) {
-            let key =
-                key(["kind", "metadata/namespace", "metadata/name"].map(|path| one.text(path)));
+            let key = key(one.identity());
             match is_cluster_secret(one) {
                 true => _ = self.current.cluster_secrets.insert(key, one.clone()),
                 false => _ = self.current.objects.insert(key, Arc::clone(output)),

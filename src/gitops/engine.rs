@@ -6,6 +6,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::cache::{Cache, Memo};
@@ -109,6 +111,20 @@ impl Engine {
             *quiet_until = Deadline::after(PROGRESS_INTERVAL);
             (self.setup.progress)(text);
         }
+    }
+
+    /// The result in a cache entry, which is computed and stored if it is absent.
+    pub(super) fn cached<T: Serialize + DeserializeOwned>(
+        &self,
+        entry: &str,
+        compute: impl FnOnce() -> Built<T>,
+    ) -> Built<T> {
+        if let Some(found) = self.cache.load(entry) {
+            return Ok(found);
+        }
+        let found = compute()?;
+        self.cache.store(entry, &found).map_err(|error| self.abort(error))?;
+        Ok(found)
     }
 
     /// Makes the whole command fail.

@@ -222,9 +222,7 @@ impl Engine {
             if let Some(reasons) =
                 reasons.filter(|_| object.group_kind().0 != "countersign.invalid")
             {
-                let name =
-                    ["kind", "metadata/namespace", "metadata/name"].map(|path| object.text(path));
-                let name = name.join(" ").replace("  ", " ");
+                let name = object.identity().join(" ").replace("  ", " ");
                 let fields = json!({"leftBehind": name, "reason": reasons.join("; ")});
                 placed.text = record("Ownership", &name, &fields).text;
             }
@@ -247,8 +245,7 @@ impl Engine {
         let listed = before.fully_known(&known);
         for (_, (placed, _)) in old.iter_mut().filter(|(path, _)| !new.contains_key(*path)) {
             let mut object = self.conclude(parse(&placed.path, placed.text.as_bytes()))?;
-            let [kind, namespace, name] =
-                ["kind", "metadata/namespace", "metadata/name"].map(|path| object.text(path));
+            let [kind, namespace, name] = object.identity();
             let is_listed = listed.contains(&format!("{kind} {namespace}/{name}"));
             // The annotation counts only if it is set here.
             if is_listed || !object.annotation(OBJECTS_LISTED).is_empty() {

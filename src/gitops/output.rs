@@ -67,8 +67,7 @@ impl Output {
                 found.controls.push(value.clone());
             }
             if matches!((group, kind), ("", "ConfigMap" | "Secret")) {
-                let name = ["kind", "metadata/namespace", "metadata/name"];
-                found.settings.push(name.map(|path| value.text(path).to_owned()));
+                found.settings.push(value.identity().map(str::to_owned));
             } else if (group, kind) == ("apiextensions.k8s.io", "CustomResourceDefinition") {
                 let name = [value.text("spec/names/kind"), value.text("spec/group")].join(".");
                 found.scopes.insert(name, value.text("spec/scope") == "Cluster");

@@ -30,19 +30,13 @@ impl Engine {
     ) -> Built<Vec<Placed>> {
         let used: Vec<_> = output.custom_kinds.iter().map(|kind| scopes.get(kind)).collect();
         let entry = self.entry(&digest(&(&output.key, namespace, used)), "files");
-        if let Some(found) = self.cache.load(&entry) {
-            return Ok(found);
-        }
-        let objects = self.objects(output)?.into_iter();
-        let placed = objects.map(|Object { mut value, is_chart_crd, .. }| {
+        let place = |Object { mut value, is_chart_crd, .. }| {
             set_identity(&mut value, namespace, scopes);
             hide_secret_values(&mut value);
             quote_large_integers(&mut value);
             Placed { path: path_of(&value), text: emit::document(&value), is_chart_crd }
-        });
-        let placed: Vec<Placed> = placed.collect();
-        self.cache.store(&entry, &placed).map_err(|error| self.abort(error))?;
-        Ok(placed)
+        };
+        self.cached(&entry, || Ok(self.objects(output)?.into_iter().map(place).collect()))
     }
 }
 

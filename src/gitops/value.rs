@@ -60,6 +60,11 @@ pub(super) trait Fields {
         self.at("metadata/labels").get(name).and_then(Value::as_str).unwrap_or_default()
     }
 
+    /// The kind, namespace and name of an object.
+    fn identity(&self) -> [&str; 3] {
+        ["kind", "metadata/namespace", "metadata/name"].map(|path| self.text(path))
+    }
+
     /// The API group and the kind of an object.
     fn group_kind(&self) -> (&str, &str) {
         (self.text("apiVersion").split_once('/').map_or("", |(group, _)| group), self.text("kind"))

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use countersign_core::document::merge_conflict;
 use countersign_plan::manifest::cloudformation_tags::Dialect;
 use countersign_plan::manifest::diagnostic::Problem;
-use countersign_plan::manifest::read;
+use countersign_plan::manifest::{object, read};
 
 use super::fenced_block::{Block, Blocks};
 use super::source_text::{Report, SourceText};
@@ -29,14 +29,9 @@ pub(super) fn extract_source_text<'s>(
         Ok(Cow::Borrowed(text)) => extract(file, text, limits, report),
         Ok(Cow::Owned(text)) => {
             let page = extract(file, &text, limits, report)?;
-            let SourceText { index, first_line, indents, text, .. } = page;
-            Some(SourceText {
-                index,
-                file: file.into(),
-                text: text.into_owned().into(),
-                first_line,
-                indents,
-            })
+            let (file, text) = (file.into(), page.text.into_owned().into());
+            let SourceText { index, first_line, indents, .. } = page;
+            Some(SourceText { index, file, text, first_line, indents })
         }
         Err(problem) => {
             report.add(file, problem);
@@ -204,7 +199,7 @@ fn find_proposal_block<'a, 't>(
 
 /// Whether the whole text parses as documents, with no prose mistaken for a key.
 fn reads_as_documents(page: &SourceText<'_>, limits: &Limits) -> bool {
-    let reading = read::parse_as(&page.text, &page.limits(limits), Dialect::Proposal);
+    let reading = page.parse(limits, Dialect::Proposal);
     let document = |one: &read::Document| {
         one.value.as_object().is_some_and(|members| !members.keys().any(|name| name.contains(' ')))
     };
@@ -256,8 +251,7 @@ fn looks_like_proposal(block: &Block<'_>, file: &str, limits: &Limits) -> bool {
     }
     let page = block.to_source_text(file);
     let text = typography::normalize(&page.text).map_or(page.text, |restored| restored.text.into());
-    let limits = SourceText::from_file(file, &text).limits(limits);
-    let reading = read::parse_as(&text, &limits, Dialect::Proposal);
+    let reading = SourceText::from_file(file, &text).parse(limits, Dialect::Proposal);
     let is_header = |line: &str| {
         let plain: String = line.chars().filter(|c| !is_blank(*c) && !is_quote(*c)).collect();
         let plain = plain.trim_matches(['{', ',']);
@@ -272,10 +266,9 @@ fn looks_like_proposal(block: &Block<'_>, file: &str, limits: &Limits) -> bool {
 /// Describes a block for a message.
 fn describe_block(block: &Block<'_>, file: &str, limits: &Limits) -> String {
     let page = block.to_source_text(file);
-    let reading = read::parse_as(&page.text, &page.limits(limits), Dialect::Proposal);
-    let what =
-        reading.documents.first().and_then(|document| operation::describe_object(&document.value));
-    let what = what.unwrap_or_else(|| {
+    let reading = page.parse(limits, Dialect::Proposal);
+    let named = reading.documents.first().and_then(|one| object::identity(&one.value).ok());
+    let what = named.map(|one| format!("{} {}", one.kind, one.name)).unwrap_or_else(|| {
         let word: String = block.fence.info.chars().take(20).collect();
         if word.is_empty() { "a block".to_owned() } else { format!("{word:?}") }
     });

@@ -86,14 +86,10 @@ pub fn gather(
             Err(error) => wrong.push(error),
         }
     }
-    match (wrong.pop(), wrong.is_empty()) {
-        (None, _) => Ok(gathered.sources),
-        (Some(only), true) => Err(only),
-        (Some(last), false) => {
-            wrong.push(last);
-            Err(GatherError::Several(wrong))
-        }
+    if wrong.len() > 1 {
+        return Err(GatherError::Several(wrong));
     }
+    wrong.pop().map_or(Ok(gathered.sources), Err)
 }
 
 struct InputReader<'l> {

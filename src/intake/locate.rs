@@ -4,10 +4,10 @@ use countersign_core::document::ids::{IdParts, Pointer, ResourceId};
 use countersign_core::document::operation::{Action, Patch};
 use countersign_plan::manifest::cloudformation_tags::Dialect;
 use countersign_plan::manifest::diagnostic::Problem;
-use countersign_plan::manifest::{read, text};
+use countersign_plan::manifest::text;
 
 use super::operation::{DraftOperation, OperationSubject};
-use super::source_text::Report;
+use super::source_text::{Report, below};
 use super::{Defaults, ParsedInput, Source, source_texts};
 use crate::config::Limits;
 
@@ -25,10 +25,8 @@ pub fn locate(
     for page in &pages {
         taken.add_documents(page, defaults, limits, &mut report);
     }
-    let documents = pages
-        .iter()
-        .map(|page| read::parse_as(&page.text, &page.limits(limits), Dialect::Proposal).documents);
-    let documents: Vec<Vec<read::Document>> = documents.collect();
+    let documents: Vec<_> =
+        pages.iter().map(|page| page.parse(limits, Dialect::Proposal).documents).collect();
     let placed = |(object, problem): (ResourceId, Problem)| {
         // The object's namespace may be the target's default, which is not in the input.
         let parts = IdParts { namespace: String::new(), ..IdParts::clone(&object) };
@@ -58,13 +56,12 @@ pub fn locate(
 
 /// Maps a pointer into an object to the pointer of the input that sets it.
 fn source_pointer(draft: &DraftOperation, pointer: &Pointer, within_proposal: bool) -> Pointer {
-    let below = |at: Pointer, rest: &Pointer| rest.segments().fold(at, |at, part| at.join(&part));
     let at = draft.position.pointer.clone();
     match &draft.action {
-        Some(Action::Apply(_)) if within_proposal => below(at.join("apply"), pointer),
-        Some(Action::Apply(_)) => below(at, pointer),
+        Some(Action::Apply(_)) if within_proposal => below(&at.join("apply"), pointer),
+        Some(Action::Apply(_)) => below(&at, pointer),
         Some(Action::Patch(body)) => match &body.patch {
-            Patch::Merge(_) => below(at.join("patch").join("merge"), pointer),
+            Patch::Merge(_) => below(&at.join("patch").join("merge"), pointer),
             Patch::Operations(operations) => {
                 let at = at.join("patch").join("operations");
                 let each = operations.as_array().map(Vec::as_slice).unwrap_or_default();
@@ -72,7 +69,7 @@ fn source_pointer(draft: &DraftOperation, pointer: &Pointer, within_proposal: bo
                 let last = each.iter().enumerate().rev().find_map(|(index, operation)| {
                     let path: Pointer = operation.get("path")?.as_str()?.parse().ok()?;
                     let rest = pointer.as_str().strip_prefix(path.as_str())?.parse().ok()?;
-                    Some(below(at.join(&index.to_string()).join("value"), &rest))
+                    Some(below(&at.join(&index.to_string()).join("value"), &rest))
                 });
                 last.unwrap_or(at)
             }

@@ -178,11 +178,8 @@ pub fn read_with_fallback_name(
         }
     }
     taken.check_combined(&mut report);
-    let header = match (taken.header, &taken.manifest) {
-        (Some(header), _) => header.resolve(defaults, fallback_name, &pages, &mut report),
-        (None, Some(_)) => Header::default().resolve(defaults, fallback_name, &pages, &mut report),
-        (None, None) => None,
-    };
+    let header = taken.header.or_else(|| taken.manifest.is_some().then(Header::default));
+    let header = header.and_then(|one| one.resolve(defaults, fallback_name, &pages, &mut report));
     let is_strategic: Vec<bool> = taken.drafts.iter().map(|draft| draft.is_strategic).collect();
     let operations = validate::validate_operations(
         taken.drafts,
@@ -283,7 +280,7 @@ fn normalize_typography<'s>(
     report: &mut Report,
 ) -> Option<SourceText<'s>> {
     let Some(restored) = typography::normalize(&page.text) else { return Some(page) };
-    let read = |text: &str| read::parse_as(text, &page.limits(limits), Dialect::Proposal);
+    let read = |text: &str| SourceText::from_file("", text).parse(limits, Dialect::Proposal);
     let reading = read(&restored.text);
     if !reading.documents.iter().any(|document| proposal::is_proposal(&document.value))
         && (!reading.problems.is_empty() || read(&page.text).problems.is_empty())
@@ -311,7 +308,6 @@ struct ParsedInput {
     /// The positions of the first Proposal and the first manifest.
     proposal: Option<(String, u32)>,
     manifest: Option<(String, u32)>,
-    has_errors: bool,
 }
 
 impl ParsedInput {
@@ -323,22 +319,16 @@ impl ParsedInput {
         report: &mut Report,
     ) {
         if object::is_kustomization_name(page.file.rsplit('/').next().unwrap_or_default()) {
-            self.has_errors = true;
             let problem = object_body::kustomization_problem();
             return report.add(&page.file, problem.at(1, 1));
         }
         if stack::is_template(&page.text) {
-            self.has_errors = true;
             let problem = Problem::new("a CloudFormation template needs a stack name");
             let hint = "give `--stack NAME`, or put it into a Proposal as `stack:`";
             return report.add(&page.file, problem.at(page.first_line, 1).hint(hint));
         }
-        let reading = read::parse_as(&page.text, &page.limits(limits), Dialect::Proposal);
-        self.has_errors |= !reading.problems.is_empty();
-        for problem in reading.problems {
-            report.add(&page.file, page.map_to_file(problem));
-        }
-        for read::Document { mut value, node, line, .. } in reading.documents {
+        let documents = page.documents(limits, Dialect::Proposal, report);
+        for read::Document { mut value, node, line, .. } in documents {
             if let Some(namespace) = &defaults.namespace {
                 namespace::apply_default(&mut value, namespace);
             }
@@ -370,12 +360,8 @@ impl ParsedInput {
         limits: &Limits,
         report: &mut Report,
     ) {
-        let reading = read::parse_as(&page.text, &page.limits(limits), Dialect::Template);
-        self.has_errors |= !reading.problems.is_empty();
-        for problem in reading.problems {
-            report.add(&page.file, page.map_to_file(problem));
-        }
-        for read::Document { value, node, line, .. } in reading.documents {
+        let documents = page.documents(limits, Dialect::Template, report);
+        for read::Document { value, node, line, .. } in documents {
             let place = (page.file.to_string(), page.file_line(line));
             if let Some((file, first)) = &self.manifest {
                 let message = format!("a second template; the first is at {file}, line {first}");
@@ -403,8 +389,7 @@ impl ParsedInput {
             let hint = "put it into the Proposal as `apply:`, or leave the Proposal out";
             report.add(other, Problem::new(message).at(*at, 1).hint(hint));
         }
-        let nothing = self.proposal.is_none() && self.manifest.is_none();
-        if nothing && !self.has_errors && report.is_empty() {
+        if self.proposal.is_none() && self.manifest.is_none() && report.is_empty() {
             let hint = "give a Proposal, manifests, a template, or a text with one fenced Proposal";
             report.add("", Problem::new("the input holds nothing to plan").hint(hint));
         }

@@ -9,8 +9,8 @@ use serde_json::Value;
 
 use super::operation::OperationSubject;
 use super::proposal::Members;
+use super::secret;
 use super::source_text::DocumentReporter;
-use super::{secret, stack};
 use crate::secrets::{Detector, Field};
 
 /// Members of a module.
@@ -21,12 +21,12 @@ pub(super) const MODULE_FIELDS: [&str; 6] =
 pub(super) fn parse_module(
     value: Value,
     at: &Pointer,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> Option<(Action, OperationSubject)> {
     let mut members = Members::open(value, at, &MODULE_FIELDS, reporter)?;
     let plain = reporter.not_secret();
     let mut variables = BTreeMap::new();
-    for (name, value, at) in stack::take_entries(&mut members, "variables", reporter) {
+    for (name, value, at) in members.entries("variables", reporter) {
         if reference(&value).is_none() {
             secret::reject_references(&value, &at, reporter);
             let (detector, field) = (Detector::new(&plain), Field::at("", &name));
@@ -43,16 +43,10 @@ pub(super) fn parse_module(
         None => Vec::new(),
         Some((value, at)) => parse_addresses(&value, &at, reporter),
     });
-    let [destroy, refresh_only] = ["destroy", "refreshOnly"].map(|name| match members.take(name) {
-        None => false,
-        Some((Value::Bool(is_set), _)) => is_set,
-        Some((value, at)) => {
-            reporter.expected(&at, &value, "true or false");
-            false
-        }
-    });
+    let [destroy, refresh_only] =
+        ["destroy", "refreshOnly"].map(|name| members.boolean(name, reporter).unwrap_or_default());
     let mut import = BTreeMap::new();
-    for (address, id, at) in stack::take_entries(&mut members, "import", reporter) {
+    for (address, id, at) in members.entries("import", reporter) {
         match id.as_str() {
             Some(id) if is_address(&address) => {
                 import.insert(address, id.to_owned());
@@ -74,7 +68,7 @@ const ADDRESS_HINT: &str = "for example `aws_s3_bucket.logs`, or `module.web.aws
 fn parse_addresses(
     value: &Value,
     at: &Pointer,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> Vec<String> {
     let Some(items) = value.as_array() else {
         reporter.expected(at, value, "a list of addresses");

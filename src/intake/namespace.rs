@@ -21,13 +21,11 @@ pub(super) fn apply_default(document: &mut Value, namespace: &Label) {
         if let Some(body) = operation.get_mut("apply") {
             apply_to_object(body, namespace);
         }
-        let patched = operation.get_mut("patch").and_then(|patch| patch.get_mut("resource"));
-        let named = patched.into_iter().filter_map(Value::as_object_mut);
-        named.for_each(|named| insert_if_missing(is_namespaced(named), named, namespace));
-        let deleted = operation.get_mut("delete").and_then(Value::as_object_mut);
-        deleted
-            .into_iter()
-            .for_each(|named| insert_if_missing(is_namespaced(named), named, namespace));
+        for reference in ["/patch/resource", "/delete"] {
+            if let Some(Value::Object(named)) = operation.pointer_mut(reference) {
+                insert_if_missing(is_namespaced(named), named, namespace);
+            }
+        }
     }
 }
 

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::operation::OperationSubject;
 use super::proposal::{Member, Members};
 use super::secret;
-use super::source_text::DocumentReporter;
+use super::source_text::{DocumentReporter, below};
 
 /// Members of a resource.
 pub(super) const RESOURCE_FIELDS: [&str; 4] = ["apiVersion", "kind", "namespace", "name"];
@@ -29,7 +29,7 @@ pub(super) fn kustomization_problem() -> Problem {
 pub(super) fn parse_apply(
     value: Value,
     at: &Pointer,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> Option<(Action, OperationSubject)> {
     if !value.is_object() {
         reporter.expected(at, &value, "an object");
@@ -40,10 +40,7 @@ pub(super) fn parse_apply(
         reporter.refuse(at, message, &hint);
         return None;
     }
-    for pointer in object::server_owned(&value) {
-        let whole = pointer.segments().fold(at.clone(), |at, segment| at.join(&segment));
-        report_server_owned(&whole, &pointer, reporter);
-    }
+    check_server_owned(&value, at, reporter);
     check_depth(&value, at, reporter);
     let named = match object::identity(&value) {
         Err(ObjectError::NoNamespace { .. }) if reporter.has_default_namespace() => {
@@ -63,11 +60,18 @@ pub(super) fn parse_apply(
     Some((Action::Apply(value), about))
 }
 
+/// Reports each field of an object that only the server writes.
+pub(super) fn check_server_owned(value: &Value, at: &Pointer, reporter: &mut DocumentReporter<'_>) {
+    for field in object::server_owned(value) {
+        report_server_owned(&below(at, &field), &field, reporter);
+    }
+}
+
 /// Reports a field that only the server writes.
 pub(super) fn report_server_owned(
     at: &Pointer,
     field: &Pointer,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) {
     let (message, hint) = if field.as_str() == "/metadata/generateName" {
         ("`generateName` leaves the name to the server".to_owned(), "give `metadata.name`")
@@ -78,7 +82,7 @@ pub(super) fn report_server_owned(
 }
 
 /// Reports a value that is nested too deeply to fit in a plan.
-pub(super) fn check_depth(value: &Value, at: &Pointer, reporter: &mut DocumentReporter<'_, '_>) {
+pub(super) fn check_depth(value: &Value, at: &Pointer, reporter: &mut DocumentReporter<'_>) {
     if limits::depth(value) > MAX_BODY_DEPTH {
         let hint = "give the innermost values as one text, or leave them out";
         reporter.refuse(at, format!("nested deeper than {MAX_BODY_DEPTH} levels"), hint);
@@ -91,7 +95,7 @@ fn report_identity_error(
     error: &ObjectError,
     at: &Pointer,
     within_metadata: bool,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) {
     let member = |name: &str| {
         let parts = name.split('.').filter(|part| within_metadata || *part != "metadata");
@@ -119,18 +123,11 @@ fn report_identity_error(
 /// Parses a reference to an object.
 pub(super) fn parse_resource(
     members: &mut Members,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> Option<ResourceRef> {
     let at = members.root();
-    let mut need = |name: &str| match members.text(name, reporter) {
-        Member::Given(text) => Some(text),
-        Member::Missing => {
-            reporter.refuse(&at, format!("`{name}` is missing"), &format!("write `{name}:`"));
-            None
-        }
-        Member::Invalid => None,
-    };
-    let (api_version, kind, name) = (need("apiVersion"), need("kind"), need("name"));
+    let [api_version, kind, name] =
+        ["apiVersion", "kind", "name"].map(|name| members.require_text(name, reporter));
     let namespace = match members.text("namespace", reporter) {
         Member::Given(text) => Some(text),
         Member::Missing => Some(String::new()),
@@ -162,7 +159,7 @@ pub(super) fn parse_resource(
 pub(super) fn parse_delete(
     value: Value,
     at: &Pointer,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> Option<(Action, OperationSubject)> {
     let mut members = Members::open(value, at, &DELETE_FIELDS, reporter)?;
     let place = members.at("propagation");

@@ -94,7 +94,7 @@ impl DraftOperation {
 pub(super) fn parse_operation(
     value: Value,
     at: &Pointer,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> DraftOperation {
     let mut draft = DraftOperation::new(reporter.position(at));
     let known: Vec<_> = VERBS.iter().chain(&COMMON_FIELDS).copied().collect();
@@ -143,16 +143,10 @@ pub(super) fn parse_operation(
     draft
 }
 
-fn parse_wait(value: Value, at: &Pointer, reporter: &mut DocumentReporter<'_, '_>) -> Option<Wait> {
+fn parse_wait(value: Value, at: &Pointer, reporter: &mut DocumentReporter<'_>) -> Option<Wait> {
     let mut members = Members::open(value, at, &WAIT_FIELDS, reporter)?;
     let mut wait = Wait::default();
-    match members.take("ready") {
-        None => {}
-        Some((Value::Bool(ready), _)) => wait.ready = ready,
-        Some((value, at)) => {
-            reporter.expected(&at, &value, "true or false");
-        }
-    }
+    wait.ready = members.boolean("ready", reporter).unwrap_or(wait.ready);
     if let Some((value, at)) = members.take("timeoutSeconds") {
         match value.as_u64().filter(|seconds| (1..=MAX_WAIT_SECONDS).contains(seconds)) {
             Some(seconds) => wait.timeout_seconds = u32::try_from(seconds).unwrap_or(u32::MAX),
@@ -168,7 +162,7 @@ fn parse_wait(value: Value, at: &Pointer, reporter: &mut DocumentReporter<'_, '_
 fn parse_depends_on(
     value: Value,
     at: &Pointer,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> Vec<(Label, InputPosition)> {
     let Value::Array(items) = value else {
         reporter.refuse(
@@ -181,10 +175,7 @@ fn parse_depends_on(
     let mut found = Vec::with_capacity(items.len());
     for (index, item) in items.into_iter().enumerate() {
         let at = at.join(&index.to_string());
-        let Some(text) = item.as_str() else {
-            reporter.expected(&at, &item, "a text");
-            continue;
-        };
+        let Some(text) = reporter.expect_text(&at, &item) else { continue };
         match text.parse::<Label>() {
             Ok(label) => found.push((label, reporter.position(&at))),
             Err(error) => {
@@ -198,7 +189,7 @@ fn parse_depends_on(
 /// Converts each object of a manifest to an `apply` operation.
 pub(super) fn add_manifests(
     value: Value,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
     drafts: &mut Vec<DraftOperation>,
 ) {
     let at = Pointer::default();
@@ -216,7 +207,7 @@ pub(super) fn add_manifests(
 fn add_manifest(
     mut value: Value,
     at: &Pointer,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
     drafts: &mut Vec<DraftOperation>,
 ) {
     let mut draft = DraftOperation::new(reporter.position(at));
@@ -230,16 +221,10 @@ pub(super) fn from_template(
     value: Value,
     stack: &StackOptions,
     beside: ParametersFile,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> DraftOperation {
     let mut draft = DraftOperation::new(reporter.position(&Pointer::default()));
     draft.set_action(stack::from_template(value, stack, beside, reporter));
     draft.replace = stack.replace;
     draft
-}
-
-/// An object's kind and name; `None` if the value is not a valid object.
-pub(super) fn describe_object(value: &Value) -> Option<String> {
-    let resource = object::identity(value).ok()?;
-    Some(format!("{} {}", resource.kind, resource.name))
 }

@@ -7,13 +7,13 @@
 use std::collections::BTreeMap;
 
 use countersign_core::document::ids::Pointer;
+use countersign_plan::manifest::cloudformation_tags::Dialect;
 use countersign_plan::manifest::diagnostic::Problem;
-use countersign_plan::manifest::read;
 use serde_json::Value;
 
 use super::proposal::Members;
 use super::source_text::{DocumentReporter, Report, SourceText, describe_type};
-use super::stack::{StackOptions, parse_parameters, parse_tags, take_entries};
+use super::stack::{StackOptions, parse_parameters, parse_tags};
 use crate::config::Limits;
 
 /// The fields of a parameter in the AWS CLI format.
@@ -45,7 +45,7 @@ pub(super) fn load(
         }
     };
     let page = SourceText::from_file(&source.name, text);
-    let reading = read::parse_strict(&page.text, &page.limits(limits));
+    let reading = page.parse(limits, Dialect::Strict);
     let unreadable = !reading.problems.is_empty();
     for problem in reading.problems {
         report.add(&page.file, page.map_to_file(problem));
@@ -82,7 +82,7 @@ pub(super) fn load(
 fn parse_contents(
     value: Value,
     template: &Value,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> ParametersFile {
     let root = Pointer::default();
     match value {
@@ -114,9 +114,9 @@ fn parse_contents(
                     "set it with the `aws` program; what it denies is refused when it is applied";
                 reporter.refuse_member(&at, "a stack policy, which no plan changes", hint);
             }
-            let given = take_entries(&mut members, "Parameters", reporter);
+            let given = members.entries("Parameters", reporter);
             let parameters = parse_parameters(given, Some(template), reporter);
-            let given = take_entries(&mut members, "Tags", reporter);
+            let given = members.entries("Tags", reporter);
             ParametersFile { parameters, tags: parse_tags(given, reporter) }
         }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {
@@ -135,7 +135,7 @@ fn parse_contents(
 fn parse_parameter(
     value: Value,
     at: &Pointer,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> Option<(String, Value)> {
     if let Some((name, value)) = value.as_str().and_then(|text| text.split_once('=')) {
         return Some((name.to_owned(), Value::from(value)));

@@ -22,7 +22,7 @@ const OPS: [&str; 6] = ["add", "remove", "replace", "move", "copy", "test"];
 pub(super) fn parse_patch(
     value: Value,
     at: &Pointer,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> Option<(Action, OperationSubject)> {
     let mut members = Members::open(value, at, &PATCH_FIELDS, reporter)?;
     let named = members.require("resource", reporter).and_then(|(value, at)| {
@@ -62,16 +62,13 @@ fn parse_merge_patch(
     value: Value,
     at: &Pointer,
     resource: Option<&ResourceRef>,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> Option<Patch> {
     if !value.is_object() {
         reporter.expected(at, &value, "a map");
         return None;
     }
-    for pointer in object::server_owned(&value) {
-        let whole = pointer.segments().fold(at.clone(), |at, segment| at.join(&segment));
-        object_body::report_server_owned(&whole, &pointer, reporter);
-    }
+    object_body::check_server_owned(&value, at, reporter);
     if let Value::Object(members) = &value {
         for name in members.keys().filter(|name| object::is_items(name)) {
             report_items_field(&at.join(name), reporter);
@@ -89,7 +86,7 @@ fn parse_json_patch(
     value: Value,
     at: &Pointer,
     resource: Option<&ResourceRef>,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> Option<Patch> {
     let Value::Array(items) = &value else {
         reporter.expected(at, &value, "a list");
@@ -112,7 +109,7 @@ fn check_operation(
     item: &Value,
     at: &Pointer,
     secret: bool,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> Option<()> {
     let op = item.get("op").and_then(Value::as_str).unwrap_or_default();
     let known: &[&str] = match op {
@@ -129,7 +126,6 @@ fn check_operation(
         }
     };
     let mut members = Members::open(item.clone(), at, known, reporter)?;
-    let _ = members.take("op");
     let path = parse_pointer(&mut members, "path", reporter)?;
     let place = members.at("path");
     if path.as_str().is_empty() && op != "test" {
@@ -164,7 +160,7 @@ fn check_operation(
 }
 
 /// Reports a patch that would make its object look like a list.
-fn report_items_field(at: &Pointer, reporter: &mut DocumentReporter<'_, '_>) {
+fn report_items_field(at: &Pointer, reporter: &mut DocumentReporter<'_>) {
     let message = "a top-level `items` makes tools treat the object as a list";
     reporter.refuse_member(at, message, "no object has such a member; leave it out");
 }
@@ -172,21 +168,13 @@ fn report_items_field(at: &Pointer, reporter: &mut DocumentReporter<'_, '_>) {
 fn parse_pointer(
     members: &mut Members,
     name: &str,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> Option<Pointer> {
-    let (value, at) = members.require(name, reporter)?;
-    let text = value.as_str().map(str::parse::<Pointer>);
-    match text {
-        Some(Ok(pointer)) => Some(pointer),
-        Some(Err(error)) => {
-            reporter.refuse(&at, error.to_string(), "write it as `/spec/replicas`");
-            None
-        }
-        None => {
-            reporter.expected(&at, &value, "a text");
-            None
-        }
+    let parsed = members.require_text(name, reporter)?.parse::<Pointer>();
+    if let Err(error) = &parsed {
+        reporter.refuse(&members.at(name), error.to_string(), "write it as `/spec/replicas`");
     }
+    parsed.ok()
 }
 
 /// Reports server-managed fields that an operation would write.
@@ -195,7 +183,7 @@ fn check_server_owned(
     value: Option<&Value>,
     whole: bool,
     place: &Pointer,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) {
     for text in object::SERVER_OWNED {
         let Ok(owned) = text.parse::<Pointer>() else { continue };
@@ -216,7 +204,7 @@ fn check_secret_operation(
     from: Option<&Pointer>,
     value: Option<&(Value, Pointer)>,
     place: &Pointer,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) {
     let segments: Vec<_> = path.segments().collect();
     let inside = |pointer: &Pointer| {

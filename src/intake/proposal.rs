@@ -77,7 +77,7 @@ impl Members {
         value: Value,
         at: &Pointer,
         known: &[&str],
-        reporter: &mut DocumentReporter<'_, '_>,
+        reporter: &mut DocumentReporter<'_>,
     ) -> Option<Self> {
         let Value::Object(map) = value else {
             reporter.expected(at, &value, "a map");
@@ -115,7 +115,7 @@ impl Members {
     pub(super) fn require(
         &mut self,
         name: &str,
-        reporter: &mut DocumentReporter<'_, '_>,
+        reporter: &mut DocumentReporter<'_>,
     ) -> Option<(Value, Pointer)> {
         let found = self.take(name);
         if found.is_none() {
@@ -127,14 +127,52 @@ impl Members {
     pub(super) fn text(
         &mut self,
         name: &str,
-        reporter: &mut DocumentReporter<'_, '_>,
+        reporter: &mut DocumentReporter<'_>,
     ) -> Member<String> {
         match self.take(name) {
             None => Member::Missing,
-            Some((Value::String(text), _)) => Member::Given(text),
             Some((value, at)) => {
-                reporter.expected(&at, &value, "a text");
-                Member::Invalid
+                reporter.expect_text(&at, &value).map_or(Member::Invalid, Member::Given)
+            }
+        }
+    }
+
+    /// Takes a required text.
+    pub(super) fn require_text(
+        &mut self,
+        name: &str,
+        reporter: &mut DocumentReporter<'_>,
+    ) -> Option<String> {
+        let (value, at) = self.require(name, reporter)?;
+        reporter.expect_text(&at, &value)
+    }
+
+    pub(super) fn boolean(
+        &mut self,
+        name: &str,
+        reporter: &mut DocumentReporter<'_>,
+    ) -> Option<bool> {
+        let (value, at) = self.take(name)?;
+        if !value.is_boolean() {
+            reporter.expected(&at, &value, "true or false");
+        }
+        value.as_bool()
+    }
+
+    /// Takes a map, and returns the name, value and pointer of each member.
+    pub(super) fn entries(
+        &mut self,
+        name: &str,
+        reporter: &mut DocumentReporter<'_>,
+    ) -> Vec<(String, Value, Pointer)> {
+        match self.take(name) {
+            None => Vec::new(),
+            Some((Value::Object(map), at)) => {
+                map.into_iter().map(|(name, value)| (name.clone(), value, at.join(&name))).collect()
+            }
+            Some((value, at)) => {
+                reporter.expected(&at, &value, "a map");
+                Vec::new()
             }
         }
     }
@@ -142,7 +180,7 @@ impl Members {
     pub(super) fn label(
         &mut self,
         name: &str,
-        reporter: &mut DocumentReporter<'_, '_>,
+        reporter: &mut DocumentReporter<'_>,
     ) -> Member<(Label, InputPosition)> {
         let at = self.at(name);
         match self.text(name, reporter) {
@@ -158,23 +196,17 @@ impl Members {
         }
     }
 
-    pub(super) fn consent(
-        &mut self,
-        name: &str,
-        reporter: &mut DocumentReporter<'_, '_>,
-    ) -> Consent {
+    pub(super) fn consent(&mut self, name: &str, reporter: &mut DocumentReporter<'_>) -> Consent {
         let at = self.at(name);
-        match self.text(name, reporter) {
-            Member::Missing | Member::Invalid => Consent::default(),
-            Member::Given(text) => match text.as_str() {
-                "allowed" => Consent::Allowed,
-                "refused" => Consent::Refused,
-                _ => {
-                    let message = format!("{text:?} is neither `allowed` nor `refused`");
-                    reporter.refuse(&at, message, "write one of them");
-                    Consent::default()
-                }
-            },
+        match self.text(name, reporter).into_option().as_deref() {
+            None => Consent::default(),
+            Some("allowed") => Consent::Allowed,
+            Some("refused") => Consent::Refused,
+            Some(text) => {
+                let message = format!("{text:?} is neither `allowed` nor `refused`");
+                reporter.refuse(&at, message, "write one of them");
+                Consent::default()
+            }
         }
     }
 }
@@ -182,21 +214,17 @@ impl Members {
 /// The hint for an unknown key.
 fn unknown_key_hint(name: &str, known: &[&str]) -> String {
     match name {
-        "requestedBy" => return "`--requested-by` says who asked".to_owned(),
-        "planner" => return "the signing key determines the planner".to_owned(),
+        "requestedBy" => "`--requested-by` says who asked".to_owned(),
+        "planner" => "the signing key determines the planner".to_owned(),
         "verb" | "body" => {
-            return "write the verb itself: `apply:`, `patch:`, `delete:`, `stack:` or `module:`"
-                .to_owned();
+            "write the verb itself: `apply:`, `patch:`, `delete:`, `stack:` or `module:`".to_owned()
         }
-        "metadata" => return "write `namespace` and `name` without `metadata`".to_owned(),
-        _ => {}
-    }
-    if CONFIG_ONLY_KEYS.contains(&name) {
-        return "only countersign.toml can set this".to_owned();
-    }
-    match nearest(name, known.iter().copied()) {
-        Some(near) => format!("did you mean `{near}`?"),
-        None => format!("known here: {}", known.join(", ")),
+        "metadata" => "write `namespace` and `name` without `metadata`".to_owned(),
+        _ if CONFIG_ONLY_KEYS.contains(&name) => "only countersign.toml can set this".to_owned(),
+        _ => match nearest(name, known.iter().copied()) {
+            Some(near) => format!("did you mean `{near}`?"),
+            None => format!("known here: {}", known.join(", ")),
+        },
     }
 }
 
@@ -282,7 +310,7 @@ pub(super) fn is_proposal(value: &Value) -> bool {
 /// Parses a Proposal into its header and operations.
 pub(super) fn parse_proposal(
     value: Value,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> (Header, Vec<DraftOperation>) {
     let mut header = Header::default();
     let mut drafts = Vec::new();
@@ -291,13 +319,9 @@ pub(super) fn parse_proposal(
         return (header, drafts);
     };
     for (name, wanted) in [("apiVersion", API_VERSION), ("kind", "Proposal")] {
-        let at = members.at(name);
-        match members.require(name, reporter) {
-            Some((value, _)) if value == wanted => {}
-            Some(_) => {
-                reporter.refuse(&at, format!("`{name}` is not {wanted}"), "no other is supported")
-            }
-            None => {}
+        if let Some((_, at)) = members.require(name, reporter).filter(|(value, _)| value != wanted)
+        {
+            reporter.refuse(&at, format!("`{name}` is not {wanted}"), "no other is supported");
         }
     }
     header.name = members.label("name", reporter);

@@ -63,11 +63,8 @@ fn label(_: &mut schemars::SchemaGenerator) -> Schema {
     })
 }
 
-fn labels(_: &mut schemars::SchemaGenerator) -> Schema {
-    schemars::json_schema!({
-        "type": "array", "uniqueItems": true,
-        "items": {"type": "string", "pattern": "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$"}
-    })
+fn labels(generator: &mut schemars::SchemaGenerator) -> Schema {
+    schemars::json_schema!({"type": "array", "uniqueItems": true, "items": label(generator)})
 }
 
 macro_rules! shape {

@@ -18,7 +18,7 @@ pub(super) fn check_body(
     value: &Value,
     resource: &ResourceRef,
     at: &Pointer,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) {
     let Value::Object(map) = value else { return reject_references(value, at, reporter) };
     let secret = resource.is_secret();
@@ -48,7 +48,7 @@ pub(super) fn check_body(
 }
 
 /// Checks `data` or `stringData`: every value is a reference, sops ciphertext, or null.
-pub(super) fn check_data_map(value: &Value, at: &Pointer, reporter: &mut DocumentReporter<'_, '_>) {
+pub(super) fn check_data_map(value: &Value, at: &Pointer, reporter: &mut DocumentReporter<'_>) {
     match value {
         Value::Null => {}
         Value::Object(map) => {
@@ -63,11 +63,7 @@ pub(super) fn check_data_map(value: &Value, at: &Pointer, reporter: &mut Documen
 }
 
 /// Checks one value at a sensitive pointer.
-pub(super) fn require_reference(
-    value: &Value,
-    at: &Pointer,
-    reporter: &mut DocumentReporter<'_, '_>,
-) {
+pub(super) fn require_reference(value: &Value, at: &Pointer, reporter: &mut DocumentReporter<'_>) {
     match reference(value) {
         _ if value.is_null() || value.as_str().is_some_and(is_sops_ciphertext) => {}
         Some(Ok(_)) => {}
@@ -77,11 +73,7 @@ pub(super) fn require_reference(
 }
 
 /// Reports every secret reference in a value that must not contain any.
-pub(super) fn reject_references(
-    value: &Value,
-    at: &Pointer,
-    reporter: &mut DocumentReporter<'_, '_>,
-) {
+pub(super) fn reject_references(value: &Value, at: &Pointer, reporter: &mut DocumentReporter<'_>) {
     if !contains_reference(value) {
         return;
     }
@@ -123,7 +115,7 @@ pub(super) fn parse_parameter(
     value: Value,
     hidden: bool,
     at: &Pointer,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> Option<Value> {
     if hidden {
         require_reference(&value, at, reporter);

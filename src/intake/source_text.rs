@@ -4,7 +4,9 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Pointer;
+use countersign_plan::manifest::cloudformation_tags::Dialect;
 use countersign_plan::manifest::diagnostic::Problem;
+use countersign_plan::manifest::read::{self, Document, ParseOutput};
 use countersign_plan::manifest::span::Node;
 use countersign_plan::manifest::{self, text};
 use serde_json::Value;
@@ -57,15 +59,10 @@ impl Report {
 
     /// Returns the notes, or an error if there are problems.
     pub(super) fn finish(self) -> Result<Vec<String>, IntakeError> {
-        let Self {
-            problems,
-            unpinned_count: floating,
-            mut notes,
-            dropped_fields: (names, objects),
-            ..
-        } = self;
+        let Self { problems, unpinned_count, mut notes, dropped_fields: (names, objects), .. } =
+            self;
         if !problems.is_empty() {
-            let floats = floating == problems.len();
+            let floats = unpinned_count == problems.len();
             return Err(IntakeError { problems, floats });
         }
         if !names.is_empty() {
@@ -98,8 +95,23 @@ impl<'s> SourceText<'s> {
         Self { index: 0, file: file.into(), text: text.into(), first_line: 1, indents: Vec::new() }
     }
 
-    pub(super) fn limits(&self, limits: &config::Limits) -> manifest::Limits {
-        manifest::Limits { max_bytes: limits.max_bytes, max_depth: limits.max_depth }
+    pub(super) fn parse(&self, limits: &config::Limits, dialect: Dialect) -> ParseOutput {
+        let limits = manifest::Limits { max_bytes: limits.max_bytes, max_depth: limits.max_depth };
+        read::parse_as(&self.text, &limits, dialect)
+    }
+
+    /// Parses the text, and reports what is wrong with it.
+    pub(super) fn documents(
+        &self,
+        limits: &config::Limits,
+        dialect: Dialect,
+        report: &mut Report,
+    ) -> Vec<Document> {
+        let reading = self.parse(limits, dialect);
+        for problem in reading.problems {
+            report.add(&self.file, self.map_to_file(problem));
+        }
+        reading.documents
     }
 
     /// Converts a line number in the text to a line number in the file.
@@ -122,46 +134,50 @@ impl<'s> SourceText<'s> {
         &'p self,
         node: Node,
         report: &'p mut Report,
-    ) -> DocumentReporter<'p, 's> {
+    ) -> DocumentReporter<'p> {
         DocumentReporter { page: self, node, report }
     }
 }
 
 /// Reports problems in one document, with their positions.
-pub(super) struct DocumentReporter<'p, 's> {
-    page: &'p SourceText<'s>,
+pub(super) struct DocumentReporter<'p> {
+    page: &'p SourceText<'p>,
     node: Node,
     report: &'p mut Report,
 }
 
-impl DocumentReporter<'_, '_> {
-    /// A problem with the value at a pointer.
-    pub(super) fn problem(&self, at: &Pointer, message: impl Into<String>) -> Problem {
-        self.problem_at_offset(self.node.value_at(at), at, message.into())
-    }
-
-    /// A problem with the member at a pointer, placed at its name.
-    pub(super) fn key_problem(&self, at: &Pointer, message: impl Into<String>) -> Problem {
-        self.problem_at_offset(self.node.name_at(at), at, message.into())
-    }
-
-    fn problem_at_offset(&self, byte: usize, at: &Pointer, message: String) -> Problem {
-        let (line, column) = text::position(&self.page.text, byte);
-        self.page.map_to_file(Problem::new(message).at(line, column).at_pointer(at.clone()))
-    }
-
-    pub(super) fn add(&mut self, problem: Problem) {
-        self.report.add(&self.page.file, problem);
-    }
-
+impl DocumentReporter<'_> {
     /// Reports that the value at a pointer is wrong.
     pub(super) fn refuse(&mut self, at: &Pointer, message: impl Into<String>, hint: &str) {
+        self.refuse_at(Node::value_at, at, message.into(), hint);
+    }
+
+    /// Reports a key that is not allowed.
+    pub(super) fn refuse_member(&mut self, at: &Pointer, message: impl Into<String>, hint: &str) {
+        self.refuse_at(Node::name_at, at, message.into(), hint);
+    }
+
+    fn refuse_at(
+        &mut self,
+        offset: fn(&Node, &Pointer) -> usize,
+        at: &Pointer,
+        message: String,
+        hint: &str,
+    ) {
         // Computing a position scans the text, so skip problems that would be dropped.
-        if self.is_full() {
-            return;
+        if !self.is_full() {
+            let (line, column) = text::position(&self.page.text, offset(&self.node, at));
+            let problem = Problem::new(message).at(line, column).at_pointer(at.clone()).hint(hint);
+            self.report.add(&self.page.file, self.page.map_to_file(problem));
         }
-        let problem = self.problem(at, message).hint(hint);
-        self.add(problem);
+    }
+
+    /// Returns a value as a text, or reports that it is none.
+    pub(super) fn expect_text(&mut self, at: &Pointer, value: &Value) -> Option<String> {
+        if !value.is_string() {
+            self.expected(at, value, "a text");
+        }
+        value.as_str().map(str::to_owned)
     }
 
     /// Reports a type mismatch at a pointer.
@@ -182,15 +198,6 @@ impl DocumentReporter<'_, '_> {
             self.refuse_member(at, message, hint);
             self.report.unpinned_count += 1;
         }
-    }
-
-    /// Reports a key that is not allowed.
-    pub(super) fn refuse_member(&mut self, at: &Pointer, message: impl Into<String>, hint: &str) {
-        if self.is_full() {
-            return;
-        }
-        let problem = self.key_problem(at, message).hint(hint);
-        self.add(problem);
     }
 
     pub(super) fn note(&mut self, note: String) {
@@ -257,6 +264,11 @@ impl InputPosition {
         let (file, problem) = self.problem(pages, "");
         format!("{file}, line {}", problem.line)
     }
+}
+
+/// The pointer to `inner` of the value at `at`.
+pub(super) fn below(at: &Pointer, inner: &Pointer) -> Pointer {
+    inner.segments().fold(at.clone(), |at, segment| at.join(&segment))
 }
 
 /// Describes a value's type for messages.

@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::operation::OperationSubject;
 use super::parameters_file::ParametersFile;
 use super::proposal::Members;
-use super::source_text::{DocumentReporter, describe_type};
+use super::source_text::{DocumentReporter, below, describe_type};
 use super::{object_body, secret};
 use crate::secrets::stack::Secrets;
 
@@ -42,7 +42,7 @@ pub struct StackOptions {
 pub(super) fn parse_stack(
     value: Value,
     at: &Pointer,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> Option<(Action, OperationSubject)> {
     let mut members = Members::open(value, at, &STACK_FIELDS, reporter)?;
     let name = members
@@ -53,11 +53,22 @@ pub(super) fn parse_stack(
     let template = members
         .require("template", reporter)
         .and_then(|(value, at)| parse_template(value, &at, expands, reporter));
-    let given = take_entries(&mut members, "parameters", reporter);
+    let given = members.entries("parameters", reporter);
     let parameters = parse_parameters(given, template.as_ref(), reporter);
-    let given = take_entries(&mut members, "tags", reporter);
+    let given = members.entries("tags", reporter);
     let tags = parse_tags(given, reporter);
-    build_action(name?, template?, parameters, tags, capabilities)
+    Some(into_action(StackBody {
+        name: name?,
+        template: template?,
+        parameters,
+        tags,
+        capabilities,
+    }))
+}
+
+fn into_action(body: StackBody) -> (Action, OperationSubject) {
+    let about = OperationSubject::Stack(body.name.clone());
+    (Action::Stack(body), about)
 }
 
 /// Builds a stack from a standalone template. `beside` is the parsed parameters file.
@@ -65,7 +76,7 @@ pub(super) fn from_template(
     value: Value,
     stack: &StackOptions,
     beside: ParametersFile,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> Option<(Action, OperationSubject)> {
     let root = Pointer::default();
     let StackOptions { name, parameters: _, tags, capabilities: acknowledged, replace: _ } = stack;
@@ -75,7 +86,8 @@ pub(super) fn from_template(
     let acknowledged = Value::from(acknowledged.clone());
     let capabilities = parse_capabilities(Some((acknowledged, root)), reporter);
     let tags = beside.tags.into_iter().chain(tags.clone()).collect();
-    build_action(name?, template, beside.parameters, tags, capabilities)
+    let parameters = beside.parameters;
+    Some(into_action(StackBody { name: name?, template, parameters, tags, capabilities }))
 }
 
 /// Whether the text unambiguously looks like a template.
@@ -90,24 +102,13 @@ pub(super) fn is_template(text: &str) -> bool {
     json || (begins(&own) && !begins(&["apiVersion:", "kind:"]))
 }
 
-fn build_action(
-    name: String,
-    template: Value,
-    parameters: BTreeMap<String, Value>,
-    tags: BTreeMap<String, String>,
-    capabilities: Vec<String>,
-) -> Option<(Action, OperationSubject)> {
-    let about = OperationSubject::Stack(name.clone());
-    Some((Action::Stack(StackBody { name, template, parameters, tags, capabilities }), about))
-}
-
 /// Validates a template. If `expands` is set, macros are allowed; CloudFormation expands them
 /// during planning.
 fn parse_template(
     value: Value,
     at: &Pointer,
     expands: bool,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> Option<Value> {
     match value {
         Value::Null => return Some(value),
@@ -118,7 +119,6 @@ fn parse_template(
             return None;
         }
     }
-    let within = |inner: &Pointer| inner.segments().fold(at.clone(), |at, part| at.join(&part));
     let resources = value.get("Resources").and_then(Value::as_object);
     if resources.is_none_or(|all| all.is_empty()) {
         reporter.refuse(at, "a template without `Resources`", "a stack has at least one resource");
@@ -128,11 +128,11 @@ fn parse_template(
     for one in
         unpinned::find_unpinned(&value).into_iter().filter(|one| !(expands && one.is_macro()))
     {
-        reporter.report_unpinned(&within(&one.at), one.what, one.instead);
+        reporter.report_unpinned(&below(at, &one.at), one.what, one.instead);
     }
     let plain = reporter.not_secret();
     for place in Secrets::new(&Value::Null, &value, &plain).literals(&value) {
-        reporter.refuse(&within(&place), "a literal secret value", &literal_secret_hint(&place));
+        reporter.refuse(&below(at, &place), "a literal secret value", &literal_secret_hint(&place));
     }
     Some(value)
 }
@@ -160,7 +160,7 @@ fn literal_secret_hint(place: &Pointer) -> String {
 pub(super) fn parse_parameters(
     given: Vec<(String, Value, Pointer)>,
     template: Option<&Value>,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> BTreeMap<String, Value> {
     // An invalid template has already been reported.
     let Some(template) = template else { return BTreeMap::new() };
@@ -198,27 +198,19 @@ pub(super) fn parse_parameters(
 
 pub(super) fn parse_tags(
     given: Vec<(String, Value, Pointer)>,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> BTreeMap<String, String> {
-    let mut tags = BTreeMap::new();
-    for (name, value, at) in given {
-        match value.as_str() {
-            Some(text) => {
-                tags.insert(name, text.to_owned());
-            }
-            None => {
-                reporter.expected(&at, &value, "a text");
-            }
-        }
-    }
-    tags
+    given
+        .into_iter()
+        .filter_map(|(name, value, at)| Some((name, reporter.expect_text(&at, &value)?)))
+        .collect()
 }
 
 /// Source: AWS CloudFormation API Reference, CreateStack, `StackName`.
 fn parse_stack_name(
     value: &Value,
     at: &Pointer,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> Option<String> {
     let name = value.as_str().unwrap_or_default();
     let good = name.starts_with(|c: char| c.is_ascii_alphabetic())
@@ -231,30 +223,9 @@ fn parse_stack_name(
     good.then(|| name.to_owned())
 }
 
-pub(super) fn take_entries(
-    members: &mut Members,
-    name: &str,
-    reporter: &mut DocumentReporter<'_, '_>,
-) -> Vec<(String, Value, Pointer)> {
-    match members.take(name) {
-        None => Vec::new(),
-        Some((Value::Object(map), at)) => map
-            .into_iter()
-            .map(|(name, value)| {
-                let at = at.join(&name);
-                (name, value, at)
-            })
-            .collect(),
-        Some((value, at)) => {
-            reporter.expected(&at, &value, "a map");
-            Vec::new()
-        }
-    }
-}
-
 fn parse_capabilities(
     given: Option<(Value, Pointer)>,
-    reporter: &mut DocumentReporter<'_, '_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> Vec<String> {
     let mut found: Vec<String> = Vec::new();
     match given {

@@ -155,14 +155,14 @@ impl TypographyScanner {
                 continue;
             }
             let flow = self.flow > 0;
+            // The character is copied afterwards, unless its arm has written what takes its place.
             match c {
-                ' ' | '\t' | '\r' | '\n' => self.out.push(c),
+                ' ' | '\t' | '\r' | '\n' => {}
                 _ if is_invisible(c) => {
                     // In non-ASCII text, it may mark a word boundary.
                     if at(index.wrapping_sub(2)).is_ascii() && at(index).is_ascii() {
                         self.record_fix(INVISIBLE);
-                    } else {
-                        self.out.push(c);
+                        continue;
                     }
                 }
                 _ if is_non_yaml_space(c) => {
@@ -170,61 +170,35 @@ impl TypographyScanner {
                     if fresh || last {
                         self.record_fix(SPACES);
                         self.out.push(' ');
-                    } else {
-                        self.out.push(c);
+                        continue;
                     }
                 }
                 '#' if fresh || at(index.wrapping_sub(2)) == ' ' => {
-                    self.out.push(c);
-                    self.out.extend(chars.iter().skip(index));
-                    return;
+                    return self.out.extend(chars.iter().skip(index - 1));
                 }
-                '-' | '?' if fresh && is_blank(at(index)) => {
-                    self.out.push(c);
-                    parent = column - 1;
-                }
-                '"' | '\'' if fresh => {
-                    (self.straight, self.quote, fresh) = (true, Some(c), false);
-                    self.out.push(c);
-                }
+                '-' | '?' if fresh && is_blank(at(index)) => parent = column - 1,
+                '"' | '\'' if fresh => (self.straight, self.quote, fresh) = (true, Some(c), false),
                 _ if fresh && (is_curly_double_quote(c) || is_curly_single_quote(c)) => {
                     fresh = false;
                     if name && !flow {
                         parent = column - 1;
                     }
-                    match straighten_quotes(&chars, index, is_curly_double_quote(c), flow) {
-                        Some((value, end)) => {
-                            self.record_fix(QUOTES);
-                            self.out.push_str(&value);
-                            column += end - index;
-                            index = end;
-                        }
-                        None => self.out.push(c),
+                    let double = is_curly_double_quote(c);
+                    if let Some((value, end)) = straighten_quotes(&chars, index, double, flow) {
+                        self.record_fix(QUOTES);
+                        self.out.push_str(&value);
+                        column += end - index;
+                        index = end;
+                        continue;
                     }
                 }
-                '{' | '[' if fresh || flow => {
-                    self.flow += 1;
-                    fresh = true;
-                    self.out.push(c);
-                }
-                '}' | ']' if flow => {
-                    self.flow -= 1;
-                    fresh = false;
-                    self.out.push(c);
-                }
-                ',' if flow => {
-                    fresh = true;
-                    self.out.push(c);
-                }
-                ':' if (name || flow) && ends_key(at(index), flow) => {
-                    (fresh, name) = (true, false);
-                    self.out.push(c);
-                }
+                '{' | '[' if fresh || flow => (self.flow, fresh) = (self.flow + 1, true),
+                '}' | ']' if flow => (self.flow, fresh) = (self.flow - 1, false),
+                ',' if flow => fresh = true,
+                ':' if (name || flow) && ends_key(at(index), flow) => (fresh, name) = (true, false),
                 '|' | '>' if fresh && !flow && is_block_scalar_header(&chars, index) => {
                     self.block_scalar = Some((parent, None));
-                    self.out.push(c);
-                    self.out.extend(chars.iter().skip(index));
-                    return;
+                    return self.out.extend(chars.iter().skip(index - 1));
                 }
                 // What follows an anchor or a tag is the value.
                 '&' | '!' if fresh => {
@@ -234,15 +208,16 @@ impl TypographyScanner {
                         index += 1;
                         column += 1;
                     }
+                    continue;
                 }
                 _ => {
                     if fresh && name && !flow {
                         parent = column - 1;
                     }
                     fresh = false;
-                    self.out.push(c);
                 }
             }
+            self.out.push(c);
         }
     }
 }

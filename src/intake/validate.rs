@@ -59,12 +59,12 @@ fn build_operation(
     Some(Operation { reason, depends_on, replace, force, wait, ..Operation::new(id, action) })
 }
 
-struct OperationValidator<'c, 'p> {
-    pages: &'c [SourceText<'p>],
+struct OperationValidator<'c> {
+    pages: &'c [SourceText<'c>],
     report: &'c mut Report,
 }
 
-impl OperationValidator<'_, '_> {
+impl OperationValidator<'_> {
     fn refuse(
         &mut self,
         place: &InputPosition,
@@ -80,7 +80,7 @@ impl OperationValidator<'_, '_> {
 
     /// The id of each operation; `None` for an invalid one.
     fn assign_ids(&mut self, drafts: &[DraftOperation]) -> Vec<Option<Label>> {
-        let mut seen: BTreeMap<Label, (usize, &InputPosition)> = BTreeMap::new();
+        let mut seen: BTreeMap<Label, usize> = BTreeMap::new();
         let mut ids = Vec::with_capacity(drafts.len());
         for (number, draft) in (1..).zip(drafts) {
             let (id, place) = match &draft.id {
@@ -89,16 +89,11 @@ impl OperationValidator<'_, '_> {
                 Member::Invalid => (None, &draft.position),
             };
             if let Some(id) = &id {
-                match seen.get(id) {
-                    Some((first, _)) => {
-                        let message =
-                            format!("id {id} appears twice: operations {first} and {number}");
-                        let hint = "an operation without an id is called op- and its number";
-                        self.refuse(place, message, hint);
-                    }
-                    None => {
-                        seen.insert(id.clone(), (number, place));
-                    }
+                let first = *seen.entry(id.clone()).or_insert(number);
+                if first != number {
+                    let message = format!("id {id} appears twice: operations {first} and {number}");
+                    let hint = "an operation without an id is called op- and its number";
+                    self.refuse(place, message, hint);
                 }
             }
             ids.push(id);

@@ -77,10 +77,6 @@ impl LedgerBackend {
         Arc::clone(&self.journals)
     }
 
-    pub(super) fn shared_store(&self) -> Arc<dyn Store> {
-        Arc::clone(&self.store)
-    }
-
     pub(super) fn read(&self, name: &Name) -> Result<Option<StoredRecord>, StoreError> {
         Ok(self.store.read(std::slice::from_ref(name))?.pop().flatten())
     }

@@ -35,7 +35,6 @@ const WRITE_LOCK_FILE: &str = "write.hold";
 #[derive(Debug)]
 pub struct LocalStore {
     folder: Folder,
-    path: PathBuf,
 }
 
 impl LocalStore {
@@ -47,7 +46,7 @@ impl LocalStore {
     pub fn create(path: &Path) -> Result<Self, StoreError> {
         let folder = open_or_create_folder(path).map_err(|error| unusable(path, error))?;
         folder.check_private().map_err(|error| unusable(path, error))?;
-        Ok(Self { folder, path: path.to_owned() })
+        Ok(Self { folder })
     }
 
     /// Opens an existing folder.
@@ -58,7 +57,7 @@ impl LocalStore {
         match open_folder(path) {
             Ok(folder) => {
                 folder.check_private().map_err(|error| unusable(path, error))?;
-                Ok(Self { folder, path: path.to_owned() })
+                Ok(Self { folder })
             }
             Err(error) if error.is_absent() => Err(StoreError::Missing(display_path(path))),
             Err(error) => Err(unusable(path, error)),
@@ -66,7 +65,7 @@ impl LocalStore {
     }
 
     fn store_error(&self, error: FileError) -> StoreError {
-        unusable(&self.path, error)
+        unusable(self.folder.path(), error)
     }
 
     /// A record's parent folder, if it exists.
@@ -140,7 +139,7 @@ impl LocalStore {
 
 impl Store for LocalStore {
     fn location(&self) -> String {
-        display_path(&self.path)
+        display_path(self.folder.path())
     }
 
     fn read(&self, names: &[Name]) -> Result<Vec<Option<StoredRecord>>, StoreError> {
@@ -183,7 +182,7 @@ impl Journals for LocalStore {
             Err(error) => return Err(failed(error)),
         }
         let file = folder.append(&file).map_err(failed)?;
-        Ok(Box::new(FileJournal { file, path: self.path.clone() }))
+        Ok(Box::new(FileJournal { file, path: self.folder.path().to_owned() }))
     }
 
     fn lines(&self, name: &Name) -> Result<Vec<Vec<u8>>, StoreError> {
@@ -211,7 +210,7 @@ impl ProcessLocks for LocalStore {
         };
         let _writing = self.folder.lock(WRITE_LOCK_FILE).map_err(failed)?;
         self.remove_temporaries(&self.folder).map_err(failed)?;
-        Ok(Some(Box::new(LocalLockGuard { _hold: hold })))
+        Ok(Some(Box::new(hold)))
     }
 }
 
@@ -229,12 +228,7 @@ fn display_path(path: &Path) -> String {
     path.display().to_string()
 }
 
-#[derive(Debug)]
-struct LocalLockGuard {
-    _hold: FileLock,
-}
-
-impl ProcessLockGuard for LocalLockGuard {}
+impl ProcessLockGuard for FileLock {}
 
 #[derive(Debug)]
 struct FileJournal {

@@ -184,7 +184,7 @@ impl Ledger {
             match self.backend.store.write(&Change::single(why, put)) {
                 Ok(versions) => {
                     let version = single_version(versions);
-                    let home = (self.backend.shared_store(), self.location());
+                    let home = (self.backend.store.clone(), self.location());
                     let recorded = VersionedLock { view, version };
                     let standing = LeaseRenewal::new(home, target.clone(), recorded, sent);
                     let target = target.clone();

@@ -78,11 +78,11 @@ pub use error::{Damage, HeldLock, HolderStatus, LedgerError};
 pub use lease::Lease;
 pub use lock::{Holder, Lock, LockView};
 pub use receipt_chain::{StoredReceipt, parse_receipt, receipt_outcome};
-pub use record::{ApplyAttempt, AttemptState, JournalLine, TargetKey};
+pub use record::{ApplyAttempt, AttemptState, JournalLine, PlanRecord, TargetKey, TrustRecord};
 pub use rollback_guard::RollbackGuard;
 pub use spend::{SpendRequest, Spent};
 pub use stored_plan::{MAX_STORED_BYTES, StoredPlan};
-pub use summary::{ChainSummary, LedgerSummary, PlanHistory, TargetLock, TrustVersion};
+pub use summary::{ChainSummary, LedgerSummary, TargetLock};
 pub use write_ahead::{Recorded, Written};
 
 /// Maximum number of tries for a write that keeps conflicting with other writers.
@@ -244,11 +244,6 @@ impl Ledger {
             .collect()
     }
 
-    /// Encodes a record as canonical JSON.
-    fn encode_record<T: Serialize>(&self, record: &T, name: &Name) -> Result<Vec<u8>, LedgerError> {
-        encode(record, name, &self.location())
-    }
-
     /// Builds the conditional write of a record.
     fn prepare_put<T: Serialize>(
         &self,
@@ -256,7 +251,7 @@ impl Ledger {
         record: &T,
         expected: Option<Version>,
     ) -> Result<Put, LedgerError> {
-        Ok(Put { bytes: self.encode_record(record, &name)?, name, expected })
+        Ok(Put { bytes: encode(record, &name, &self.location())?, name, expected })
     }
 
     fn store_error(&self, error: StoreError) -> LedgerError {

@@ -73,11 +73,13 @@ pub(super) struct Claim {
 /// `plan/<digest>`: all apply attempts of a plan. An approval is spent once it is listed here.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(super) struct PlanRecord {
-    pub(super) plan: Digest,
-    pub(super) target: TargetKey,
+pub struct PlanRecord {
+    /// The plan.
+    pub plan: Digest,
+    /// Its target.
+    pub target: TargetKey,
     /// Oldest first. All but the last have ended.
-    pub(super) rounds: Vec<ApplyAttempt>,
+    pub rounds: Vec<ApplyAttempt>,
 }
 
 /// One attempt to apply a plan.
@@ -193,9 +195,11 @@ impl PlanRecord {
 /// `trust`: the highest trust root version that an apply has used.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(super) struct TrustRecord {
-    pub(super) version: u64,
-    pub(super) digest: Digest,
+pub struct TrustRecord {
+    /// Its version.
+    pub version: u64,
+    /// Its digest.
+    pub digest: Digest,
 }
 
 /// One line of `journal/<apply id>`.

@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::Ledger;
 use super::error::LedgerError;
 use super::lock::LockView;
-use super::record::{self, ApplyAttempt, PlanRecord, TargetKey};
+use super::record::{self, ApplyAttempt, PlanRecord, TargetKey, TrustRecord};
 use super::store::{Name, Version};
 
 /// What a ledger holds.
@@ -26,23 +26,13 @@ pub struct LedgerSummary {
     /// When it was created.
     pub created_at: Instant,
     /// The newest trust root that an apply has used.
-    pub trust: Option<TrustVersion>,
+    pub trust: Option<TrustRecord>,
     /// Held locks, sorted by target.
     pub locks: Vec<TargetLock>,
     /// Plans with at least one attempt, sorted by digest.
-    pub plans: Vec<PlanHistory>,
+    pub plans: Vec<PlanRecord>,
     /// Chains of receipts, sorted by target.
     pub chains: Vec<ChainSummary>,
-}
-
-/// A version of the trust root.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct TrustVersion {
-    /// Its version.
-    pub version: u64,
-    /// Its digest.
-    pub digest: Digest,
 }
 
 /// A held lock.
@@ -53,18 +43,6 @@ pub struct TargetLock {
     pub target: TargetKey,
     /// The lock.
     pub lock: LockView,
-}
-
-/// Every apply of one plan.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct PlanHistory {
-    /// The plan.
-    pub plan: Digest,
-    /// Its target.
-    pub target: TargetKey,
-    /// Its applies, oldest first.
-    pub rounds: Vec<ApplyAttempt>,
 }
 
 /// The receipts of one target.
@@ -85,15 +63,11 @@ impl Ledger {
     /// # Errors
     /// [`LedgerError::Damaged`], [`LedgerError::Unusable`].
     pub fn describe(&self) -> Result<LedgerSummary, LedgerError> {
-        let trust = self.latest_trust()?.map(|(version, digest)| TrustVersion { version, digest });
+        let trust = self.trust_record()?.map(|(trust, _)| trust);
         let mut locks: Vec<_> =
             self.locks()?.into_iter().map(|(target, lock)| TargetLock { target, lock }).collect();
         locks.sort_by(|a, b| a.target.cmp(&b.target));
-        let history = |(_, found): (Name, PlanRecord)| {
-            let PlanRecord { plan, target, rounds } = found;
-            PlanHistory { plan, target, rounds }
-        };
-        let plans = self.plan_records()?.into_iter().map(history).collect();
+        let plans = self.plan_records()?.into_iter().map(|(_, record)| record).collect();
         let mut chains = Vec::new();
         for target in self.targets()? {
             let receipts = self.receipts(&target)?;

@@ -2,7 +2,6 @@
 //! bearer token.
 
 use std::convert::Infallible;
-use std::io;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -24,10 +23,9 @@ use tokio::net::TcpListener;
 use tokio::time::timeout;
 
 use super::{Server, runtime};
-use crate::custody::random;
-use crate::custody::state_dir::StateDir;
 use crate::files::Mode;
-use crate::workflow::{Context, WorkflowError, state_error};
+use crate::workflow::keys::random_hex;
+use crate::workflow::{Context, WorkflowError};
 
 /// Maximum size of a request body.
 const MAX_REQUEST_BYTES: usize = 1 << 20;
@@ -61,30 +59,25 @@ pub fn serve_http(
     tell: &mut dyn FnMut(&HttpEndpoint),
 ) -> Result<(), WorkflowError> {
     let server = Server::new(context, allowed)?;
-    let failed = |error: io::Error| WorkflowError::from_error(Code::Error, &error);
-    context.catch_signals().map_err(failed)?;
+    context.catch_signals().map_err(WorkflowError::general)?;
     let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|error| {
         WorkflowError::new(Code::Error, format!("port {port} of 127.0.0.1 cannot be used"))
             .because(error.to_string())
             .hint("choose another port, or omit it to use a free one")
     })?;
-    listener.set_nonblocking(true).map_err(failed)?;
-    let port = listener.local_addr().map_err(failed)?.port();
+    listener.set_nonblocking(true).map_err(WorkflowError::general)?;
+    let port = listener.local_addr().map_err(WorkflowError::general)?.port();
 
-    let random =
-        random::bytes::<32>().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
-    let token = random.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-    let state = StateDir::open_or_create(&server.context.state()?)
-        .map_err(|error| state_error(Code::Error, &error))?;
-    let unkept = |error| WorkflowError::from_error(Code::Error, &error);
-    let folder = state.folder().ensure_private_folder("mcp").map_err(unkept)?;
+    let token = random_hex::<32>()?;
+    let state = server.context.ensure_state(Code::Error)?;
+    let folder = state.folder().ensure_private_folder("mcp")?;
     let name = format!("token-{port}");
-    folder.replace(&name, token.as_bytes(), Mode::Private).map_err(unkept)?;
+    folder.replace(&name, token.as_bytes(), Mode::Private)?;
 
     let service = service(server, port);
     let accepted = Digest::of(token.as_bytes());
     let served = runtime()?.block_on(async {
-        let listener = TcpListener::from_std(listener).map_err(failed)?;
+        let listener = TcpListener::from_std(listener).map_err(WorkflowError::general)?;
         let url = format!("http://127.0.0.1:{port}{PATH}");
         tell(&HttpEndpoint { url, token, file: folder.path().join(&name) });
         while !context.is_interrupted() {
@@ -104,7 +97,7 @@ pub fn serve_http(
         }
         Ok(())
     });
-    folder.remove(&name).map_err(unkept)?;
+    folder.remove(&name)?;
     served
 }
 

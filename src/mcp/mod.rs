@@ -22,7 +22,6 @@ use rmcp::{ErrorData, RoleServer, ServerHandler, ServiceExt as _};
 use tokio::runtime::Runtime;
 use tokio::sync::Semaphore;
 
-use self::agent::Agent;
 use self::apply::ApplyTracker;
 use self::tools::ToolContext;
 use crate::workflow::{Context, Session, WorkflowError, keys};
@@ -80,14 +79,15 @@ impl Server {
 /// The error that an apply would report.
 pub fn can_apply(context: &Arc<Context>) -> Result<(), WorkflowError> {
     let trusted = context.trusted(true)?;
-    let mut agent = Agent::default();
-    keys::load_applier(None, &trusted, &mut Session::new(context, &mut agent)).map(drop)
+    keys::load_applier(None, &trusted, &mut Session::silent(context)).map(drop)
 }
 
 /// A single-threaded runtime for I/O. Tool calls run on blocking threads.
 fn runtime() -> Result<Runtime, WorkflowError> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.map_err(|error| WorkflowError::from_error(Code::Error, &error))
+    tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .map_err(WorkflowError::general)
 }
 
 /// Serves one client on stdin and stdout until it disconnects. A plan in progress is still

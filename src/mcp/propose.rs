@@ -116,7 +116,7 @@ impl Proposed {
         let contradictions = self.argument_errors();
         if !contradictions.is_empty() {
             let fault = WorkflowError::new(Code::Usage, "the arguments contradict each other");
-            return Err(contradictions.into_iter().fold(fault, WorkflowError::because));
+            return Err(fault.because_all(contradictions));
         }
         let files = self.files.iter().map(|typed| path_in_project(typed, &context.directory));
         let mut file = files.collect::<Result<Vec<_>, _>>()?;
@@ -195,9 +195,10 @@ pub(super) fn propose(proposed: Proposed, with: &ToolContext) -> Result<Reply, W
         )
         .hint("leave that field out: change the others with a patch, or with a diff that does not have its line"));
     }
-    let mut agent = Agent::with_input(content, masker);
-    let done = workflow::plan(&request, &mut Session::new(context, &mut agent))?;
-    let mut text = agent.into_output();
+    let mut agent = Agent { masker, output: Vec::new() };
+    let done =
+        workflow::plan(&request, &mut Session::new(context, &mut agent).with_input(&content))?;
+    let mut text = agent.output;
     if done.from_edits && done.plans.is_empty() && done.unchanged.is_empty() {
         text.push(masker.mask_message(&workflow::no_edits_message(request.base.as_deref())));
     }
@@ -223,7 +224,7 @@ pub(super) fn propose(proposed: Proposed, with: &ToolContext) -> Result<Reply, W
 /// The plans in these folders, as structured content. The text of a reply does not depend on it.
 pub(super) fn summarize(places: &[PathBuf], with: &ToolContext) -> Plans {
     let context = Arc::new(with.context.with_empty_cache());
-    let found = (!places.is_empty())
-        .then(|| workflow::status(places, &mut Session::new(&context, &mut Agent::default())).ok());
+    let found =
+        (!places.is_empty()).then(|| workflow::status(places, &mut Session::silent(&context)).ok());
     Plans::of(&found.flatten().unwrap_or_default())
 }

@@ -6,7 +6,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::agent::Agent;
 use super::pagination::page;
 use super::reply::{Reply, first_page};
 use super::tools::ToolContext;
@@ -124,7 +123,7 @@ fn with_inspector<T>(
     with: &ToolContext,
     work: impl FnOnce(&mut Inspector<'_>, &mut Session<'_>) -> Result<T, WorkflowError>,
 ) -> Result<T, WorkflowError> {
-    inspect(lookup, &with.masker, &mut Session::new(&with.context, &mut Agent::default()), work)
+    inspect(lookup, &with.masker, &mut Session::silent(&with.context), work)
 }
 
 /// A reply from text whose values are masked already.
@@ -136,7 +135,7 @@ fn reply(
 ) -> Result<Reply, WorkflowError> {
     let text: String = text
         .lines()
-        .map(|line| sanitize(line, TextKind::Source, usize::MAX).text.replace('\n', "") + "\n")
+        .map(|line| sanitize(line, TextKind::Source, usize::MAX).replace('\n', "") + "\n")
         .collect();
     Ok(Reply::new(page(&with.masker.mask_rendered(&text), number)?, data, &with.masker))
 }

@@ -12,7 +12,6 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::agent::Agent;
 use super::apply::{ApplyTracker, Order, apply};
 use super::pagination::page;
 use super::propose::{Proposed, plan_folder, propose, summarize};
@@ -282,9 +281,7 @@ fn parse_arguments<T: DeserializeOwned>(given: JsonObject) -> Result<T, Workflow
 
 fn review_plan(asked: &Review, with: &ToolContext) -> Result<Reply, WorkflowError> {
     let ToolContext { context, masker, .. } = with;
-    let mut agent = Agent::default();
-    let found =
-        workflow::review(&[plan_folder(&asked.plan)], &mut Session::new(context, &mut agent))?;
+    let found = workflow::review(&[plan_folder(&asked.plan)], &mut Session::silent(context))?;
     let detail = if asked.full { Detail::Full } else { Detail::Folded };
     let draw =
         |page: &Page<'_>| review::masked_text(page, Style { detail, ..Style::default() }, masker);
@@ -300,8 +297,7 @@ fn review_plan(asked: &Review, with: &ToolContext) -> Result<Reply, WorkflowErro
 
 fn status(asked: &OfPlan, with: &ToolContext) -> Result<Reply, WorkflowError> {
     let plans: Vec<_> = asked.plan.iter().map(plan_folder).collect();
-    let mut agent = Agent::default();
-    let found = workflow::status(&plans, &mut Session::new(&with.context, &mut agent))?;
+    let found = workflow::status(&plans, &mut Session::silent(&with.context))?;
     if found.is_empty() {
         return Ok(Reply::new(
             Masked::from_static("No plan yet: plan_propose makes one.\n"),
@@ -319,8 +315,7 @@ fn status(asked: &OfPlan, with: &ToolContext) -> Result<Reply, WorkflowError> {
 fn receipts(asked: &OfPlan, with: &ToolContext) -> Result<Reply, WorkflowError> {
     let ToolContext { context, masker, .. } = with;
     let plan = asked.plan.as_ref().map(plan_folder);
-    let mut agent = Agent::default();
-    let session = &mut Session::new(context, &mut agent);
+    let session = &mut Session::silent(context);
     let found = log(plan.as_deref(), &LedgerSelection::default(), session)?;
     let text = page(&masker.mask_message(&found.text(Style::default(), session)), asked.page)?;
     let receipts = found.receipts.iter().rev().take(MAX_LISTED / 4).map(|one| {
@@ -358,15 +353,14 @@ fn evidence(asked: Asked, with: &ToolContext) -> Result<Reply, WorkflowError> {
     let Asked { question, about, environment, target, ids } = asked;
     let question = Question { text: question, about, ..Question::default() };
     let request = EvidenceRequest { question, env: environment, target };
-    let mut agent = Agent::default();
-    let found = workflow::evidence(&request, &mut Session::new(context, &mut agent))?;
+    let found = workflow::evidence(&request, &mut Session::silent(context))?;
     let found = match ids.is_empty() {
         true => found.within_budget(DEFAULT_TOKENS),
         false => found.select_by_id(&ids, DEFAULT_TOKENS),
     };
     let text = found.text().as_str().lines();
     let text: String =
-        text.map(|line| sanitize(line, TextKind::Source, usize::MAX).text + "\n").collect();
+        text.map(|line| sanitize(line, TextKind::Source, usize::MAX) + "\n").collect();
     let shown = found.included_ids().iter().take(MAX_LISTED).cloned().collect();
     let facts = Facts {
         shown,

@@ -70,7 +70,7 @@ impl Client {
     /// # Errors
     /// [`ModelError::Client`].
     pub fn new(entry: &ModelEntry, own: &[Header]) -> Result<Self, ModelError> {
-        let failed = |why: String| ModelError::Client(why);
+        let failed = ModelError::Client;
         let mut headers = HeaderMap::new();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
         if entry.wire == Wire::Messages {
@@ -137,17 +137,12 @@ impl Client {
             tracing::debug!(host = self.host, bytes, milliseconds, tries, why, "asked a model");
             let error = match found {
                 Ok(answer) => return Ok(answer),
-                Err(error)
-                    if advice.should_retry.unwrap_or(error.is_transient())
-                        && tries < MAX_ATTEMPTS =>
-                {
-                    error
-                }
-                Err(error) => return Err(error),
+                Err(error) => error,
             };
             let pause =
                 advice.delay.unwrap_or(Duration::from_millis(500 << tries)).min(MAX_RETRY_DELAY);
-            if started.elapsed() + pause > RESPONSE_TIMEOUT {
+            let may_retry = advice.should_retry.unwrap_or(error.is_transient());
+            if !may_retry || tries >= MAX_ATTEMPTS || started.elapsed() + pause > RESPONSE_TIMEOUT {
                 return Err(error);
             }
             tries += 1;

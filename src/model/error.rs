@@ -113,19 +113,9 @@ impl ModelError {
 
     /// Whether a retry could succeed.
     pub(super) fn is_transient(&self) -> bool {
-        match self {
-            Self::Refused { status, .. } => matches!(status, 408 | 409 | 429 | 500..=599),
-            Self::Unanswered { .. } => true,
-            Self::Client(_)
-            | Self::Redirected { .. }
-            | Self::QuotaExhausted { .. }
-            | Self::Truncated { .. }
-            | Self::Empty
-            | Self::Declined(_)
-            | Self::InvalidResponse(_)
-            | Self::TooLarge(_)
-            | Self::PartlyRead { .. }
-            | Self::Interrupted => false,
-        }
+        matches!(
+            self,
+            Self::Refused { status: 408 | 409 | 429 | 500..=599, .. } | Self::Unanswered { .. }
+        )
     }
 }

@@ -7,6 +7,7 @@ use serde_json::{Map, Value, json};
 use super::{Completion, Message, ModelError, Request, Role, endpoint};
 use crate::config::{ModelEntry, Wire};
 use crate::custody::masked::Masked;
+use crate::evidence::object::number;
 
 /// An upper estimate, used to detect servers that silently truncate the prompt.
 const BYTES_PER_TOKEN: u64 = 6;
@@ -85,7 +86,7 @@ pub(super) fn parse_response(
             message: if message.is_empty() { "no reason given".to_owned() } else { message },
         });
     }
-    let body = parsed.ok_or_else(|| ModelError::InvalidResponse("it is not JSON".to_owned()))?;
+    let body = parsed.ok_or_else(|| odd("it is not JSON"))?;
     let answer = match wire {
         Wire::Chat => parse_chat(&body)?,
         Wire::Messages => parse_messages(&body)?,
@@ -107,27 +108,32 @@ fn error_message(error: &Value) -> String {
     text.unwrap_or_default().chars().take(500).collect()
 }
 
-fn count(body: &Value, at: &str) -> u64 {
-    body.pointer(at).and_then(Value::as_u64).unwrap_or_default()
+fn odd(why: &str) -> ModelError {
+    ModelError::InvalidResponse(why.to_owned())
+}
+
+fn unexpected_stop(reason: Option<&str>) -> ModelError {
+    reason.map_or_else(
+        || odd("it has no stop reason"),
+        |one| odd(&format!("unexpected stop reason {one:?}")),
+    )
+}
+
+fn declined(why: &str) -> ModelError {
+    ModelError::Declined(Some(why.chars().take(200).collect()))
 }
 
 fn parse_chat(body: &Value) -> Result<Completion, ModelError> {
-    let odd = |why: &str| ModelError::InvalidResponse(why.to_owned());
     let choice = body.pointer("/choices/0").ok_or_else(|| odd("it has no `choices`"))?;
-    let tokens = (count(body, "/usage/prompt_tokens"), count(body, "/usage/completion_tokens"));
+    let tokens = (number(body, "/usage/prompt_tokens"), number(body, "/usage/completion_tokens"));
     if let Some(refusal) = choice.pointer("/message/refusal").and_then(Value::as_str) {
-        return Err(ModelError::Declined(Some(refusal.chars().take(200).collect())));
+        return Err(declined(refusal));
     }
     match choice.get("finish_reason").and_then(Value::as_str) {
         Some("stop") => {}
         Some("length") => return Err(ModelError::Truncated { tokens: tokens.1 }),
-        Some("content_filter") => {
-            return Err(ModelError::Declined(Some("content filter".to_owned())));
-        }
-        Some(other) => {
-            return Err(odd(&format!("unexpected stop reason {other:?}")));
-        }
-        None => return Err(odd("it has no stop reason")),
+        Some("content_filter") => return Err(declined("content filter")),
+        other => return Err(unexpected_stop(other)),
     }
     // Some servers send parts, of which others hold the reasoning.
     let parts =
@@ -138,25 +144,19 @@ fn parse_chat(body: &Value) -> Result<Completion, ModelError> {
 }
 
 fn parse_responses(body: &Value) -> Result<Completion, ModelError> {
-    let tokens = (count(body, "/usage/input_tokens"), count(body, "/usage/output_tokens"));
+    let tokens = (number(body, "/usage/input_tokens"), number(body, "/usage/output_tokens"));
     match (text(body, "/status"), text(body, "/incomplete_details/reason")) {
         ("completed", _) => {}
-        ("incomplete", "content_filter") => {
-            return Err(ModelError::Declined(Some("content filter".to_owned())));
-        }
+        ("incomplete", "content_filter") => return Err(declined("content filter")),
         ("incomplete", _) => return Err(ModelError::Truncated { tokens: tokens.1 }),
-        (other, _) => {
-            return Err(ModelError::InvalidResponse(format!("unexpected status {other:?}")));
-        }
+        (other, _) => return Err(odd(&format!("unexpected status {other:?}"))),
     }
     let messages = list(body, "/output")
         .iter()
         .filter(|item| text(item, "/type") == "message" && text(item, "/phase") != "commentary");
     let parts = messages.flat_map(|item| list(item, "/content"));
     if let Some(refusal) = parts.clone().find(|part| text(part, "/type") == "refusal") {
-        return Err(ModelError::Declined(Some(
-            text(refusal, "/refusal").chars().take(200).collect(),
-        )));
+        return Err(declined(text(refusal, "/refusal")));
     }
     Ok(Completion {
         text: parts
@@ -168,19 +168,18 @@ fn parse_responses(body: &Value) -> Result<Completion, ModelError> {
 }
 
 fn parse_ollama(body: &Value) -> Result<Completion, ModelError> {
-    let tokens = (count(body, "/prompt_eval_count"), count(body, "/eval_count"));
+    let tokens = (number(body, "/prompt_eval_count"), number(body, "/eval_count"));
     match text(body, "/done_reason") {
         "stop" => Ok(Completion { text: text(body, "/message/content").to_owned(), tokens }),
         "length" => Err(ModelError::Truncated { tokens: tokens.1 }),
-        other => Err(ModelError::InvalidResponse(format!("unexpected stop reason {other:?}"))),
+        other => Err(unexpected_stop(Some(other))),
     }
 }
 
 fn parse_messages(body: &Value) -> Result<Completion, ModelError> {
-    let odd = |why: &str| ModelError::InvalidResponse(why.to_owned());
     let read = ["input_tokens", "cache_creation_input_tokens", "cache_read_input_tokens"];
-    let read = read.iter().map(|name| count(body, &format!("/usage/{name}"))).sum();
-    let tokens = (read, count(body, "/usage/output_tokens"));
+    let read = read.iter().map(|name| number(body, &format!("/usage/{name}"))).sum();
+    let tokens = (read, number(body, "/usage/output_tokens"));
     match body.get("stop_reason").and_then(Value::as_str) {
         Some("end_turn" | "stop_sequence") => {}
         Some("max_tokens" | "model_context_window_exceeded") => {
@@ -190,10 +189,7 @@ fn parse_messages(body: &Value) -> Result<Completion, ModelError> {
             let category = body.pointer("/stop_details/category").and_then(Value::as_str);
             return Err(ModelError::Declined(category.map(str::to_owned)));
         }
-        Some(other) => {
-            return Err(odd(&format!("unexpected stop reason {other:?}")));
-        }
-        None => return Err(odd("it has no stop reason")),
+        other => return Err(unexpected_stop(other)),
     }
     let blocks = body.get("content").and_then(Value::as_array);
     let blocks = blocks.ok_or_else(|| odd("it has no `content`"))?;

@@ -115,21 +115,7 @@ fn stderr_suffix(said: &str) -> String {
 impl PolicyError {
     /// The problems in the policies; empty for other kinds of error.
     pub fn problems(&self) -> &[Problem] {
-        match self {
-            Self::Refused(problems) => problems,
-            Self::NoTests
-            | Self::Document(_)
-            | Self::Start { .. }
-            | Self::Timeout { .. }
-            | Self::CpuLimit { .. }
-            | Self::Signal { .. }
-            | Self::Code { .. }
-            | Self::TooLarge
-            | Self::EmptyResponse
-            | Self::InvalidResponse(_)
-            | Self::Mismatch
-            | Self::Pipe(_) => &[],
-        }
+        if let Self::Refused(problems) = self { problems } else { &[] }
     }
 }
 

@@ -18,7 +18,7 @@ use std::path::Path;
 pub use chart::{Chart, ChartHook, SecretPlaces, annotation};
 pub use error::RenderError;
 pub use objects::ascii_json;
-pub use program::{Program, Runner, Tool, executable_identity};
+pub use program::{Runner, Tool, executable_identity};
 pub use snapshot::Snapshot;
 use sources::Sources;
 pub(crate) use sources::kustomization_entries;
@@ -161,7 +161,7 @@ impl RenderJob {
     fn build(
         &self,
         files: &probe::Files,
-        arguments: Vec<OsString>,
+        mut arguments: Vec<OsString>,
         scratch: &Scratch,
         runner: &Runner<'_>,
     ) -> Result<Vec<u8>, RenderError> {
@@ -173,7 +173,10 @@ impl RenderJob {
             }
         }
         let folder = if self.folder.is_empty() { Path::new(".") } else { Path::new(&self.folder) };
-        runner.run(self.tool, folder, arguments, scratch.path())
+        // The release name comes before the chart.
+        arguments.insert(arguments.len().min(1), Path::new(".").join(folder).into());
+        arguments.extend((self.tool == Tool::Helm).then(|| "--include-crds".into()));
+        runner.build(self.tool, arguments, scratch.path(), "UTC")
     }
 
     fn chart(

@@ -18,8 +18,7 @@ const MAX_STDERR_BYTES: usize = 4 << 10;
 const DEAD_PROXY: &str = "http://127.0.0.1:9";
 
 /// The name and path of a renderer's executable.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Program {
+struct Program {
     name: &'static str,
     path: PathBuf,
 }
@@ -60,27 +59,6 @@ pub struct Runner<'a> {
 }
 
 impl Runner<'_> {
-    /// Renders `folder`, which is relative to `root`.
-    pub(super) fn run(
-        &self,
-        tool: Tool,
-        folder: &Path,
-        options: Vec<OsString>,
-        root: &Path,
-    ) -> Result<Vec<u8>, RenderError> {
-        let mut arguments = Vec::new();
-        // The release name comes before the chart.
-        let mut options = options.into_iter();
-        arguments.extend(options.next());
-        let folder = Path::new(".").join(folder);
-        arguments.push(folder.into());
-        arguments.extend(options);
-        if tool == Tool::Helm {
-            arguments.push("--include-crds".into());
-        }
-        self.build(tool, arguments, root, "UTC")
-    }
-
     /// Runs a tool's build command in `root`, with `zone` as its time zone.
     ///
     /// # Errors

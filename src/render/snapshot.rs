@@ -7,6 +7,7 @@ use countersign_plan::manifest::kustomization::{is_within, resolve, split};
 use countersign_plan::manifest::object;
 
 use super::RenderError;
+use super::probe::Files;
 use crate::git::{EntryKind, ObjectId, Repository, TreeEntry};
 
 /// The maximum number of symlinks followed to resolve one path.
@@ -117,10 +118,7 @@ impl<'r> Snapshot<'r> {
     }
 
     /// Reads the listed files and symlinks.
-    pub(super) fn read(
-        &self,
-        listing: Listing,
-    ) -> Result<BTreeMap<String, (EntryKind, Vec<u8>)>, RenderError> {
+    pub(super) fn read(&self, listing: Listing) -> Result<Files, RenderError> {
         let ids: Vec<ObjectId> = listing.values().map(|(_, id)| id.clone()).collect();
         let blobs = self.repository.blobs(&ids, self.max_bytes)?.into_iter();
         let read = |((path, (kind, _)), bytes): ((String, (EntryKind, _)), Option<Vec<u8>>)| {

@@ -1,15 +1,17 @@
 //! Finds the repository files that a render job depends on. References to anything outside the
 //! repository are rejected, whether they are URLs or paths.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::ffi::OsString;
 
+use countersign_core::document::json::list;
 use countersign_plan::manifest::kustomization::{
     first_document, is_within, patches, resolve, resources,
 };
 use countersign_plan::manifest::{Limits, object, read, text};
 use serde_json::Value;
 
+use super::probe::Files;
 use super::snapshot::Listing;
 use super::{RenderError, RenderJob, Snapshot, Tool};
 use crate::git::EntryKind;
@@ -43,15 +45,8 @@ impl Sources {
 
     /// Whether an error cut the search short, so that unlisted files may affect the output.
     pub(super) fn is_incomplete(&self) -> bool {
-        match &self.error {
-            None
-            | Some(
-                RenderError::NoBuildFile(..)
-                | RenderError::Missing { .. }
-                | RenderError::Remote { .. },
-            ) => false,
-            Some(_) => true,
-        }
+        use RenderError::{Missing, NoBuildFile, Remote};
+        !matches!(self.error, None | Some(NoBuildFile(..) | Missing { .. } | Remote { .. }))
     }
 
     /// Lists the files and symlinks without reading them.
@@ -178,7 +173,7 @@ impl Sources {
             let chart = format!("{folder}/Chart.yaml");
             let Some(bytes) = snapshot.preloaded(chart.trim_start_matches('/')) else { continue };
             let value = first_document(bytes).map_err(RenderError::Manifests)?.unwrap_or_default();
-            let listed = value.get("dependencies").and_then(Value::as_array).into_iter().flatten();
+            let listed = list(&value, "/dependencies").iter();
             let beside =
                 listed.filter_map(|one| one.get("repository")?.as_str()?.strip_prefix("file://"));
             for path in beside.filter_map(|path| resolve(&folder, path)) {
@@ -192,20 +187,17 @@ impl Sources {
 /// Everything a Kustomization may load. Any entry can be a URL. Source: Kustomize,
 /// `api/types/kustomization.go` and `api/internal/loader/fileloader.go`.
 pub(crate) fn kustomization_entries(value: &Value) -> Vec<String> {
-    let list = |value: &Value, name: &str| -> Vec<Value> {
-        value.get(name).and_then(Value::as_array).cloned().unwrap_or_default()
-    };
     let mut found: Vec<String> =
         resources(value).chain(patches(value)).map(str::to_owned).collect();
     let text = |value: &Value| value.as_str().map(str::to_owned);
     found.extend(value.pointer("/openapi/path").and_then(text));
-    for generator in ["configMapGenerator", "secretGenerator"] {
+    for generator in ["/configMapGenerator", "/secretGenerator"] {
         for one in list(value, generator) {
-            for file in list(&one, "files").iter().filter_map(Value::as_str) {
+            for file in list(one, "/files").iter().filter_map(Value::as_str) {
                 // `KEY=FILE` stores the file under another key.
                 found.push(file.split_once('=').map_or(file, |(_, path)| path).to_owned());
             }
-            found.extend(list(&one, "envs").iter().filter_map(text));
+            found.extend(list(one, "/envs").iter().filter_map(text));
             found.extend(one.get("env").and_then(text));
         }
     }
@@ -248,9 +240,9 @@ fn is_remote(entry: &str) -> bool {
 pub(super) fn helm_arguments(
     job: &RenderJob,
     paths: &[String],
-    files: &mut BTreeMap<String, (EntryKind, Vec<u8>)>,
+    files: &mut Files,
 ) -> Result<Vec<OsString>, RenderError> {
-    let mut options: Vec<String> = vec!["--namespace".to_owned(), job.namespace.clone()];
+    let mut options = vec![job.release.clone(), "--namespace".to_owned(), job.namespace.clone()];
     for (number, (named, path)) in job.helm.values.iter().zip(paths).enumerate() {
         let pointer = named.split_once('#').map_or("", |(_, pointer)| pointer);
         let missing = || RenderError::Values(named.clone());
@@ -276,9 +268,7 @@ pub(super) fn helm_arguments(
     for version in &job.helm.api_versions {
         options.extend(["--api-versions".to_owned(), version.clone()]);
     }
-    let mut arguments = vec![job.release.clone()];
-    arguments.extend(options);
-    Ok(arguments.into_iter().map(OsString::from).collect())
+    Ok(options.into_iter().map(OsString::from).collect())
 }
 
 /// The file path of a `values` entry.
@@ -288,11 +278,7 @@ fn value_file(job: &RenderJob, named: &str) -> Option<String> {
 }
 
 /// Adds a values file to `files` and returns the Helm arguments that load it.
-fn add_values_file(
-    number: usize,
-    bytes: Vec<u8>,
-    files: &mut BTreeMap<String, (EntryKind, Vec<u8>)>,
-) -> [String; 2] {
+fn add_values_file(number: usize, bytes: Vec<u8>, files: &mut Files) -> [String; 2] {
     let name = format!(".values/{number}.yaml");
     files.insert(name.clone(), (EntryKind::File, bytes));
     ["--values".to_owned(), name]

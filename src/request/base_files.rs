@@ -6,7 +6,7 @@ use super::error::RequestError;
 use crate::config::{Config, ConfigError};
 use crate::files::{Scratch, read_path};
 use crate::gate::standing;
-use crate::git::{EntryKind, ObjectId, TreeEntry};
+use crate::git::ObjectId;
 
 /// Maximum number of bytes read for each exported path.
 const MAX_BYTES: u64 = 64 << 20;
@@ -46,9 +46,8 @@ pub fn export_path(
     to: &Scratch,
 ) -> Result<(), RequestError> {
     let repository = tree.repository();
-    let entries = repository.tree(commit, Some(path))?;
-    let plain = |entry: &TreeEntry| matches!(entry.kind, EntryKind::File | EntryKind::Executable);
-    let entries: Vec<TreeEntry> = entries.into_iter().filter(plain).collect();
+    let mut entries = repository.tree(commit, Some(path))?;
+    entries.retain(|entry| entry.kind.is_file());
     let ids: Vec<ObjectId> = entries.iter().map(|entry| entry.id.clone()).collect();
     for (entry, bytes) in entries.iter().zip(repository.blobs(&ids, MAX_BYTES)?) {
         let bytes = bytes.ok_or_else(|| RequestError::NoBase(entry.id.to_string()))?;

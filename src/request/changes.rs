@@ -13,7 +13,7 @@ use super::error::RequestError;
 use super::owner::owners;
 use super::rules::is_only_rule;
 use super::{ModuleChange, TextChange};
-use crate::config::{Config, Target, TargetPath};
+use crate::config::{Config, TargetPath};
 use crate::gate::{Trusted, standing};
 use crate::git::{Difference, Entry, EntryKind, MergeOutcome, ObjectId, Repository};
 
@@ -166,13 +166,8 @@ impl PullRequestChanges {
         }
         request.files = read_changed_files(repository, changed, config)?;
         for (path, because) in deployable_outside_targets(others, repository, config)? {
-            let beyond_text = Some(because);
-            request.files.push(ChangedFile {
-                path,
-                before: None,
-                after: None,
-                unplannable_reason: beyond_text,
-            });
+            let unplannable_reason = Some(because);
+            request.files.push(ChangedFile { path, before: None, after: None, unplannable_reason });
         }
         request.files.sort_by(|a, b| a.path.cmp(&b.path));
         Ok(request)
@@ -245,8 +240,8 @@ fn deployable_outside_targets(
     repository: &Repository,
     config: &Config,
 ) -> Result<Vec<(String, String)>, RequestError> {
-    let folders = config.environments.values().flat_map(|one| one.targets.values());
-    let folders: Vec<&TargetPath> = folders.filter_map(Target::folder).collect();
+    let folders: Vec<&TargetPath> =
+        config.all_targets().filter_map(|(.., one)| one.folder()).collect();
     let whole = folders.iter().any(|folder| folder.is_project());
     let (mut found, mut plain) = (Vec::new(), Vec::new());
     for (path, entry) in others {
@@ -357,16 +352,16 @@ fn read_changed_files(
     let mut found: Vec<ChangedFile> = Vec::new();
     let mut ids: Vec<ObjectId> = Vec::new();
     for (path, difference) in &changed {
-        let beyond_text =
+        let unplannable_reason =
             ensure_content_change(path, difference).err().map(|error| error.to_string());
-        if beyond_text.is_none() {
+        if unplannable_reason.is_none() {
             ids.extend(id(&difference.before).into_iter().chain(id(&difference.after)));
         }
         found.push(ChangedFile {
             path: path.clone(),
             before: None,
             after: None,
-            unplannable_reason: beyond_text,
+            unplannable_reason,
         });
     }
     let most = u64::try_from(config.limits.max_tree_bytes).unwrap_or(u64::MAX);

@@ -202,7 +202,11 @@ fn saturating_u64(limit: usize) -> u64 {
     u64::try_from(limit).unwrap_or(u64::MAX)
 }
 
-fn read_if_exists(root: &Folder, path: &str, limit: u64) -> Result<Option<Vec<u8>>, FileError> {
+pub(super) fn read_if_exists(
+    root: &Folder,
+    path: &str,
+    limit: u64,
+) -> Result<Option<Vec<u8>>, FileError> {
     let (above, name) = path.rsplit_once('/').unwrap_or(("", path));
     match root.folder(above).and_then(|folder| folder.read_if_exists(name, limit)) {
         Err(error) if error.is_absent() => Ok(None),

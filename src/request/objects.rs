@@ -30,13 +30,7 @@ pub fn object_proposal(
     limits: &Limits,
 ) -> Result<Proposal, RequestError> {
     let place = |named: &ResourceRef| {
-        let mut placed = named.clone();
-        if placed.namespace.is_empty()
-            && object::is_cluster_scoped(named.group(), &named.kind) != Some(true)
-        {
-            placed.namespace = namespace.map(ToString::to_string).unwrap_or_default();
-        }
-        placed
+        object::with_default_namespace(named, namespace).unwrap_or_else(|| named.clone())
     };
     let changed = edited_objects(edits, &place).map_err(RequestError::Objects)?;
     let mut operations = Vec::new();

@@ -23,16 +23,14 @@ pub struct Owner<'c> {
 /// namespaces, or as a folder and a cluster.
 pub fn owners<'c>(config: &'c Config, path: &str) -> Vec<Owner<'c>> {
     let mut found: Vec<((bool, usize), Owner<'c>)> = Vec::new();
-    for (environment, inner) in &config.environments {
-        for (name, target) in &inner.targets {
-            let Some(folder) = target.folder() else { continue };
-            let directory = target.as_directory();
-            let Some(inner) = strip_prefix_ignore_case(&folder.prefix(), path) else { continue };
-            if directory.map_or_else(|| is_unreserved(path), |target| target.owns(&inner)) {
-                let holds = directory.is_none_or(|target| target.includes(&inner, false));
-                let rank = (holds, folder.prefix().len());
-                found.push((rank, Owner { environment, name, folder, path: inner }));
-            }
+    for (environment, name, target) in config.all_targets() {
+        let Some(folder) = target.folder() else { continue };
+        let directory = target.as_directory();
+        let Some(inner) = strip_prefix_ignore_case(&folder.prefix(), path) else { continue };
+        if directory.map_or_else(|| is_unreserved(path), |target| target.owns(&inner)) {
+            let holds = directory.is_none_or(|target| target.includes(&inner, false));
+            let rank = (holds, folder.prefix().len());
+            found.push((rank, Owner { environment, name, folder, path: inner }));
         }
     }
     let first = found.iter().map(|(rank, _)| *rank).max();

@@ -1,13 +1,13 @@
 //! Commits plan folders with their signatures and pushes them to their branch. The rest of the work
 //! tree and the index is left untouched.
 
-use super::edits::WorkTree;
+use super::edits::{WorkTree, read_if_exists};
 use super::error::RequestError;
 use super::protected::is_protected;
 use crate::files;
 use crate::git::{
-    CommitAuthor, CreatedCommit, Edit, IndexUpdate, NewCommit, ObjectId, RefName, RefPushStatus,
-    RefUpdate, Remote, Repository,
+    CommitAuthor, CreatedCommit, Edit, NewCommit, ObjectId, RefName, RefPushStatus, RefUpdate,
+    Remote, Repository,
 };
 
 /// Maximum size of a file in a plan's folder, in bytes.
@@ -96,13 +96,7 @@ pub fn publish(
         let folder = format!("{}plans/{name}", tree.prefix());
         for difference in repository.work_tree_changes(&to.parent, Some(&folder))? {
             let path = difference.path;
-            let (above, file) = path.rsplit_once('/').unwrap_or(("", &path));
-            let live = match top.folder(above) {
-                Ok(folder) => folder.read_if_exists(file, MAX_FILE_SIZE)?,
-                Err(error) if error.is_absent() => None,
-                Err(error) => return Err(error.into()),
-            };
-            edits.push(match live {
+            edits.push(match read_if_exists(&top, &path, MAX_FILE_SIZE)? {
                 Some(bytes) => Edit::Put { path, bytes, executable: false },
                 None => Edit::Remove { path },
             });
@@ -113,7 +107,9 @@ pub fn publish(
     }
     let CreatedCommit { commit, blobs } = push_commit(repository, to, edits.clone(), description)?;
     if repository.head()?.as_ref() == Some(&to.parent) {
-        update_checkout(repository, to, &commit, edits, blobs)?;
+        let branch = repository.head_branch()?;
+        repository.move_head(branch.as_ref(), &to.parent, &commit, "countersign: push plans")?;
+        repository.stage(&edits, &blobs)?;
     }
     Ok(Some(PublishedCommit {
         commit: commit.as_str().to_owned(),
@@ -166,26 +162,6 @@ pub fn push_commit(
         Some(RefPushStatus::Aborted) | None => return Err(refused("no reason given".to_owned())),
     }
     Ok(CreatedCommit { commit, blobs: made.blobs })
-}
-
-/// Updates HEAD and the index to the pushed commit.
-fn update_checkout(
-    repository: &Repository,
-    to: &Destination,
-    commit: &ObjectId,
-    edits: Vec<Edit>,
-    blobs: Vec<ObjectId>,
-) -> Result<(), RequestError> {
-    let branch = repository.head_branch()?;
-    repository.move_head(branch.as_ref(), &to.parent, commit, "countersign: push plans")?;
-    let mut blobs = blobs.into_iter();
-    let staged = edits.into_iter().map(|edit| match edit {
-        Edit::Put { path, executable, .. } => {
-            IndexUpdate { path, blob: blobs.next().map(|id| (id, executable)) }
-        }
-        Edit::Remove { path } => IndexUpdate { path, blob: None },
-    });
-    Ok(repository.stage(&staged.collect::<Vec<_>>())?)
 }
 
 fn author(repository: &Repository) -> Result<CommitAuthor, RequestError> {

@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use countersign_core::document::edited_file;
 use countersign_core::document::effect::{Because, Change, PreviewState, Step};
 use countersign_core::document::ids::{Label, Pointer, ResourceId};
+use countersign_core::document::json::list;
 use countersign_core::document::root_module::PlannedChange;
 use countersign_core::document::stack::STACK_GROUP;
 use countersign_plan::objects::assessment::{Assessment, Reason};
 
 use super::field_change::FieldView;
-use super::span::{Line, Span, comma_list};
+use super::span::{Line, MAX_NAMES, Span, comma_list, listing};
 use super::view_model::{Quote, quote};
 use super::{Detail, labels};
 
@@ -164,14 +165,11 @@ pub(super) fn object(
         line.push(Span::text(behind));
         notes.push(line);
     }
-    let finalizers = change.before.pointer("/metadata/finalizers").and_then(|list| list.as_array());
-    let finalizers: Vec<&str> =
-        finalizers.into_iter().flatten().filter_map(|f| f.as_str()).collect();
-    if !in_tree && change.actions.contains(&Step::Delete) && !finalizers.is_empty() {
-        let mut line = vec![Span::text("Deleted only when its finalizers are done: ")];
-        line.extend(comma_list(&finalizers, detail, |finalizer| Span::name(*finalizer)));
-        line.push(Span::text("."));
-        notes.push(line);
+    let finalizers = list(&change.before, "/metadata/finalizers").iter();
+    let finalizers = finalizers.filter_map(|one| Some(vec![Span::name(one.as_str()?)]));
+    if !in_tree && change.actions.contains(&Step::Delete) {
+        let lead = "Deleted only when its finalizers are done: ";
+        notes.extend(listing(lead, finalizers, detail.limit(MAX_NAMES)));
     }
     if let Some(text) = labels::propagation(change).filter(|_| !in_tree) {
         notes.push(vec![Span::text(text)]);

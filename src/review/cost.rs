@@ -2,7 +2,7 @@
 
 use countersign_policy::cost::{Cost, Quantity};
 
-use super::span::{Line, MAX_NAMES, Span};
+use super::span::{Line, MAX_NAMES, Span, listing};
 
 /// Smaller differences count as zero.
 const EPSILON: f64 = 1e-9;
@@ -26,11 +26,13 @@ pub(super) fn lines(cost: &Cost) -> Vec<Line> {
         lines.push(total(cost, !changed.is_empty() || !cost.uncounted.is_empty()));
     }
     let lead = if has_price { "Without a price: " } else { "Cost, without prices: " };
-    lines.extend(list(lead, &changed, |(unit, by)| quantity(unit, *by)));
-    let uncounted: Vec<_> = cost.uncounted.iter().collect();
-    lines.extend(list("Not in the cost: ", &uncounted, |one| {
-        vec![Span::name(&one.kind), Span::text(format!(" ({})", one.because))]
-    }));
+    let changed = changed.iter().map(|(unit, by)| quantity(unit, *by));
+    lines.extend(listing(lead, changed, MAX_NAMES));
+    let uncounted = cost
+        .uncounted
+        .iter()
+        .map(|one| vec![Span::name(&one.kind), Span::text(format!(" ({})", one.because))]);
+    lines.extend(listing("Not in the cost: ", uncounted, MAX_NAMES));
     lines
 }
 
@@ -51,22 +53,15 @@ fn total(cost: &Cost, has_more: bool) -> Line {
         }
     };
     match (least, most) {
-        (least, most) if least == most => money(&mut line, format_money(least.abs())),
-        (0.., _) => money(&mut line, format!("{} to {}", format_money(least), format_money(most))),
-        (_, ..=0) => {
-            money(&mut line, format!("{} to {}", format_money(-most), format_money(-least)))
-        }
+        (0.., _) => money(&mut line, format_range([least, most])),
+        (_, ..=0) => money(&mut line, format_range([-most, -least])),
         _ => {
             money(&mut line, format!("from {}", format_money(-least)));
             money(&mut line, format!(" less to {}", format_money(most)));
         }
     }
     let word = if most > 0 { "more" } else { "less" };
-    let pair = |[least, most]: [i64; 2]| match least == most {
-        true => format_money(least),
-        false => format!("{} to {}", format_money(least), format_money(most)),
-    };
-    let (before, after) = (pair(cost.before), pair(cost.after));
+    let (before, after) = (format_range(cost.before), format_range(cost.after));
     line.push(Span::text(format!(" {word} a month ({before} before, {after} after")));
     if !cost.as_of.is_empty() {
         line.extend([Span::text("; prices of "), Span::name(&cost.as_of)]);
@@ -80,6 +75,14 @@ pub(super) fn format_money(hundredths: i64) -> String {
     format!("{}.{:02}", hundredths / 100, hundredths % 100)
 }
 
+/// `13.47`, or `8.08 to 13.47`
+pub(super) fn format_range([least, most]: [i64; 2]) -> String {
+    match least == most {
+        true => format_money(least),
+        false => format!("{} to {}", format_money(least), format_money(most)),
+    }
+}
+
 /// The larger change of a quantity's minimum and maximum; `None` if neither changes.
 fn difference(unit: &Quantity) -> Option<f64> {
     let ends = unit.after.iter().zip(&unit.before);
@@ -91,30 +94,13 @@ fn difference(unit: &Quantity) -> Option<f64> {
 fn quantity(unit: &Quantity, by: f64) -> Line {
     let by = (by * 1000.0).round() / 1000.0;
     let size = (!unit.size.is_empty()).then(|| [Span::text(" "), Span::name(&unit.size)]);
-    let known = match unit.unit.as_str() {
-        "cpu_core" => "CPU cores",
-        "memory_gib" => "GiB of memory",
-        "storage_gib" => "GiB of storage",
-        "load_balancer" => "load balancers",
-        other => {
-            let line = vec![Span::text(format!("{by:+} ")), Span::name(other)];
-            return line.into_iter().chain(size.into_iter().flatten()).collect();
-        }
+    let known = |words: &str| vec![Span::text(format!("{by:+} {words}"))];
+    let line = match unit.unit.as_str() {
+        "cpu_core" => known("CPU cores"),
+        "memory_gib" => known("GiB of memory"),
+        "storage_gib" => known("GiB of storage"),
+        "load_balancer" => known("load balancers"),
+        other => vec![Span::text(format!("{by:+} ")), Span::name(other)],
     };
-    let line = vec![Span::text(format!("{by:+} {known}"))];
     line.into_iter().chain(size.into_iter().flatten()).collect()
-}
-
-/// Lists the first few items on one line; `None` if there are none.
-fn list<T>(title: &str, all: &[T], show: impl Fn(&T) -> Line) -> Option<Line> {
-    let mut line = vec![Span::text(title)];
-    for (at, one) in all.iter().take(MAX_NAMES).enumerate() {
-        line.extend((at > 0).then(|| Span::text(", ")));
-        line.extend(show(one));
-    }
-    if let more @ 1.. = all.len().saturating_sub(MAX_NAMES) {
-        line.push(Span::text(format!(" and {more} more")));
-    }
-    line.push(Span::text("."));
-    (!all.is_empty()).then_some(line)
 }

@@ -12,7 +12,7 @@ use super::{Detail, labels};
 
 /// The chains that contain a dependent not already in `told`, longest first.
 pub(super) fn lines(effect: &Effect, told: &BTreeSet<&ResourceId>, detail: Detail) -> Vec<Line> {
-    let most = if detail == Detail::Full { usize::MAX } else { MAX_NAMES };
+    let most = detail.limit(MAX_NAMES);
     let further: BTreeSet<&ResourceId> =
         effect.impact.dependents.iter().filter(|id| !told.contains(id)).collect();
     if further.is_empty() {
@@ -84,17 +84,11 @@ impl<'a> ShortestPaths<'a> {
 
     /// Follows dependencies from a group of leaves to the changes.
     fn chain(&self, end: BTreeSet<&'a ResourceId>) -> Vec<BTreeSet<&'a ResourceId>> {
-        let mut chain = vec![end];
-        while let Some(next) = chain.last().map(|last| {
+        let next = |last: &BTreeSet<&'a ResourceId>| {
             let needs = last.iter().filter_map(|id| self.needs.get(id));
-            needs.flatten().copied().collect::<BTreeSet<_>>()
-        }) {
-            if next.is_empty() {
-                break;
-            }
-            chain.push(next);
-        }
-        chain
+            Some(needs.flatten().copied().collect::<BTreeSet<_>>()).filter(|next| !next.is_empty())
+        };
+        std::iter::successors(Some(end), next).collect()
     }
 }
 

@@ -44,7 +44,7 @@ pub(super) fn is_long(text: &str) -> bool {
 /// Excerpts an unchanged line: only its start, if it is long.
 pub(super) fn prefix(text: &str) -> Excerpt {
     let most = if is_long(text) { MAX_COLUMNS / 4 } else { usize::MAX };
-    Excerpt { text: sanitize(text, TextKind::Source, most).text, whole: None }
+    Excerpt { text: sanitize(text, TextKind::Source, most), whole: None }
 }
 
 /// Excerpts an added or removed line: like [`prefix`], with its length and digest.
@@ -204,7 +204,7 @@ impl ExcerptWriter {
 
     fn flush(&mut self) {
         let raw = std::mem::take(&mut self.raw);
-        self.out.push_str(&sanitize(&raw, TextKind::Source, usize::MAX).text);
+        self.out.push_str(&sanitize(&raw, TextKind::Source, usize::MAX));
     }
 
     fn finish(mut self) -> String {

@@ -39,8 +39,7 @@ pub(super) struct Room {
 impl Room {
     /// So many rows, or any number for a full page.
     pub(super) fn new(rows: usize, style: Style) -> Self {
-        let rows = if style.detail == Detail::Full { usize::MAX } else { rows };
-        Self { rows, critical_names: usize::MAX, style }
+        Self { rows: style.detail.limit(rows), critical_names: usize::MAX, style }
     }
 
     fn measure(self, blocks: &[Block]) -> usize {
@@ -102,7 +101,7 @@ fn frame(content: &PageContent, style: Style, omitted: &mut Omissions) -> Review
         .head
         .extend([Block::Consequence(content.lead.clone()), Block::Facts(content.people.clone())]);
     review.head.extend(content.overview.iter().cloned().map(Block::Text));
-    let most = if style.detail == Detail::Full { usize::MAX } else { MAX_FINDINGS };
+    let most = style.detail.limit(MAX_FINDINGS);
     let (warnings, others): (Vec<_>, Vec<_>) =
         content.findings.iter().partition(|one| one.word == "WARN");
     for (findings, place) in [(others, &mut review.head), (warnings, &mut review.notes)] {

@@ -1,6 +1,6 @@
 //! Renders a review as JSON for programs. Members are always present, and strings are raw.
 
-use countersign_core::document::effect::{Change, Class};
+use countersign_core::document::effect::Change;
 use countersign_core::document::plan::PlanDocument;
 use countersign_plan::diff;
 use serde_json::{Value, json};
@@ -13,7 +13,6 @@ use super::{Detail, consequence, span};
 pub fn json(page: &Page<'_>) -> Value {
     let (items, _, brief) = page.changes(Detail::Full);
     let PlanDocument { api_version, kind: _, rules, proposal, effect } = page.plan;
-    let worst = effect.changes.iter().map(|change| change.class).max().unwrap_or(Class::None);
     let changes: Vec<Value> = items
         .iter()
         .filter_map(|item| {
@@ -63,7 +62,7 @@ pub fn json(page: &Page<'_>) -> Value {
         "rules": rules,
         "summary": span::plain(&consequence::lead(&items).line, Detail::Full),
         "states": words,
-        "class": worst,
+        "class": effect.worst_class(),
         "complete": effect.complete,
         "impact": effect.impact,
         "changes": changes,

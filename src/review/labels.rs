@@ -5,6 +5,7 @@ use countersign_core::document::operation::Propagation;
 use countersign_core::document::statement::{Fate, Outcome};
 
 use super::span::MAX_NAMES;
+use super::wrap::Tone;
 
 /// The class in capitals, for a change's heading.
 pub(super) fn class(class: Class) -> &'static str {
@@ -132,16 +133,16 @@ pub(super) fn propagation(change: &Change) -> Option<&'static str> {
     })
 }
 
-/// How an apply ended.
-pub(super) fn outcome(outcome: Outcome) -> &'static str {
+/// How an apply ended: a word, what it means, and its colour.
+pub(super) fn outcome(outcome: Outcome) -> (&'static str, &'static str, Tone) {
     match outcome {
-        Outcome::Applied => "APPLIED",
-        Outcome::NotReady => "NOT READY, everything is written",
-        Outcome::RolledBack => "ROLLED BACK, the target has its earlier state",
-        Outcome::FailedClean => "FAILED, nothing was changed",
-        Outcome::Partial => "PARTIAL, the target has changed",
-        Outcome::Indeterminate => "INDETERMINATE, the target may have changed",
-        Outcome::Abandoned => "ABANDONED, a partial apply was given up",
+        Outcome::Applied => ("APPLIED", "", Tone::Good),
+        Outcome::NotReady => ("NOT READY", "everything is written", Tone::Warning),
+        Outcome::RolledBack => ("ROLLED BACK", "the target has its earlier state", Tone::Warning),
+        Outcome::FailedClean => ("FAILED", "nothing was changed", Tone::Warning),
+        Outcome::Partial => ("PARTIAL", "the target has changed", Tone::Critical),
+        Outcome::Indeterminate => ("INDETERMINATE", "the target may have changed", Tone::Critical),
+        Outcome::Abandoned => ("ABANDONED", "a partial apply was given up", Tone::Warning),
     }
 }
 

@@ -3,7 +3,7 @@
 
 use countersign_core::document::basis::Basis;
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::{Fate, Outcome, Receipt, ReceiptItem};
+use countersign_core::document::statement::{Fate, Receipt, ReceiptItem};
 use countersign_plan::manifest::object;
 
 use super::approvals::{self, DecisionReason};
@@ -86,22 +86,13 @@ fn receipt(writer: &mut TerminalWriter, entry: &Entry<'_>) {
         reason,
         basis,
     } = receipt;
-    let (word, rest) = match labels::outcome(*outcome).split_once(", ") {
-        Some((word, rest)) => (word, format!(": {rest}")),
-        None => (labels::outcome(*outcome), String::new()),
-    };
-    let tone = match outcome {
-        Outcome::Applied => Tone::Good,
-        Outcome::NotReady | Outcome::RolledBack | Outcome::FailedClean | Outcome::Abandoned => {
-            Tone::Warning
-        }
-        Outcome::Partial | Outcome::Indeterminate => Tone::Critical,
-    };
+    let (word, rest, tone) = labels::outcome(*outcome);
+    let colon = if rest.is_empty() { "" } else { ": " };
     let name: Line = if name.is_empty() { Vec::new() } else { vec![Span::name(*name)] };
     let lead = format!("{started_at}  {word}");
     let at = if name.is_empty() { "" } else { "   " };
     let name = writer.plain(&name);
-    let text = format!("{rest}{at}{name}   env {environment}, target {target}");
+    let text = format!("{colon}{rest}{at}{name}   env {environment}, target {target}");
     writer.hanging(0, tone, &lead, &text, 4);
     let seconds = finished_at.seconds_since(*started_at);
     let counts: Vec<String> = [Fate::Written, Fate::AlreadyWritten, Fate::NotWritten, Fate::Failed]

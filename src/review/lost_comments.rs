@@ -27,24 +27,15 @@ pub fn count_lost(files: &[FileChange]) -> LostComments {
     });
     for (FileChange { path, .. }, counts) in files.iter().zip(counts) {
         let Some(counts) = counts else { continue };
-        match counts {
-            (Some(before), Some(after)) => {
-                for (id, count) in before {
-                    let Some(kept) = after.get(&id) else { continue };
-                    let gone = count.saturating_sub(*kept);
-                    match id {
-                        _ if gone == 0 => {}
-                        Some(id) => {
-                            losses.objects.insert(id, gone);
-                        }
-                        None => {
-                            losses.files.insert(path.clone(), Some(gone));
-                        }
-                    }
-                }
-            }
-            _ => {
-                losses.files.insert(path.clone(), None);
+        let (Some(before), Some(after)) = counts else {
+            losses.files.insert(path.clone(), None);
+            continue;
+        };
+        for (id, count) in before {
+            match (after.get(&id).map_or(0, |kept| count.saturating_sub(*kept)), id) {
+                (0, _) => {}
+                (gone, Some(id)) => _ = losses.objects.insert(id, gone),
+                (gone, None) => _ = losses.files.insert(path.clone(), Some(gone)),
             }
         }
     }

@@ -34,7 +34,7 @@ pub fn markdown(pages: &[Page<'_>], detail: Detail, masker: &Masker) -> Masked {
     let mut earlier = EarlierPlans::default();
     for (done, page) in pages.iter().enumerate() {
         let all = MAX_COMMENT_BYTES.saturating_sub(out.len());
-        let share = if detail == Detail::Full { usize::MAX } else { all / (pages.len() - done) };
+        let share = detail.limit(all / (pages.len() - done));
         if share >= MIN_SECTION_BYTES {
             let masked = Prerendered::masked(page.plan, detail, masker);
             let content = earlier.content(&Page { prerendered: Some(&masked), ..*page }, detail);

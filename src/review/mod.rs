@@ -63,3 +63,10 @@ pub enum Detail {
     /// Everything.
     Full,
 }
+
+impl Detail {
+    /// `folded` on a folded page, and no limit on a full one.
+    fn limit(self, folded: usize) -> usize {
+        if self == Self::Full { usize::MAX } else { folded }
+    }
+}

@@ -19,7 +19,7 @@ pub(super) fn plan_notes(
 ) -> Vec<Line> {
     let mut remarks = Vec::new();
     let Effect { impact, target, unread, .. } = effect;
-    let most = if detail == Detail::Full { usize::MAX } else { MAX_NAMES };
+    let most = detail.limit(MAX_NAMES);
     let told: BTreeSet<&ResourceId> = changes.iter().flat_map(|item| &item.dependents).collect();
     remarks.extend(dependency_paths::lines(effect, &told, detail));
     if effect.has_flag(Flag::PartialPlan) {

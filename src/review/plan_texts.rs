@@ -8,6 +8,7 @@ use countersign_core::document::effect::{Change, Effect, FileChange};
 use countersign_core::document::operation::ResourceRef;
 use countersign_plan::check;
 use countersign_plan::diff::Side;
+use countersign_plan::manifest::kustomization::split;
 use countersign_plan::manifest::{Limits, object, parallel, read};
 use serde_json::Value;
 
@@ -42,7 +43,7 @@ pub(super) struct PlanTexts<'p> {
 
 impl<'p> PlanTexts<'p> {
     pub(super) fn new(effect: &'p Effect, detail: Detail, masker: Option<&'p PageMasker>) -> Self {
-        let most = if detail == Detail::Full { usize::MAX } else { MAX_EXAMINED_FILES };
+        let most = detail.limit(MAX_EXAMINED_FILES);
         Self { masker, ..Self::examine(effect, detail, most) }
     }
 
@@ -61,9 +62,7 @@ impl<'p> PlanTexts<'p> {
         let (whole, mut others): (Vec<&FileChange>, Vec<_>) =
             effect.files().iter().partition(|file| by_path.contains_key(&file.path));
         if others.len() > most {
-            others.sort_by_key(|file| {
-                !object::is_kustomization_name(file.path.rsplit('/').next().unwrap_or_default())
-            });
+            others.sort_by_key(|file| !object::is_kustomization_name(split(&file.path).1));
             others.truncate(most);
         }
         let accounts =

@@ -18,7 +18,7 @@ use crate::custody::masked::Masker;
 #[derive(Clone, Debug)]
 pub struct Prerendered<'p> {
     /// The source plan; pages of other plans ignore this data.
-    plan: &'p PlanDocument,
+    pub(super) plan: &'p PlanDocument,
     /// The detail level of the diffs; `None` if they were not computed.
     pub(super) detail: Option<Detail>,
     /// The changed fields of each change, in plan order.
@@ -59,10 +59,5 @@ impl<'p> Prerendered<'p> {
             diffs: Arc::new(PlanTexts::new(&plan.effect, detail, Some(&masker)).all()),
             masker: Some(Arc::new(masker)),
         }
-    }
-
-    /// Returns `self` if it was computed from `plan`.
-    pub(super) fn for_plan(&self, plan: &PlanDocument) -> Option<&Self> {
-        std::ptr::eq(self.plan, plan).then_some(self)
     }
 }

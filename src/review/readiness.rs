@@ -8,7 +8,7 @@ use countersign_core::document::operation::{Operation, Wait};
 use countersign_core::document::plan::PlanDocument;
 use countersign_plan::check;
 
-use super::span::{Line, Span};
+use super::span::{Line, Span, listing};
 
 /// One line per timeout, shortest first, and one for objects that are not waited for. Empty for
 /// targets without readiness checks.
@@ -28,22 +28,20 @@ pub(super) fn lines(plan: &PlanDocument) -> Vec<Line> {
         let most = if *ready { *timeout_seconds } else { u32::MAX };
         waits.entry(most).or_default().insert(&change.id.kind, rule);
     }
-    waits.iter().map(|(most, kinds)| line(*most, kinds)).collect()
+    waits.iter().filter_map(|(most, kinds)| line(*most, kinds)).collect()
 }
 
-fn line(most: u32, kinds: &BTreeMap<&str, &str>) -> Line {
+fn line(most: u32, kinds: &BTreeMap<&str, &str>) -> Option<Line> {
     let waits = most < u32::MAX;
-    let mut line = vec![Span::text(match waits {
+    let lead = match waits {
         true => format!("Apply waits at most {} for each: ", format_duration(most)),
         false => "Apply does not wait until these are ready: ".to_owned(),
-    })];
-    for (at, (kind, rule)) in kinds.iter().enumerate() {
-        line.extend((at > 0).then(|| Span::text(", ")));
-        line.push(Span::name(*kind));
-        line.extend(waits.then(|| Span::text(format!(" ({rule})"))));
-    }
-    line.push(Span::text("."));
-    line
+    };
+    let kinds = kinds.iter().map(|(kind, rule)| match waits {
+        true => vec![Span::name(*kind), Span::text(format!(" ({rule})"))],
+        false => vec![Span::name(*kind)],
+    });
+    listing(lead, kinds, usize::MAX)
 }
 
 fn format_duration(seconds: u32) -> String {

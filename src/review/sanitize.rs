@@ -27,17 +27,8 @@ pub enum TextKind {
     Source,
 }
 
-/// Text that is safe to display.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Sanitized {
-    /// The text, one line.
-    pub text: String,
-    /// The number of characters truncated, which `text` also states.
-    pub cut: usize,
-}
-
 /// Sanitizes `text`. Anything beyond `columns` is replaced with a character count.
-pub fn sanitize(text: &str, kind: TextKind, columns: usize) -> Sanitized {
+pub fn sanitize(text: &str, kind: TextKind, columns: usize) -> String {
     // A column holds at most one letter and its marks, which bounds the input to examine.
     let most = columns.saturating_add(1).saturating_mul(MAX_COMBINING_MARKS + 1);
     let end = text.char_indices().nth(most).map_or(text.len(), |(at, _)| at);
@@ -59,16 +50,16 @@ pub fn sanitize(text: &str, kind: TextKind, columns: usize) -> Sanitized {
         if text.is_empty() {
             out.push_str("\"\"");
         } else if let Some(other) = looks_like(text) {
-            let other = sanitize(&other, TextKind::Source, usize::MAX).text;
+            let other = sanitize(&other, TextKind::Source, usize::MAX);
             let _ = write!(out, " (looks like {other})");
         }
     }
-    Sanitized { text: out, cut }
+    out
 }
 
 /// Sanitizes prose without truncating it.
 pub fn sanitize_prose(text: &str) -> String {
-    sanitize(text, TextKind::Prose, usize::MAX).text
+    sanitize(text, TextKind::Prose, usize::MAX)
 }
 
 /// Escapes the first colon of a line that GitHub Actions would treat as a workflow command.

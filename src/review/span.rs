@@ -7,7 +7,7 @@ use countersign_plan::manifest::object;
 
 use super::Detail;
 use super::escape::code_span;
-use super::sanitize::{Sanitized, TextKind, sanitize};
+use super::sanitize::{TextKind, sanitize};
 use super::untrusted::{Untrusted, quoted};
 
 /// A part of a line.
@@ -52,7 +52,7 @@ impl Span {
     }
 
     /// Sanitizes the span. Our own text is sanitized too, since it may include a number or label.
-    pub(super) fn sanitized(&self, detail: Detail) -> Sanitized {
+    pub(super) fn sanitized(&self, detail: Detail) -> String {
         match self {
             Self::Text(text) | Self::Command(text) => sanitize(text, TextKind::Source, usize::MAX),
             Self::Untrusted(text) => text.sanitized(detail),
@@ -67,16 +67,11 @@ impl Span {
 }
 
 /// `Kind namespace/name`, with each part sanitized.
-fn object_name(id: &ResourceId, detail: Detail) -> Sanitized {
+fn object_name(id: &ResourceId, detail: Detail) -> String {
     let IdParts { group, kind, namespace, name } = &**id;
-    let mut left_out = 0;
-    let mut part = |text: &str| {
-        if text.is_empty() {
-            return String::new();
-        }
-        let Sanitized { text, cut } = Untrusted::name(text).sanitized(detail);
-        left_out += cut;
-        text
+    let part = |text: &str| match text {
+        "" => String::new(),
+        text => Untrusted::name(text).sanitized(detail),
     };
     let harmless = IdParts {
         group: part(group),
@@ -84,7 +79,7 @@ fn object_name(id: &ResourceId, detail: Detail) -> Sanitized {
         namespace: part(namespace),
         name: part(name),
     };
-    Sanitized { text: object::display_id(&harmless.into()), cut: left_out }
+    object::display_id(&harmless.into())
 }
 
 /// How many names a folded page lists before it counts the rest.
@@ -92,23 +87,33 @@ pub(super) const MAX_NAMES: usize = 6;
 
 /// Joins items with commas, limited to [`MAX_NAMES`] on a folded page.
 pub(super) fn comma_list<T>(all: &[T], detail: Detail, span: impl Fn(&T) -> Span) -> Line {
-    let most = if detail == Detail::Full { usize::MAX } else { MAX_NAMES };
-    let mut line = Line::new();
-    for (index, one) in all.iter().take(most).enumerate() {
-        line.extend((index > 0).then(|| Span::text(", ")));
-        line.push(span(one));
-    }
-    if let more @ 1.. = all.len().saturating_sub(most) {
+    join(all.iter().map(|one| vec![span(one)]), detail.limit(MAX_NAMES))
+}
+
+/// Joins up to `limit` items with commas, and counts the rest.
+fn join(mut items: impl Iterator<Item = Line>, limit: usize) -> Line {
+    let mut line = items.by_ref().take(limit).collect::<Vec<_>>().join(&Span::text(", "));
+    if let more @ 1.. = items.count() {
         line.push(Span::text(format!(" and {more} more")));
     }
     line
+}
+
+/// `lead`, the items and a full stop; `None` without items.
+pub(super) fn listing(
+    lead: impl Into<String>,
+    items: impl Iterator<Item = Line>,
+    limit: usize,
+) -> Option<Line> {
+    let items = join(items, limit);
+    (!items.is_empty()).then(|| [vec![Span::text(lead)], items, vec![Span::text(".")]].concat())
 }
 
 /// Lists up to `limit` objects, each kind once: `ConfigMap shop/a, shop/b; Secret shop/c`.
 pub(super) fn list_objects(ids: &[ResourceId], limit: usize) -> String {
     let mut kinds: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for id in ids.iter().take(limit) {
-        let text = object_name(id, Detail::Folded).text;
+        let text = object_name(id, Detail::Folded);
         let (kind, name) = text.split_once(' ').unwrap_or(("", &text));
         kinds.entry(kind.to_owned()).or_default().push(name.to_owned());
     }
@@ -132,9 +137,9 @@ pub(super) fn plural_of<'i>(mut ids: impl Iterator<Item = &'i ResourceId>) -> Sp
 /// Renders a line as plain text, with untrusted prose in quotes.
 pub(super) fn plain(line: &[Span], detail: Detail) -> String {
     let span = |span: &Span| match span {
-        Span::Command(_) => format!("`{}`", span.sanitized(detail).text),
-        Span::Untrusted(text) if text.is_prose() => quoted(&text.sanitized(detail).text),
-        Span::Text(_) | Span::Untrusted(_) | Span::Object(_) => span.sanitized(detail).text,
+        Span::Command(_) => format!("`{}`", span.sanitized(detail)),
+        Span::Untrusted(text) if text.is_prose() => quoted(&text.sanitized(detail)),
+        Span::Text(_) | Span::Untrusted(_) | Span::Object(_) => span.sanitized(detail),
     };
     line.iter().map(span).collect()
 }
@@ -142,9 +147,9 @@ pub(super) fn plain(line: &[Span], detail: Detail) -> String {
 /// Renders a line as Markdown, with untrusted text in code spans.
 pub(super) fn markdown(line: &[Span], detail: Detail) -> String {
     let span = |span: &Span| match span {
-        Span::Text(_) => span.sanitized(detail).text,
+        Span::Text(_) => span.sanitized(detail),
         Span::Untrusted(_) | Span::Object(_) | Span::Command(_) => {
-            code_span(&span.sanitized(detail).text)
+            code_span(&span.sanitized(detail))
         }
     };
     line.iter().map(span).collect()

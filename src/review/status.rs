@@ -8,7 +8,8 @@ use countersign_policy::verdict::Verdict;
 use super::approvals::{self, ApprovalsView};
 use super::change::ChangeItem;
 use super::labels;
-use super::span::{Line, MAX_NAMES, Span};
+use super::span::{Line, Span};
+use super::wrap::Tone;
 
 /// An overall state of a plan, shown next to its name. Ordered worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,6 +29,15 @@ pub enum State {
 }
 
 impl State {
+    /// Its colour.
+    pub(super) fn tone(self) -> Tone {
+        match self {
+            Self::Blocked | Self::Incomplete | Self::Denied | Self::Rejected => Tone::Critical,
+            Self::NotApproved => Tone::Warning,
+            Self::Approved => Tone::Good,
+        }
+    }
+
     /// The display label.
     pub fn word(self) -> &'static str {
         match self {
@@ -104,11 +114,9 @@ pub(super) fn next_step(
                 .filter(|item| item.blocks_apply())
                 .map(|item| format!("[{}]", item.number))
                 .collect();
-            let (some, rest) = open.split_at(open.len().min(MAX_NAMES));
-            let what = match (some.is_empty(), rest.len()) {
-                (true, _) => "what is named above".to_owned(),
-                (false, 0) => labels::list(some, "and"),
-                (false, more) => format!("{} and {more} more", some.join(", ")),
+            let what = match open.is_empty() {
+                true => "what is named above".to_owned(),
+                false => labels::short_list(&open, "and"),
             };
             vec![Span::text(format!("resolve {what}, then plan again."))]
         }

@@ -11,7 +11,6 @@ use super::excerpt::Excerpt;
 use super::fold::{self, Room};
 use super::identical::EarlierPlans;
 use super::span::{Line, Span, list_objects};
-use super::status::State;
 use super::text_diff::{self, DiffLine, DiffSet, MAX_DIFFS};
 use super::view_model::{FindingView, Page, PageContent, Quote, StatusSummary};
 use super::wrap::{Style, TerminalWriter, Tone};
@@ -149,7 +148,7 @@ fn title(out: &mut TerminalWriter, brief: &StatusSummary) {
     let StatusSummary { name, environment, states, .. } = brief;
     let words: Vec<&str> = states.iter().map(|state| state.word()).collect();
     let painted: Vec<String> =
-        states.iter().map(|state| out.paint(state_tone(*state), state.word())).collect();
+        states.iter().map(|state| out.paint(state.tone(), state.word())).collect();
     let title = format!("PLAN {name}   env {environment}");
     out.justified(&title, &words.join("   "), &painted.join("   "));
 }
@@ -208,9 +207,7 @@ fn heading(out: &mut TerminalWriter, heading: &Heading) {
     let mut text = out.plain(&heading.subject);
     text.extend(heading.state.map(|state| format!("  {state}")));
     text.extend(heading.flags.iter().map(|flag| format!("  [{}]", labels::flag_name(*flag))));
-    text.extend(
-        heading.file.iter().map(|file| format!("  in {}", file.sanitized(out.detail()).text)),
-    );
+    text.extend(heading.file.iter().map(|file| format!("  in {}", file.sanitized(out.detail()))));
     match heading.action {
         Some((class, verb)) => {
             let lead = format!("{} {}", heading.number(), labels::class(class));
@@ -278,7 +275,7 @@ fn finding(out: &mut TerminalWriter, indent: usize, finding: &FindingView) {
     let tone = if *word == "DENY" { Tone::Critical } else { Tone::Warning };
     out.hanging(indent, tone, &format!("{word} "), &out.plain(rule), 5);
     for span in message {
-        out.quoted(indent + 5, &span.sanitized(out.detail()).text);
+        out.quoted(indent + 5, &span.sanitized(out.detail()));
     }
 }
 
@@ -288,7 +285,7 @@ fn quote(out: &mut TerminalWriter, indent: usize, quote: &Quote) {
         out.sentence(indent, &[Span::text(format!("{by}: ")), Span::Untrusted(line.clone())], 2);
     } else {
         out.hanging(indent, Tone::Plain, "", &format!("{by}:"), 2);
-        lines.iter().for_each(|line| out.quoted(indent + 2, &line.sanitized(out.detail()).text));
+        lines.iter().for_each(|line| out.quoted(indent + 2, &line.sanitized(out.detail())));
     }
     if *more > 0 {
         let more = labels::count(*more as u64, "more line");
@@ -312,13 +309,5 @@ fn class_tone(class: Class) -> Tone {
         Class::Mutating => Tone::Info,
         Class::Additive => Tone::Good,
         Class::None => Tone::Faint,
-    }
-}
-
-fn state_tone(state: State) -> Tone {
-    match state {
-        State::Blocked | State::Incomplete | State::Denied | State::Rejected => Tone::Critical,
-        State::NotApproved => Tone::Warning,
-        State::Approved => Tone::Good,
     }
 }

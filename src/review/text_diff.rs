@@ -75,7 +75,7 @@ pub(super) fn diff_text(
     after: Option<&str>,
     detail: Detail,
 ) -> FileDiff {
-    let whole = |text: &str| sanitize(text, TextKind::Source, usize::MAX).text;
+    let whole = |text: &str| sanitize(text, TextKind::Source, usize::MAX);
     let (mut lines, mut cut) = (Vec::new(), false);
     for hunk in diff::hunks(before.unwrap_or_default(), after.unwrap_or_default()) {
         let mut excerpts = match detail {
@@ -100,40 +100,48 @@ pub(super) fn diff_text(
 
 /// Excerpts of the overlong lines, by index in the hunk.
 fn excerpts(hunk: &Hunk<'_>) -> BTreeMap<usize, Excerpt> {
-    let long: Vec<usize> = (0..hunk.lines.len())
-        .filter(|at| hunk.lines.get(*at).is_some_and(|line| excerpt::is_long(line.text)))
-        .collect();
     let mut shown = BTreeMap::new();
+    let lines = hunk.lines.iter().enumerate();
+    let long: Vec<_> = lines.clone().filter(|(_, line)| excerpt::is_long(line.text)).collect();
     if long.is_empty() {
         return shown;
     }
-    // Pair each removed line with the added line for the same field.
-    let mut come: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-    for (at, line) in hunk.lines.iter().enumerate().rev() {
-        if line.side == Side::After {
-            come.entry(field_key(line.text)).or_default().push(at);
+    let side = |side: Side| -> Vec<Placed<'_>> {
+        lines
+            .clone()
+            .filter(|(_, line)| line.side == side)
+            .map(|(at, line)| (at, line.text))
+            .collect()
+    };
+    for ((at, old), (twin, new)) in pair_by_field(&side(Side::Before), &side(Side::After)) {
+        if excerpt::is_long(old) || excerpt::is_long(new) {
+            shown.extend([at, twin].into_iter().zip(excerpt::pair(old, new)));
         }
     }
-    let text = |at: usize| hunk.lines.get(at).map(|line| line.text).unwrap_or_default();
-    for (at, line) in hunk.lines.iter().enumerate().filter(|(_, line)| line.side == Side::Before) {
-        let Some(twin) = come.get_mut(field_key(line.text)).and_then(Vec::pop) else { continue };
-        if excerpt::is_long(line.text) || excerpt::is_long(text(twin)) {
-            let [before, after] = excerpt::pair(line.text, text(twin));
-            shown.extend([(at, before), (twin, after)]);
-        }
-    }
-    for at in long {
-        let unchanged = hunk.lines.get(at).is_some_and(|line| line.side == Side::Both);
-        shown.entry(at).or_insert_with(|| match unchanged {
-            true => excerpt::prefix(text(at)),
-            false => excerpt::unpaired(text(at)),
+    for (at, line) in long {
+        shown.entry(at).or_insert_with(|| match line.side == Side::Both {
+            true => excerpt::prefix(line.text),
+            false => excerpt::unpaired(line.text),
         });
     }
     shown
 }
 
+/// A line with its index.
+pub(super) type Placed<'t> = (usize, &'t str);
+
+/// Pairs each removed line with the added line for the same field.
+pub(super) fn pair_by_field<'t>(
+    gone: &[Placed<'t>],
+    new: &[Placed<'t>],
+) -> Vec<(Placed<'t>, Placed<'t>)> {
+    let mut come: BTreeMap<&str, Vec<Placed<'t>>> = BTreeMap::new();
+    new.iter().rev().for_each(|line| come.entry(field_key(line.1)).or_default().push(*line));
+    gone.iter().filter_map(|line| Some((*line, come.get_mut(field_key(line.1))?.pop()?))).collect()
+}
+
 /// The text before the first `:` or `=`, which identifies a YAML or JSON field.
-pub(super) fn field_key(line: &str) -> &str {
+fn field_key(line: &str) -> &str {
     let line = line.trim_start();
     let end = line.char_indices().take(80).find(|(_, c)| matches!(c, ':' | '='));
     end.and_then(|(at, _)| line.get(..at)).unwrap_or_default()

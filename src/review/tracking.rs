@@ -5,7 +5,7 @@ use countersign_core::document::operation::Operation;
 use countersign_core::document::plan::PlanDocument;
 use countersign_core::document::tracking::{Hook, Release, ReleaseAction};
 
-use super::span::{Line, Span};
+use super::span::{Line, Span, listing};
 
 pub(super) fn lines(plan: &PlanDocument) -> Vec<Line> {
     let tracking = &plan.proposal.tracking;
@@ -42,10 +42,7 @@ pub(super) fn lines(plan: &PlanDocument) -> Vec<Line> {
         gone.into_iter().map(object),
     ));
     lines.extend(tracking.set.iter().flat_map(|set| {
-        list(
-            "The applied objects are members of set ",
-            [vec![Span::name(set.as_str())]].into_iter(),
-        )
+        list("The applied objects are members of set ", [vec![Span::name(set.as_str())]])
     }));
     lines
 }
@@ -65,7 +62,7 @@ fn release_lines(release: &Release) -> Vec<Line> {
             "Takes the release over from Helm. {record} and gets out of date: `helm rollback` and `helm uninstall` would still act on it, so delete its Secrets afterwards."
         ))]
     });
-    list(verb, [vec![Span::name(format!("{}/{}", release.namespace, release.name))]].into_iter())
+    list(verb, [vec![Span::name(format!("{}/{}", release.namespace, release.name))]])
         .into_iter()
         .chain(takeover)
         .collect()
@@ -89,11 +86,6 @@ fn object(id: &ResourceId) -> Line {
 }
 
 /// `None` without names.
-fn list(lead: &'static str, names: impl Iterator<Item = Line>) -> Option<Line> {
-    let mut line = Vec::new();
-    for name in names {
-        line.push(Span::text(if line.is_empty() { lead } else { ", " }));
-        line.extend(name);
-    }
-    (!line.is_empty()).then(|| [line, vec![Span::text(".")]].concat())
+fn list(lead: &str, names: impl IntoIterator<Item = Line>) -> Option<Line> {
+    listing(lead, names.into_iter(), usize::MAX)
 }

@@ -4,7 +4,7 @@
 use std::fmt;
 
 use super::Detail;
-use super::sanitize::{Sanitized, TextKind, sanitize};
+use super::sanitize::{TextKind, sanitize};
 
 /// Width of a name on a folded page; Kubernetes allows 253.
 const MAX_NAME_COLUMNS: usize = 300;
@@ -47,20 +47,19 @@ impl Untrusted {
     }
 
     /// The sanitized text, truncated on a folded page.
-    pub(super) fn sanitized(&self, detail: Detail) -> Sanitized {
-        let most = match (detail, self.kind) {
-            (Detail::Full, _) => usize::MAX,
-            (Detail::Folded, TextKind::Name) => MAX_NAME_COLUMNS,
-            (Detail::Folded, TextKind::Value | TextKind::Source) => MAX_VALUE_COLUMNS,
-            (Detail::Folded, TextKind::Prose) => MAX_PROSE_COLUMNS,
+    pub(super) fn sanitized(&self, detail: Detail) -> String {
+        let columns = match self.kind {
+            TextKind::Name => MAX_NAME_COLUMNS,
+            TextKind::Value | TextKind::Source => MAX_VALUE_COLUMNS,
+            TextKind::Prose => MAX_PROSE_COLUMNS,
         };
-        sanitize(&self.text, self.kind, most)
+        sanitize(&self.text, self.kind, detail.limit(columns))
     }
 }
 
 impl fmt::Display for Untrusted {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&sanitize(&self.text, self.kind, usize::MAX).text)
+        f.write_str(&sanitize(&self.text, self.kind, usize::MAX))
     }
 }
 
@@ -84,7 +83,7 @@ pub(super) fn quoted(line: &str) -> String {
 /// Sanitizes a path or name, and quotes it for a shell if necessary.
 pub fn shell_quote(path: &str) -> String {
     let plain = |c: char| c.is_alphanumeric() || "_-./@%+=:,~".contains(c);
-    let line = sanitize(path, TextKind::Source, usize::MAX).text;
+    let line = sanitize(path, TextKind::Source, usize::MAX);
     match !path.is_empty() && path.chars().all(plain) {
         true => line,
         false => format!("'{}'", line.replace('\'', "'\\''")),

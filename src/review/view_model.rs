@@ -163,16 +163,7 @@ impl Page<'_> {
     }
 
     fn build_summary(&self, states: BTreeSet<State>, changes: &[ChangeItem]) -> StatusSummary {
-        let Self {
-            plan,
-            digest,
-            verdict,
-            approvals: standing,
-            folder: place,
-            in_pull_request: in_request,
-            notes,
-            ..
-        } = *self;
+        let Self { plan, digest, verdict, approvals: standing, notes, .. } = *self;
         let open = states.iter().all(|state| *state > State::Denied);
         let mut known =
             standing.map(|view| approvals::quorum_lines(view, open)).unwrap_or_default();
@@ -186,8 +177,8 @@ impl Page<'_> {
             environment: plan.proposal.environment.to_string(),
             status_lines: known,
             extra_lines: beside,
-            next: place.and_then(|place| {
-                let whose = match (in_request, plan.proposal.edit()) {
+            next: self.folder.and_then(|place| {
+                let whose = match (self.in_pull_request, plan.proposal.edit()) {
                     (true, _) => ApplyMethod::PullRequest,
                     (false, Some(_)) => ApplyMethod::Merge,
                     (false, None) => ApplyMethod::Manual,
@@ -201,7 +192,7 @@ impl Page<'_> {
 
     /// The precomputed data, if it belongs to this plan.
     pub(super) fn prerendered(&self) -> Option<&Prerendered<'_>> {
-        self.prerendered.and_then(|drawn| drawn.for_plan(self.plan))
+        self.prerendered.filter(|drawn| std::ptr::eq(drawn.plan, self.plan))
     }
 
     /// The changes (most dangerous first), the lost comments and the status.
@@ -350,7 +341,7 @@ fn quotes(plan: &PlanDocument, detail: Detail) -> Vec<Quote> {
 
 /// A quotation; `None` if there is nothing to quote.
 pub(super) fn quote(by: &str, text: &str, detail: Detail) -> Option<Quote> {
-    let most = if detail == Detail::Full { usize::MAX } else { MAX_QUOTE_LINES };
+    let most = detail.limit(MAX_QUOTE_LINES);
     let lines = text.lines().filter(|line| !line.trim().is_empty());
     let mut lines: Vec<Untrusted> = lines.map(Untrusted::prose).collect();
     let more = lines.len().saturating_sub(most);

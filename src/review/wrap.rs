@@ -160,7 +160,7 @@ impl TerminalWriter {
             self.hanging(indent, Tone::Plain, "", before.trim_end(), hang);
         }
         for span in prose {
-            self.quoted(indent + 2, &span.sanitized(self.style.detail).text);
+            self.quoted(indent + 2, &span.sanitized(self.style.detail));
         }
         // Drop a lone trailing full stop.
         if self.plain(after).len() > 1 {
@@ -247,21 +247,18 @@ fn wrap(text: &str, first: usize, rest: usize) -> Vec<String> {
     let (mut left, mut room) = (text, first);
     loop {
         let (part, more) = split(left, room);
+        let (part, next) = match (more.strip_prefix(' '), part.rsplit_once(' ')) {
+            (Some(more), _) => (part, more),
+            (None, Some((words, _))) if !more.is_empty() && !words.is_empty() => {
+                (words, left.get(words.len() + 1..).unwrap_or_default())
+            }
+            (None, _) => (part, more),
+        };
+        lines.push(part.to_owned());
         if more.is_empty() {
-            lines.push(part.to_owned());
             return lines;
         }
-        if let Some(more) = more.strip_prefix(' ') {
-            lines.push(part.to_owned());
-            left = more;
-        } else if let Some((part, _)) = part.rsplit_once(' ').filter(|(part, _)| !part.is_empty()) {
-            lines.push(part.to_owned());
-            left = left.get(part.len() + 1..).unwrap_or_default();
-        } else {
-            lines.push(part.to_owned());
-            left = more;
-        }
-        room = rest;
+        (left, room) = (next, rest);
     }
 }
 

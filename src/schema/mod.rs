@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use countersign_core::document::ids::Pointer;
+use countersign_core::document::json::text;
 use countersign_plan::manifest::nearest::nearest;
 use serde_json::Value;
 
@@ -37,13 +38,12 @@ pub struct Mismatch {
 
 /// Finds the schema violations in an object.
 pub fn mismatches(object: &Value) -> Vec<Mismatch> {
-    let text = |name| object.get(name).and_then(Value::as_str).unwrap_or_default();
     // `sops` adds its own field and replaces values of any type with strings.
     let encrypted = object.get("sops").is_some_and(Value::is_object);
-    match ObjectType::of_kind(text("apiVersion"), text("kind")) {
+    match ObjectType::of_kind(text(object, "/apiVersion"), text(object, "/kind")) {
         Some(kind) if !encrypted => {
-            let mut check =
-                SchemaChecker { kind: text("kind").to_lowercase(), ..SchemaChecker::default() };
+            let name = text(object, "/kind").to_lowercase();
+            let mut check = SchemaChecker { kind: name, ..SchemaChecker::default() };
             check.check_value(FieldType::Object(kind), object);
             check.found
         }
@@ -53,8 +53,7 @@ pub fn mismatches(object: &Value) -> Vec<Mismatch> {
 
 /// Whether an object's kind has a schema here.
 pub fn is_known(object: &Value) -> bool {
-    let text = |name| object.get(name).and_then(Value::as_str).unwrap_or_default();
-    ObjectType::of_kind(text("apiVersion"), text("kind")).is_some()
+    ObjectType::of_kind(text(object, "/apiVersion"), text(object, "/kind")).is_some()
 }
 
 /// Whether an object lacks a field that its kind requires.
@@ -190,13 +189,10 @@ impl SchemaChecker {
             }
         }
         let missing = |name| members.get(name).is_none_or(Value::is_null);
-        for member in object.members().filter(|member| member.required) {
-            if missing(member.name) {
-                self.path.push(member.name.to_owned());
-                let hint = self.explain_hint();
-                self.report(MISSING, hint);
-                self.path.pop();
-            }
+        for member in object.members().filter(|member| member.required && missing(member.name)) {
+            self.path.push(member.name.to_owned());
+            self.report(MISSING, self.explain_hint());
+            self.path.pop();
         }
         self.ancestors.pop();
     }

@@ -169,7 +169,7 @@ fn secret_parameters(template: &Value, plain: &BTreeSet<String>) -> BTreeSet<Str
                 found.extend(used.into_iter().filter(|name| !plain.contains(name)));
             }
         }
-        for_each_string(resource, &Pointer::default(), "", &mut |_, name, text| {
+        for_each_string(resource, "", &mut |name, text| {
             let placed = password_placeholders(text).map(str::to_owned);
             found.extend(placed.filter(|one| is_parameter(one) && !plain.contains(name)));
         });
@@ -189,22 +189,13 @@ fn resources(template: &Value) -> impl Iterator<Item = (&String, &Value)> {
     template.get("Resources").and_then(Value::as_object).into_iter().flatten()
 }
 
-/// Visits every string in a value with its path and name. The name is the field's, or `DB_URL` in
+/// Visits every string in a value with its name. The name is the field's, or `DB_URL` in
 /// `{Name: DB_URL, Value: ...}`.
-fn for_each_string<'v>(
-    value: &'v Value,
-    at: &Pointer,
-    name: &'v str,
-    each: &mut impl FnMut(&Pointer, &str, &'v str),
-) {
+fn for_each_string<'v>(value: &'v Value, name: &'v str, each: &mut impl FnMut(&str, &'v str)) {
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
-        Value::String(text) => each(at, name, text),
-        Value::Array(items) => {
-            for (index, item) in items.iter().enumerate() {
-                for_each_string(item, &at.join(&index.to_string()), name, each);
-            }
-        }
+        Value::String(text) => each(name, text),
+        Value::Array(items) => items.iter().for_each(|item| for_each_string(item, name, each)),
         Value::Object(map) => {
             for (member, inner) in map {
                 let own = match member.as_str() {
@@ -213,7 +204,7 @@ fn for_each_string<'v>(
                     _ if as_intrinsic(value).is_some() => name,
                     _ => member,
                 };
-                for_each_string(inner, &at.join(member), own, each);
+                for_each_string(inner, own, each);
             }
         }
     }

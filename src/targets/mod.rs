@@ -8,6 +8,7 @@ pub(crate) mod init;
 pub mod kubernetes;
 pub mod opentofu;
 pub mod source;
+pub mod values;
 
 use countersign_core::document::ids::Label;
 

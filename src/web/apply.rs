@@ -13,16 +13,14 @@ use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 
 use super::Server;
-use super::browser_user::BrowserUser;
 use super::frame::{Reply, Tab};
 use super::plan_cache::PlanCache;
 use super::plans::find;
-use super::routes::{Fields, field};
-use crate::custody::state_dir::StateDir;
+use super::routes::Fields;
 use crate::files;
 use crate::review::html::Html;
 use crate::workflow::apply::process;
-use crate::workflow::{PlanState, Session, WorkflowError, external_access, state_error};
+use crate::workflow::{PlanState, Session, WorkflowError, external_access};
 
 /// Maximum size of a log that the page shows.
 const MAX_LOG_BYTES: u64 = 1 << 20;
@@ -121,18 +119,12 @@ pub(super) fn start(
 ) -> Result<Reply, WorkflowError> {
     let applies = server.applies.as_ref().ok_or_else(apply_disabled_error)?;
     let context = server.context();
-    let digest: Digest = field(fields, "digest")
-        .parse()
-        .map_err(|error| WorkflowError::from_error(Code::Usage, &error))?;
-    let mut visitor = BrowserUser::without_answers();
-    let session = &mut Session::new(&context, &mut visitor);
+    let digest = super::decide::digest(fields)?;
+    let session = &mut Session::silent(&context);
     // Check now: the child gets the trusted side explicitly and will not ask for confirmation.
     external_access::ensure_confirmed(&session.trusted(true)?.config, session)?;
-    let failed = |error: std::io::Error| WorkflowError::from_error(Code::Error, &error);
-    let state = StateDir::open_or_create(&context.state()?)
-        .map_err(|error| state_error(Code::Error, &error))?;
-    let folder = state.folder().ensure_private_folder("web");
-    let folder = folder.map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+    let state = context.ensure_state(Code::Error)?;
+    let folder = state.folder().ensure_private_folder("web")?;
     let name =
         format!("apply-{plan}-{}.log", digest.to_string().chars().take(12).collect::<String>());
     let file = folder.path().join(name);
@@ -143,11 +135,13 @@ pub(super) fn start(
     }
     let mut options = std::fs::OpenOptions::new();
     let options = options.write(true).create(true).truncate(true).mode(0o600);
-    let said = options.open(&file).map_err(failed)?;
+    let said = options.open(&file).map_err(WorkflowError::general)?;
     let mut command =
         process::command(&Path::new("plans").join(plan.as_str()), digest, false, &context)?;
-    command.stdout(Stdio::from(said.try_clone().map_err(failed)?)).stderr(Stdio::from(said));
-    let mut child = command.spawn().map_err(failed)?;
+    command
+        .stdout(Stdio::from(said.try_clone().map_err(WorkflowError::general)?))
+        .stderr(Stdio::from(said));
+    let mut child = command.spawn().map_err(WorkflowError::general)?;
     runs.insert(plan.clone(), ApplyProcess { digest, began: Instant::now(), file, end: None });
     drop(runs);
     let (of, known) = (plan.clone(), Arc::clone(&applies.0));

@@ -1,29 +1,21 @@
 //! Adapts the person at the browser to the workflow `User` trait.
 
 use std::collections::VecDeque;
-use std::io::{Empty, Read, empty};
-use std::sync::Arc;
 
 use crate::review::Page;
-use crate::workflow::{Event, ProgressCallback, User, WorkflowError};
+use crate::workflow::{Event, User, WorkflowError};
 
 /// A non-interactive user whose answers come from a submitted form.
 pub(super) struct BrowserUser {
     answers: VecDeque<String>,
     /// Warnings to show on the result page.
     pub(super) warnings: Vec<String>,
-    input: Empty,
 }
 
 impl BrowserUser {
     /// A user with these answers, in question order.
     pub(super) fn with_answers(answers: Vec<String>) -> Self {
-        Self { answers: answers.into(), warnings: Vec::new(), input: empty() }
-    }
-
-    /// A user who answers no questions.
-    pub(super) fn without_answers() -> Self {
-        Self::with_answers(Vec::new())
+        Self { answers: answers.into(), warnings: Vec::new() }
     }
 }
 
@@ -47,13 +39,5 @@ impl User for BrowserUser {
     /// The user reviewed the plan before submitting the form.
     fn review(&mut self, _: &Page<'_>) -> bool {
         true
-    }
-
-    fn input(&mut self) -> &mut dyn Read {
-        &mut self.input
-    }
-
-    fn progress_callback(&self) -> ProgressCallback {
-        Arc::new(|_| {})
     }
 }

@@ -85,16 +85,6 @@ fn command(wish: FormKind, plan: &Label) -> String {
     }
 }
 
-/// Shows the form.
-pub(super) fn show_form(
-    server: &Arc<Server>,
-    plan: &Label,
-    fields: &Fields,
-    wish: FormKind,
-) -> Result<Reply, WorkflowError> {
-    render_form(server, plan, fields, wish, Html::default())
-}
-
 fn render_form(
     server: &Arc<Server>,
     plan: &Label,
@@ -114,8 +104,7 @@ fn render_form(
         "" => now.clone(),
         digest => digest.to_owned(),
     };
-    let mut visitor = BrowserUser::without_answers();
-    let session = &mut Session::new(&context, &mut visitor);
+    let session = &mut Session::silent(&context);
     let trusted = session.trusted(false)?;
     let signer = keys::load_person(key(&context).as_deref(), true, &trusted, session);
     let most = i64::from(trusted.root.approval_max_hours());
@@ -152,7 +141,7 @@ fn render_form(
 }
 
 /// The digest that the page showed, as the form sends it.
-fn digest(fields: &Fields) -> Result<Digest, WorkflowError> {
+pub(super) fn digest(fields: &Fields) -> Result<Digest, WorkflowError> {
     field(fields, "digest").parse().map_err(|error| WorkflowError::from_error(Code::Usage, &error))
 }
 
@@ -193,7 +182,7 @@ pub(super) fn reject(
     fields: &Fields,
 ) -> Result<Reply, WorkflowError> {
     let context = server.context();
-    let mut visitor = BrowserUser::without_answers();
+    let mut visitor = BrowserUser::with_answers(Vec::new());
     let reason = field(fields, "reason").trim().to_owned();
     if reason.is_empty() {
         let fault = WorkflowError::new(Code::Usage, "a rejection needs a reason");
@@ -284,4 +273,22 @@ impl DecisionResult<'_> {
     fn next(&self, signed: &SignedDecision) -> Vec<Html> {
         signed.next.lines().map(Html::text).collect()
     }
+}
+
+/// The form that approves a plan.
+pub(super) fn approval_form(
+    server: &Arc<Server>,
+    plan: &Label,
+    fields: &Fields,
+) -> Result<Reply, WorkflowError> {
+    render_form(server, plan, fields, FormKind::Approve, Html::default())
+}
+
+/// The form that rejects a plan.
+pub(super) fn rejection_form(
+    server: &Arc<Server>,
+    plan: &Label,
+    fields: &Fields,
+) -> Result<Reply, WorkflowError> {
+    render_form(server, plan, fields, FormKind::Reject, Html::default())
 }

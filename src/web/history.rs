@@ -7,7 +7,6 @@ use askama::Template;
 use countersign_core::instant::Instant;
 
 use super::Server;
-use super::browser_user::BrowserUser;
 use super::frame::{Reply, Tab, render_error};
 use super::plan_cache::PlanCache;
 use super::routes::{Fields, field};
@@ -37,8 +36,7 @@ struct HistoryTemplate<'h> {
 pub(super) fn page(server: &Arc<Server>, fields: &Fields) -> Result<Reply, WorkflowError> {
     let context = server.context();
     let found = PlanCache::snapshot(server)?;
-    let mut visitor = BrowserUser::without_answers();
-    let session = &mut Session::new(&context, &mut visitor);
+    let session = &mut Session::silent(&context);
     let (text, target, since) =
         (field(fields, "text"), field(fields, "target"), field(fields, "since"));
     let words: Vec<String> = text.to_lowercase().split_whitespace().map(str::to_owned).collect();

@@ -43,7 +43,6 @@ impl Listener {
     /// # Errors
     /// The address is in use, or other users could open the socket.
     pub(super) fn bind(place: &ListenAddress) -> Result<Self, WorkflowError> {
-        let failed = |error: std::io::Error| WorkflowError::from_error(Code::Error, &error);
         match place {
             ListenAddress::Port(port) => {
                 let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, *port));
@@ -53,8 +52,8 @@ impl Listener {
                         .because(error.to_string())
                         .hint("choose another port, or omit it to use a free one")
                 })?;
-                listener.set_nonblocking(true).map_err(failed)?;
-                let port = listener.local_addr().map_err(failed)?.port();
+                listener.set_nonblocking(true).map_err(WorkflowError::general)?;
+                let port = listener.local_addr().map_err(WorkflowError::general)?.port();
                 Ok(Self::Port(listener, port))
             }
             ListenAddress::Socket(path) => {
@@ -66,8 +65,8 @@ impl Listener {
                         .hint("name a path that does not exist yet")
                 })?;
                 std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o600))
-                    .map_err(failed)?;
-                listener.set_nonblocking(true).map_err(failed)?;
+                    .map_err(WorkflowError::general)?;
+                listener.set_nonblocking(true).map_err(WorkflowError::general)?;
                 Ok(Self::Socket(listener, path.clone()))
             }
         }
@@ -93,19 +92,20 @@ impl Listener {
     where
         S: Future<Output = ()> + Send + 'static,
     {
-        let failed = |error: std::io::Error| WorkflowError::from_error(Code::Error, &error);
         let late = async {
             stop().await;
             tokio::time::sleep(SHUTDOWN_TIMEOUT).await;
         };
         match self {
             Self::Port(listener, _) => {
-                let listener = tokio::net::TcpListener::from_std(listener).map_err(failed)?;
+                let listener =
+                    tokio::net::TcpListener::from_std(listener).map_err(WorkflowError::general)?;
                 let server = axum::serve(listener, router).with_graceful_shutdown(stop());
                 race(server.into_future(), late).await;
             }
             Self::Socket(listener, path) => {
-                let listener = tokio::net::UnixListener::from_std(listener).map_err(failed)?;
+                let listener =
+                    tokio::net::UnixListener::from_std(listener).map_err(WorkflowError::general)?;
                 let server = axum::serve(listener, router).with_graceful_shutdown(stop());
                 race(server.into_future(), late).await;
                 // The socket may already have been removed.

@@ -8,10 +8,9 @@ use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 
 use super::listener::Listener;
-use crate::custody::random;
-use crate::custody::state_dir::StateDir;
 use crate::files::{Folder, Mode};
-use crate::workflow::{Context, WorkflowError, state_error};
+use crate::workflow::keys::random_hex;
+use crate::workflow::{Context, WorkflowError};
 
 /// What a browser opens to log in.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,36 +37,27 @@ pub(super) struct Login {
     token: Mutex<String>,
 }
 
-/// 256 random bits, hex-encoded.
-fn random_token() -> Result<String, WorkflowError> {
-    let bytes =
-        random::bytes::<32>().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
-    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
-}
-
 impl Login {
     /// Generates the tokens and writes the redirect file.
     ///
     /// # Errors
     /// The state folder cannot be used.
     pub(super) fn create(context: &Context, listener: &Listener) -> Result<Self, WorkflowError> {
-        let state = StateDir::open_or_create(&context.state()?)
-            .map_err(|e| state_error(Code::Error, &e))?;
-        let folder = state.folder().ensure_private_folder("web");
-        let folder = folder.map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+        let state = context.ensure_state(Code::Error)?;
+        let folder = state.folder().ensure_private_folder("web")?;
         let (origin, name) = match listener.port() {
             Some(port) => (format!("http://127.0.0.1:{port}"), port.to_string()),
             None => ("http://localhost:PORT".to_owned(), std::process::id().to_string()),
         };
-        let root = random_token()?.chars().take(32).collect::<String>();
+        let root = random_hex::<16>()?;
         let door = Self {
             origin,
             root: format!("/{root}"),
-            cookie: random_token()?,
-            csrf_token: random_token()?,
+            cookie: random_hex::<32>()?,
+            csrf_token: random_hex::<32>()?,
             folder,
             file: format!("open-{name}.html"),
-            token: Mutex::new(random_token()?),
+            token: Mutex::new(random_hex::<32>()?),
         };
         door.write_redirect_file(&door.token.lock().unwrap_or_else(PoisonError::into_inner))?;
         Ok(door)
@@ -112,7 +102,7 @@ impl Login {
              <title>Countersign</title><a href=\"{address}\">Open Countersign</a></html>\n"
         );
         let written = self.folder.replace(&self.file, page.as_bytes(), Mode::Private);
-        written.map_err(|error| WorkflowError::from_error(Code::Error, &error))
+        written.map_err(WorkflowError::general)
     }
 
     /// Returns whether `given` is the login token, and replaces the token if so.
@@ -125,7 +115,7 @@ impl Login {
         if Digest::of(given.as_bytes()) != Digest::of(token.as_bytes()) {
             return Ok(false);
         }
-        *token = random_token()?;
+        *token = random_hex::<32>()?;
         self.write_redirect_file(&token)?;
         Ok(true)
     }

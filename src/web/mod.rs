@@ -17,7 +17,6 @@ mod browser_user;
 use std::sync::Arc;
 use std::time::Duration;
 
-use countersign_core::document::exit_code::Code;
 use tokio::sync::Semaphore;
 
 use self::apply::ApplyProcesses;
@@ -78,10 +77,11 @@ pub fn serve(
         // Fail now instead of when someone presses the button.
         context.trusted_folder(true)?;
     }
-    let failed = |error: std::io::Error| WorkflowError::from_error(Code::Error, &error);
-    context.catch_signals().map_err(failed)?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(failed)?;
+    context.catch_signals().map_err(WorkflowError::general)?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .map_err(WorkflowError::general)?;
     let listener = Listener::bind(&settings.address)?;
     let door = Login::create(&context, &listener)?;
     tell(&door.link());

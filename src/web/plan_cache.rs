@@ -12,7 +12,6 @@ use countersign_core::document::effect::Effect;
 use countersign_core::document::ids::Label;
 
 use super::Server;
-use super::browser_user::BrowserUser;
 use crate::files;
 use crate::gate::OfflineChecks;
 use crate::review::html::{ChangeList, Html, PolicySources};
@@ -158,8 +157,7 @@ fn load_snapshot(
     before: Option<&Snapshot>,
     renews: bool,
 ) -> Result<Snapshot, WorkflowError> {
-    let mut visitor = BrowserUser::without_answers();
-    let mut session = Session::new(context, &mut visitor);
+    let mut session = Session::silent(context);
     let project = session.project()?;
     let others = files::fingerprint(&project, Some(&project.join("plans")));
     let trusted = session.trusted(false)?;

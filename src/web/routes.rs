@@ -8,7 +8,7 @@ use axum::extract::{DefaultBodyLimit, Form, Path, Query, Request, State};
 use axum::http::{StatusCode, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::{get, post};
+use axum::routing::{MethodRouter, get, post};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 
@@ -50,12 +50,12 @@ pub(super) fn router(server: &Arc<Server>) -> Router {
         .route(&at("/style.css"), text("text/css", STYLE))
         .route(&at("/page.js"), text("text/javascript", SCRIPT))
         .route(&at("/icon.svg"), text("image/svg+xml", ICON))
-        .route(&of_plan(""), get(plan))
-        .route(&of_plan("/changes"), get(changes))
+        .route(&of_plan(""), show(plans::show_plan))
+        .route(&of_plan("/changes"), show(plans::changes))
         .route(&of_plan("/changes/{number}"), get(change))
-        .route(&of_plan("/approve"), get(approval_form).post(approve))
-        .route(&of_plan("/reject"), get(rejection_form).post(reject))
-        .route(&of_plan("/apply"), get(follow_apply).post(begin_apply))
+        .route(&of_plan("/approve"), show(decide::approval_form).merge(submit(decide::approve)))
+        .route(&of_plan("/reject"), show(decide::rejection_form).merge(submit(decide::reject)))
+        .route(&of_plan("/apply"), get(follow_apply).merge(submit(apply::start)))
         .fallback(|| async { (StatusCode::NOT_FOUND, "There is no such page.\n") })
         .layer(DefaultBodyLimit::max(MAX_FORM_BYTES))
         .layer(middleware::from_fn_with_state(Arc::clone(server), guard_request))
@@ -170,22 +170,6 @@ async fn version(State(server): ServerState, Query(fields): Query<Fields>) -> Re
     }
 }
 
-async fn plan(
-    State(server): ServerState,
-    Path(plan): Path<Label>,
-    Query(fields): Query<Fields>,
-) -> Response {
-    page(server, move |server| plans::show_plan(server, &plan, &fields)).await
-}
-
-async fn changes(
-    State(server): ServerState,
-    Path(plan): Path<Label>,
-    Query(fields): Query<Fields>,
-) -> Response {
-    page(server, move |server| plans::changes(server, &plan, &fields)).await
-}
-
 async fn change(
     State(server): ServerState,
     Path((plan, number)): Path<(Label, usize)>,
@@ -193,48 +177,23 @@ async fn change(
     page(server, move |server| plans::change(server, &plan, number)).await
 }
 
-async fn approval_form(
-    State(server): ServerState,
-    Path(plan): Path<Label>,
-    Query(fields): Query<Fields>,
-) -> Response {
-    page(server, move |server| decide::show_form(server, &plan, &fields, decide::FormKind::Approve))
-        .await
-}
-
-async fn rejection_form(
-    State(server): ServerState,
-    Path(plan): Path<Label>,
-    Query(fields): Query<Fields>,
-) -> Response {
-    page(server, move |server| decide::show_form(server, &plan, &fields, decide::FormKind::Reject))
-        .await
-}
-
-async fn approve(
-    State(server): ServerState,
-    Path(plan): Path<Label>,
-    Form(fields): Form<Fields>,
-) -> Response {
-    handle_form(server, fields, move |server, fields| decide::approve(server, &plan, fields)).await
-}
-
-async fn reject(
-    State(server): ServerState,
-    Path(plan): Path<Label>,
-    Form(fields): Form<Fields>,
-) -> Response {
-    handle_form(server, fields, move |server, fields| decide::reject(server, &plan, fields)).await
-}
-
 async fn follow_apply(State(server): ServerState, Path(plan): Path<Label>) -> Response {
     page(server, move |server| apply::show_progress(server, &plan)).await
 }
 
-async fn begin_apply(
-    State(server): ServerState,
-    Path(plan): Path<Label>,
-    Form(fields): Form<Fields>,
-) -> Response {
-    handle_form(server, fields, move |server, fields| apply::start(server, &plan, fields)).await
+/// Makes a page about one plan.
+type PlanPage = fn(&Arc<Server>, &Label, &Fields) -> Result<Reply, WorkflowError>;
+
+/// Answers `GET` with a page about a plan.
+fn show(make: PlanPage) -> MethodRouter<Arc<Server>> {
+    get(move |State(server): ServerState, Path(plan): Path<Label>, Query(fields): Query<Fields>| {
+        page(server, move |server| make(server, &plan, &fields))
+    })
+}
+
+/// Answers `POST` of a form about a plan, if the form came from this server.
+fn submit(make: PlanPage) -> MethodRouter<Arc<Server>> {
+    post(move |State(server): ServerState, Path(plan): Path<Label>, Form(fields): Form<Fields>| {
+        handle_form(server, fields, move |server, fields| make(server, &plan, fields))
+    })
 }

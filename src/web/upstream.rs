@@ -4,7 +4,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::Server;
-use super::browser_user::BrowserUser;
 use crate::request::UpstreamChanges;
 use crate::workflow::{Session, WorkflowError, upstream};
 
@@ -29,10 +28,8 @@ impl Upstream {
             known.started_at = Some(Instant::now());
             let server = Arc::clone(server);
             std::thread::spawn(move || {
-                let mut visitor = BrowserUser::without_answers();
                 // A missing or unreachable remote counts as no new commits.
-                let news =
-                    upstream::fetch_changes(&mut Session::new(&server.context(), &mut visitor));
+                let news = upstream::fetch_changes(&mut Session::silent(&server.context()));
                 let mut known = server.upstream.0.lock().unwrap_or_else(PoisonError::into_inner);
                 known.news = news.ok().flatten();
             });
@@ -47,8 +44,7 @@ impl Upstream {
     pub(super) fn update(&self, server: &Server) -> Result<(), WorkflowError> {
         let news = self.0.lock().unwrap_or_else(PoisonError::into_inner).news.take();
         let Some(news) = news else { return Ok(()) };
-        let mut visitor = BrowserUser::without_answers();
-        let updated = upstream::update(&news, &mut Session::new(&server.context(), &mut visitor));
+        let updated = upstream::update(&news, &mut Session::silent(&server.context()));
         server.plan_cache.invalidate();
         // Check the remote again on the next request.
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = LastFetch::default();

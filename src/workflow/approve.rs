@@ -197,7 +197,7 @@ fn examine_for_review<'t>(
     let ledger = LedgerSelection::for_plan(&folder.bytes).open_if_available(&trusted, session)?;
     let examined = folder
         .check_offline(&papers, &trusted, ledger.as_deref(), session)
-        .map_err(|refusal| WorkflowError::from_refusals(&refusal.into(), &folder.display_path))?;
+        .map_err(|refusal| WorkflowError::from_refusal(&refusal, &folder.display_path))?;
     let rounds = ledger.as_ref().map(|ledger| ledger.attempts(examined.plan().digest()));
     let last = rounds.and_then(Result::ok).and_then(|rounds| rounds.last().cloned());
     if let Some(round) = &last {
@@ -259,19 +259,8 @@ fn build_approval(
         0 => i64::from(validity::approval_hours(&reviewed.trusted)) * 3_600,
         chosen => chosen,
     };
-    let now = session.now();
-    let approval = Approval {
-        decision: Decision::Approve,
-        approval_id: keys::random_id()?,
-        principal: person.principal.clone(),
-        approved_at: now,
-        expires_at: now.plus_seconds(seconds),
-        policy_digest: reviewed.trusted.bundle.digest(),
-        trust_version: reviewed.trusted.root.version().to_string(),
-        renderer: review::RENDERER.to_owned(),
-        reason: args.reason.clone(),
-        withdraws: future_dated_decisions(reviewed, person, Decision::Reject, now),
-    };
+    let approval =
+        build_decision(Decision::Approve, seconds, &args.reason, reviewed, person, session)?;
     emergency::choose_purpose(approval, args.emergency, reviewed)
 }
 
@@ -317,19 +306,35 @@ fn build_rejection(
     person: &Person,
     session: &Session<'_>,
 ) -> Result<Approval, WorkflowError> {
+    let seconds = i64::from(desk.trusted.root.approval_max_hours()).saturating_mul(3_600);
+    build_decision(Decision::Reject, seconds, reason, desk, person, session)
+}
+
+/// A decision that is valid from now for this many seconds.
+fn build_decision(
+    decision: Decision,
+    seconds: i64,
+    reason: &str,
+    reviewed: &PlanUnderReview<'_>,
+    person: &Person,
+    session: &Session<'_>,
+) -> Result<Approval, WorkflowError> {
     let now = session.now();
-    let hours = i64::from(desk.trusted.root.approval_max_hours());
+    let opposite = match decision {
+        Decision::Approve => Decision::Reject,
+        Decision::Reject => Decision::Approve,
+    };
     Ok(Approval {
-        decision: Decision::Reject,
+        decision,
         approval_id: keys::random_id()?,
         principal: person.principal.clone(),
         approved_at: now,
-        expires_at: now.plus_seconds(hours.saturating_mul(3_600)),
-        policy_digest: desk.trusted.bundle.digest(),
-        trust_version: desk.trusted.root.version().to_string(),
+        expires_at: now.plus_seconds(seconds),
+        policy_digest: reviewed.trusted.bundle.digest(),
+        trust_version: reviewed.trusted.root.version().to_string(),
         renderer: review::RENDERER.to_owned(),
         reason: reason.to_owned(),
-        withdraws: future_dated_decisions(desk, person, Decision::Approve, now),
+        withdraws: future_dated_decisions(reviewed, person, opposite, now),
     })
 }
 
@@ -346,11 +351,8 @@ fn ensure_approvable(reviewed: &PlanUnderReview<'_>) -> Result<(), WorkflowError
     let Some(first) = against.next().filter(|_| reviewed.applied_in.is_none()) else {
         return Ok(());
     };
-    let mut fault = WorkflowError::from_refusal(first, &reviewed.folder.display_path);
-    for other in against {
-        fault = fault.because(format!("also: {other} [{}]", other.code().name()));
-    }
-    Err(fault)
+    let others = against.map(|other| format!("also: {other} [{}]", other.code().name()));
+    Err(WorkflowError::from_refusal(first, &reviewed.folder.display_path).because_all(others))
 }
 
 /// Fails if the approval would neither count towards the quorum nor withdraw a rejection. Such a
@@ -421,9 +423,7 @@ fn sign(
         (approval.decision, approval.approval_id.clone(), approval.expires_at);
     let plan = reviewed.examined.plan().digest();
     let statement = Statement { plan, predicate: approval };
-    let bytes = statement
-        .to_bytes_for(purpose)
-        .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+    let bytes = statement.to_bytes_for(purpose).map_err(WorkflowError::general)?;
     let (file, sign, next) = if prepare {
         let name = format!("{}.json", file_name(person, &id));
         let written = reviewed.folder.add_file("approvals", &name, &bytes)?;
@@ -458,10 +458,9 @@ fn next_step(reviewed: &PlanUnderReview<'_>, person: &Person, decision: Decision
     let next = match files::git_work_tree_above(folder.path()) {
         Ok(Some(_)) => {
             let name = &reviewed.examined.plan().document().proposal.name;
-            let place = shown;
             format!(
                 "Next: commit it, so that others and the apply find it:\n  \
-                 git add {place} && git commit -m \"{word} {name}\"\n"
+                 git add {shown} && git commit -m \"{word} {name}\"\n"
             )
         }
         Ok(None) | Err(_) if decision == Decision::Reject => String::new(),

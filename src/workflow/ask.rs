@@ -14,9 +14,7 @@ use countersign_core::document::proposal::Intent;
 
 use self::conversation::{Conversation, system_prompt};
 use super::evidence::{CollectedEvidence, EvidenceRequest, evidence};
-use super::given_input::UserWithInput;
 use super::plan::{AgentRequest, PlanOutcome, PlanRequest, plan};
-use super::plan_folder::file_error;
 use super::{Event, Session, WorkflowError, external_access, masker};
 use crate::config::{EvidenceKind, ModelEntry};
 use crate::custody::masked::Masked;
@@ -87,7 +85,7 @@ pub fn ask(args: &AskRequest, session: &mut Session<'_>) -> Result<AskOutcome, W
     let (name, entry) = select_model(args, &trusted)?;
     // The API key is sent to the configured URL, so a pull request must not be able to set it.
     external_access::ensure_confirmed(&trusted.config, session)?;
-    session.catch_signals().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+    session.catch_signals().map_err(WorkflowError::general)?;
     let found = evidence(&args.evidence, session)?;
     let headers =
         if args.dry_run { Vec::new() } else { key::read_headers(&name, &entry, session)? };
@@ -253,8 +251,7 @@ impl ModelExchange<'_> {
             ..PlanRequest::default()
         };
         let context = session.shared_context();
-        let mut giving = UserWithInput::new(answer, session.user());
-        plan(&args, &mut Session::new(&context, &mut giving))
+        plan(&args, &mut Session::new(&context, session.user()).with_input(answer))
     }
 
     /// Asks before sending evidence, unless the configuration allows all of its kinds.
@@ -320,10 +317,9 @@ impl ModelExchange<'_> {
     ) -> Result<(), WorkflowError> {
         let Some(folder) = &self.args.save else { return Ok(()) };
         let path = session.path(folder);
-        std::fs::create_dir_all(&path)
-            .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
-        let folder = files::open_folder(&path).map_err(|error| file_error(&error))?;
-        folder.replace(name, bytes, Mode::Private).map_err(|error| file_error(&error))
+        std::fs::create_dir_all(&path).map_err(WorkflowError::general)?;
+        let folder = files::open_folder(&path)?;
+        folder.replace(name, bytes, Mode::Private).map_err(WorkflowError::from)
     }
 }
 

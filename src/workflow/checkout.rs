@@ -2,16 +2,17 @@
 
 use std::time::Duration;
 
-use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::ApprovalId;
 
 use super::keys;
 use super::ledger::open::git_environment;
 use crate::files::Scratch;
 use crate::git::ObjectId;
-use crate::request::{RequestError, WorkTree, export_trusted_side};
-use crate::workflow::Session;
-use crate::workflow::WorkflowError;
+use crate::request::{WorkTree, export_trusted_side};
+use crate::workflow::{Session, WorkflowError};
+
+/// How long each Git command may take that reads only the checkout.
+pub(crate) const LOCAL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Opens the checkout, with a timeout for each Git command.
 ///
@@ -23,7 +24,7 @@ pub(crate) fn open(
 ) -> Result<WorkTree, WorkflowError> {
     let project = session.project()?;
     let surroundings = git_environment(timeout, session);
-    WorkTree::discover(&project, &surroundings).map_err(|error| request_error(&error))
+    WorkTree::discover(&project, &surroundings).map_err(WorkflowError::from)
 }
 
 /// Extracts a commit's configuration, trust root and policies into a temporary folder.
@@ -36,17 +37,12 @@ pub(crate) fn extract_rules(
     session: &Session<'_>,
 ) -> Result<Scratch, WorkflowError> {
     let files = temp_folder("base", session)?;
-    export_trusted_side(tree, commit, &files).map_err(|error| request_error(&error))?;
+    export_trusted_side(tree, commit, &files)?;
     Ok(files)
 }
 
 /// Creates a private temporary folder.
 pub(crate) fn temp_folder(kind: &str, session: &Session<'_>) -> Result<Scratch, WorkflowError> {
     let name: ApprovalId = keys::random_id()?;
-    let made = Scratch::create(&session.state()?.join(kind), name.as_str());
-    made.map_err(|error| WorkflowError::from_error(Code::Error, &error))
-}
-
-pub(crate) fn request_error(error: &RequestError) -> WorkflowError {
-    WorkflowError::from_error(Code::Error, error).hint(error.hint())
+    Scratch::create(&session.state()?.join(kind), name.as_str()).map_err(WorkflowError::general)
 }

@@ -4,7 +4,6 @@ use std::path::Path;
 use std::sync::Arc;
 
 use countersign_core::document::effect::Effect;
-use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::document::proposal::Proposal;
 
@@ -18,8 +17,7 @@ use crate::remote::kubernetes::ClusterConfig;
 use crate::targets::connect::{self, Context};
 use crate::targets::directory::preview::RenderedDirectory;
 use crate::targets::source::execute::MergedText;
-use crate::workflow::Session;
-use crate::workflow::WorkflowError;
+use crate::workflow::{Session, WorkflowError};
 
 /// What the connection is for.
 #[derive(Clone, Copy, Debug, Default)]
@@ -34,12 +32,6 @@ pub(crate) struct ConnectOptions<'p> {
     pub(crate) abandons: bool,
     /// Whether only project files are read, so that no secrets are needed.
     pub(crate) files_only: bool,
-}
-
-impl ConnectOptions<'_> {
-    /// Options for checking which files belong to a target.
-    pub(crate) const FILES_ONLY: Self =
-        Self { planned: None, namespace: None, executes: false, abandons: false, files_only: true };
 }
 
 /// Opens a connection to the target of a proposal.
@@ -58,7 +50,7 @@ pub(crate) fn open_target<'a>(
     let starts = target.is_some_and(Target::preview_needs_cleanup) && !purpose.files_only;
     if starts {
         external_access::ensure_confirmed(config, session)?;
-        session.catch_signals().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+        session.catch_signals().map_err(WorkflowError::general)?;
     }
     // The files of an existing plan are bound by it.
     let module = target.filter(|one| {
@@ -81,7 +73,6 @@ pub(crate) fn open_target<'a>(
         let (limits, executes) = (&config.limits, purpose.executes);
         return Ok(Box::new(RenderedDirectory { built, target: directory, limits, executes }));
     }
-    let directory = session.directory.clone();
     let vault = match purpose.files_only {
         true => Vault::empty(),
         false => secrets::open_vault(
@@ -92,19 +83,17 @@ pub(crate) fn open_target<'a>(
         )?,
     };
     let private = session.state()?.join("opentofu");
-    let now = session.now();
-    let world = session;
     let context = Context {
         project,
-        environment: &world.environment,
-        directory: &directory,
+        environment: &session.environment,
+        directory: &session.directory,
         vault,
-        interrupted: Arc::clone(&world.interrupted),
-        now,
+        interrupted: Arc::clone(&session.interrupted),
+        now: session.now(),
         namespace: purpose.namespace.cloned(),
         executes: purpose.executes,
         private,
-        sandboxed: world.is_sandboxed(),
+        sandboxed: session.is_sandboxed(),
     };
     Ok(connect::connect(proposal, purpose.planned.map(|effect| &effect.target), config, context))
 }
@@ -114,4 +103,14 @@ pub(crate) fn open_target<'a>(
 pub(crate) fn cluster_access(context: &str, session: &mut Session<'_>) -> ClusterConfig {
     let directory = session.directory.clone();
     ClusterConfig::from_env(context, &session.environment, &directory, connect::RESPONSE_TIMEOUT)
+}
+
+/// Opens a target only to read its files, without running anything.
+pub(crate) fn open_files<'a>(
+    proposal: &Proposal,
+    sides: (&'a Path, &'a Trusted),
+    session: &mut Session<'_>,
+) -> Result<Box<dyn Execute + 'a>, WorkflowError> {
+    let purpose = ConnectOptions { files_only: true, ..ConnectOptions::default() };
+    open_target(proposal, purpose, sides, session)
 }

@@ -16,7 +16,7 @@ use super::WorkflowError;
 use super::rendered::RenderOutput;
 use crate::config;
 use crate::custody::state_dir::{StateDir, StateError};
-use crate::gate::{Trusted, TrustedError};
+use crate::gate::Trusted;
 use crate::ledger::{Ledger, TargetKey};
 
 /// The environment variable that overrides the state folder.
@@ -278,7 +278,7 @@ impl Context {
     /// As [`Context::trusted_folder`], or it does not load.
     pub(crate) fn trusted(&self, demanded: bool) -> Result<Trusted, WorkflowError> {
         let folder = self.trusted_folder(demanded)?;
-        Trusted::load(&folder).map_err(|error| trusted_error(&error))
+        Trusted::load(&folder).map_err(WorkflowError::from)
     }
 
     /// The user's state folder: `COUNTERSIGN_STATE`, or `countersign` in the XDG state folder.
@@ -310,6 +310,11 @@ impl Context {
             Err(error) => Err(state_error(code, &error)),
         }
     }
+
+    /// Opens the state folder, and creates it if it is missing.
+    pub(crate) fn ensure_state(&self, code: Code) -> Result<StateDir, WorkflowError> {
+        StateDir::open_or_create(&self.state()?).map_err(|error| state_error(code, &error))
+    }
 }
 
 /// Converts a state folder error and adds a hint.
@@ -317,28 +322,4 @@ pub(crate) fn state_error(code: Code, error: &StateError) -> WorkflowError {
     WorkflowError::from_error(code, error).hint(
         "the state folder must be yours alone and outside every checkout; COUNTERSIGN_STATE names another",
     )
-}
-
-/// Converts an error from loading the trusted side and adds a hint.
-pub(crate) fn trusted_error(error: &TrustedError) -> WorkflowError {
-    let code = match error {
-        TrustedError::Bundle(_) => Code::Error,
-        TrustedError::File(_)
-        | TrustedError::Config(_)
-        | TrustedError::Text(_)
-        | TrustedError::Root(_) => Code::TrustInvalid,
-    };
-    let hint = match error {
-        TrustedError::File(file) if file.is_absent() => {
-            "restore it with `git checkout`; in a new project `countersign init` creates countersign.toml, trust.json and policies/"
-        }
-        TrustedError::File(_) | TrustedError::Text(_) | TrustedError::Config(_) => {
-            "fix it on the trusted side; `countersign schema config` describes countersign.toml"
-        }
-        TrustedError::Root(_) => {
-            "restore the last good version; `countersign trust --help` lists commands to edit it"
-        }
-        TrustedError::Bundle(_) => "fix that file on the trusted side",
-    };
-    WorkflowError::from_error(code, error).hint(hint)
 }

@@ -21,9 +21,7 @@ pub(crate) fn check_files(
     let target = trusted.config.target(&proposal.environment, &proposal.target).ok()?;
     if target.default_operation().is_some() {
         let project = session.project().ok()?;
-        let sides = (project.as_path(), trusted);
-        let target =
-            connect::open_target(proposal, ConnectOptions::FILES_ONLY, sides, session).ok()?;
+        let target = connect::open_files(proposal, (&project, trusted), session).ok()?;
         return gate::ensure_files_unchanged(examined.plan(), &*target).err();
     }
     // Skip rendered targets: reading a plan must not run a program.

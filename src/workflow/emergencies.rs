@@ -8,7 +8,6 @@ use countersign_core::document::ids::Label;
 use countersign_core::trust::root::TrustRoot;
 use countersign_plan::Plan;
 
-use super::ledger::ledger_error;
 use super::ledger::selection::LedgerSelection;
 use super::past::Past;
 use super::{Session, WorkflowError};
@@ -28,7 +27,7 @@ pub(crate) fn unreviewed(
 ) -> Result<Vec<String>, WorkflowError> {
     let (past, mut open) = (Past::new(trusted, session), Vec::new());
     for ledger in ledgers(trusted, &past, session)? {
-        open.extend(ledger.emergencies().map_err(|error| ledger_error(&error))?);
+        open.extend(ledger.emergencies()?);
     }
     if open.is_empty() {
         return Ok(Vec::new());
@@ -96,7 +95,7 @@ pub(super) fn was_applied_in_one(
     session: &mut Session<'_>,
 ) -> Result<bool, WorkflowError> {
     let ledger = LedgerSelection::for_plan(plan.bytes()).open(trusted, session)?;
-    let all = ledger.emergencies().map_err(|error| ledger_error(&error))?;
+    let all = ledger.emergencies()?;
     Ok(all.iter().any(|(stored, _)| stored.plan == plan.digest()))
 }
 
@@ -111,8 +110,7 @@ fn ledgers(
             continue;
         }
         for target in environment.targets.keys() {
-            let selection =
-                LedgerSelection { env: Some(name.clone()), target: Some(target.clone()) };
+            let selection = LedgerSelection::of(name, target);
             let configured = selection.configured(&trusted.config);
             if !seen.contains(&configured) {
                 seen.push(configured);

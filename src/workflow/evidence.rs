@@ -9,7 +9,6 @@ use countersign_core::document::ids::Label;
 use super::ledger::selection::LedgerSelection;
 use super::log::log;
 use super::plan::modules::NamedTarget;
-use super::plan::observe_error;
 use super::project_files::{ProjectFiles, ignored_paths};
 use super::source_files::masked_source;
 use super::target_reader::{TargetReader, has_objects, selected};
@@ -103,7 +102,7 @@ pub fn evidence(
     for one @ (_, target, _) in named.iter().copied() {
         let place = (environment.clone(), target.clone());
         let connection = reader.connection(one, session)?;
-        let mut of_one = connection.evidence(&question).map_err(|error| observe_error(&error))?;
+        let mut of_one = connection.evidence(&question)?;
         proposal_guides.insert(connection.proposal_guide());
         session.progress("reading the history");
         gather_commits(&place, &trusted, session, &mut of_one);
@@ -330,7 +329,7 @@ fn gather_receipts(
     session: &mut Session<'_>,
     gathered: &mut FactSet,
 ) {
-    let whose = LedgerSelection { env: Some(environment.clone()), target: Some(target.clone()) };
+    let whose = LedgerSelection::of(environment, target);
     let found = match log(None, &whose, session) {
         Ok(found) => found,
         Err(error) => return gathered.record_failure("receipts", error.message()),

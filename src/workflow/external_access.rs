@@ -2,22 +2,17 @@
 //! It may come from a pull request, and reviewing a pull request must not run any of its code.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 
-use super::checkout::{self, request_error};
+use super::checkout;
 use crate::config::Config;
-use crate::custody::state_dir::StateDir;
 use crate::files::{self, Mode};
-use crate::request::{RequestError, protected_config};
+use crate::request::protected_config;
 use crate::review::Untrusted;
-use crate::workflow::WorkflowError;
-use crate::workflow::{Session, state_error};
+use crate::workflow::{Session, WorkflowError};
 
-/// The timeout for reading the protected branch.
-const GIT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The subfolder of the state folder that records confirmed settings.
 const CONFIRMED: &str = "confirmed";
 
@@ -50,9 +45,9 @@ fn check_or_prompt(config: &Config, session: &mut Session<'_>) -> Result<(), Wor
     }
     let refused = || {
         let message = "countersign.toml in this checkout differs from the protected branch, and its programs and addresses are not confirmed on this machine";
-        let fault = WorkflowError::new(Code::Error, message);
-        let fault = settings.iter().fold(fault, |fault, setting| fault.because(setting.clone()));
-        fault.hint("if these settings are yours: `--trusted .`, or answer yes on a terminal")
+        WorkflowError::new(Code::Error, message)
+            .because_all(&settings)
+            .hint("if these settings are yours: `--trusted .`, or answer yes on a terminal")
     };
     if !session.can_prompt() {
         return Err(refused());
@@ -88,11 +83,8 @@ pub(crate) fn record_confirmation(
         return Ok(());
     }
     let (name, text) = confirmation_file(&settings);
-    let state = StateDir::open_or_create(&session.state()?)
-        .map_err(|error| state_error(Code::Error, &error))?;
-    let folder = state.folder().ensure_private_folder(CONFIRMED);
-    let written = folder.and_then(|folder| folder.replace(&name, text.as_bytes(), Mode::Private));
-    written.map_err(|error| WorkflowError::from_error(Code::Error, &error))
+    let folder = session.ensure_state(Code::Error)?.folder().ensure_private_folder(CONFIRMED)?;
+    Ok(folder.replace(&name, text.as_bytes(), Mode::Private)?)
 }
 
 /// Whether the settings cannot come from a pull request: the project has no Git history, or the
@@ -105,10 +97,9 @@ fn has_trusted_origin(
     if files::git_work_tree_above(&project).is_ok_and(|found| found.is_none()) {
         return Ok(true);
     }
-    let tree = checkout::open(GIT_TIMEOUT, session)?;
-    let head =
-        tree.repository().head().map_err(|error| request_error(&RequestError::from(error)))?;
-    let protected = protected_config(&tree).map_err(|error| request_error(&error))?;
+    let tree = checkout::open(checkout::LOCAL_TIMEOUT, session)?;
+    let head = tree.repository().head()?;
+    let protected = protected_config(&tree)?;
     Ok(head.is_none()
         || protected.is_some_and(|config| settings.is_subset(&config.external_access())))
 }

@@ -11,7 +11,7 @@ use super::rendered::RenderedTarget;
 use super::{Session, WorkflowError, checkout, external_access};
 use crate::config::{Config, Gitops, Limits};
 use crate::files;
-use crate::git::{GitError, ObjectId, Remote, Repository};
+use crate::git::{ObjectId, Remote, Repository};
 use crate::gitops::{Comparison, Destinations, Engine, EntryPoint, Setup, Survey};
 use crate::render::{Manifests, RenderError};
 use crate::request::WorkTree;
@@ -111,27 +111,25 @@ pub(crate) fn survey(
     project: &Path,
     session: &mut Session<'_>,
 ) -> Result<(Survey, Vec<String>), WorkflowError> {
-    let git_error = |error: GitError| checkout::request_error(&error.into());
     let environment = git_environment(GIT_TIMEOUT, session);
     let scratch = checkout::temp_folder("render", session)?;
     let mut settings = Gitops::default();
     let (repository, prefix, files) = if files::git_work_tree_above(project)
         .is_ok_and(|top| top.is_none())
     {
-        let repository = Repository::create_bare(scratch.path(), environment).map_err(git_error)?;
-        let files = repository.import_folder(project).map_err(git_error)?;
+        let repository = Repository::create_bare(scratch.path(), environment)?;
+        let files = repository.import_folder(project)?;
         (repository, String::new(), files)
     } else {
-        let tree = WorkTree::discover(project, &environment)
-            .map_err(|error| checkout::request_error(&error))?;
+        let tree = WorkTree::discover(project, &environment)?;
         let repository = tree.repository().clone();
         let origin = "origin".parse::<Remote>().and_then(|name| repository.address(&name));
         settings.repositories.extend(origin.ok().filter(|url| url.contains(':')));
-        let default = repository.symbolic_ref("refs/remotes/origin/HEAD").map_err(git_error)?;
+        let default = repository.symbolic_ref("refs/remotes/origin/HEAD")?;
         let default = default.map(|name| name.as_str().replace("refs/remotes/origin/", ""));
         let branch = default.or(tree.branch().ok().flatten());
         settings.branches.extend(branch.filter(|name| !Gitops::default().branches.contains(name)));
-        let files = repository.snapshot_work_tree(&scratch).map_err(git_error)?;
+        let files = repository.snapshot_work_tree(&scratch)?;
         (repository, tree.prefix().to_owned(), files)
     };
     session.progress("looking for entry points");

@@ -16,12 +16,12 @@ use countersign_plan::Plan;
 use super::ledger::selection::LedgerSelection;
 use super::receipts::verify_receipt;
 use super::{Session, WorkflowError};
-use crate::applied::{AppliedPlan, Position, Record, RecordError};
+use crate::applied::{AppliedPlan, Position, Record};
 use crate::apply::report::Report;
 use crate::files::{self, line_endings::crlf_to_lf};
 use crate::gate::Trusted;
 use crate::ledger::store::Version;
-use crate::ledger::{AppliedUpdate, Ledger, LedgerError, StoredReceipt, TargetKey};
+use crate::ledger::{AppliedUpdate, Ledger, StoredReceipt, TargetKey};
 
 /// The most that every kind of ledger takes in one record.
 const MAX_RECORD_BYTES: usize = 64 << 20;
@@ -81,29 +81,16 @@ impl<'p> PlanIndex<'p> {
     }
 }
 
-pub(crate) fn selection(environment: &Label, target: &Label) -> LedgerSelection {
-    LedgerSelection { env: Some(environment.clone()), target: Some(target.clone()) }
-}
-
 /// The record of a target whose ledger must be there. Warns of doubts.
 pub(crate) fn record_of(
     (environment, target): (&Label, &Label),
     (project, trusted): (&Path, &Trusted),
     session: &mut Session<'_>,
 ) -> Result<Record, WorkflowError> {
-    let ledger = selection(environment, target).open(trusted, session)?;
+    let ledger = LedgerSelection::of(environment, target).open(trusted, session)?;
     let current = History::new(&ledger, (environment, target), (project, trusted)).current()?;
     current.doubts.iter().for_each(|doubt| session.warn(&format!("warning: {doubt}")));
     Ok(current.record)
-}
-
-pub(crate) fn record_error(error: RecordError) -> WorkflowError {
-    WorkflowError::from_error(Code::LedgerUnusable, &error)
-        .hint("use the version of Countersign that applies to this target")
-}
-
-fn ledger_error(error: LedgerError) -> WorkflowError {
-    WorkflowError::from_error(error.code(), &error).hint(error.hint())
 }
 
 fn has_effect(receipt: &Receipt) -> bool {
@@ -128,7 +115,7 @@ impl<'h> History<'h> {
     /// `last` is the digest of the last receipt, if the caller knows it.
     fn load(&self, last: Option<&str>) -> Result<CurrentRecord, WorkflowError> {
         let (mut current, mut position) = (CurrentRecord::default(), None);
-        if let Some(stored) = self.ledger.applied(&self.key).map_err(ledger_error)? {
+        if let Some(stored) = self.ledger.applied(&self.key)? {
             current.version = Some(stored.version);
             match Record::open(&stored.bytes, &self.trusted.root) {
                 Ok((record, at))
@@ -144,7 +131,7 @@ impl<'h> History<'h> {
         if last == Some(&position.as_ref().map(|at| at.receipt.to_string()).unwrap_or_default()) {
             return Ok(current);
         }
-        let receipts = self.ledger.receipts(&self.key).map_err(ledger_error)?;
+        let receipts = self.ledger.receipts(&self.key)?;
         let after =
             |digest: Digest| Some(receipts.iter().position(|one| one.digest == digest)? + 1);
         // Its own receipt is missing if the apply was killed between the two writes.
@@ -167,15 +154,17 @@ impl<'h> History<'h> {
     }
 
     fn replay(&self, receipts: &[StoredReceipt], record: &mut Record) -> Result<(), WorkflowError> {
-        let target = self.trusted.config.target(&self.key.environment, &self.key.target);
-        let target = target.map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+        let TargetKey { environment, target } = &self.key;
+        let target =
+            self.trusted.config.target(environment, target).map_err(WorkflowError::general)?;
         let statements = receipts.iter().map(|one| &one.statement);
         for Statement { plan, predicate } in statements.filter(|one| has_effect(&one.predicate)) {
-            let added = match self.plans.document(*plan) {
-                Some(document) => record.add(&AppliedPlan::by_receipt(&document, *plan, predicate)),
-                None => record.add_receipt(*plan, predicate, target),
-            };
-            added.map_err(record_error)?;
+            match self.plans.document(*plan) {
+                Some(document) => {
+                    record.add(&AppliedPlan::by_receipt(&document, *plan, predicate))?
+                }
+                None => record.add_receipt(*plan, predicate, target)?,
+            }
         }
         Ok(())
     }
@@ -185,7 +174,7 @@ impl<'h> History<'h> {
         &self,
         plan: Digest,
     ) -> Result<(Record, Vec<PlanDocument>), WorkflowError> {
-        let mut receipts = self.ledger.receipts(&self.key).map_err(ledger_error)?;
+        let mut receipts = self.ledger.receipts(&self.key)?;
         receipts.retain(|one| has_effect(&one.statement.predicate));
         let own = receipts.iter().position(|one| one.statement.plan == plan).unwrap_or_default();
         let (earlier, later) = receipts.split_at(own);
@@ -207,12 +196,13 @@ impl<'h> History<'h> {
         }
         let CurrentRecord { mut record, version, .. } = self.load(Some(&receipt.previous))?;
         let applied = AppliedPlan::by_receipt(plan.document(), plan.digest(), receipt);
-        record.add(&applied.with_objects(&report.objects)).map_err(record_error)?;
-        let payload = Statement { plan: plan.digest(), predicate: receipt.clone() }.to_bytes();
-        let payload = payload.map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+        record.add(&applied.with_objects(&report.objects))?;
+        let payload = Statement { plan: plan.digest(), predicate: receipt.clone() }
+            .to_bytes()
+            .map_err(WorkflowError::general)?;
         let (receipt, previous) = (Digest::of(&payload), receipt.previous.parse().ok());
         let position = Position { environment, target, receipt, previous };
-        let bytes = record.seal(plan.digest(), position, signer).map_err(record_error)?;
+        let bytes = record.seal(plan.digest(), position, signer)?;
         if bytes.len() > MAX_RECORD_BYTES {
             return Err(WorkflowError::new(Code::Error, "it is too large for a ledger"));
         }

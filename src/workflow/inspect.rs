@@ -13,7 +13,6 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::plan::modules::NamedTarget;
-use super::plan::observe_error;
 use super::project_files::{ProjectFiles, ignored_paths};
 use super::source_files::masked_source;
 use super::target_reader::{TargetReader, display, has_objects, selected};
@@ -111,11 +110,7 @@ impl<'a> Inspector<'a> {
             false => {
                 let question =
                     Question { about: query.name.iter().cloned().collect(), ..Question::default() };
-                let found = self
-                    .reader
-                    .connection(named, session)?
-                    .evidence(&question)
-                    .map_err(|error| observe_error(&error))?;
+                let found = self.reader.connection(named, session)?.evidence(&question)?;
                 let objects = found
                     .facts
                     .into_iter()
@@ -174,7 +169,7 @@ impl<'a> Inspector<'a> {
             let names = found.iter().take(10).map(|(named, one)| {
                 format!("{} in {}", object::display_id(&one.resource.id()), display(*named))
             });
-            return Err(names.fold(error, WorkflowError::because));
+            return Err(error.because_all(names));
         }
         found.pop().ok_or_else(|| {
             let message = if self.unread.is_empty() {
@@ -182,11 +177,8 @@ impl<'a> Inspector<'a> {
             } else {
                 "no such object is among what could be read"
             };
-            self.unread
-                .iter()
-                .take(10)
-                .cloned()
-                .fold(WorkflowError::new(Code::Error, message), WorkflowError::because)
+            WorkflowError::new(Code::Error, message)
+                .because_all(self.unread.iter().take(10))
                 .hint("object_list shows what there is")
         })
     }

@@ -21,8 +21,7 @@ use crate::custody::signer::{
 };
 use crate::files;
 use crate::gate::Trusted;
-use crate::workflow::Session;
-use crate::workflow::WorkflowError;
+use crate::workflow::{Session, WorkflowError};
 
 /// A machine principal and its key.
 pub(crate) struct Machine {
@@ -59,8 +58,7 @@ pub(crate) fn random_id() -> Result<ApprovalId, WorkflowError> {
 
 /// 128 random bits, for values that are not secret.
 pub(crate) fn random_bits() -> Result<[u8; 16], WorkflowError> {
-    let bits =
-        random::bytes::<16>().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+    let bits = random::bytes::<16>().map_err(WorkflowError::general)?;
     Ok(*bits)
 }
 
@@ -147,8 +145,7 @@ pub(crate) fn load_machine(
     let signer = match set {
         Some(value) => signer::from_env_var(variable, &value, &mut passphrase_prompt(session)),
         None => {
-            let label: Label =
-                role.parse().map_err(|e| WorkflowError::from_error(Code::Error, &e))?;
+            let label: Label = role.parse().map_err(WorkflowError::general)?;
             let state = session.state_checked(Code::Error)?;
             let path = state.join("keys").join(trusted.config.name.as_str()).join(label.as_str());
             let nowhere = KeySearchPaths { ssh: None, agent: None };
@@ -305,7 +302,7 @@ pub(crate) fn read_public_key(
         return parse_public_key(Path::new("--key"), text.as_bytes());
     }
     let bytes = files::read_path(&session.path(named), 16 << 10).map_err(|error| {
-        super::plan_folder::file_error(&error)
+        WorkflowError::from(error)
             .hint("--key names the `.pub` file of an Ed25519 key, or holds the text of one")
     })?;
     parse_public_key(named, &bytes)
@@ -330,10 +327,9 @@ fn find_public_key(
         let read = |path: &Path| files::read_path(path, 16 << 10);
         let beside = PathBuf::from(format!("{}.pub", path.display()));
         let bytes = match path.extension().is_some_and(|end| end == "pub") {
-            true => read(path),
-            false => read(&beside),
+            true => read(path)?,
+            false => read(&beside)?,
         };
-        let bytes = bytes.map_err(|error| super::plan_folder::file_error(&error))?;
         let key = parse_public_key(path, &bytes)?;
         return Ok((key, path.display().to_string()));
     }
@@ -351,4 +347,10 @@ fn find_public_key(
         }
         (None, _) => Err(signer_error(&SignerError::None { looked: found.searched })),
     }
+}
+
+/// `N` random bytes as hexadecimal digits.
+pub(crate) fn random_hex<const N: usize>() -> Result<String, WorkflowError> {
+    let bytes = random::bytes::<N>().map_err(WorkflowError::general)?;
+    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
 }

@@ -14,7 +14,7 @@ use super::ledger::selection::LedgerSelection;
 use super::past::Past;
 use super::{Session, WorkflowError, plan_folder};
 use crate::config::Config;
-use crate::ledger::{LedgerError, StoredReceipt, TargetKey};
+use crate::ledger::{StoredReceipt, TargetKey};
 use crate::review::approvals::DecisionReason;
 use crate::review::log::{ChainLink, Entry};
 use crate::review::{self, Style};
@@ -51,12 +51,10 @@ pub(crate) fn log(
     };
     let ledger = selection.open(&trusted, session)?;
     let only = plan.map(|plan| Digest::of(&plan.bytes));
-    let fault =
-        |error: LedgerError| WorkflowError::from_error(error.code(), &error).hint(error.hint());
     let (mut receipts, past) = (Vec::new(), Past::new(&trusted, session));
-    for target in ledger.targets().map_err(fault)? {
+    for target in ledger.targets()? {
         let mut version = 0;
-        for receipt in ledger.receipts(&target).map_err(fault)? {
+        for receipt in ledger.receipts(&target)? {
             // A retired key cannot add to a chain that has moved on to a later trust.json.
             version = trust_version(&receipt.statement.predicate).max(version);
             if only.is_none_or(|only| receipt.statement.plan == only) {

@@ -12,8 +12,8 @@ pub(crate) mod connect;
 mod context;
 mod drift;
 pub(crate) mod emergencies;
+mod errors;
 pub(crate) mod evidence;
-mod given_input;
 pub(crate) mod hook;
 #[cfg(feature = "mcp")]
 pub(crate) mod inspect;
@@ -55,7 +55,7 @@ pub(crate) mod verify;
 pub(crate) mod view;
 
 pub use crate::workflow_error::WorkflowError;
-pub use apply::{AppliedPlan, ApplyRequest, ExposedKeys, PlanOrigin, apply};
+pub use apply::{AppliedPlan, ApplyRequest, PlanOrigin, apply};
 pub use approve::{
     Acknowledgement, ApproveOutcome, ApproveRequest, PushedBranch, RejectRequest, SignedDecision,
     approve, reject,
@@ -75,4 +75,4 @@ pub use status::{NO_PLAN, PlanState, PlanStatus, status};
 pub use target_drift::{DriftRequest, DriftState, FieldReport, ItemReport, TargetReport, drift};
 pub use verify::{VerifyOutcome, VerifyRequest, verify};
 
-pub(crate) use context::{state_error, trusted_error};
+pub(crate) use context::state_error;

@@ -10,11 +10,9 @@ use countersign_core::error_chain;
 use countersign_plan::manifest::kustomization::{resolve, split};
 use regex::bytes::Regex;
 
-use super::checkout::{self, request_error};
-use super::connect::{self, ConnectOptions};
 use super::plan::modules::{self, NamedTarget};
 use super::project_files::GIT_TIMEOUT;
-use super::{PlanRequest, Session, WorkflowError};
+use super::{PlanRequest, Session, WorkflowError, checkout, connect};
 use crate::config::{Config, Target, TargetPath};
 use crate::files;
 use crate::gate::Trusted;
@@ -35,10 +33,7 @@ pub(crate) fn add_pull_request_changes(
     }
     // Modules are read from the checkout, which is evidence only where it equals the merge.
     let checkout = super::rendered::work_tree(tree, session)?;
-    let mut outdated = tree
-        .repository()
-        .differences(merged, &checkout)
-        .map_err(|error| request_error(&error.into()))?;
+    let mut outdated = tree.repository().differences(merged, &checkout)?;
     let changed: BTreeSet<&String> = request.differences.iter().map(|one| &one.path).collect();
     outdated.retain(|one| one.before.is_some() || changed.contains(&one.path));
     for named in targets {
@@ -56,8 +51,7 @@ pub(crate) fn add_pull_request_changes(
                 .map(|one| one.path),
         );
         if !read.is_empty() {
-            let text = text_change(named, tree, base, &read, &trusted.config)
-                .map_err(|error| request_error(&error))?;
+            let text = text_change(named, tree, base, &read, &trusted.config)?;
             request.modules.push(ModuleChange { text, obstacle });
         }
     }
@@ -80,10 +74,9 @@ pub(super) fn ensure_committed(
     }
     let tree = checkout::open(GIT_TIMEOUT, session)?;
     let (repository, now) = (tree.repository(), super::rendered::work_tree(&tree, session)?);
-    let head = tree.base(None).map_err(|error| request_error(&error))?;
-    let mut edited =
-        repository.differences(&head, &now).map_err(|error| request_error(&error.into()))?;
-    let ignored = repository.ignored_paths().map_err(|error| request_error(&error.into()))?;
+    let head = tree.base(None)?;
+    let mut edited = repository.differences(&head, &now)?;
+    let ignored = repository.ignored_paths()?;
     let code = ignored.into_iter().filter(|path| is_code(path));
     edited.extend(code.map(|path| Difference { path, before: None, after: None }));
     match changed_inputs(named, &tree, &edited, trusted, session)?.0.first() {
@@ -114,8 +107,7 @@ pub(crate) fn changed_inputs(
         return Ok((all, Some("its module is deleted".to_owned())));
     }
     let proposal = modules::base_proposal(&trusted.config, named)?;
-    let target =
-        connect::open_target(&proposal, ConnectOptions::FILES_ONLY, (&project, trusted), session)?;
+    let target = connect::open_files(&proposal, (&project, trusted), session)?;
     Ok(match used(&*target, &all) {
         Ok(read) => (read, None),
         Err(error) => {

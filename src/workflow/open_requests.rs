@@ -8,12 +8,11 @@ use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_plan::Plan;
 
-use super::checkout::{self, request_error};
 use super::ledger::selection::LedgerSelection;
 use super::plan_folder::{self, PlanFolder};
 use super::rule_history::rules_before;
 use super::status::{PlanState, derive_state};
-use super::{Session, WorkflowError, trusted_error, unapplied};
+use super::{Session, WorkflowError, checkout, unapplied};
 use crate::config::{GitLedger, Target};
 use crate::files::Scratch;
 use crate::gate::approval::ApprovalError;
@@ -54,10 +53,6 @@ pub(crate) struct RequestPlan {
     pub(crate) stale: Option<WorkflowError>,
 }
 
-fn fault(error: impl Into<RequestError>) -> WorkflowError {
-    request_error(&error.into())
-}
-
 impl Origin {
     /// Fetches the protected branch, and the named request or else every branch that changes plans.
     pub(crate) fn fetch(
@@ -66,11 +61,11 @@ impl Origin {
     ) -> Result<Self, WorkflowError> {
         session.progress("asking the remote for requests");
         let tree = checkout::open(GIT_TIMEOUT, session)?;
-        let branches = RemoteBranches::list(&tree).map_err(fault)?;
-        let protected = branches.protected().map_err(fault)?;
+        let branches = RemoteBranches::list(&tree)?;
+        let protected = branches.protected()?;
         let ledger = GitLedger::default().branch;
         let mut requests = match named {
-            Some(name) => vec![branches.find(name).map_err(fault)?],
+            Some(name) => vec![branches.find(name)?],
             None => branches.all().filter(|one| one.branch.short() != ledger).collect(),
         };
         requests.retain(|one| one.head != protected.head);
@@ -82,7 +77,7 @@ impl Origin {
         }
         let (repository, tip) = (tree.repository(), protected.head);
         let commits: Vec<_> = requests.iter().map(|one| &one.head).chain([&tip]).collect();
-        repository.fetch_commits(&branches.remote, &commits).map_err(fault)?;
+        repository.fetch_commits(&branches.remote, &commits)?;
         let plans = format!("{}plans", tree.prefix());
         requests.retain(|one| {
             named.is_some() || repository.adds_changes(&tip, &one.head, &plans).unwrap_or(true)
@@ -101,7 +96,8 @@ impl Origin {
         }
         let rules = checkout::extract_rules(&self.tree, &self.tip, session)?;
         let trusted = Trusted::load(rules.path()).map_err(|error| {
-            trusted_error(&error).because("these are the rules on the protected branch of origin")
+            WorkflowError::from(error)
+                .because("these are the rules on the protected branch of origin")
         })?;
         work(&trusted, &mut session.with_rules(rules.path()))
     }
@@ -114,17 +110,14 @@ impl Origin {
         session: &Session<'_>,
     ) -> Result<RequestPlans, WorkflowError> {
         let (tree, config) = (&self.tree, &trusted.config);
-        let changes = PullRequestChanges::of_branch(tree, &self.tip, &request.head, trusted)
-            .map_err(fault)?;
-        let commits =
-            tree.repository().authored_commits(&self.tip, &request.head).map_err(fault)?;
+        let changes = PullRequestChanges::of_branch(tree, &self.tip, &request.head, trusted)?;
+        let commits = tree.repository().authored_commits(&self.tip, &request.head)?;
         let files = checkout::temp_folder("base", session)?;
         let (mut plans, mut plain) = (Vec::new(), Vec::new());
         for name in changes.plans.union(&changes.signed) {
             let place = format!("plans/{name}");
             let merged = changes.merged.as_ref().unwrap_or(&request.head);
-            export_path(tree, merged, &format!("{}{place}", tree.prefix()), &files)
-                .map_err(fault)?;
+            export_path(tree, merged, &format!("{}{place}", tree.prefix()), &files)?;
             let folder = plan_folder::open(
                 &files.path().join(&place),
                 config.limits.max_plan_bytes,
@@ -279,7 +272,7 @@ pub(crate) fn expire(session: &mut Session<'_>) -> Result<Vec<String>, WorkflowE
         session.warn_of_expiry(&trusted.root);
         let (mut branches, mut failure) = (Vec::new(), None);
         for request in &origin.requests {
-            let checked = origin.tree.repository().committed_at(&request.head).map_err(fault)?;
+            let checked = origin.tree.repository().committed_at(&request.head)?;
             // What cannot be read has not passed the check, or cannot be merged any more.
             let Ok(copy) = origin.plans(request, trusted, session) else { continue };
             if !copy.plans.iter().any(|plan| has_expired_since(plan, checked, session)) {
@@ -288,7 +281,7 @@ pub(crate) fn expire(session: &mut Session<'_>) -> Result<Vec<String>, WorkflowE
             match origin.push(request, Vec::new(), "An approval has expired") {
                 Ok(_) => branches.push(request.branch.short().to_owned()),
                 Err(RequestError::Moved(_)) => {}
-                Err(error) => failure = Some(fault(error)),
+                Err(error) => failure = Some(error.into()),
             }
         }
         failure.map_or(Ok(branches), Err)

@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::proposal::Proposal;
 
-use super::connect::{self, ConnectOptions};
 use super::plan::{PlanRequest, modules};
-use super::{Session, WorkflowError};
+use super::{Session, WorkflowError, connect};
 use crate::gate::Trusted;
 use crate::observe::StateLinks;
 
@@ -31,9 +30,7 @@ impl ApplyOrder {
         let (project, mut links) = (session.project()?, BTreeMap::new());
         for named in modules::targets(&PlanRequest::default(), &trusted.config) {
             let proposal = modules::base_proposal(&trusted.config, named)?;
-            let sides = (project.as_path(), trusted);
-            let target =
-                connect::open_target(&proposal, ConnectOptions::FILES_ONLY, sides, session)?;
+            let target = connect::open_files(&proposal, (&project, trusted), session)?;
             links.insert(target_name(&proposal), target.state_links());
         }
         Ok(Self::from_links(&links))

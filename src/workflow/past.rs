@@ -11,8 +11,7 @@ use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::root::{MAX_BYTES, TrustRoot};
 
-use super::{Context, Session, WorkflowError, checkout, state_error};
-use crate::custody::state_dir::StateDir;
+use super::{Context, Session, WorkflowError, checkout};
 use crate::files;
 use crate::gate::{Attestations, Trusted};
 use crate::git::{Commit, ObjectId};
@@ -47,12 +46,10 @@ pub(crate) fn keep_root(root: &TrustRoot, context: &Context) -> Result<(), Workf
     else {
         return Ok(());
     };
-    let fault = |error| WorkflowError::from_error(Code::Error, &error);
-    StateDir::open_or_create(&context.state()?)
-        .map_err(|error| state_error(Code::Error, &error))?;
-    let kept = files::open_or_create_folder(&kept_folder(&config.name, context)?).map_err(fault)?;
+    context.ensure_state(Code::Error)?;
+    let kept = files::open_or_create_folder(&kept_folder(&config.name, context)?)?;
     kept.replace(&format!("{}.json", root.digest()), root.to_bytes(), files::Mode::Private)
-        .map_err(fault)
+        .map_err(WorkflowError::general)
 }
 
 impl Past {

@@ -10,7 +10,6 @@ mod replan;
 pub(crate) mod restore;
 mod existing;
 pub(crate) mod edits;
-mod error;
 mod input;
 mod kustomize;
 mod parallel;
@@ -32,13 +31,12 @@ mod write;
 use std::path::{Path, PathBuf};
 
 use self::edits::EditsToPlan;
-pub(crate) use self::error::{observe_error, policy_error};
 pub(crate) use self::pull_request::{PullRequestOptions, PullRequestOutcome, plan_pull_request};
 pub use self::request::{AgentRequest, PlanRequest, PlanSource, SetRequest, StackRequest};
 use self::schema::ProposalInput;
 use super::connect::{self, ConnectOptions};
 use super::keys::{self, Machine};
-use super::plan_folder::file_error;
+use super::target_reader::selected;
 use super::{Event, Session, WorkflowError};
 use crate::files::{self, Folder};
 use crate::gate::{self, Trusted};
@@ -151,18 +149,18 @@ pub fn plan(args: &PlanRequest, session: &mut Session<'_>) -> Result<PlanOutcome
     {
         return answer::plan(answer, source, planning, session);
     }
-    if edits::inputs_are_in_work_tree(args, &planning, session)
+    if edits::inputs_are_in_work_tree(&planning, session)
         && planning.trusted.config.has_rendered_target()
     {
         // Rendered manifests are changed by editing their sources.
-        let found = edits::find(args, &planning, session)?;
+        let found = edits::find(&planning, session)?;
         if found.has_rendered_changes(&planning.trusted.config) {
             return planning.plan_each_target(found, session);
         }
     }
     if args.allow_replace
         && args.source.stack().is_none()
-        && !edits::inputs_are_in_work_tree(args, &planning, session)
+        && !edits::inputs_are_in_work_tree(&planning, session)
     {
         return Err(WorkflowError::new(
             Code::Usage,
@@ -171,9 +169,9 @@ pub fn plan(args: &PlanRequest, session: &mut Session<'_>) -> Result<PlanOutcome
         .hint("in a proposal, give the operation `replace: allowed`"));
     }
     let stack = args.source.stack().map(|stack| {
-        match (target::only_target(&planning.trusted), &args.env) {
+        match (selected(&planning.trusted.config, None, None).len(), &args.env) {
             // Other environments have a stack of that name, too.
-            (None, Some(environment)) => format!("{environment}-{stack}"),
+            (0 | 2.., Some(environment)) => format!("{environment}-{stack}"),
             _ => stack.clone(),
         }
     });
@@ -187,8 +185,8 @@ pub fn plan(args: &PlanRequest, session: &mut Session<'_>) -> Result<PlanOutcome
     }
     let (plan, notes, input) = plan_from_input(&planning, read, session)?;
     // A manifest that was edited in place already matches the target, so plan the edit instead.
-    if plan.is_empty() && edits::inputs_are_in_work_tree(args, &planning, session) {
-        let found = edits::find(args, &planning, session)?;
+    if plan.is_empty() && edits::inputs_are_in_work_tree(&planning, session) {
+        let found = edits::find(&planning, session)?;
         if !found.targets.is_empty() {
             return planning.plan_each_target(found, session);
         }
@@ -225,7 +223,7 @@ impl<'a> PlanningContext<'a> {
             statement::ensure_known_requester(requester, &trusted)?;
         }
         let planner = keys::load_machine("planner", "COUNTERSIGN_PLANNER_KEY", &trusted, session)?;
-        let root = files::open_folder(&project).map_err(|error| file_error(&error))?;
+        let root = files::open_folder(&project)?;
         Ok(Self { args, project, root, trusted, planner, earlier: Vec::new() })
     }
 
@@ -242,7 +240,7 @@ impl<'a> PlanningContext<'a> {
         let mut whole = modules::targets(self.args, config);
         let mut done = PlanOutcome { from_edits: true, ..PlanOutcome::default() };
         if whole.is_empty() || config.file_backed_targets().next().is_some() {
-            let found = edits::find(self.args, self, session)?;
+            let found = edits::find(self, session)?;
             let has_exempt = !config.requests.exempt.is_empty();
             done = PlanOutcome { has_exempt, ..self.plan_each_target(found, session)? };
         }
@@ -276,7 +274,7 @@ impl<'a> PlanningContext<'a> {
     ) -> Result<PlanOutcome, WorkflowError> {
         let mut done = PlanOutcome { from_edits: true, ..PlanOutcome::default() };
         for target in &found.targets {
-            let Some((plan, notes, input)) = found.plan(target, self.args, self, session)? else {
+            let Some((plan, notes, input)) = found.plan(target, self, session)? else {
                 session.notify(Event::Unchanged(&target.target));
                 done.unchanged.push(target.target.clone());
                 continue;
@@ -358,7 +356,7 @@ impl<'a> PlanningContext<'a> {
         });
         let verdict = verdict.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         let verdict = verdict.map_err(|error| {
-            policy_error(&error)
+            WorkflowError::from(error)
                 .because(format!(
                     "{shown}/plan.json is written, but without a verdict nobody can approve it"
                 ))
@@ -452,7 +450,7 @@ pub(super) fn observe_and_plan(
     let plan =
         observe::plan(trusted.bundle.with_risk_rules(proposal), &*target).map_err(|error| {
             match error {
-                PlanError::Observe(error) => observe_error(&error),
+                PlanError::Observe(error) => error.into(),
                 PlanError::Make(error) => match error.suggestion() {
                     Some(instead) => {
                         WorkflowError::from_error(Code::NotApplyable, &error).hint(instead)

@@ -2,18 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
-use countersign_core::document::exit_code::Code;
 use countersign_plan::Plan;
 
 use crate::files::line_endings::crlf_to_lf;
-use crate::files::{self, FileError, Folder, Mode};
-use crate::gate::{
-    self, Attestations, AttestationsError, OfflineChecks, Refusal, Refusals, Trusted, VerifyInputs,
-};
+use crate::files::{self, Folder, Mode};
+use crate::gate::{self, Attestations, OfflineChecks, Refusal, Trusted, VerifyInputs};
 use crate::ledger::Ledger;
 use crate::review;
-use crate::workflow::Session;
-use crate::workflow::WorkflowError;
+use crate::workflow::{Session, WorkflowError};
 
 /// An open plan folder.
 #[derive(Debug)]
@@ -26,10 +22,6 @@ pub(crate) struct PlanFolder {
     pub(crate) folder: Folder,
     /// The bytes of plan.json, read once, with line endings normalized to LF.
     pub(crate) bytes: Vec<u8>,
-}
-
-pub(crate) fn file_error(error: &FileError) -> WorkflowError {
-    WorkflowError::from_error(Code::Error, error)
 }
 
 /// Opens the plan that `typed` names: its folder, or its plan.json.
@@ -47,11 +39,12 @@ pub(crate) fn open(
         false => session.path(folder),
     };
     let hint = "PLAN is a plan's folder, such as plans/scale-web, or its plan.json";
-    let folder = files::open_folder(&path).map_err(|error| file_error(&error).hint(hint))?;
+    let folder =
+        files::open_folder(&path).map_err(|error| WorkflowError::from(error).hint(hint))?;
     let limit = u64::try_from(limit).unwrap_or(u64::MAX);
     let bytes = folder.read("plan.json", limit).map_err(|error| {
-        let fault = file_error(&error);
-        if error.is_absent() { fault.hint(hint) } else { fault }
+        let hint = if error.is_absent() { hint } else { "" };
+        WorkflowError::from(error).hint(hint)
     })?;
     Ok(PlanFolder {
         display_path: review::shell_quote(&typed),
@@ -65,10 +58,7 @@ impl PlanFolder {
     /// Parses the plan and verifies it by deriving it again.
     pub(crate) fn plan(&self) -> Result<Plan, WorkflowError> {
         Plan::open(self.bytes.clone()).map_err(|error| {
-            WorkflowError::from_refusals(
-                &Refusals::from(Refusal::Plan(Box::new(error))),
-                &self.display_path,
-            )
+            WorkflowError::from_refusal(&Refusal::Plan(Box::new(error)), &self.display_path)
         })
     }
 
@@ -78,11 +68,10 @@ impl PlanFolder {
         more: &[PathBuf],
         session: &Session<'_>,
     ) -> Result<Attestations, WorkflowError> {
-        let fault = |error: AttestationsError| WorkflowError::from_error(Code::Error, &error);
-        let mut papers = Attestations::read(&self.folder).map_err(fault)?;
+        let mut papers = Attestations::read(&self.folder).map_err(WorkflowError::general)?;
         for typed in more {
-            let folder = files::open_folder(&session.path(typed)).map_err(|e| file_error(&e))?;
-            papers.add(&folder, &typed.display().to_string()).map_err(fault)?;
+            let folder = files::open_folder(&session.path(typed))?;
+            papers.add(&folder, &typed.display().to_string()).map_err(WorkflowError::general)?;
         }
         Ok(papers)
     }
@@ -117,9 +106,7 @@ impl PlanFolder {
         name: &str,
         bytes: &[u8],
     ) -> Result<String, WorkflowError> {
-        let written =
-            self.folder.ensure_folder(sub).and_then(|f| f.create(name, bytes, Mode::Open));
-        written.map_err(|error| file_error(&error))?;
+        self.folder.ensure_folder(sub)?.create(name, bytes, Mode::Open)?;
         Ok(format!("{}/{sub}/{name}", self.raw_path))
     }
 }

@@ -6,15 +6,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use countersign_core::document::effect::{FileChange, Renderer};
-use countersign_core::document::exit_code::Code;
 use countersign_core::document::json::list;
 use countersign_plan::manifest::kustomization::{first_document, is_within, resolve, split};
 use countersign_plan::manifest::object::{KUSTOMIZATION_NAMES, is_kustomization_name};
 use ignore::WalkBuilder;
 use serde_json::Value;
 
-use super::checkout::{self, request_error};
-use super::{Session, WorkflowError};
+use super::{Session, WorkflowError, checkout};
 use crate::config::{Config, Target, TargetPath};
 use crate::files;
 use crate::render::kustomization_entries;
@@ -46,7 +44,7 @@ pub(super) fn ignored_paths(session: &mut Session<'_>) -> Result<Vec<String>, Wo
         return Ok(Vec::new());
     }
     let tree = checkout::open(GIT_TIMEOUT, session)?;
-    let all = tree.repository().ignored_paths().map_err(|error| request_error(&error.into()))?;
+    let all = tree.repository().ignored_paths()?;
     let own = all.iter().filter_map(|path| path.trim_end_matches('/').strip_prefix(tree.prefix()));
     Ok(own.map(str::to_owned).collect())
 }
@@ -77,10 +75,7 @@ impl<'c> ProjectFiles<'c> {
                 true => (project.clone(), String::new(), unignored_files(&project), None),
                 false => {
                     let tree = checkout::open(GIT_TIMEOUT, session)?;
-                    let listed = tree
-                        .repository()
-                        .listed_paths()
-                        .map_err(|error| request_error(&error.into()))?;
+                    let listed = tree.repository().listed_paths()?;
                     (tree.top().to_owned(), tree.prefix().to_owned(), listed, Some(tree))
                 }
             };
@@ -315,9 +310,4 @@ pub(super) fn strings(value: &Value) -> Vec<&str> {
         Value::Object(members) => members.values().flat_map(strings).collect(),
         Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
     }
-}
-
-/// Converts the failure of a file operation.
-pub(super) fn io_error(error: impl std::error::Error + 'static) -> WorkflowError {
-    WorkflowError::from_error(Code::Error, &error)
 }

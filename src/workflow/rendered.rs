@@ -5,7 +5,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread;
-use std::time::Duration;
 
 use countersign_core::document::effect::{FileChange, SourceScope};
 use countersign_core::document::exit_code::Code;
@@ -21,9 +20,6 @@ use crate::files::Scratch;
 use crate::git::{Difference, ObjectId};
 use crate::render::{Manifests, RenderError, RenderJob, Runner, Snapshot};
 use crate::request::{ChangedFile, PullRequestChanges, RequestError, TextChange, WorkTree};
-
-/// How long git may take to list the files.
-const GIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A target whose manifests are rendered.
 #[derive(Clone, Copy)]
@@ -65,9 +61,8 @@ impl RenderDiff {
         let masked = |(path, before, after): (&String, Option<&String>, Option<&String>)| {
             let masked =
                 secret_values::mask_edit(before.map(String::as_str), after.map(String::as_str));
-            let (before, after) = masked.map_err(|source| {
-                checkout::request_error(&RequestError::Secrets { path: path.clone(), source })
-            })?;
+            let (before, after) =
+                masked.map_err(|source| RequestError::Secrets { path: path.clone(), source })?;
             Ok(FileChange { path: path.clone(), before, after })
         };
         self.differences().map(masked).collect()
@@ -119,8 +114,7 @@ impl Builder<'_> {
     pub(super) fn render_error(&self, error: &RenderError) -> WorkflowError {
         let message = format!("target {} cannot be built", self.target.name);
         let fault = WorkflowError::new(Code::Error, message).because(error.to_string());
-        let fault = error_chain::causes(error).into_iter().fold(fault, WorkflowError::because);
-        fault.hint(error.hint())
+        fault.because_all(error_chain::causes(error)).hint(error.hint())
     }
 }
 
@@ -206,7 +200,7 @@ pub(crate) fn render_work_tree(
     if let Some(built) = session.with_cache(|known| known.built.get(&key).cloned()) {
         return Ok(built);
     }
-    let tree = checkout::open(GIT_TIMEOUT, session)?;
+    let tree = checkout::open(checkout::LOCAL_TIMEOUT, session)?;
     let copies = temp_folder(session)?;
     let files = work_tree(&tree, session)?;
     if let Some(gitops) = GitopsTarget::open(target, &tree, config, session)? {
@@ -237,8 +231,7 @@ fn cache_output(
     })?;
     for (path, text) in &manifests.files {
         let path = format!("{}{path}", target.rendering.folder.prefix());
-        let put = folder.write(&path, text.as_bytes());
-        put.map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+        folder.write(&path, text.as_bytes()).map_err(WorkflowError::general)?;
     }
     let built = RenderOutput { folder: Arc::new(folder), program };
     let key = (target.environment.clone(), target.name.clone());
@@ -248,8 +241,7 @@ fn cache_output(
 
 /// The files of the work tree, as they would be committed.
 pub(crate) fn work_tree(tree: &WorkTree, session: &Session<'_>) -> Result<ObjectId, WorkflowError> {
-    let found = tree.repository().snapshot_work_tree(&temp_folder(session)?);
-    found.map_err(|error| checkout::request_error(&error.into()))
+    Ok(tree.repository().snapshot_work_tree(&temp_folder(session)?)?)
 }
 
 pub(super) fn snapshot<'t>(
@@ -267,8 +259,6 @@ pub(crate) struct SourceChange<'t> {
     tree: &'t WorkTree,
     before: Snapshot<'t>,
     after: Snapshot<'t>,
-    /// The files that differ.
-    files: Vec<String>,
     differences: Vec<Difference>,
 }
 
@@ -288,11 +278,9 @@ impl<'t> SourceChange<'t> {
         (tree, before, after): (&'t WorkTree, &ObjectId, &ObjectId),
         config: &Config,
     ) -> Result<Self, WorkflowError> {
-        let differences = tree.repository().differences(before, after);
-        let differences = differences.map_err(|error| checkout::request_error(&error.into()))?;
-        let files = differences.iter().map(|one| one.path.clone()).collect();
+        let differences = tree.repository().differences(before, after)?;
         let (before, after) = (snapshot(tree, before, config)?, snapshot(tree, after, config)?);
-        Ok(Self { tree, before, after, files, differences })
+        Ok(Self { tree, before, after, differences })
     }
 
     /// The edits under `folders`. Omits files whose secret values cannot be masked.
@@ -301,11 +289,9 @@ impl<'t> SourceChange<'t> {
         folders: &[String],
     ) -> Result<Vec<FileChange>, WorkflowError> {
         let mut found = Vec::new();
-        for path in self.files.iter().filter(|path| folders.iter().any(|one| is_within(path, one)))
-        {
-            let text = |side: &Snapshot<'_>| {
-                side.read_text(path).map_err(|error| WorkflowError::from_error(Code::Error, &error))
-            };
+        let changed = self.differences.iter().map(|one| &one.path);
+        for path in changed.filter(|path| folders.iter().any(|one| is_within(path, one))) {
+            let text = |side: &Snapshot<'_>| side.read_text(path).map_err(WorkflowError::general);
             let (before, after) = (text(&self.before)?, text(&self.after)?);
             let masked = secret_values::mask_edit(before.as_deref(), after.as_deref());
             if let Ok((before, after)) = masked
@@ -385,8 +371,7 @@ impl<'t> SourceChange<'t> {
             }
         }
         let name = (target.environment.clone(), target.name.clone());
-        let text = TextChange::new(tree, name, SourceScope::Unbuilt, &read, config);
-        let mut text = text.map_err(|error| checkout::request_error(&error))?;
+        let mut text = TextChange::new(tree, name, SourceScope::Unbuilt, &read, config)?;
         text.reason = reason;
         // A cluster still gets what builds now, through a plan of its own.
         let is_folder = config

@@ -25,8 +25,7 @@ use crate::request::{
     editors,
 };
 use crate::review::Untrusted;
-use crate::workflow::WorkflowError;
-use crate::workflow::{Session, trusted_error};
+use crate::workflow::{Session, WorkflowError};
 
 /// The timeout for comparing a pull request with its base.
 const GIT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -85,18 +84,15 @@ pub(crate) fn check(
     session: &mut Session<'_>,
 ) -> Result<PullRequestCheck, WorkflowError> {
     session.progress("comparing the request with its base");
-    let request = PullRequestChanges::find(tree, (base, with), trusted);
-    let mut request = request.map_err(|error| checkout::request_error(&error))?;
+    let mut request = PullRequestChanges::find(tree, (base, with), trusted)?;
     request.plans.extend(planned.iter().cloned());
     if let Some(merged) = &request.merged {
         let commits = (tree, base, &merged.clone());
         rendered::add_pull_request_changes(&mut request, commits, &trusted.config, session)?;
         module_changes::add_pull_request_changes(&mut request, commits, trusted, session)?;
     }
-    let fault = |error: GitError| checkout::request_error(&error.into());
-    let head = tree.repository().head().map_err(fault)?;
-    let commits =
-        tree.repository().authored_commits(base, head.as_ref().unwrap_or(base)).map_err(fault)?;
+    let head = tree.repository().head()?;
+    let commits = tree.repository().authored_commits(base, head.as_ref().unwrap_or(base))?;
     let mut plans = Vec::new();
     for name in &request.plans {
         let authors = |plan: &[u8]| {
@@ -120,7 +116,7 @@ pub(crate) fn check(
         }
         if let (Some(opened), CompareWith::Checkout, Some(Outcome::Applied)) =
             (opened, with, plan.outcome)
-            && is_first_merge(name, opened, tree, base).map_err(fault)?
+            && is_first_merge(name, opened, tree, base)?
         {
             // An earlier run for the same push applied it.
             plan.errors.clear();
@@ -161,7 +157,7 @@ pub(crate) fn check(
         Some(merged) if !request.rules.is_empty() => {
             let files = checkout::extract_rules(tree, merged, session)?;
             match Trusted::load(files.path()) {
-                Err(error) => Some(trusted_error(&error)),
+                Err(error) => Some(error.into()),
                 Ok(brought) => trust_rollback_error(
                     &brought.root,
                     (trusted.root.version(), trusted.root.digest()),
@@ -325,16 +321,15 @@ impl PullRequestCheck {
         if let Some(broken) = broken {
             let message = "the pull request has invalid rules that would break all later checks";
             let fault = WorkflowError::new(broken.code(), message).because(broken.message());
-            let fault = broken.causes().iter().cloned().fold(fault, WorkflowError::because);
+            let fault = fault.because_all(broken.causes());
             return Some(broken.hints().iter().cloned().fold(fault, WorkflowError::hint));
         }
         if !request.rules.is_empty() && coverage.changes_target && !self.may_mix {
             let message = "the pull request changes both the rules and a target";
-            let fault = WorkflowError::new(Code::NotApplyable, message);
             let rules = request.rules.iter().map(|path| format!("it changes {path}"));
             return Some(
-                rules
-                    .fold(fault, WorkflowError::because)
+                WorkflowError::new(Code::NotApplyable, message)
+                    .because_all(rules)
                     .hint("make it two requests: new rules take effect only after they are merged"),
             );
         }
@@ -358,7 +353,7 @@ impl PullRequestCheck {
         for UncoveredFile { path, because, .. } in &coverage.uncovered {
             fault = fault.because(format!("{path}: {because}"));
         }
-        fault = self.not_standing.iter().fold(fault, WorkflowError::because);
+        fault = fault.because_all(&self.not_standing);
         let unplanned = coverage.uncovered.iter().any(|one| !one.planned);
         if unplanned {
             fault = fault.hint(
@@ -399,9 +394,8 @@ impl PullRequestCheck {
             });
             let causes =
                 other.causes().iter().filter(|_| !has_files || other.code() != Code::PlanStale);
-            let error = causes
-                .take(5)
-                .fold(error.because(told), |error, cause| error.because(format!("  {cause}")));
+            let error =
+                error.because(told).because_all(causes.take(5).map(|cause| format!("  {cause}")));
             other.hints().iter().fold(error, |error, hint| error.hint(hint.clone()))
         })
     }
@@ -414,7 +408,6 @@ impl PullRequestCheck {
 pub fn check_request(session: &mut Session<'_>) -> Result<PullRequestCheck, WorkflowError> {
     let mut trusted = session.trusted(true)?;
     trusted.route = Route::UnnamedAuthor;
-    let fault = |error| checkout::request_error(&error);
     let (base, project) = (session.trusted_folder(true)?, session.project()?);
     let whole = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
     if whole(&base) == whole(&project) {
@@ -422,6 +415,6 @@ pub fn check_request(session: &mut Session<'_>) -> Result<PullRequestCheck, Work
             .hint("check the protected branch out beside it: `git worktree add --detach ../trusted origin/main`"));
     }
     let tree = checkout::open(GIT_TIMEOUT, session)?;
-    let base = PullRequestChanges::base(&tree, &base).map_err(fault)?;
+    let base = PullRequestChanges::base(&tree, &base)?;
     check(&trusted, (&tree, &base, CompareWith::Merge), &[], session)
 }

@@ -65,7 +65,7 @@ fn load_content(
             return alone(format!("The verdict and the approvals are not known: {why}."));
         }
     };
-    if was_applied(&folder.folder).map_err(|error| plan_folder::file_error(&error))? {
+    if was_applied(&folder.folder)? {
         let place = &folder.display_path;
         return alone(format!("It was applied: `countersign log {place}` says how that ended."));
     }
@@ -73,7 +73,7 @@ fn load_content(
     // Skip the ledger, which may be remote. `status` and `verify` query it.
     let examined =
         folder.check_offline(&papers, &rules_before(&folder.bytes, trusted), None, session);
-    let examined = examined
-        .map_err(|refusal| WorkflowError::from_refusals(&refusal.into(), &folder.display_path))?;
+    let examined =
+        examined.map_err(|refusal| WorkflowError::from_refusal(&refusal, &folder.display_path))?;
     Ok(ReviewContent::Examined(Box::new(examined)))
 }

@@ -12,11 +12,10 @@ use countersign_core::document::plan::PlanDocument;
 use countersign_core::trust::root::TrustRoot;
 use countersign_plan::Plan;
 
-use super::checkout::{self, request_error};
 use super::ledger::selection::LedgerSelection;
-use super::{Session, WorkflowError, plan_folder};
+use super::{Session, WorkflowError, checkout, plan_folder};
 use crate::gate::{self, Attestations, Trusted, VerifyInputs, approval};
-use crate::git::{GitError, ObjectId};
+use crate::git::ObjectId;
 use crate::request::{
     RULES_TARGET, TextChange, WorkTree, config_at, editors, export_path, is_git_or_ci_config,
 };
@@ -39,10 +38,6 @@ pub(crate) fn rules_before<'t>(plan: &[u8], trusted: &'t Trusted) -> Cow<'t, Tru
     previous().map_or(Cow::Borrowed(trusted), Cow::Owned)
 }
 
-fn git_error(error: GitError) -> WorkflowError {
-    request_error(&error.into())
-}
-
 /// Walks the first parents up to `tip`, from the start or from the commit `since`.
 ///
 /// # Errors
@@ -56,8 +51,8 @@ pub(crate) fn ensure_approved(
     let repository = tree.repository();
     let mut paths = vec![format!("{}countersign.toml", tree.prefix())];
     let mut was_ever_on = false;
-    for commit in repository.commits_changing(tip, &paths).map_err(git_error)? {
-        let Some(config) = config_at(tree, &commit).map_err(|error| request_error(&error))? else {
+    for commit in repository.commits_changing(tip, &paths)? {
+        let Some(config) = config_at(tree, &commit)? else {
             continue;
         };
         was_ever_on |= config.approve_rule_changes;
@@ -78,16 +73,15 @@ pub(crate) fn ensure_approved(
     paths.push(format!("{}trust.json", tree.prefix()));
     paths.sort();
     paths.dedup();
-    let mut commits = repository.commits_changing(tip, &paths).map_err(git_error)?;
+    let mut commits = repository.commits_changing(tip, &paths)?;
     if let Some(since) = since {
-        let earlier = repository.commits_changing(since, &paths).map_err(git_error)?;
+        let earlier = repository.commits_changing(since, &paths)?;
         commits.retain(|commit| !earlier.contains(commit));
         commits.insert(0, since.clone());
         commits.push(tip.clone());
     }
     let plans = repository
-        .files_with_text(&format!("{}plans/*/plan.json", tree.prefix()), r#""scope":"rules""#)
-        .map_err(git_error)?;
+        .files_with_text(&format!("{}plans/*/plan.json", tree.prefix()), r#""scope":"rules""#)?;
     let mut walk = Walk { tree, plans, accepted: None, used: BTreeSet::new() };
     let mut first_unapproved = None;
     for commit in &commits {
@@ -116,20 +110,19 @@ struct Walk<'t> {
 impl Walk<'_> {
     /// Accepts the rules of `commit` if they load and are approved.
     fn advance(&mut self, commit: &ObjectId, session: &Session<'_>) -> Result<bool, WorkflowError> {
-        let (tree, fault) = (self.tree, |error| request_error(&error));
+        let tree = self.tree;
         let mut plans = Vec::new();
         if let Some((from, previous)) =
             self.accepted.as_ref().filter(|(_, rules)| needs_approval(rules))
         {
-            let differences = tree.repository().differences(from, commit).map_err(git_error)?;
-            let mut rules =
-                tree.changed_rules(&differences, commit, &previous.config).map_err(fault)?;
+            let differences = tree.repository().differences(from, commit)?;
+            let mut rules = tree.changed_rules(&differences, commit, &previous.config)?;
             rules.retain(|one| decides(&one.path));
             let mut previous = previous.clone();
-            let commits = tree.repository().authored_commits(from, commit).map_err(git_error)?;
+            let commits = tree.repository().authored_commits(from, commit)?;
             previous.editors =
                 Some(editors(&commits, |path| rules.iter().any(|one| one.path == path), &previous));
-            for text in tree.rule_changes(&rules, &previous).map_err(fault)? {
+            for text in tree.rule_changes(&rules, &previous)? {
                 let Some(plan) = self.find_approved(&text, &previous, session)? else {
                     return Ok(false);
                 };
@@ -153,15 +146,13 @@ impl Walk<'_> {
         session: &Session<'_>,
     ) -> Result<Option<Digest>, WorkflowError> {
         let (tree, repository) = (self.tree, self.tree.repository());
-        let Some(head) = repository.head().map_err(git_error)? else { return Ok(None) };
+        let Some(head) = repository.head()? else { return Ok(None) };
         // Plans are usually merged in the order in which they are needed.
         for file in self.plans.iter().cycle().skip(self.used.len()).take(self.plans.len()) {
             let Some(path) = file.strip_suffix("/plan.json") else { continue };
-            for commit in
-                repository.commits_changing(&head, &[path.to_owned()]).map_err(git_error)?
-            {
+            for commit in repository.commits_changing(&head, &[path.to_owned()])? {
                 let copy = checkout::temp_folder("base", session)?;
-                export_path(tree, &commit, path, &copy).map_err(|error| request_error(&error))?;
+                export_path(tree, &commit, path, &copy)?;
                 let place = copy.path().join(path.strip_prefix(tree.prefix()).unwrap_or(path));
                 let Ok(folder) =
                     plan_folder::open(&place, previous.config.limits.max_plan_bytes, session)

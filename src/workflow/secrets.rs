@@ -6,9 +6,7 @@ use countersign_core::document::effect::Effect;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::proposal::Proposal;
 
-use super::Session;
-use super::external_access;
-use super::masking_key;
+use super::{Session, external_access, masking_key};
 use crate::config::Target;
 use crate::custody::masking::{MaskingError, MaskingKey, PlanMask};
 use crate::custody::random;
@@ -33,14 +31,13 @@ pub(crate) fn open_vault(
     let key = match planned {
         // A plan without masks needs no key, but a secret that has appeared since must be hidden.
         Some(effect) if effect.masking.is_empty() => {
-            let bytes =
-                random::bytes().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+            let bytes = random::bytes().map_err(WorkflowError::general)?;
             Some(MaskingKey::temporary(&bytes))
         }
         Some(_) | None => masking_key::load(trusted, session)?,
     };
-    let mask = key.map(|key| plan_mask(&key, proposal)).transpose();
-    let mask = mask.map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+    let mask =
+        key.map(|key| plan_mask(&key, proposal)).transpose().map_err(WorkflowError::general)?;
     if let Some(effect) = planned {
         masking_key::ensure_same(&effect.masking, mask.as_ref().map_or("", |(id, _)| id))?;
     }

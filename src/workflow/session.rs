@@ -1,6 +1,6 @@
 //! The interface between a workflow and its caller.
 
-use std::io::Read;
+use std::io::{self, Cursor, Read};
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -40,28 +40,46 @@ pub enum Event<'e> {
 /// Reports progress from any thread.
 pub type ProgressCallback = Arc<dyn Fn(&str) + Send + Sync>;
 
-/// The caller of a workflow.
+/// The caller of a workflow. By default it answers nothing, is shown nothing and has no input.
 pub trait User {
     /// Handles an event as it occurs.
     fn on_event(&mut self, event: Event<'_>);
 
     /// Whether the user can answer prompts.
-    fn can_prompt(&self) -> bool;
+    fn can_prompt(&self) -> bool {
+        false
+    }
 
     /// Prompts for one line. `flag` is the option that supplies the answer non-interactively.
     ///
     /// # Errors
     /// The user cannot be prompted.
-    fn ask(&mut self, question: &str, flag: &str) -> Result<String, WorkflowError>;
+    fn ask(&mut self, question: &str, flag: &str) -> Result<String, WorkflowError> {
+        Err(WorkflowError::unanswered(question, flag))
+    }
 
     /// Shows a plan before it is signed. Returns whether it was shown in full.
-    fn review(&mut self, page: &Page<'_>) -> bool;
+    fn review(&mut self, _page: &Page<'_>) -> bool {
+        false
+    }
 
     /// The stream to read for the input `-`.
-    fn input(&mut self) -> &mut dyn Read;
+    fn input(&mut self) -> &mut dyn Read {
+        // It has no size, so nothing is allocated.
+        Box::leak(Box::new(io::empty()))
+    }
 
     /// Returns a callback for reporting progress from other threads.
-    fn progress_callback(&self) -> ProgressCallback;
+    fn progress_callback(&self) -> ProgressCallback {
+        Arc::new(|_| {})
+    }
+}
+
+/// A caller that ignores every event.
+struct Nobody;
+
+impl User for Nobody {
+    fn on_event(&mut self, _: Event<'_>) {}
 }
 
 /// One workflow call: its context and its caller.
@@ -69,18 +87,31 @@ pub struct Session<'u> {
     context: Arc<Context>,
     user: &'u mut dyn User,
     sandboxed: bool,
+    /// Takes the place of the caller's input.
+    input: Option<Cursor<String>>,
 }
 
 impl<'u> Session<'u> {
     /// Starts a session for `user`.
     pub fn new(context: &Arc<Context>, user: &'u mut dyn User) -> Self {
-        Self { context: Arc::clone(context), user, sandboxed: false }
+        Self { context: Arc::clone(context), user, sandboxed: false, input: None }
+    }
+
+    /// Starts a session that reports to nobody.
+    pub(crate) fn silent(context: &Arc<Context>) -> Self {
+        // It has no size, so nothing is allocated.
+        Self::new(context, Box::leak(Box::new(Nobody)))
+    }
+
+    /// Supplies a text as the input `-`.
+    pub(crate) fn with_input(self, text: &str) -> Self {
+        Self { input: Some(Cursor::new(text.to_owned())), ..self }
     }
 
     /// A session for the same caller that takes the trusted side from `folder`.
     pub(crate) fn with_rules(&mut self, folder: &std::path::Path) -> Session<'_> {
         let context = Arc::new(self.context.with_trusted_folder(folder));
-        Session { context, user: &mut *self.user, sandboxed: self.sandboxed }
+        Session { context, user: &mut *self.user, sandboxed: self.sandboxed, input: None }
     }
 
     /// Runs modules and providers in a sandbox for the rest of the session.
@@ -139,7 +170,10 @@ impl<'u> Session<'u> {
     }
 
     pub(super) fn input(&mut self) -> &mut dyn Read {
-        self.user.input()
+        match &mut self.input {
+            Some(text) => text,
+            None => self.user.input(),
+        }
     }
 
     pub(super) fn progress_callback(&self) -> ProgressCallback {

@@ -4,7 +4,6 @@ pub(crate) mod applied;
 mod text;
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use clap::ValueEnum;
 use countersign_core::document::exit_code::Code;
@@ -161,7 +160,7 @@ pub fn status(
             )
     };
     if found.iter().any(is_open)
-        && let Ok(tree) = super::checkout::open(Duration::from_secs(60), session)
+        && let Ok(tree) = super::checkout::open(super::checkout::LOCAL_TIMEOUT, session)
     {
         let merged = protected_plans(&tree).unwrap_or_default();
         for one in found.iter_mut().filter(|one| is_open(one)) {
@@ -176,12 +175,12 @@ pub fn status(
 /// Folders beneath `plans/` that hold a plan.json.
 pub(crate) fn list_plans(session: &Session<'_>) -> Result<Vec<PathBuf>, WorkflowError> {
     let project = session.project()?;
-    let root = files::open_folder(&project).map_err(|error| plan_folder::file_error(&error))?;
+    let root = files::open_folder(&project)?;
     let mut found = Vec::new();
     let entries = match root.folder("plans") {
-        Ok(folder) => folder.entries().map_err(|error| plan_folder::file_error(&error))?,
+        Ok(folder) => folder.entries()?,
         Err(error) if error.is_absent() => Vec::new(),
-        Err(error) => return Err(plan_folder::file_error(&error)),
+        Err(error) => return Err(error.into()),
     };
     for entry in entries.iter().filter(|entry| entry.folder) {
         let path = project.join("plans").join(&entry.name);
@@ -208,20 +207,20 @@ fn plan_status(
         session,
     );
     let place = &folder.display_path;
-    let broken = |fault| PlanStatus {
-        refusals: vec![fault],
+    let broken = PlanStatus {
         has_ledger: ledger.is_some(),
         ..PlanStatus::new(folder.raw_path.clone(), PlanState::Broken)
     };
     let examined = match examined {
         Ok(examined) => examined,
-        Err(refusal) => return Ok(broken(WorkflowError::from_refusal(&refusal, place))),
+        Err(refusal) => {
+            let refusals = vec![WorkflowError::from_refusal(&refusal, place)];
+            return Ok(PlanStatus { refusals, ..broken });
+        }
     };
     let digest = examined.plan().digest();
-    let rounds = ledger.as_ref().map(|ledger| ledger.attempts(digest)).transpose();
-    let rounds = rounds
-        .map_err(|e| WorkflowError::from_error(e.code(), &e).hint(e.hint()))?
-        .unwrap_or_default();
+    let rounds = ledger.as_ref().map(|ledger| ledger.attempts(digest)).transpose()?;
+    let rounds = rounds.unwrap_or_default();
     // The ledger of this machine may not be the one that the plan was applied with.
     let Receipts { newest: receipt, set_aside } = match rounds.is_empty() {
         true => receipts::read_receipts(&folder, digest, &trusted.root),
@@ -259,7 +258,7 @@ fn plan_status(
         receipt,
         set_aside,
         drift_check_error: unread,
-        ..broken(WorkflowError::new(Code::Error, ""))
+        ..broken
     })
 }
 

@@ -3,8 +3,6 @@
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 
-use super::ledger::ledger_error;
-use super::plan_folder::file_error;
 use super::{Session, WorkflowError, log};
 use crate::files::{self, Mode};
 use crate::gate::{self, Attestations, ClearedPlan};
@@ -37,7 +35,7 @@ pub(super) fn store(
             .filter_map(|(name, bytes)| Some((name, String::from_utf8(bytes).ok()?)))
             .collect(),
     };
-    ledger.store_plan(&stored).map_err(|error| ledger_error(&error))
+    ledger.store_plan(&stored).map_err(WorkflowError::from)
 }
 
 /// Writes a stored plan to `plans/`, and returns its folder. Keeps the files that are there.
@@ -49,8 +47,7 @@ pub(crate) fn restore(plan: Digest, session: &mut Session<'_>) -> Result<String,
     let mut stored = None;
     for selection in log::all_ledgers(&trusted.config) {
         if let Some(ledger) = selection.open_if_available(&trusted, session)? {
-            stored = stored
-                .or(ledger.stored_plans(&[plan]).map_err(|error| ledger_error(&error))?.pop());
+            stored = stored.or(ledger.stored_plans(&[plan])?.pop());
         }
     }
     let found =
@@ -60,12 +57,10 @@ pub(crate) fn restore(plan: Digest, session: &mut Session<'_>) -> Result<String,
             .because("a ledger keeps only the plans of standing and emergency approvals")
             .hint("`countersign audit` names the commit that has any other"));
     };
-    let (place, fault) = (format!("plans/{name}"), |error| file_error(&error));
-    let project = files::open_folder(&session.project()?).map_err(fault)?;
-    let there = project
-        .ensure_folder(&place)
-        .and_then(|folder| folder.read_if_exists("plan.json", u64::MAX));
-    if there.map_err(fault)?.is_some_and(|bytes| Digest::of(&bytes) != plan) {
+    let place = format!("plans/{name}");
+    let project = files::open_folder(&session.project()?)?;
+    let there = project.ensure_folder(&place)?.read_if_exists("plan.json", u64::MAX)?;
+    if there.is_some_and(|bytes| Digest::of(&bytes) != plan) {
         return Err(WorkflowError::new(Code::Error, format!("{place} has another plan"))
             .hint("move that folder away first"));
     }
@@ -75,9 +70,9 @@ pub(crate) fn restore(plan: Digest, session: &mut Session<'_>) -> Result<String,
         else {
             continue;
         };
-        let folder = project.ensure_folder(above).map_err(fault)?;
-        if folder.kind(file).map_err(fault)?.is_none() {
-            folder.create(file, &bytes, Mode::Open).map_err(fault)?;
+        let folder = project.ensure_folder(above)?;
+        if folder.kind(file)?.is_none() {
+            folder.create(file, &bytes, Mode::Open)?;
         }
     }
     Ok(place)

@@ -3,8 +3,8 @@
 mod report;
 
 use std::path::Path;
-use std::time::Duration;
 
+use clap::Args;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::document::operation::Action;
@@ -12,9 +12,10 @@ use countersign_core::document::proposal::Proposal;
 
 pub use self::report::{DriftState, FieldReport, ItemReport, TargetReport};
 use super::connect::{self, ConnectOptions};
-use super::history::{self, History, record_error};
+use super::history::History;
 use super::plan::modules::{NamedTarget, base_proposal};
-use super::plan::{observe_error, restore};
+use super::plan::restore;
+use super::target_reader::{display, metadata, selected};
 use super::{Session, WorkflowError, checkout, masker, masking_key};
 use crate::applied::{Drift, MODULE_KEY, Record, State};
 use crate::config::{Config, DirectoryTarget};
@@ -22,23 +23,29 @@ use crate::custody::masking::MaskingKey;
 use crate::custody::random;
 use crate::gate::Trusted;
 use crate::observe::DriftInput;
-use crate::request::ProposalMetadata;
+use crate::workflow::ledger::selection::LedgerSelection;
 
-/// How long git may take to tell who changed a file.
-const GIT_TIMEOUT: Duration = Duration::from_secs(60);
 /// For how many items of a folder git is asked.
 const MAX_ATTRIBUTED_ITEMS: usize = 200;
 
-/// Which targets to compare.
-#[derive(Clone, Debug, Default)]
+/// Compare each target with what was last applied to it, without changing anything
+///
+/// Exits with 0 if there is no drift, with 2 if there is, and with 1 if something could not be compared.
+///
+/// Example: countersign drift --env prod --plan
+#[derive(Clone, Debug, Default, Args)]
 pub struct DriftRequest {
-    /// Only those of this environment.
+    /// Only the targets of this environment
+    #[arg(long, value_name = "ENVIRONMENT")]
     pub env: Option<Label>,
-    /// Only those with this name.
+    /// Only the targets with this name
+    #[arg(long)]
     pub target: Option<Label>,
-    /// Whether to write the plans that restore them.
+    /// Also write the plans that restore what was applied
+    #[arg(long)]
     pub plan: bool,
-    /// The person who requests those plans.
+    /// The person requesting those plans, who then cannot approve them
+    #[arg(long, value_name = "PERSON", requires = "plan")]
     pub requested_by: Option<Label>,
 }
 
@@ -71,18 +78,11 @@ fn select<'c>(
     args: &DriftRequest,
     config: &'c Config,
 ) -> Result<Vec<NamedTarget<'c>>, WorkflowError> {
-    let all = config.environments.iter().flat_map(|(environment, inner)| {
-        inner.targets.iter().map(move |(name, target)| (environment, name, target))
-    });
-    let is_wanted = |(environment, name, _): &NamedTarget<'_>| {
-        args.env.as_ref().is_none_or(|wanted| wanted == *environment)
-            && args.target.as_ref().is_none_or(|wanted| wanted == *name)
-    };
-    let selected: Vec<_> = all.clone().filter(is_wanted).collect();
-    if !selected.is_empty() {
-        return Ok(selected);
+    let found = selected(config, args.env.as_ref(), args.target.as_ref());
+    if !found.is_empty() {
+        return Ok(found);
     }
-    let names: Vec<_> = all.map(|(environment, name, _)| format!("{environment}/{name}")).collect();
+    let names: Vec<_> = selected(config, None, None).into_iter().map(display).collect();
     Err(WorkflowError::new(Code::Error, "countersign.toml has no such target")
         .hint(format!("its targets are: {}", names.join(", "))))
 }
@@ -94,7 +94,7 @@ fn examine(
     report: &mut TargetReport,
     session: &mut Session<'_>,
 ) -> Result<(), WorkflowError> {
-    let ledger = history::selection(environment, name).open(trusted, session)?;
+    let ledger = LedgerSelection::of(environment, name).open(trusted, session)?;
     let history = History::new(&ledger, (environment, name), sides);
     let unfinished = ledger
         .unfinished(&history.key)
@@ -145,25 +145,15 @@ fn examine(
 
 /// The proposal to open a target with. A module is planned with the name and variables of its last plan.
 fn last_proposal(
-    named @ (environment, name, target): NamedTarget<'_>,
+    named @ (_, name, target): NamedTarget<'_>,
     record: &Record,
     config: &Config,
 ) -> Result<Proposal, WorkflowError> {
     if target.default_operation().is_none() {
-        let (project, environment, target) =
-            (config.name.clone(), environment.clone(), name.clone());
-        let names = ProposalMetadata {
-            project,
-            name: name.clone(),
-            environment,
-            target,
-            planner: name.clone(),
-            requested_by: None,
-        };
-        return Ok(names.proposal(Vec::new()));
+        return Ok(metadata(config, named, name.clone()).proposal(Vec::new()));
     }
     let mut proposal = base_proposal(config, named)?;
-    if let Some(entry) = record.get(MODULE_KEY).map_err(record_error)?
+    if let Some(entry) = record.get(MODULE_KEY)?
         && let (Some(name), State::Module(applied)) = (entry.name, entry.state)
         && let Some(Action::Module(body)) =
             proposal.operations.first_mut().map(|one| &mut one.action)
@@ -186,15 +176,13 @@ pub(super) fn compare(
     // Without the key, a secret that has appeared must still be hidden.
     let key = match if record.has_masks() { masking_key::load(trusted, session)? } else { None } {
         Some(key) => key,
-        None => MaskingKey::temporary(
-            &*random::bytes().map_err(|error| WorkflowError::from_error(Code::Error, &error))?,
-        ),
+        None => MaskingKey::temporary(&*random::bytes().map_err(WorkflowError::general)?),
     };
     let mask = |plan: &Label| {
         key.id().ok().zip(key.for_plan(&proposal.project, &proposal.environment, plan).ok())
     };
     let target = connect::open_target(proposal, ConnectOptions::default(), sides, session)?;
-    target.drift(DriftInput { record, mask: &mask }).map_err(|error| observe_error(&error))
+    target.drift(DriftInput { record, mask: &mask }).map_err(WorkflowError::from)
 }
 
 /// Names the author of the last commit of each file that has drifted, if Git has the whole story.
@@ -204,7 +192,8 @@ fn add_authors(
     folder: &DirectoryTarget,
     session: &mut Session<'_>,
 ) {
-    let Some(tree) = checkout::open(GIT_TIMEOUT, session).ok().filter(|_| !drift.items.is_empty())
+    let Some(tree) =
+        checkout::open(checkout::LOCAL_TIMEOUT, session).ok().filter(|_| !drift.items.is_empty())
     else {
         return;
     };

@@ -4,18 +4,16 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::path::Path;
 
-use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
-use countersign_core::document::proposal::{Intent, Proposal};
 
 use super::connect::{self, ConnectOptions};
 use super::plan::modules::NamedTarget;
-use super::plan::observe_error;
 use super::{Session, WorkflowError};
 use crate::apply::Execute;
 use crate::config::{Config, Target};
 use crate::evidence::{Inventory, ObjectQuery};
 use crate::gate::Trusted;
+use crate::request::ProposalMetadata;
 
 /// The targets that match `--env` and `--target`.
 pub(super) fn selected<'c>(
@@ -63,21 +61,9 @@ impl<'a> TargetReader<'a> {
             Entry::Occupied(known) => return Ok(&**known.into_mut()),
             Entry::Vacant(slot) => slot,
         };
-        let name: Label =
-            "evidence".parse().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+        let name: Label = "evidence".parse().map_err(WorkflowError::general)?;
         // Connecting requires a proposal, so use an empty one.
-        let nothing = Proposal {
-            tracking: Default::default(),
-            risk_rules: BTreeMap::new(),
-            project: self.trusted.config.name.clone(),
-            planner: name.clone(),
-            name,
-            environment: named.0.clone(),
-            target: named.1.clone(),
-            requested_by: None,
-            intent: Intent::default(),
-            operations: Vec::new(),
-        };
+        let nothing = metadata(&self.trusted.config, named, name).proposal(Vec::new());
         let connection = connect::open_target(
             &nothing,
             ConnectOptions::default(),
@@ -95,14 +81,11 @@ impl<'a> TargetReader<'a> {
         session: &mut Session<'_>,
     ) -> Result<Inventory, WorkflowError> {
         if named.2.as_directory().is_none() {
-            return self
-                .connection(named, session)?
-                .objects(query)
-                .map_err(|error| observe_error(&error));
+            return Ok(self.connection(named, session)?.objects(query)?);
         }
         if !self.folders.contains_key(&display(named)) {
             let all = self.connection(named, session)?.objects(&ObjectQuery::default());
-            self.folders.insert(display(named), all.map_err(|error| observe_error(&error))?);
+            self.folders.insert(display(named), all?);
         }
         let found = self.folders.get(&display(named)).map(|all| Inventory {
             objects: all
@@ -114,5 +97,22 @@ impl<'a> TargetReader<'a> {
             unread: all.unread.clone(),
         });
         Ok(found.unwrap_or_default())
+    }
+}
+
+/// Names a proposal that only serves to read a target; `name` is also its planner.
+pub(super) fn metadata(
+    config: &Config,
+    (environment, target, _): NamedTarget<'_>,
+    name: Label,
+) -> ProposalMetadata {
+    let (project, environment, target) = (config.name.clone(), environment.clone(), target.clone());
+    ProposalMetadata {
+        project,
+        planner: name.clone(),
+        name,
+        environment,
+        target,
+        requested_by: None,
     }
 }

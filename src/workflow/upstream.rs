@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use super::checkout::{self, request_error};
-use super::{Session, WorkflowError};
+use super::{Session, WorkflowError, checkout};
 use crate::request::{UpstreamChanges, fast_forward, fetch_upstream_changes};
 
 /// How long the remote may take.
@@ -18,7 +17,7 @@ pub(crate) fn fetch_changes(
     session: &mut Session<'_>,
 ) -> Result<Option<UpstreamChanges>, WorkflowError> {
     let tree = checkout::open(GIT_TIMEOUT, session)?;
-    fetch_upstream_changes(&tree).map_err(|error| request_error(&error))
+    fetch_upstream_changes(&tree).map_err(WorkflowError::from)
 }
 
 /// Fast-forwards the checkout to the upstream changes.
@@ -31,6 +30,6 @@ pub(crate) fn update(
 ) -> Result<(), WorkflowError> {
     let tree = checkout::open(GIT_TIMEOUT, session)?;
     fast_forward(&tree, news).map_err(|error| {
-        request_error(&error).hint("commit or undo what was edited here, then `git pull`")
+        WorkflowError::from(error).hint("commit or undo what was edited here, then `git pull`")
     })
 }

@@ -64,7 +64,7 @@ pub fn verify<T>(
     }
     let examined = folder
         .check_offline(&papers, &trusted, ledger.as_deref(), session)
-        .map_err(|refusal| WorkflowError::from_refusals(&refusal.into(), &folder.display_path))?;
+        .map_err(|refusal| WorkflowError::from_refusal(&refusal, &folder.display_path))?;
     let page = with_page(&examined, Some(&folder.display_path), show);
     // Check even if the plan is already refused, to report all refusals at once.
     let stale = match args.live {

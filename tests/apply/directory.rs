@@ -49,7 +49,7 @@ fn every_file_is_as_planned_and_keeps_its_permissions() {
     assert_eq!(report.outcome(), Outcome::Applied);
     assert_eq!(fates(&report), [Fate::Written; 4]);
     assert_eq!(case.sandbox.tree(), applied);
-    let items = report.receipt_items();
+    let items = report.items();
     assert_eq!(items[0].digest, Digest::of(b"replicas: 5\n").to_string());
     assert_eq!((items[2].item.as_str(), items[2].digest.as_str()), ("jobs/old.yaml", ""));
 }

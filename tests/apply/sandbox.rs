@@ -115,7 +115,7 @@ impl Sandbox {
     /// Ends the round as the report says.
     pub(crate) fn finish(&self, ledger: &Ledger, spent: Spent, report: &Report) -> Outcome {
         let outcome = report.outcome();
-        let receipt = receipt(spent.lock(), spent.apply_id(), outcome, report.receipt_items());
+        let receipt = receipt(spent.lock(), spent.apply_id(), outcome, report.items().to_vec());
         ledger.finish(spent, &envelope(&receipt), None).unwrap();
         outcome
     }

@@ -7,8 +7,7 @@ use countersign::custody::env_key::EnvKeyError;
 use countersign::custody::key_file::KeyFileError;
 use countersign::custody::passphrase;
 use countersign::custody::signer::{
-    KeyLocation, KeySearchPaths, KeySpec, KeySpecError, SignerError, find_keys, from_env_var,
-    resolve,
+    KeySearchPaths, KeySpec, KeySpecError, SignerError, find_keys, from_env_var, resolve,
 };
 use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::sign::Sign as _;
@@ -37,7 +36,7 @@ fn the_one_known_key_is_found_and_two_are_never_chosen_between() {
 
     let found = find_keys(places).unwrap();
     let listed: Vec<_> = found.candidates.iter().map(|one| one.location.clone()).collect();
-    assert_eq!(listed, [KeyLocation::File(home.clone()), KeyLocation::File(work.clone())]);
+    assert_eq!(listed, [KeySpec::File(home.clone()), KeySpec::File(work.clone())]);
 
     let only = |path: &Path| {
         let key = public_of(path);

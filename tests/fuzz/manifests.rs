@@ -122,7 +122,7 @@ pub(crate) fn yaml_editor() -> Target {
         let mut values: Vec<Value> =
             documents.iter().map(|document| document.value.clone()).collect();
         let same = editor::edit_values(text, &values, false).unwrap();
-        assert_eq!(same.text.as_deref(), Some(text), "nothing was edited");
+        assert_eq!(same.as_deref(), Some(text), "nothing was edited");
         let at = random.below(values.len());
         change(&mut values[at], random);
         let edited = editor::edit_values(text, &values, false);
@@ -131,7 +131,7 @@ pub(crate) fn yaml_editor() -> Target {
             Err(EditError::CarriageReturn { .. }) => return false,
             edited => edited.unwrap_or_else(|error| panic!("{error} for {values:?}")),
         };
-        let edited = edited.text.unwrap();
+        let edited = edited.unwrap();
         let again = read::documents(&edited, &Limits::default()).unwrap();
         let again: Vec<&Value> = again.iter().map(|document| &document.value).collect();
         assert_eq!(again, values.iter().collect::<Vec<_>>(), "{edited:?}");

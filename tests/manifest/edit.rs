@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use countersign::editor::{Edit, EditError, EditOutcome, edit_documents, edit_values};
+use countersign::editor::{Edit, EditError, edit_documents, edit_values};
 use countersign_core::document::ids::ResourceId;
 use countersign_plan::manifest::{Limits, object, read};
 use proptest::prelude::*;
@@ -21,9 +21,13 @@ fn put(text: &str, index: usize, change: impl FnOnce(&mut Value)) -> (String, u3
     change(&mut value);
     let id = object::identity(&value).unwrap().id();
     let edited = edit(text, &BTreeMap::from([(id, Edit::Put(&value))]), false).unwrap();
-    let after = edited.text.unwrap();
+    let after = edited.unwrap();
     assert_eq!(documents(&after)[index], value);
-    (after, edited.comments_lost)
+    let comments = |text: &str| -> u32 {
+        read::documents(text, &Limits::default()).unwrap().iter().map(|one| one.comments).sum()
+    };
+    let lost = comments(text).saturating_sub(comments(&after));
+    (after, lost)
 }
 
 #[test]
@@ -76,10 +80,10 @@ fn crlf_stays_crlf() {
 fn a_carriage_return_alone_ends_a_line_or_is_named_where_an_edit_fails() {
     let values = [json!({"a": 1, "b": "c", "x": "'"}), json!({"d": 2})];
     let edited = edit_values("a: 1\r\nb: \"c\"\r---\r\nd: 2\r\n", &values, false).unwrap();
-    assert_eq!(edited.text.unwrap(), "a: 1\r\nb: \"c\"\rx: \"'\"\r\n---\r\nd: 2\r\n");
+    assert_eq!(edited.unwrap(), "a: 1\r\nb: \"c\"\rx: \"'\"\r\n---\r\nd: 2\r\n");
     let values = [json!({"a": "1 2 4"})];
     match edit_values("a: \"1\r  2\r  3\"\r", &values, false) {
-        Ok(edited) => assert_eq!(documents(&edited.text.unwrap()), values),
+        Ok(edited) => assert_eq!(documents(&edited.unwrap()), values),
         Err(error) => assert!(error.to_string().starts_with("line 1 ends with"), "{error}"),
     }
 }
@@ -96,7 +100,7 @@ fn objects_come_and_go_in_files_and_lists() {
     let ids: Vec<_> = documents(FILE).iter().map(|v| object::identity(v).unwrap().id()).collect();
     let gone = |which: &[usize]| {
         let edits = which.iter().map(|n| (ids[*n].clone(), Edit::Remove)).collect();
-        edit(FILE, &edits, false).unwrap().text
+        edit(FILE, &edits, false).unwrap()
     };
     let (first, second) = FILE.split_at(FILE.find("---").unwrap());
     assert_eq!(gone(&[1]).as_deref(), Some(first));
@@ -105,7 +109,7 @@ fn objects_come_and_go_in_files_and_lists() {
     let new = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "z", "namespace": "shop"}});
     let id = object::identity(&new).unwrap().id();
     let edits = BTreeMap::from([(id.clone(), Edit::Put(&new))]);
-    let after = edit(FILE, &edits, false).unwrap().text.unwrap();
+    let after = edit(FILE, &edits, false).unwrap().unwrap();
     assert_eq!(
         after,
         format!(
@@ -117,11 +121,10 @@ fn objects_come_and_go_in_files_and_lists() {
 
     let list = "apiVersion: v1\nkind: List\nitems:\n  # one\n  - apiVersion: v1\n    kind: ServiceAccount\n    metadata: {name: a, namespace: s}\n  - apiVersion: v1\n    kind: ServiceAccount\n    metadata: {name: b, namespace: s}\n";
     let id = |name: &str| format!("/ServiceAccount/s/{name}").parse().unwrap();
-    let after =
-        edit(list, &BTreeMap::from([(id("b"), Edit::Remove)]), false).unwrap().text.unwrap();
+    let after = edit(list, &BTreeMap::from([(id("b"), Edit::Remove)]), false).unwrap().unwrap();
     assert_eq!(after, list[..list.rfind("  - apiVersion").unwrap()]);
     let both = BTreeMap::from([(id("a"), Edit::Remove), (id("b"), Edit::Remove)]);
-    assert_eq!(edit(list, &both, false).unwrap().text, None);
+    assert_eq!(edit(list, &both, false).unwrap(), None);
 }
 
 #[test]
@@ -132,7 +135,7 @@ fn json_stays_json() {
         value["data"] = change;
         let id = object::identity(&value).unwrap().id();
         let edited = edit(text, &BTreeMap::from([(id, Edit::Put(&value))]), true).unwrap();
-        assert_eq!(serde_json::from_str::<Value>(&edited.text.unwrap()).unwrap(), value);
+        assert_eq!(serde_json::from_str::<Value>(&edited.unwrap()).unwrap(), value);
     }
 }
 
@@ -169,7 +172,7 @@ fn edit(
     text: &str,
     edits: &BTreeMap<ResourceId, Edit<'_>>,
     json: bool,
-) -> Result<EditOutcome, EditError> {
+) -> Result<Option<String>, EditError> {
     let documents = countersign_plan::manifest::read::documents(
         text,
         &countersign_plan::manifest::Limits::default(),

@@ -25,8 +25,7 @@ fn documents(text: &str) -> Vec<Value> {
 /// The text in which the documents mean `values`.
 fn edited(text: &str, values: &[Value]) -> String {
     let json = text.starts_with('{');
-    let after =
-        edit_values(text, values, json).unwrap_or_else(|e| panic!("{e}\n{text}")).text.unwrap();
+    let after = edit_values(text, values, json).unwrap_or_else(|e| panic!("{e}\n{text}")).unwrap();
     assert_eq!(documents(&after), values, "{after}");
     after
 }
@@ -636,7 +635,7 @@ proptest! {
 fn a_document_that_is_written_again_keeps_the_end_that_parts_it_from_the_next() {
     let text = "a: 1\n...\nb: 2\n";
     let found = edit_values(text, &[json!(["a"]), json!({"b": 2})], false).unwrap();
-    assert_eq!(found.text.unwrap(), "- a\n...\nb: 2\n");
+    assert_eq!(found.unwrap(), "- a\n...\nb: 2\n");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Sanitized text is inert for any input.
 
 use countersign::review::escape;
-use countersign::review::sanitize::{Sanitized, TextKind, sanitize, sanitize_prose};
+use countersign::review::sanitize::{TextKind, sanitize, sanitize_prose};
 use proptest::prelude::*;
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 
@@ -129,7 +129,7 @@ fn text_is_shown_and_never_acts() {
         (TextKind::Name, "prod\u{200b}", r"prod\u{200b} (looks like prod)"),
         (TextKind::Name, "größe", r"gr\u{f6}\u{df}e"),
     ] {
-        assert_eq!(sanitize(text, kind, usize::MAX).text, shown, "{text:?}");
+        assert_eq!(sanitize(text, kind, usize::MAX), shown, "{text:?}");
     }
 }
 
@@ -142,33 +142,31 @@ fn a_pile_of_marks_is_escaped_from_the_fourth_on() {
 #[test]
 fn what_is_cut_is_counted() {
     let long = "x".repeat(10_000_000);
-    let Sanitized { text, cut } = sanitize(&long, TextKind::Source, 10);
+    let text = sanitize(&long, TextKind::Source, 10);
     assert_eq!(text, "xxxxxxxxxx… [9999990 more characters]");
-    assert_eq!(cut, 9_999_990);
     // An escape is shown whole or not at all.
-    let Sanitized { text, cut } = sanitize("abc\u{202e}d", TextKind::Source, 8);
-    assert_eq!((text.as_str(), cut), ("abc… [2 more characters]", 2));
-    assert_eq!(sanitize("abc", TextKind::Source, 3).text, "abc");
+    let text = sanitize("abc\u{202e}d", TextKind::Source, 8);
+    assert_eq!(text, "abc… [2 more characters]");
+    assert_eq!(sanitize("abc", TextKind::Source, 3), "abc");
 }
 
 proptest! {
     #[test]
     fn nothing_is_dropped_and_no_two_texts_look_the_same(text in texts()) {
         let shown = sanitize(&text, TextKind::Source, usize::MAX);
-        prop_assert_eq!((original_line(&shown.text), shown.cut), (text.clone(), 0));
+        prop_assert_eq!(original_line(&shown), text.clone());
         let shown = sanitize(&text, TextKind::Value, usize::MAX);
-        prop_assert_eq!((original(&shown.text), shown.cut), (text.clone(), 0));
+        prop_assert_eq!(original(&shown), text.clone());
         // Of sentences, only spaces are dropped that stand beside others.
         let shown = sanitize(&text, TextKind::Prose, usize::MAX);
-        prop_assert_eq!(shown.cut, 0);
-        prop_assert!(!shown.text.contains("  "), "{:?}", shown);
-        prop_assert_eq!(original(&shown.text).replace(' ', ""), text.replace(' ', ""));
+        prop_assert!(!shown.contains("  "), "{:?}", shown);
+        prop_assert_eq!(original(&shown).replace(' ', ""), text.replace(' ', ""));
     }
 
     #[test]
     fn no_text_is_a_command_to_the_log_of_a_pipeline(text in texts()) {
         for kind in [TextKind::Name, TextKind::Value, TextKind::Prose, TextKind::Source] {
-            let shown = sanitize(&text, kind, usize::MAX).text;
+            let shown = sanitize(&text, kind, usize::MAX);
             let begins = shown.trim_start().strip_prefix("::");
             let named = begins.is_some_and(|name| name.starts_with(|c: char| c.is_ascii_alphabetic()));
             prop_assert!(!named, "{}", shown);
@@ -179,7 +177,7 @@ proptest! {
     #[test]
     fn no_character_that_acts_comes_through(text in texts()) {
         for kind in [TextKind::Name, TextKind::Value, TextKind::Prose, TextKind::Source] {
-            let shown = sanitize(&text, kind, usize::MAX).text;
+            let shown = sanitize(&text, kind, usize::MAX);
             let acts = |c: char| {
                 c.is_control() || (c.is_whitespace() && c != ' ')
                     || matches!(c, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}'
@@ -195,14 +193,14 @@ proptest! {
     #[test]
     fn what_is_shown_and_what_is_cut_is_all_there_is(text in texts(), columns in 0_usize..40) {
         let shown = sanitize(&text, TextKind::Source, columns);
-        if shown.cut == 0 {
-            prop_assert_eq!(original_line(&shown.text), text);
+        if shown == sanitize(&text, TextKind::Source, usize::MAX) {
+            prop_assert_eq!(original_line(&shown), text);
         } else {
-            let mark = format!("… [{} more characters]", shown.cut);
-            let head = shown.text.strip_suffix(&mark).unwrap();
+            let (head, mark) = shown.rsplit_once("… [").unwrap();
+            let cut: usize = mark.strip_suffix(" more characters]").unwrap().parse().unwrap();
             let head = original_line(head);
             prop_assert!(text.starts_with(&head));
-            prop_assert_eq!(head.chars().count() + shown.cut, text.chars().count());
+            prop_assert_eq!(head.chars().count() + cut, text.chars().count());
         }
     }
 

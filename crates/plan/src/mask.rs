@@ -114,15 +114,11 @@ pub fn find_unmasked(resource: &ResourceRef, object: &Value) -> Option<Pointer> 
     }
     SECRET_DATA_FIELDS.into_iter().find_map(|holder| {
         let (held, at) = (object.get(holder)?, Pointer::default().join(holder));
-        match held {
-            Value::Object(map) => {
+        match held.as_object() {
+            Some(map) => {
                 map.iter().find(|(_, value)| !is_masked(value)).map(|(key, _)| at.join(key))
             }
-            Value::Null
-            | Value::Bool(_)
-            | Value::Number(_)
-            | Value::String(_)
-            | Value::Array(_) => (!is_masked(held)).then_some(at),
+            None => (!is_masked(held)).then_some(at),
         }
     })
 }

@@ -49,12 +49,12 @@ pub(super) fn parse_findings(
     result: &Value,
     changes: &BTreeSet<&str>,
 ) -> Result<PolicyResults, Vec<Problem>> {
-    let mut judged = PolicyResults { rules: catalogue.rule_count(), ..PolicyResults::default() };
+    let mut judged = PolicyResults::default();
     let mut problems = Vec::new();
     for (entry, list) in entrypoint_values(catalogue, result)? {
         let set = list.first().filter(|_| list.len() == 1).and_then(|value| value.as_set().ok());
         let Some(set) = set else {
-            problems.push(invalid_result(entry, "", "it is not a set".to_owned()));
+            problems.push(invalid_result(entry, "", "it is not a set"));
             continue;
         };
         for element in set.iter() {
@@ -97,9 +97,7 @@ pub(super) fn parse_requirement(
             change.clone_into(&mut raise.finding.change);
             Ok(raise)
         }
-        RuleResult::Finding(_) => {
-            Err(invalid_result(entry, "", "it asks for no approval".to_owned()))
-        }
+        RuleResult::Finding(_) => Err(invalid_result(entry, "", "it asks for no approval")),
     }
 }
 
@@ -118,71 +116,54 @@ fn parse_result(
     let mut message = "";
     let mut role = None;
     let mut count = 1;
-    match element {
-        Value::String(text) => message = text,
-        Value::Object(members) => {
-            for (name, value) in members.iter() {
-                let name = name.as_string().map(|name| name.to_string()).unwrap_or_default();
-                let text = value.as_string().map(|text| &**text);
-                let not_text =
-                    || invalid_result(entry, id, format!("its `{name}` is not a string"));
-                match (name.as_str(), entry.kind) {
-                    ("msg", _) => message = text.map_err(|_| not_text())?,
-                    ("id", _) => id = text.map_err(|_| not_text())?,
-                    ("change", _) => change = text.map_err(|_| not_text())?,
-                    ("role", EntrypointKind::RequireApproval) => {
-                        let text = text.map_err(|_| not_text())?;
-                        let label = text.parse::<Label>();
-                        role = Some(
-                            label.map_err(|error| invalid_result(entry, id, error.to_string()))?,
-                        );
-                    }
-                    ("count", EntrypointKind::RequireApproval) => {
-                        let number = value.as_u32().ok().filter(|number| *number > 0);
-                        count = number.ok_or_else(|| {
-                            invalid_result(
-                                entry,
-                                id,
-                                "its `count` is not a positive integer".to_owned(),
-                            )
-                        })?;
-                    }
-                    (_, _) => {
-                        let message = format!("it has an unknown member {name:?}");
-                        return Err(invalid_result(entry, id, message));
-                    }
+    if let Value::String(text) = element {
+        message = text;
+    } else if let Value::Object(members) = element {
+        for (name, value) in members.iter() {
+            let name = name.as_string().map(|name| name.to_string()).unwrap_or_default();
+            let text = value.as_string().map(|text| &**text);
+            let not_text = || invalid_result(entry, id, &format!("its `{name}` is not a string"));
+            match (name.as_str(), entry.kind) {
+                ("msg", _) => message = text.map_err(|_| not_text())?,
+                ("id", _) => id = text.map_err(|_| not_text())?,
+                ("change", _) => change = text.map_err(|_| not_text())?,
+                ("role", EntrypointKind::RequireApproval) => {
+                    let text = text.map_err(|_| not_text())?;
+                    let label = text.parse::<Label>();
+                    role =
+                        Some(label.map_err(|error| invalid_result(entry, id, &error.to_string()))?);
+                }
+                ("count", EntrypointKind::RequireApproval) => {
+                    let number = value.as_u32().ok().filter(|number| *number > 0);
+                    count = number.ok_or_else(|| {
+                        invalid_result(entry, id, "its `count` is not a positive integer")
+                    })?;
+                }
+                (_, _) => {
+                    let message = format!("it has an unknown member {name:?}");
+                    return Err(invalid_result(entry, id, &message));
                 }
             }
         }
-        Value::Null
-        | Value::Bool(_)
-        | Value::Number(_)
-        | Value::Array(_)
-        | Value::Set(_)
-        | Value::Undefined => {
-            return Err(invalid_result(
-                entry,
-                "",
-                "it is neither a string nor an object".to_owned(),
-            ));
-        }
+    } else {
+        return Err(invalid_result(entry, "", "it is neither a string nor an object"));
     }
     if message.trim().is_empty() {
-        return Err(invalid_result(entry, id, "its message is missing or empty".to_owned()));
+        return Err(invalid_result(entry, id, "its message is missing or empty"));
     }
     let plain = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
     if !id.chars().all(plain) {
         return Err(invalid_result(
             entry,
             "",
-            format!("its id {id:?} may contain only letters, digits, _ and -"),
+            &format!("its id {id:?} may contain only letters, digits, _ and -"),
         ));
     }
     if !change.is_empty() && !changes.contains(change) {
         return Err(invalid_result(
             entry,
             id,
-            format!("its change {change:?} is not in this plan"),
+            &format!("its change {change:?} is not in this plan"),
         ));
     }
     let (file, line) = locate_definition(entry, id);
@@ -198,7 +179,7 @@ fn parse_result(
             Ok(RuleResult::Requirement(ApprovalRequirement { role, count, finding }))
         }
         (EntrypointKind::RequireApproval, None) => {
-            Err(invalid_result(entry, id, "it names no `role`".to_owned()))
+            Err(invalid_result(entry, id, "it names no `role`"))
         }
     }
 }
@@ -214,7 +195,7 @@ fn locate_definition(entry: &Entrypoint, id: &str) -> (String, u32) {
     definition.map_or((String::new(), 0), |definition| (definition.file.clone(), definition.line))
 }
 
-pub(super) fn invalid_result(entry: &Entrypoint, id: &str, what: String) -> Problem {
+pub(super) fn invalid_result(entry: &Entrypoint, id: &str, what: &str) -> Problem {
     let (file, line) = locate_definition(entry, id);
     let Entrypoint { package, name, .. } = entry;
     let message = format!("a result of data.{package}.{name} cannot be used: {what}");

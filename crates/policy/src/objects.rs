@@ -7,6 +7,7 @@ use countersign_plan::manifest::diagnostic::Problem;
 use regorus::Value;
 
 use super::aggregate::{self, invalid_result, parse_requirement};
+use super::functions::elements;
 use super::lint::{Catalogue, Entrypoint, EntrypointKind};
 use super::protocol::PolicyResults;
 use super::verdict::Finding;
@@ -28,7 +29,7 @@ pub(super) fn parse_findings(
         // A list-valued rule can be undefined for this object.
         let Some(value) = list.first() else { continue };
         let Some(elements) = elements(value) else {
-            problems.push(invalid_result(entry, "", "it is neither a set nor a list".to_owned()));
+            problems.push(invalid_result(entry, "", "it is neither a set nor a list"));
             continue;
         };
         let exempt = excepted.contains(&(entry.package.as_str(), suffix(&entry.name)));
@@ -51,19 +52,6 @@ pub(super) fn parse_findings(
     if problems.is_empty() { Ok(judged) } else { Err(problems) }
 }
 
-fn elements(value: &Value) -> Option<Vec<&Value>> {
-    match value {
-        Value::Set(set) => Some(set.iter().collect()),
-        Value::Array(list) => Some(list.iter().collect()),
-        Value::Null
-        | Value::Bool(_)
-        | Value::Number(_)
-        | Value::String(_)
-        | Value::Object(_)
-        | Value::Undefined => None,
-    }
-}
-
 /// The package and name of every rule that this object is exempt from.
 fn exceptions<'a>(
     answers: &[(&'a Entrypoint, Vec<&'a Value>)],
@@ -78,9 +66,7 @@ fn exceptions<'a>(
             });
             match names {
                 Some(names) => found.extend(names.into_iter().map(|name| (&*entry.package, name))),
-                None => {
-                    problems.push(invalid_result(entry, "", "it is not a list of names".to_owned()))
-                }
+                None => problems.push(invalid_result(entry, "", "it is not a list of names")),
             }
         }
     }
@@ -97,28 +83,17 @@ fn suffix(name: &str) -> &str {
 }
 
 fn finding(entry: &Entrypoint, element: &Value, change: &str) -> Result<Finding, Problem> {
-    let message = match element {
-        Value::String(text) => Some(&**text),
-        Value::Object(members) => {
-            let message = members.get(&Value::from("msg"));
-            message.and_then(|message| message.as_string().ok()).map(|text| &**text)
-        }
-        Value::Null
-        | Value::Bool(_)
-        | Value::Number(_)
-        | Value::Array(_)
-        | Value::Set(_)
-        | Value::Undefined => {
-            return Err(invalid_result(
-                entry,
-                "",
-                "it is neither a string nor an object".to_owned(),
-            ));
-        }
+    let message = if let Value::String(text) = element {
+        Some(&**text)
+    } else if let Value::Object(members) = element {
+        let message = members.get(&Value::from("msg"));
+        message.and_then(|message| message.as_string().ok()).map(|text| &**text)
+    } else {
+        return Err(invalid_result(entry, "", "it is neither a string nor an object"));
     };
     let message = message.filter(|message| !message.trim().is_empty());
     let Some(message) = message else {
-        return Err(invalid_result(entry, "", "its `msg` is missing or not a string".to_owned()));
+        return Err(invalid_result(entry, "", "its `msg` is missing or not a string"));
     };
     // Use the definition that contains the message, or else the first.
     let said = entry.definitions.iter().find(|definition| definition.source.contains(message));

@@ -50,16 +50,9 @@ pub struct TestReport {
 impl TestReport {
     /// Whether at least one test passed and none failed. Skipped tests are ignored.
     pub fn passes(&self) -> bool {
-        let mut ran = 0_usize;
-        let mut failed = 0_usize;
-        for test in &self.tests {
-            match test.outcome {
-                Outcome::Passed => ran += 1,
-                Outcome::Failed | Outcome::Error(_) => failed += 1,
-                Outcome::Skipped => {}
-            }
-        }
-        failed == 0 && ran > 0
+        let passed = |test: &TestResult| test.outcome == Outcome::Passed;
+        self.tests.iter().any(passed)
+            && self.tests.iter().all(|test| passed(test) || test.outcome == Outcome::Skipped)
     }
 }
 
@@ -82,14 +75,7 @@ fn run_set(set: &RuleSet, limit: Duration) -> Result<Vec<TestResult>, Vec<Proble
             (false, "") => match engine.eval_rule(format!("data.{name}")) {
                 Ok(Value::Bool(true)) => Outcome::Passed,
                 Ok(Value::Bool(false) | Value::Undefined) => Outcome::Failed,
-                Ok(
-                    Value::Null
-                    | Value::Number(_)
-                    | Value::String(_)
-                    | Value::Array(_)
-                    | Value::Set(_)
-                    | Value::Object(_),
-                ) => Outcome::Error("it is neither true nor false".to_owned()),
+                Ok(_) => Outcome::Error("it is neither true nor false".to_owned()),
                 Err(error) => Outcome::Error(engine::to_diagnostic(error).to_string()),
             },
             (false, unfit) => Outcome::Error(unfit.to_owned()),

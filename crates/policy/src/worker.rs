@@ -65,16 +65,13 @@ fn handle_request(arguments: &[String], stdin: &mut dyn Read) -> Result<WorkerRe
     }
     // Just below the hard limit, so that a runaway loop fails with a source location.
     let limit = Duration::from_secs(cpu_seconds);
-    Ok(match request.task {
-        Task::Judge => match evaluate_request(&request, plan, limit) {
-            Ok(judged) => WorkerResponse::Judged(Box::new(judged)),
-            Err(problems) => WorkerResponse::Refused(problems),
-        },
-        Task::Test => match test::run(&request, limit) {
-            Ok(results) => WorkerResponse::Tested(results),
-            Err(problems) => WorkerResponse::Refused(problems),
-        },
-    })
+    let response = match request.task {
+        Task::Judge => {
+            evaluate_request(&request, plan, limit).map(Box::new).map(WorkerResponse::Judged)
+        }
+        Task::Test => test::run(&request, limit).map(WorkerResponse::Tested),
+    };
+    Ok(response.unwrap_or_else(WorkerResponse::Refused))
 }
 
 fn evaluate_request(
@@ -122,41 +119,30 @@ fn evaluate_rule_set(
         result.map_err(|error| one(engine::to_diagnostic(error)))
     };
     let changes = changes(plan);
-    let mut judged = match set.input {
+    let mut judged = PolicyResults { rules: catalogue.rule_count(), ..PolicyResults::default() };
+    match set.input {
         PolicyInput::Plan => {
             let ids: BTreeSet<&str> = changes.iter().map(|(id, _)| *id).collect();
             let result = eval(plan)?;
-            let judged = aggregate::parse_findings(&catalogue, &result, &ids)?;
-            PolicyResults {
-                cost: aggregate::parse_cost(&catalogue, &result).map_err(one)?,
-                ..judged
-            }
+            judged.append(aggregate::parse_findings(&catalogue, &result, &ids)?);
+            judged.cost = aggregate::parse_cost(&catalogue, &result).map_err(one)?;
         }
         PolicyInput::TerraformPlan => {
             let document = get(plan, "effect").and_then(|effect| get(effect, "module"));
             let document = document.and_then(|module| get(module, "document"));
-            let judged =
-                PolicyResults { rules: catalogue.rule_count(), ..PolicyResults::default() };
-            match document {
-                Some(document) => {
-                    let found = objects::parse_findings(&catalogue, &eval(document)?, "")?;
-                    PolicyResults { rules: judged.rules, ..found }
-                }
-                // The plan is for another kind of target.
-                None => judged,
+            // Without a document, the plan is for another kind of target.
+            if let Some(document) = document {
+                judged.append(objects::parse_findings(&catalogue, &eval(document)?, "")?);
             }
         }
         PolicyInput::Object => {
-            let mut judged =
-                PolicyResults { rules: catalogue.rule_count(), ..PolicyResults::default() };
             for (id, object) in changes {
                 if matches!(object, Value::Object(_)) {
                     judged.append(objects::parse_findings(&catalogue, &eval(object)?, id)?);
                 }
             }
-            judged
         }
-    };
+    }
     judged.warn.extend(unread);
     Ok(judged)
 }

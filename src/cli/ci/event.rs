@@ -9,7 +9,6 @@ use serde_json::Value;
 use crate::cli::session::Session;
 use crate::files;
 use crate::workflow::WorkflowError;
-use crate::workflow::plan_folder::file_error;
 
 /// The size limit for an event file.
 const MAX_EVENT_BYTES: u64 = 32 << 20;
@@ -48,8 +47,7 @@ impl CiEvent {
     pub(super) fn read(session: &Session<'_, '_>) -> Result<Self, WorkflowError> {
         let variable = |name: &str| session.environment(name);
         if let Some(path) = variable("GITHUB_EVENT_PATH") {
-            let bytes = files::read_path(&session.path(&PathBuf::from(path)), MAX_EVENT_BYTES);
-            let bytes = bytes.map_err(|error| file_error(&error))?;
+            let bytes = files::read_path(&session.path(&PathBuf::from(path)), MAX_EVENT_BYTES)?;
             let event: Value = serde_json::from_slice(&bytes).map_err(|error| {
                 WorkflowError::from_error(Code::Error, &error)
                     .because("GITHUB_EVENT_PATH is not a JSON file")
@@ -81,13 +79,9 @@ impl CiEvent {
             branch: text("/pull_request/head/ref"),
             head: text("/pull_request/head/sha"),
             author: text("/pull_request/user/login"),
-            pusher: None,
-            upstream_project: None,
             is_queue: event.get("merge_group").is_some(),
             is_fork: of_request && repositories[0] != repositories[1],
-            summary: None,
-            warning: None,
-            annotates: false,
+            ..Self::default()
         }
     }
 
@@ -114,15 +108,11 @@ impl CiEvent {
             target,
             branch: variable("CI_MERGE_REQUEST_SOURCE_BRANCH_NAME"),
             head: first(&["CI_MERGE_REQUEST_SOURCE_BRANCH_SHA", "CI_COMMIT_SHA"]),
-            author: None,
             pusher: variable("GITLAB_USER_LOGIN").filter(|_| of_request),
             upstream_project: variable("CI_MERGE_REQUEST_PROJECT_PATH")
                 .filter(|project| Some(project) != variable("CI_PROJECT_PATH").as_ref()),
-            is_queue: false,
             is_fork: of_request && source != variable("CI_PROJECT_PATH"),
-            summary: None,
-            warning: None,
-            annotates: false,
+            ..Self::default()
         }
     }
 }

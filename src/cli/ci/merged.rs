@@ -11,20 +11,16 @@ use countersign_core::document::statement::Outcome;
 
 use super::ordered::ApplyQueue;
 use super::{CiContext, MergedArgs};
-use crate::cli::apply::{self, ApplyArgs};
+use crate::cli::apply;
 use crate::cli::session::Session;
 use crate::config::Config;
 use crate::gate::OfflineChecks;
-use crate::git::GitError;
 use crate::request::{CompareWith, PathState, editors};
 use crate::review::shell_quote;
 use crate::targets::directory::preview::drifted_files;
-use crate::workflow::checkout::request_error;
-use crate::workflow::ledger::ledger_error;
 use crate::workflow::ledger::selection::LedgerSelection;
-use crate::workflow::plan_folder::file_error;
 use crate::workflow::request_check::{PullRequestPlan, check, check_plan};
-use crate::workflow::{PlanOrigin, WorkflowError, checkout, rule_history, unapplied};
+use crate::workflow::{ApplyRequest, PlanOrigin, WorkflowError, checkout, rule_history, unapplied};
 
 /// How long an apply waits for the lock, and the delay between attempts.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(10 * 60);
@@ -47,12 +43,7 @@ fn check_and_apply(
     session: &mut Session<'_, '_>,
 ) -> Result<(), WorkflowError> {
     let CiContext { tree, base, trusted, .. } = step;
-    let since = args
-        .rules_since
-        .as_deref()
-        .map(|name| tree.base(Some(name)))
-        .transpose()
-        .map_err(|error| request_error(&error))?;
+    let since = args.rules_since.as_deref().map(|name| tree.base(Some(name))).transpose()?;
     rule_history::ensure_approved(tree, base, since.as_ref(), &session.workflow())?;
     let mut checked =
         check(trusted, (tree, base, CompareWith::Checkout), &[], &mut session.workflow())?;
@@ -112,20 +103,21 @@ fn check_and_apply(
         {
             let apply = if let Some(used) = one.standing() {
                 let plan = examined.plan();
-                copies
-                    .write(&format!("{}/plan.json", one.name), plan.bytes())
-                    .map_err(|error| file_error(&error))?;
-                ApplyArgs::for_pipeline(copies.path().join(&one.name), false, None).with_origin(
-                    PlanOrigin::Standing(used.merge.clone()),
-                    is_begun(examined, step, session)?,
-                )
+                copies.write(&format!("{}/plan.json", one.name), plan.bytes())?;
+                ApplyRequest {
+                    plan: copies.path().join(&one.name),
+                    origin: PlanOrigin::Standing(used.merge.clone()),
+                    resume: is_begun(examined, step, session)?,
+                    ..ApplyRequest::default()
+                }
             } else {
                 let plan = project.join("plans").join(&one.name);
                 let plan =
                     plan.strip_prefix(&session.directory).map(Path::to_owned).unwrap_or(plan);
-                let commits = args.commit && !is_text;
-                ApplyArgs::for_pipeline(plan, commits, args.branch.clone().filter(|_| commits))
-                    .with_origin(PlanOrigin::Request(one.editors.clone()), false)
+                let commit = args.commit && !is_text;
+                let branch = args.branch.clone().filter(|_| commit);
+                let origin = PlanOrigin::Request(one.editors.clone());
+                ApplyRequest { plan, commit, branch, origin, ..ApplyRequest::default() }
             };
             arguments.insert(
                 one.name.clone(),
@@ -155,14 +147,13 @@ fn check_approved_again(
     session: &mut Session<'_, '_>,
 ) -> Result<Option<PullRequestPlan>, WorkflowError> {
     let CiContext { tree, base, trusted, .. } = step;
-    let (repository, fault) = (tree.repository(), |error: GitError| request_error(&error.into()));
+    let repository = tree.repository();
     let path = format!("{}plans/{name}/plan.json", tree.prefix());
-    let Some(merge) = repository.commits_changing(base, &[path]).map_err(fault)?.pop() else {
+    let Some(merge) = repository.commits_changing(base, &[path])?.pop() else {
         return Ok(None);
     };
-    let before = repository.resolve_revision(&format!("{merge}^")).map_err(fault)?;
-    let commits =
-        repository.authored_commits(before.as_ref().unwrap_or(&merge), &merge).map_err(fault)?;
+    let before = repository.resolve_revision(&format!("{merge}^"))?;
+    let commits = repository.authored_commits(before.as_ref().unwrap_or(&merge), &merge)?;
     let authors =
         |_: &[u8]| editors(&commits, |path| tree.is_source(path, &trusted.config), trusted);
     let mut plan = check_plan(name, &authors, trusted, &mut session.workflow())?;
@@ -196,13 +187,13 @@ fn is_begun(
     let plan = examined.plan();
     let ledger =
         LedgerSelection::for_plan(plan.bytes()).open(&step.trusted, &mut session.workflow())?;
-    let attempts = ledger.attempts(plan.digest()).map_err(|error| ledger_error(&error))?;
+    let attempts = ledger.attempts(plan.digest())?;
     Ok(attempts.last().is_some_and(|last| last.state.may_be_partial()))
 }
 
 /// Applies a plan, retrying while another job holds the target's lock.
 fn apply_when_unlocked(
-    args: &ApplyArgs,
+    args: &ApplyRequest,
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
     let since = Instant::now();

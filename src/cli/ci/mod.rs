@@ -21,11 +21,9 @@ use crate::gate::{Author, Trusted};
 use crate::git::{Depth, ObjectId, RefName, Refspec, Remote};
 use crate::request::{RequestError, WorkTree, is_plan_record, rules_only_merge};
 use crate::review::Untrusted;
-use crate::workflow::checkout;
-use crate::workflow::checkout::request_error;
 use crate::workflow::ledger::selection::LedgerSelection;
 use crate::workflow::request_check::trust_rollback_error;
-use crate::workflow::{WorkflowError, validity};
+use crate::workflow::{WorkflowError, checkout, validity};
 
 /// How long git may take for one step.
 const GIT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -132,19 +130,15 @@ impl CiContext {
         }
         let tree = checkout::open(GIT_TIMEOUT, &mut session.workflow())?;
         if let Some(branch) = event.target.take().filter(|_| base.is_none()) {
-            event.base =
-                Some(fetch_branch_tip(&tree, &branch).map_err(|error| request_error(&error))?);
+            event.base = Some(fetch_branch_tip(&tree, &branch)?);
         }
         let merged = event.head.as_deref().filter(|_| event.branch.is_some());
-        let merged = merged.map(|head| merge_first_parent(&tree, head)).transpose();
-        let merged = merged.map_err(|error| request_error(&error))?.flatten();
+        let merged = merged.map(|head| merge_first_parent(&tree, head)).transpose()?.flatten();
         let named = base.or(merged.as_deref()).or(event.base.as_deref()).ok_or_else(|| {
             WorkflowError::new(Code::Usage, "cannot determine the commit of the protected branch")
                 .hint("pass `--base origin/main`; GitHub Actions and GitLab CI provide it for pull requests and pushes")
         })?;
-        let found = tree.repository().resolve_revision(named).map_err(RequestError::from);
-        let found = found.and_then(|found| found.ok_or(missing_commit_error(named)));
-        let base = found.map_err(|error| request_error(&error))?;
+        let base = tree.repository().resolve_revision(named)?.ok_or(missing_commit_error(named))?;
         if let (Some(head), true) = (&event.head, event.branch.is_some()) {
             ensure_checked_out(&tree, head)?;
         }
@@ -170,8 +164,7 @@ impl CiContext {
             {
                 event.pusher.as_deref().map(resolve)
             }
-            None => pusher_of_edits(&event, &tree)
-                .map_err(|error| request_error(&error))?
+            None => pusher_of_edits(&event, &tree)?
                 .and_then(|login| trusted.person_for_login(login))
                 .map(Author::Person),
         };
@@ -203,12 +196,9 @@ fn pusher_of_edits<'e>(
 /// Fails unless the checkout contains the pull request's head commit.
 fn ensure_checked_out(tree: &WorkTree, request: &str) -> Result<(), WorkflowError> {
     let repository = tree.repository();
-    let found = || -> Result<bool, RequestError> {
-        let request = repository.resolve_revision(request)?.ok_or(missing_commit_error(request))?;
-        let head = repository.head()?.ok_or(RequestError::Unborn)?;
-        Ok(repository.is_ancestor(&request, &head)?)
-    };
-    match found().map_err(|error| request_error(&error))? {
+    let request = repository.resolve_revision(request)?.ok_or(missing_commit_error(request))?;
+    let head = repository.head()?.ok_or(RequestError::Unborn)?;
+    match repository.is_ancestor(&request, &head)? {
         true => Ok(()),
         false => Err(WorkflowError::new(Code::NotApplyable, "the pull request is not checked out")
             .hint("run this for the event `pull_request`, with GitHub's default checkout")),
@@ -223,7 +213,7 @@ fn load_repaired_rules(
     old: &Scratch,
     session: &mut Session<'_, '_>,
 ) -> Result<(Trusted, Scratch), WorkflowError> {
-    let Some(merged) = rules_only_merge(tree, base).map_err(|error| request_error(&error))? else {
+    let Some(merged) = rules_only_merge(tree, base)? else {
         return Err(broken);
     };
     let files = checkout::extract_rules(tree, &merged, &session.workflow())?;

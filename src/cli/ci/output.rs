@@ -13,11 +13,9 @@ use crate::request::UncoveredFile;
 use crate::review::escape::code_span;
 use crate::review::sanitize::{TextKind, sanitize, sanitize_prose};
 use crate::review::{self, ApprovalsView, Detail, Page};
-use crate::workflow::WorkflowError;
-use crate::workflow::masker;
-use crate::workflow::plan_folder::file_error;
 use crate::workflow::request_check::PullRequestCheck;
 use crate::workflow::view::PageData;
+use crate::workflow::{WorkflowError, masker};
 
 /// Lets the step that posts the comment find the previous one.
 const MARK: &str = "<!-- countersign -->";
@@ -73,9 +71,7 @@ fn write_file(path: &Path, text: &Masked) -> Result<(), WorkflowError> {
     let (parent, name) = named.ok_or_else(|| {
         WorkflowError::new(Code::Usage, format!("{} is not the name of a file", path.display()))
     })?;
-    let written = files::open_folder(parent)
-        .and_then(|folder| folder.replace(name, text.as_str().as_bytes(), Mode::Open));
-    written.map_err(|error| file_error(&error))
+    Ok(files::open_folder(parent)?.replace(name, text.as_str().as_bytes(), Mode::Open)?)
 }
 
 /// Renders the comment. Untrusted text is formatted as code to prevent mentions and links.
@@ -94,8 +90,7 @@ fn render_comment(checked: &PullRequestCheck, event: &CiEvent, masker: &Masker) 
         text.push_str(&format!("- and {more} more\n"));
     }
     for reason in checked.not_standing.iter().take(MAX_LISTED) {
-        let reason =
-            sanitize(masker.mask_message(reason.trim()).as_str(), TextKind::Prose, 300).text;
+        let reason = sanitize(masker.mask_message(reason.trim()).as_str(), TextKind::Prose, 300);
         text.push_str(&format!("- {}\n", code_span(&reason)));
     }
     for name in checked.coverage.unplanned.iter().take(MAX_LISTED) {
@@ -157,7 +152,7 @@ fn heading(refusal: Option<&WorkflowError>, masker: &Masker) -> String {
 
 /// Masks and sanitizes untrusted text into one short line.
 fn sanitize_line(text: &str, masker: &Masker) -> String {
-    sanitize(masker.mask_message(text).as_str(), TextKind::Value, 100).text
+    sanitize(masker.mask_message(text).as_str(), TextKind::Value, 100)
 }
 
 /// A line that GitHub shows beside the file. Source: GitHub Actions, "Workflow commands".

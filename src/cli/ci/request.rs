@@ -9,12 +9,8 @@ use crate::cli::session::Session;
 use crate::git::RefName;
 use crate::request::{CompareWith, Destination, Identity, RequestError, TargetName, publish};
 use crate::review::Untrusted;
-use crate::workflow::WorkflowError;
-use crate::workflow::checkout::request_error;
-use crate::workflow::keys;
-use crate::workflow::plan;
-use crate::workflow::rendered;
 use crate::workflow::request_check::{PullRequestCheck, PullRequestPlan, check};
+use crate::workflow::{WorkflowError, keys, plan, rendered};
 
 pub(super) fn run(
     args: &RequestArgs,
@@ -111,8 +107,7 @@ fn ensure_build_allowed(args: &RequestArgs, step: &CiContext) -> Result<(), Work
 fn is_allowed(args: &RequestArgs, step: &CiContext) -> Result<bool, WorkflowError> {
     let Some(allowed) = &args.allow else { return Ok(false) };
     let found = |named| {
-        let found = step.tree.repository().resolve_revision(named);
-        let found = found.map_err(|error| request_error(&RequestError::from(error)))?;
+        let found = step.tree.repository().resolve_revision(named)?;
         Ok::<_, WorkflowError>(found.map(|found| found.as_str().to_owned()).unwrap_or_default())
     };
     let here = found("HEAD")?;
@@ -165,7 +160,7 @@ fn plan_and_push(
 ) -> Result<Vec<String>, WorkflowError> {
     let branch = match args.branch.clone().or_else(|| step.event.branch.clone()) {
         Some(branch) => Some(branch),
-        None => step.tree.branch().map_err(|error| request_error(&error))?,
+        None => step.tree.branch()?,
     };
     let branch = branch.ok_or_else(|| {
         WorkflowError::new(Code::Usage, "cannot determine the branch of the pull request")
@@ -181,24 +176,19 @@ fn plan_and_push(
     };
     let plan::PullRequestOutcome { names, error: unplanned } =
         plan::plan_pull_request(asked, step.trusted.author.as_ref(), &mut session.workflow())?;
-    let wrong = |error| request_error(&RequestError::from(error));
     let parent = match pull_request_head(step) {
-        Some(head) => step.tree.repository().resolve_revision(head).map_err(wrong)?,
-        None => step.tree.repository().head().map_err(wrong)?,
+        Some(head) => step.tree.repository().resolve_revision(head)?,
+        None => step.tree.repository().head()?,
     };
-    let parent = parent.ok_or_else(|| request_error(&RequestError::Unborn))?;
-    let to = Destination {
-        remote: "origin".parse().map_err(wrong)?,
-        branch: RefName::branch(&branch).map_err(wrong)?,
-        parent,
-    };
+    let parent = parent.ok_or(RequestError::Unborn)?;
+    let to = Destination { remote: "origin".parse()?, branch: RefName::branch(&branch)?, parent };
     let message = "Plan what the request edits";
     let published = match publish(&step.tree, &names, &to, (message, Identity::Countersign)) {
         Err(RequestError::Moved(branch)) => {
             session.note(&format!("Branch {branch} has moved on, and is left as it is: its newest commit has a job of its own."));
             None
         }
-        published => published.map_err(|error| request_error(&error))?,
+        published => published?,
     };
     if let Some(published) = published {
         let commit: String = published.commit.chars().take(12).collect();

@@ -17,16 +17,13 @@ use super::GIT_TIMEOUT;
 use crate::cli::init::{self, InitArgs};
 use crate::cli::session::Session;
 use crate::custody::masking;
-use crate::custody::state_dir::StateDir;
 use crate::files::{self, Mode};
 use crate::gate::Trusted;
 use crate::pipeline::{self, Forge, Needs, Pipeline, Secrets, read_text as read};
 use crate::request::{RemoteBranches, RequestError, WorkTree, config_at};
 use crate::review::Untrusted;
-use crate::workflow::checkout::{self, request_error};
 use crate::workflow::ledger::open::git_environment;
-use crate::workflow::plan_folder::file_error;
-use crate::workflow::{WorkflowError, state_error, trusted_error};
+use crate::workflow::{WorkflowError, checkout, state_error};
 
 /// Write the workflows for this project, create the pipeline's keys and a shared ledger, and print
 /// the commands that set the secrets and protect the branches
@@ -74,7 +71,7 @@ pub(super) fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Cod
     }
     let tree = checkout::open(GIT_TIMEOUT, &mut session.workflow())?;
     let (project, top) = (session.project()?, tree.top());
-    let before = Trusted::load(&project).map_err(|error| trusted_error(&error))?;
+    let before = Trusted::load(&project)?;
     let (toml, config) = settings::for_pipeline(
         &read(&project.join("countersign.toml")).unwrap_or_default(),
         &args.bots,
@@ -117,12 +114,10 @@ pub(super) fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Cod
     written.keys().try_for_each(|path| ensure_replaceable(&tree, path))?;
     let mut notes = neighbours::adapt(args.forge, top, &config, &mut written);
 
-    let state = StateDir::open_or_create(&session.state()?)
-        .map_err(|error| state_error(Code::Error, &error))?;
+    let state = session.ensure_state(Code::Error)?;
     let root = enrol::machines(&before, args.owner.as_ref(), &state, session)?;
     let root = enrol::revoke_spent(root, &before, session)?;
-    let merged = remote.tip.as_ref().map(|tip| config_at(&tree, tip)).transpose();
-    let merged = merged.map_err(|error| request_error(&error))?.flatten();
+    let merged = remote.tip.as_ref().map(|tip| config_at(&tree, tip)).transpose()?.flatten();
     let ledger = settings::ensure_ledgers(&config, merged.as_ref(), session)?;
     if let Some(bytes) = bytes {
         programs::store(&tree, bytes, session)?;
@@ -146,8 +141,7 @@ pub(super) fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Cod
         is_alone: read(&top.join(".gitlab-ci.yml"))
             .is_some_and(|text| text == neighbours::gitlab_include()),
     });
-    keys.replace("protect.sh", script.as_bytes(), Mode::Private)
-        .map_err(|error| file_error(&error))?;
+    keys.replace("protect.sh", script.as_bytes(), Mode::Private)?;
     notes.extend(pipeline.needs.notes.iter().map(|what| format!("Give the jobs {what} yourself.")));
     let people = before.root.principals().filter(|one| !one.is_machine()).count();
     let needs_approval = people > 1 && merged.is_some_and(|config| config.approve_rule_changes);
@@ -186,7 +180,7 @@ impl Remote {
                 Ok(Self { branch: found.branch.short().to_owned(), tip: Some(found.head), url })
             }
             // A forge would make the ledger its default branch.
-            Err(error) if !url.is_empty() => Err(request_error(&error)),
+            Err(error) if !url.is_empty() => Err(error.into()),
             Err(_) => Ok(Self {
                 branch: tree.branch().map_err(fault)?.unwrap_or_else(|| "main".to_owned()),
                 tip: None,
@@ -231,8 +225,5 @@ fn ensure_replaceable(tree: &WorkTree, path: &str) -> Result<(), WorkflowError> 
 
 fn write(top: &Path, path: &str, text: &str) -> Result<(), WorkflowError> {
     let (above, name) = path.rsplit_once('/').unwrap_or(("", path));
-    let folder = files::open_folder(top).and_then(|top| top.ensure_folder(above));
-    folder
-        .and_then(|folder| folder.replace(name, text.as_bytes(), Mode::Open))
-        .map_err(|error| file_error(&error))
+    Ok(files::open_folder(top)?.ensure_folder(above)?.replace(name, text.as_bytes(), Mode::Open)?)
 }

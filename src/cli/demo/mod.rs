@@ -17,7 +17,7 @@ use crate::custody::key_file::SecretKey;
 use crate::custody::random;
 use crate::files::{self, Folder, Mode};
 use crate::workflow::WorkflowError;
-use crate::workflow::plan_folder::file_error;
+use crate::workflow::keys::random_hex;
 use runner::{DemoRunner, Expectation};
 
 /// Run an end-to-end demo on a sample project: five refusals, one apply
@@ -42,11 +42,9 @@ pub(super) fn run(args: &DemoArgs, session: &mut Session<'_, '_>) -> Result<Code
     let seconds = began.elapsed().as_secs();
     session.print(&format!("\n{refused} refused, {applied} applied, {seconds} s\n"));
     if !wrong.is_empty() {
-        let mut fault = WorkflowError::new(Code::Error, "the demo did not run as expected");
-        for what in wrong {
-            fault = fault.because(what);
-        }
-        return Err(fault.hint("please report this with the whole output"));
+        return Err(WorkflowError::new(Code::Error, "the demo did not run as expected")
+            .because_all(wrong)
+            .hint("please report this with the whole output"));
     }
     session.print(&closing_message(root.path(), ssh_keygen));
     Ok(Code::Ok)
@@ -55,12 +53,7 @@ pub(super) fn run(args: &DemoArgs, session: &mut Session<'_, '_>) -> Result<Code
 fn create_demo_folder(args: &DemoArgs, session: &Session<'_, '_>) -> Result<Folder, WorkflowError> {
     let path = match &args.keep {
         Some(path) => session.path(path),
-        None => {
-            let bits = random::bytes::<4>()
-                .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
-            let name: String = bits.iter().map(|byte| format!("{byte:02x}")).collect();
-            std::env::temp_dir().join(format!("countersign-demo-{name}"))
-        }
+        None => std::env::temp_dir().join(format!("countersign-demo-{}", random_hex::<4>()?)),
     };
     if path.exists() {
         return Err(WorkflowError::new(Code::Error, format!("{} already exists", path.display()))
@@ -75,31 +68,29 @@ fn create_demo_folder(args: &DemoArgs, session: &Session<'_, '_>) -> Result<Fold
     }
     let parent = path.parent().unwrap_or(Path::new("."));
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-    let parent = files::open_folder(parent).map_err(|error| file_error(&error))?;
-    parent.ensure_folder(name).map_err(|error| file_error(&error))
+    let parent = files::open_folder(parent)?;
+    parent.ensure_folder(name).map_err(WorkflowError::from)
 }
 
 /// The scratch project: a shop, two proposals, and the keys of three people.
 fn set_up(root: &Folder) -> Result<(), WorkflowError> {
-    let fault = |error| file_error(&error);
     for (path, text) in fixtures::MANIFESTS {
         let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
-        let folder = root.ensure_folder(&format!("shop/manifests/{folder}")).map_err(fault)?;
-        folder.create(name, text.as_bytes(), Mode::Open).map_err(fault)?;
+        let folder = root.ensure_folder(&format!("shop/manifests/{folder}"))?;
+        folder.create(name, text.as_bytes(), Mode::Open)?;
     }
-    root.create("answer.md", fixtures::ANSWER.as_bytes(), Mode::Open).map_err(fault)?;
-    root.create("drop-db.yaml", fixtures::DROP_DB.as_bytes(), Mode::Open).map_err(fault)?;
-    let keys = root.ensure_private_folder("keys").map_err(fault)?;
+    root.create("answer.md", fixtures::ANSWER.as_bytes(), Mode::Open)?;
+    root.create("drop-db.yaml", fixtures::DROP_DB.as_bytes(), Mode::Open)?;
+    let keys = root.ensure_private_folder("keys")?;
     for person in ["carol", "alice", "bob"] {
-        let seed = random::bytes::<32>()
-            .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
-        SecretKey::create(&keys, person, person, &seed)
-            .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+        let seed = random::bytes::<32>().map_err(WorkflowError::general)?;
+        SecretKey::create(&keys, person, person, &seed).map_err(WorkflowError::general)?;
     }
     Ok(())
 }
 
 fn run_scenario(stage: &mut DemoRunner<'_, '_, '_>, root: &Folder) -> Result<(), WorkflowError> {
+    const APPLY: &[&str] = &["apply", "plans/scale-web", "--trusted", "."];
     stage.narrate("1. Nothing of yours is touched. No network, no account.");
     stage.narrate(&format!("   Everything happens in {}, and stays there.", root.path().display()));
     stage.print_command(&format!("export COUNTERSIGN_STATE={}/state", root.path().display()));
@@ -125,10 +116,7 @@ fn run_scenario(stage: &mut DemoRunner<'_, '_, '_>, root: &Folder) -> Result<(),
 
     stage.narrate("\n3. Without approvals it is not applied.");
     let before = checksum(root)?;
-    stage.run(
-        &["apply", "plans/scale-web", "--trusted", "."],
-        Expectation::Refused(Code::ApprovalRequired),
-    )?;
+    stage.run(APPLY, Expectation::Refused(Code::ApprovalRequired))?;
     stage.expect_unchanged("the manifests", before, checksum(root)?);
 
     stage.narrate("\n4. A destructive proposal is denied by policy.");
@@ -140,34 +128,28 @@ fn run_scenario(stage: &mut DemoRunner<'_, '_, '_>, root: &Folder) -> Result<(),
 
     stage.narrate("\n5. Two people approve; then one digit of the plan is changed.");
     approve(stage, &digest)?;
-    let plan = root.folder("shop/plans/scale-web").map_err(|error| file_error(&error))?;
-    let bytes = plan.read("plan.json", 64 << 20).map_err(|error| file_error(&error))?;
+    let plan = root.folder("shop/plans/scale-web")?;
+    let bytes = plan.read("plan.json", 64 << 20)?;
     let text = String::from_utf8_lossy(&bytes).replacen("\"replicas\":5", "\"replicas\":9", 1);
     stage.narrate("   In plan.json, \"replicas\":5 becomes \"replicas\":9.");
-    replace(&plan, "plan.json", text.as_bytes())?;
-    stage.run(
-        &["apply", "plans/scale-web", "--trusted", "."],
-        Expectation::Refused(Code::PlanIntegrity),
-    )?;
+    plan.replace("plan.json", text.as_bytes(), Mode::Open)?;
+    stage.run(APPLY, Expectation::Refused(Code::PlanIntegrity))?;
     stage.narrate("   And back.");
-    replace(&plan, "plan.json", &bytes)?;
+    plan.replace("plan.json", &bytes, Mode::Open)?;
 
     stage.narrate("\n6. Somebody edits the live file.");
-    let folder = root.folder("shop/manifests/shop").map_err(|error| file_error(&error))?;
-    let web = folder.read("web.yaml", 1 << 20).map_err(|error| file_error(&error))?;
+    let folder = root.folder("shop/manifests/shop")?;
+    let web = folder.read("web.yaml", 1 << 20)?;
     let edited = String::from_utf8_lossy(&web).replacen("replicas: 3", "replicas: 4", 1);
     stage.narrate("   In manifests/shop/web.yaml, replicas: 3 becomes replicas: 4.");
-    replace(&folder, "web.yaml", edited.as_bytes())?;
-    stage.run(
-        &["apply", "plans/scale-web", "--trusted", "."],
-        Expectation::Refused(Code::PlanStale),
-    )?;
+    folder.replace("web.yaml", edited.as_bytes(), Mode::Open)?;
+    stage.run(APPLY, Expectation::Refused(Code::PlanStale))?;
     stage.narrate("   And back.");
-    replace(&folder, "web.yaml", &web)?;
+    folder.replace("web.yaml", &web, Mode::Open)?;
 
     stage.narrate("\n7. What was approved is applied: exactly the reviewed lines.");
     let old: Vec<(String, Vec<u8>)> = read_manifests(root)?;
-    stage.run(&["apply", "plans/scale-web", "--trusted", "."], Expectation::Applies)?;
+    stage.run(APPLY, Expectation::Applies)?;
     let mut changed = String::new();
     for ((path, before), (_, after)) in old.iter().zip(read_manifests(root)?.iter()) {
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
@@ -176,38 +158,27 @@ fn run_scenario(stage: &mut DemoRunner<'_, '_, '_>, root: &Folder) -> Result<(),
     stage.print_section("what changed on the disk, as diff -u:", &changed);
 
     stage.narrate("\n8. An approval is good for one apply.");
-    stage.run(
-        &["apply", "plans/scale-web", "--trusted", "."],
-        Expectation::Refused(Code::ApprovalInvalid),
-    )
+    stage.run(APPLY, Expectation::Refused(Code::ApprovalInvalid))
 }
 
 /// Alice signs through Countersign. Bob signs with plain `ssh-keygen`, if it is installed.
 fn approve(stage: &mut DemoRunner<'_, '_, '_>, digest: &Digest) -> Result<(), WorkflowError> {
     let digest = digest.to_string();
-    let sign = |key: &'static str| ["-q", "approve", "plans/scale-web", "--key", key, "--digest"];
-    let with = |start: &[&'static str], more: &[&'static str]| -> Vec<String> {
-        let all = start.iter().copied().map(str::to_owned);
-        all.chain([digest.clone()]).chain(more.iter().map(|one| (*one).to_owned())).collect()
-    };
-    stage.run_abbreviated(&with(&sign("../keys/alice"), &[]))?;
+    let sign = |key| ["-q", "approve", "plans/scale-web", "--key", key, "--digest", &digest];
+    stage.run_abbreviated(&sign("../keys/alice"))?;
     if !stage.is_installed("ssh-keygen") {
         stage.narrate(
             "   (ssh-keygen is not installed here: Bob uses his key through Countersign, too)",
         );
-        return stage.run_abbreviated(&with(&sign("../keys/bob"), &[]));
+        return stage.run_abbreviated(&sign("../keys/bob"));
     }
-    stage.run_abbreviated(&with(&sign("../keys/bob.pub"), &["--prepare"]))?;
+    stage.run_abbreviated(&[&sign("../keys/bob.pub")[..], &["--prepare"]].concat())?;
     stage.sign_with_ssh_keygen("plans/scale-web/approvals", "bob-", "../keys/bob")
 }
 
-fn replace(folder: &Folder, name: &str, bytes: &[u8]) -> Result<(), WorkflowError> {
-    folder.replace(name, bytes, Mode::Open).map_err(|error| file_error(&error))
-}
-
 fn digest(root: &Folder) -> Result<Digest, WorkflowError> {
-    let folder = root.folder("shop/plans/scale-web").map_err(|error| file_error(&error))?;
-    let bytes = folder.read("plan.json", 64 << 20).map_err(|error| file_error(&error))?;
+    let folder = root.folder("shop/plans/scale-web")?;
+    let bytes = folder.read("plan.json", 64 << 20)?;
     Ok(Digest::of(&bytes))
 }
 
@@ -216,9 +187,8 @@ fn read_manifests(root: &Folder) -> Result<Vec<(String, Vec<u8>)>, WorkflowError
     let mut found = Vec::new();
     for (path, _) in fixtures::MANIFESTS {
         let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
-        let folder =
-            root.folder(&format!("shop/manifests/{folder}")).map_err(|e| file_error(&e))?;
-        let bytes = folder.read(name, 1 << 20).map_err(|error| file_error(&error))?;
+        let folder = root.folder(&format!("shop/manifests/{folder}"))?;
+        let bytes = folder.read(name, 1 << 20)?;
         found.push((format!("manifests/{path}"), bytes));
     }
     Ok(found)

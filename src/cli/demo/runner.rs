@@ -66,7 +66,7 @@ impl<'a, 's, 'w> DemoRunner<'a, 's, 'w> {
     fn quote(&mut self, text: &str) {
         let mut out = String::new();
         for line in text.lines() {
-            let line = sanitize::sanitize(line, sanitize::TextKind::Source, usize::MAX).text;
+            let line = sanitize::sanitize(line, sanitize::TextKind::Source, usize::MAX);
             out.push_str(&format!("   | {line}\n"));
         }
         self.session.print(&out);
@@ -79,8 +79,7 @@ impl<'a, 's, 'w> DemoRunner<'a, 's, 'w> {
         step: Expectation,
     ) -> Result<(), WorkflowError> {
         self.print_command(&format!("countersign {}", arguments.join(" ")));
-        let program = self.program.clone();
-        let output = self.execute(&program, arguments)?;
+        let output = self.execute(&self.program, arguments)?;
         self.quote(&String::from_utf8_lossy(&output.stdout));
         self.quote(&String::from_utf8_lossy(&output.stderr));
         self.check_exit_code(arguments, &output, step);
@@ -88,11 +87,9 @@ impl<'a, 's, 'w> DemoRunner<'a, 's, 'w> {
     }
 
     /// Runs this program and shows only the end of its output, as the plan was already shown.
-    pub(super) fn run_abbreviated(&mut self, arguments: &[String]) -> Result<(), WorkflowError> {
-        let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+    pub(super) fn run_abbreviated(&mut self, arguments: &[&str]) -> Result<(), WorkflowError> {
         self.print_command(&format!("countersign {}", arguments.join(" ")));
-        let program = self.program.clone();
-        let output = self.execute(&program, &arguments)?;
+        let output = self.execute(&self.program, arguments)?;
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
         let lines: Vec<&str> = text.lines().collect();
         let end = lines.len().saturating_sub(2);
@@ -102,7 +99,7 @@ impl<'a, 's, 'w> DemoRunner<'a, 's, 'w> {
         }
         self.quote(&shown);
         self.quote(&String::from_utf8_lossy(&output.stderr));
-        self.check_exit_code(&arguments, &output, Expectation::Succeeds);
+        self.check_exit_code(arguments, &output, Expectation::Succeeds);
         Ok(())
     }
 
@@ -171,8 +168,8 @@ impl<'a, 's, 'w> DemoRunner<'a, 's, 'w> {
         start: &str,
         key: &str,
     ) -> Result<(), WorkflowError> {
-        let names = crate::files::list_entry_names(&self.root.join("shop").join(folder));
-        let names = names.map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+        let names = crate::files::list_entry_names(&self.root.join("shop").join(folder))
+            .map_err(WorkflowError::general)?;
         let Some(name) = names.iter().find(|name| name.starts_with(start)) else {
             self.failures.push(format!("no prepared statement of {start} in {folder}"));
             return Ok(());

@@ -12,24 +12,20 @@ use crate::pipeline::{
     self, APPLIER_NAME, Forge, GITLAB_FILE, Needs, PROGRAM_REFS, RENOVATE_SETTING, pinned,
     read_text,
 };
-use crate::request::{COMMIT_ADDRESS, RemoteBranches, RequestError, WorkTree, is_git_or_ci_config};
-use crate::workflow::Session;
-use crate::workflow::checkout::{self, request_error};
+use crate::request::{COMMIT_ADDRESS, RemoteBranches, WorkTree, is_git_or_ci_config};
+use crate::workflow::{Session, checkout};
 
 const GIT_TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Session<'_>) {
     let remote = checkout::open(GIT_TIMEOUT, session).and_then(|tree| {
-        let ask = || -> Result<_, RequestError> {
-            let listed = RemoteBranches::list(&tree)?;
-            let protected = listed.protected()?;
-            tree.repository().fetch_commits(&listed.remote, &[&protected.head])?;
-            Ok((protected, tree.repository().address(&listed.remote)?, listed.remote))
-        };
-        let found = ask().map_err(|error| request_error(&error))?;
-        Ok((tree, found))
+        let listed = RemoteBranches::list(&tree)?;
+        let protected = listed.protected()?;
+        tree.repository().fetch_commits(&listed.remote, &[&protected.head])?;
+        let address = tree.repository().address(&listed.remote)?;
+        Ok((tree, protected, address, listed.remote))
     });
-    let Some((tree, (protected, address, remote))) =
+    let Some((tree, protected, address, remote)) =
         findings.attempt("the remote origin can be read", remote)
     else {
         return;

@@ -78,8 +78,7 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
                 );
                 continue;
             }
-            let selection =
-                LedgerSelection { env: Some(environment.clone()), target: Some(target.clone()) };
+            let selection = LedgerSelection::of(environment, target);
             findings.attempt(format!("{name} can be read"), selection.open(trusted, session));
         }
     }

@@ -14,7 +14,6 @@ use crate::review;
 use crate::targets;
 use crate::targets::AgentPermissions;
 use crate::workflow::WorkflowError;
-use crate::workflow::plan_folder::file_error;
 
 const FOLDER: &str = AgentPermissions::FOLDER;
 
@@ -24,8 +23,8 @@ pub(super) fn write(
     path: &Path,
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
-    let root = files::open_folder(path).map_err(|error| file_error(&error))?;
-    let text = root.read("countersign.toml", 1 << 20).map_err(|error| file_error(&error))?;
+    let root = files::open_folder(path)?;
+    let text = root.read("countersign.toml", 1 << 20)?;
     let config = Config::parse(&String::from_utf8_lossy(&text))
         .map_err(|error| WorkflowError::from_error(Code::TrustInvalid, &error))?;
     let targets = config.environments.iter().flat_map(|(environment, one)| {
@@ -66,8 +65,8 @@ pub(super) fn write(
 
 /// Creates the file. Never overwrites, because it may have been edited.
 fn create_file(root: &Folder, rights: &AgentPermissions) -> Result<(), WorkflowError> {
-    let folder = root.ensure_folder(FOLDER).map_err(|error| file_error(&error))?;
-    let found = folder.read_if_exists(&rights.file, 1 << 20).map_err(|error| file_error(&error))?;
+    let folder = root.ensure_folder(FOLDER)?;
+    let found = folder.read_if_exists(&rights.file, 1 << 20)?;
     match found {
         Some(found) if found == rights.text.as_bytes() => Ok(()),
         Some(_) => Err(WorkflowError::new(
@@ -77,7 +76,7 @@ fn create_file(root: &Folder, rights: &AgentPermissions) -> Result<(), WorkflowE
         .hint("remove it to have it written again")),
         None => folder
             .create(&rights.file, rights.text.as_bytes(), Mode::Open)
-            .map_err(|error| file_error(&error)),
+            .map_err(WorkflowError::from),
     }
 }
 

@@ -2,7 +2,6 @@
 
 use crate::files::{Folder, Mode};
 use crate::workflow::WorkflowError;
-use crate::workflow::plan_folder::file_error;
 
 const FILE: &str = ".gitattributes";
 /// The size limit for .gitattributes, which is the same as Git's.
@@ -17,8 +16,7 @@ pub(super) struct Attributes {
 impl Attributes {
     /// Reads the current file. `policies` is the name of the policy folder.
     pub(super) fn find(root: &Folder, policies: &str) -> Result<Self, WorkflowError> {
-        let before =
-            root.read_if_exists(FILE, MAX_FILE_BYTES).map_err(|error| file_error(&error))?;
+        let before = root.read_if_exists(FILE, MAX_FILE_BYTES)?;
         let text = String::from_utf8_lossy(before.as_deref().unwrap_or_default()).into_owned();
         let there = |wanted: &String| {
             let words = |line: &str| line.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
@@ -48,7 +46,7 @@ impl Attributes {
             None => root.create(FILE, &text, Mode::Open),
             Some(before) => root.replace_if(FILE, &text, MAX_FILE_BYTES, &|found| found == before),
         };
-        written.map_err(|error| file_error(&error))
+        written.map_err(WorkflowError::from)
     }
 
     /// Summarizes the result for display.

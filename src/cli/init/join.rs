@@ -14,11 +14,9 @@ use super::newcomer::{self, Newcomer};
 use super::{InitArgs, scaffold};
 use crate::cli::session::Session;
 use crate::config::{self, Config};
-use crate::custody::state_dir::StateDir;
 use crate::gate;
 use crate::workflow::WorkflowError;
 use crate::workflow::ledger::open;
-use crate::workflow::{state_error, trusted_error};
 
 /// A key of this machine and its status in trust.json.
 struct MachineKey {
@@ -43,15 +41,14 @@ pub(super) fn join(
     args: &InitArgs,
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
-    let (config, root) = gate::read_settings(path).map_err(|error| trusted_error(&error))?;
+    let (config, root) = gate::read_settings(path)?;
     if let Some(name) = args.name.as_ref().filter(|name| **name != config.name) {
         let message = format!("{} holds project {}, not {name}", path.display(), config.name);
         return Err(WorkflowError::new(Code::Error, message)
             .hint("leave --name out to join it; init never overwrites a project"));
     }
     let newcomer = newcomer::find(args, &root, session)?;
-    let state = StateDir::open_or_create(&session.state()?)
-        .map_err(|error| state_error(Code::Error, &error))?;
+    let state = session.ensure_state(Code::Error)?;
     let mut machines = Vec::new();
     for role in [PLANNER, APPLIER] {
         let (key, made) = scaffold::ensure_machine_key(&state, &config.name, role)?;
@@ -124,7 +121,7 @@ impl MachineKey {
 }
 
 fn label(role: &str) -> Result<Label, WorkflowError> {
-    role.parse().map_err(|error| WorkflowError::from_error(Code::Error, &error))
+    role.parse().map_err(WorkflowError::general)
 }
 
 /// Looks up a machine key in trust.json. Each person's machines are separate principals, because
@@ -177,12 +174,6 @@ fn is_ledger_on_other_machine(
     config: &Config,
     session: &mut Session<'_, '_>,
 ) -> Result<bool, WorkflowError> {
-    match &config.ledger {
-        config::Ledger::Local(local) => {
-            Ok(!open::local_path(config, local, &session.workflow())?.exists())
-        }
-        config::Ledger::Git(_) | config::Ledger::ObjectStore(_) | config::Ledger::Kubernetes(_) => {
-            Ok(false)
-        }
-    }
+    let config::Ledger::Local(local) = &config.ledger else { return Ok(false) };
+    Ok(!open::local_path(config, local, &session.workflow())?.exists())
 }

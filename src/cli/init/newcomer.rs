@@ -10,9 +10,8 @@ use countersign_core::trust::root::TrustRoot;
 
 use super::{InitArgs, detect};
 use crate::cli::session::Session;
-use crate::custody::signer::{Candidate, KeyLocation};
-use crate::workflow::WorkflowError;
-use crate::workflow::keys;
+use crate::custody::signer::{Candidate, KeySpec};
+use crate::workflow::{WorkflowError, keys};
 
 /// A person, and the key that they sign with.
 pub(super) struct Newcomer {
@@ -58,7 +57,7 @@ pub(super) fn find(
         Some(path) => {
             vec![Candidate {
                 public: detect::key(args, session)?,
-                location: KeyLocation::File(path.clone()),
+                location: KeySpec::File(path.clone()),
             }]
         }
         None => keys::candidates(&mut session.workflow())?.candidates,
@@ -91,7 +90,7 @@ pub(super) fn find(
     }
     let role = match known.and_then(|found| found.roles().next()) {
         Some(role) => role.clone(),
-        None => APPROVER.parse().map_err(|error| WorkflowError::from_error(Code::Error, &error))?,
+        None => APPROVER.parse().map_err(WorkflowError::general)?,
     };
     let known = known.is_some();
     if let Some(one) = own.iter().find(|one| person_of(one).as_ref() == Some(&person)) {

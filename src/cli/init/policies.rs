@@ -10,7 +10,6 @@ use crate::policy::evaluate::{PolicyError, WorkerLimits};
 use crate::policy::folders::BundleFolder;
 use crate::policy::folders::load_bundle;
 use crate::workflow::WorkflowError;
-use crate::workflow::plan_folder::file_error;
 
 /// An example of a policy, for the user to change.
 const EXAMPLE: &str = include_str!("replicas.rego");
@@ -38,11 +37,11 @@ impl Policies {
         session: &mut Session<'_, '_>,
     ) -> Result<Self, WorkflowError> {
         for (index, folder) in NAMES.into_iter().enumerate() {
-            let rules = match root.kind(folder).map_err(|error| file_error(&error))? {
+            let rules = match root.kind(folder)? {
                 None => Some(0),
                 Some(false) => None,
                 Some(true) => {
-                    let inner = root.folder(folder).map_err(|error| file_error(&error))?;
+                    let inner = root.folder(folder)?;
                     count_rule_files(folder, inner, session)
                 }
             };
@@ -60,17 +59,16 @@ impl Policies {
 
     /// Writes the prices file and, if there are no policies yet, an example with tests.
     pub(super) fn write(&self, root: &Folder) -> Result<(), WorkflowError> {
-        let fault = |error| file_error(&error);
-        let folder = root.ensure_folder(self.folder).map_err(fault)?;
-        if folder.kind("prices.yaml").map_err(fault)?.is_none() {
-            folder.create("prices.yaml", PRICES.as_bytes(), Mode::Open).map_err(fault)?;
+        let folder = root.ensure_folder(self.folder)?;
+        if folder.kind("prices.yaml")?.is_none() {
+            folder.create("prices.yaml", PRICES.as_bytes(), Mode::Open)?;
         }
         if self.rules > 0 {
             return Ok(());
         }
         for (name, text) in [("replicas.rego", EXAMPLE), ("replicas_test.rego", TESTS)] {
             let text = text.replace("policies/", &format!("{}/", self.folder));
-            folder.create(name, text.as_bytes(), Mode::Open).map_err(fault)?;
+            folder.create(name, text.as_bytes(), Mode::Open)?;
         }
         Ok(())
     }

@@ -11,9 +11,7 @@ use crate::custody::masking::{MaskingError, MaskingKey};
 use crate::custody::random;
 use crate::custody::state_dir::StateDir;
 use crate::files::{Folder, Mode};
-use crate::workflow::WorkflowError;
-use crate::workflow::plan_folder::file_error;
-use crate::workflow::state_error;
+use crate::workflow::{WorkflowError, state_error};
 
 /// Creates a machine key if it is missing. Returns the public key and whether it was created.
 pub(in crate::cli) fn ensure_machine_key(
@@ -21,26 +19,18 @@ pub(in crate::cli) fn ensure_machine_key(
     project: &Label,
     role: &str,
 ) -> Result<(PublicKey, bool), WorkflowError> {
-    let label: Label =
-        role.parse().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+    let label: Label = role.parse().map_err(WorkflowError::general)?;
     let path = state.key_path(project, &label);
     if path.exists() {
         let key = SecretKey::read(&path, &mut crate::custody::passphrase::never_prompt);
-        return Ok((
-            key.map_err(|error| WorkflowError::from_error(Code::Error, &error))?.public().clone(),
-            false,
-        ));
+        return Ok((key.map_err(WorkflowError::general)?.public().clone(), false));
     }
     let folder =
         state.ensure_keys_folder(project).map_err(|error| state_error(Code::Error, &error))?;
-    let seed =
-        random::bytes::<32>().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+    let seed = random::bytes::<32>().map_err(WorkflowError::general)?;
     let comment = format!("{role} of {project}");
     let key = SecretKey::create(&folder, role, &comment, &seed);
-    Ok((
-        key.map_err(|error| WorkflowError::from_error(Code::Error, &error))?.public().clone(),
-        true,
-    ))
+    Ok((key.map_err(WorkflowError::general)?.public().clone(), true))
 }
 
 /// Creates the masking key if it is missing. Returns whether it was created.
@@ -50,18 +40,9 @@ pub(in crate::cli) fn ensure_masking_key(state: &StateDir) -> Result<bool, Workf
         Err(MaskingError::File(error)) if error.is_absent() => {}
         Err(error) => return Err(WorkflowError::from_error(Code::Error, &error)),
     }
-    let bits =
-        random::bytes::<32>().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
-    MaskingKey::create(state.folder(), &bits)
-        .map_err(|e| WorkflowError::from_error(Code::Error, &e))?;
+    let bits = random::bytes::<32>().map_err(WorkflowError::general)?;
+    MaskingKey::create(state.folder(), &bits).map_err(WorkflowError::general)?;
     Ok(true)
-}
-
-/// A random id that distinguishes projects with the same name.
-pub(super) fn random_project_id() -> Result<String, WorkflowError> {
-    let bits =
-        random::bytes::<6>().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
-    Ok(bits.iter().map(|byte| format!("{byte:02x}")).collect())
 }
 
 /// countersign.toml, with the lines of its first target.
@@ -84,8 +65,7 @@ pub(super) fn toml(project: &Label, id: &str, target: &str, policies: &str) -> S
 }
 
 pub(super) fn write(root: &Folder, config: &str, trust: &TrustRoot) -> Result<(), WorkflowError> {
-    let fault = |error| file_error(&error);
-    root.create("trust.json", trust.to_bytes(), Mode::Open).map_err(fault)?;
+    root.create("trust.json", trust.to_bytes(), Mode::Open)?;
     // Last, because it is what makes the folder a project.
-    root.create("countersign.toml", config.as_bytes(), Mode::Open).map_err(fault)
+    root.create("countersign.toml", config.as_bytes(), Mode::Open).map_err(WorkflowError::from)
 }

@@ -25,7 +25,7 @@ pub(super) fn format_root(
         WorkflowError::from_error(Code::Error, &error)
             .hint("the committed versions of trust.json are compared, so that a merge gets a version of its own")
     })?;
-    root.merged(&earlier).map_err(|error| super::root_error(&error))
+    root.merged(&earlier).map_err(super::root_error)
 }
 
 /// Reads trust.json from both sides of a merge, or else from HEAD. Skips invalid versions, and

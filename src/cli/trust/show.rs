@@ -9,8 +9,7 @@ use serde_json::json;
 
 use crate::cli::session::Session;
 use crate::review::sanitize::sanitize_prose;
-use crate::workflow::WorkflowError;
-use crate::workflow::keys;
+use crate::workflow::{WorkflowError, keys};
 
 pub(super) fn show(root: &TrustRoot, session: &mut Session<'_, '_>) {
     if session.json() {
@@ -43,8 +42,7 @@ pub(super) fn show(root: &TrustRoot, session: &mut Session<'_, '_>) {
                 true => "; the requester may approve (self-approved)",
                 false => "",
             };
-            let class = serde_json::to_value(requirement.from_class).unwrap_or_default();
-            let class = class.as_str().unwrap_or_default();
+            let class = requirement.from_class;
             text.push_str(&format!("    from {class}: {}{own}\n", needs.join(" and ")));
         }
         if let Some(rule) = root.emergency_rule(environment) {

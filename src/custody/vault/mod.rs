@@ -22,7 +22,7 @@ use zeroize::Zeroizing;
 
 use super::env_key::RedactedFileError;
 use super::masking::{MaskingError, PlanMask};
-use crate::config::Secret;
+use crate::config::{Secret, join_names};
 use crate::secrets::{Genre, text};
 
 pub use command::CommandError;
@@ -33,7 +33,7 @@ pub use redact::{HIDDEN, WITHHELD};
 pub use reference::{
     Reference, module_id, parameter_pointer, references, touches_a_secret, variable_pointer,
 };
-pub use source::{MAX_SECRET_BYTES, SECRET_COMMAND_TIMEOUT, SecretSourceContext};
+pub use source::{MAX_SECRET_BYTES, SECRET_COMMAND_TIMEOUT, SecretSourceContext, read_source};
 pub use substitute::SubstitutedBody;
 
 /// An error using a secret. Includes the entry's name and kind of source, but never a value, file
@@ -164,18 +164,6 @@ impl PartialOrd for SecretBytes {
     }
 }
 
-/// Reads a secret that is not destined for a target.
-///
-/// # Errors
-/// [`VaultError`].
-pub fn read_source(
-    name: &Label,
-    secret: &Secret,
-    context: SecretSourceContext<'_>,
-) -> Result<Zeroizing<Vec<u8>>, VaultError> {
-    source::read(name, secret, context)
-}
-
 impl Vault {
     /// A vault without values or a masking key, for plans that involve no secrets.
     pub fn empty() -> Self {
@@ -208,7 +196,7 @@ impl Vault {
         for reference in references {
             let secret = secrets.get(&reference.name).ok_or_else(|| VaultError::Unknown {
                 name: reference.name.clone(),
-                known: join_names(secrets.keys().map(Label::as_str)),
+                known: join_names(secrets.keys()),
             })?;
             reference::check_target(&reference.name, secret, target)?;
             let (places, place) =
@@ -218,7 +206,7 @@ impl Vault {
         }
         let mut entries = BTreeMap::new();
         for (name, secret) in wanted {
-            let value = source::read(name, secret, context)?;
+            let value = read_source(name, secret, context)?;
             entries.insert(
                 name.clone(),
                 Entry { value, destinations: reference::allowed_destinations(secret) },
@@ -317,9 +305,4 @@ impl fmt::Debug for Vault {
             .field("key", &self.key_id())
             .finish_non_exhaustive()
     }
-}
-
-fn join_names<'n>(names: impl Iterator<Item = &'n str>) -> String {
-    let names: Vec<_> = names.collect();
-    if names.is_empty() { "none".to_owned() } else { names.join(", ") }
 }

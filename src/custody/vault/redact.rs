@@ -8,6 +8,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use zeroize::Zeroizing;
 
+use crate::secrets::text::{merge, replace};
+
 /// Replaces a fragment of a secret value.
 pub const HIDDEN: &str = "(secret)";
 /// Replaces the whole text if a known value is too short to search for.
@@ -31,7 +33,7 @@ pub(super) fn redact_values<'v>(
         return String::new();
     }
     let mut search = RedactionRanges::new(text.as_bytes());
-    search.short.extend(detected.into_iter().map(|range| (range.start, range.end)));
+    search.short.extend(detected);
     for value in values {
         // A message may omit whitespace around a value, and whitespace alone is not secret.
         let trimmed = value.trim_ascii();
@@ -126,7 +128,7 @@ struct RedactionRanges<'t> {
     /// Each window of [`FRAGMENT_LEN`] bytes in the text, and whether it occurs in a secret.
     pieces: HashMap<&'t [u8], bool>,
     /// Byte ranges of all other matches.
-    short: Vec<(usize, usize)>,
+    short: Vec<Range<usize>>,
 }
 
 impl<'t> RedactionRanges<'t> {
@@ -145,7 +147,7 @@ impl<'t> RedactionRanges<'t> {
         } else if !spelling.is_empty() {
             let windows = self.text.windows(spelling.len()).enumerate();
             let found = windows.filter(|(_, window)| *window == spelling);
-            self.short.extend(found.map(|(start, _)| (start, start + spelling.len())));
+            self.short.extend(found.map(|(start, _)| start..start + spelling.len()));
         }
     }
 
@@ -154,23 +156,7 @@ impl<'t> RedactionRanges<'t> {
         let Self { text: bytes, pieces, mut short } = self;
         let long = bytes.windows(FRAGMENT_LEN).enumerate();
         let long = long.filter(|(_, piece)| pieces.get(piece) == Some(&true));
-        short.extend(long.map(|(start, _)| (start, start + FRAGMENT_LEN)));
-        short.sort_unstable();
-        let (mut out, mut done) = (String::with_capacity(text.len()), 0);
-        for (start, end) in short {
-            // Widen the range to character boundaries.
-            let start = text.floor_char_boundary(start);
-            let end = text.ceil_char_boundary(end);
-            if end <= done {
-                continue;
-            }
-            if start > done || done == 0 {
-                out.push_str(text.get(done..start).unwrap_or_default());
-                out.push_str(HIDDEN);
-            }
-            done = end;
-        }
-        out.push_str(text.get(done..).unwrap_or_default());
-        out
+        short.extend(long.map(|(start, _)| start..start + FRAGMENT_LEN));
+        replace(text, merge(text, short), |_| HIDDEN.to_owned())
     }
 }

@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::{IdParts, Label, Pointer, ResourceId};
-use countersign_core::document::operation::{Action, Operation, Patch};
+use countersign_core::document::operation::{Action, Operation, Patch, PatchBody};
 use countersign_core::document::proposal::Proposal;
 use countersign_core::document::root_module::{self, MODULE_GROUP};
 use countersign_plan::mask::{SECRET_DATA_FIELDS, reference};
 use countersign_plan::template::diff;
 use serde_json::Value;
 
-use super::{VaultError, join_names};
-use crate::config::Secret;
+use super::VaultError;
+use crate::config::{Secret, join_names};
 
 /// The name of the root module in a destination.
 const MODULE: &str = "Module";
@@ -36,42 +36,30 @@ impl Reference {
 
 /// All secret references in an operation, in order.
 pub fn references(operation: &Operation) -> Vec<Reference> {
-    if let Action::Stack(body) = &operation.action {
-        let resource = diff::stack_ref(&body.name).id();
-        let named = |(key, value): (&String, &Value)| {
-            let (name, resource) = (reference(value)?.ok()?, resource.clone());
-            Some(Reference { name, resource, at: parameter_pointer(key) })
-        };
-        return body.parameters.iter().filter_map(named).collect();
-    }
-    if let Action::Module(body) = &operation.action {
-        let resource = module_id();
-        let named = |(key, value): (&String, &Value)| {
-            let (name, resource) = (reference(value)?.ok()?, resource.clone());
-            Some(Reference { name, resource, at: variable_pointer(key) })
-        };
-        return body.variables.iter().filter_map(named).collect();
-    }
-    let Some(resource) = operation.action.resource().filter(|resource| resource.is_secret()) else {
-        return Vec::new();
-    };
-    let body = match &operation.action {
-        Action::Apply(body) => body,
-        Action::Patch(patch) => match &patch.patch {
-            Patch::Merge(body) | Patch::Operations(body) => body,
-        },
-        Action::Delete(_) | Action::Stack(_) | Action::Module(_) | Action::Edit(_) => {
-            return Vec::new();
+    let (resource, values): (ResourceId, Vec<(Pointer, &Value)>) = match &operation.action {
+        Action::Stack(body) => {
+            let values = body.parameters.iter().map(|(key, value)| (parameter_pointer(key), value));
+            (diff::stack_ref(&body.name).id(), values.collect())
         }
-    };
-    let id = resource.id();
-    let mut found = Vec::new();
-    for (at, value) in secret_values(body) {
-        if let Some(Ok(name)) = reference(value) {
-            found.push(Reference { name, resource: id.clone(), at });
+        Action::Module(body) => {
+            let values = body.variables.iter().map(|(key, value)| (variable_pointer(key), value));
+            (module_id(), values.collect())
         }
-    }
-    found
+        Action::Apply(body)
+        | Action::Patch(PatchBody {
+            patch: Patch::Merge(body) | Patch::Operations(body), ..
+        }) => {
+            let Some(secret) = operation.action.resource().filter(|one| one.is_secret()) else {
+                return Vec::new();
+            };
+            (secret.id(), secret_values(body))
+        }
+        Action::Delete(_) | Action::Edit(_) => return Vec::new(),
+    };
+    let named = |(at, value)| {
+        Some(Reference { name: reference(value)?.ok()?, resource: resource.clone(), at })
+    };
+    values.into_iter().filter_map(named).collect()
 }
 
 /// The pointer to a stack parameter.
@@ -205,7 +193,7 @@ pub(super) fn check_target(
         false => Err(VaultError::Target {
             name: name.clone(),
             target: target.clone(),
-            targets: join_names(secret.targets.iter().map(Label::as_str)),
+            targets: join_names(secret.targets.iter()),
         }),
     }
 }
@@ -221,7 +209,7 @@ pub(super) fn check_destination(
         false => Err(VaultError::Destination {
             name: name.clone(),
             place: place.to_owned(),
-            places: join_names(places.iter().map(String::as_str)),
+            places: join_names(places.iter()),
         }),
     }
 }

@@ -34,7 +34,10 @@ pub struct SecretSourceContext<'w> {
 }
 
 /// Reads a secret's value. Strips one trailing newline from a file or a command's output.
-pub(super) fn read(
+///
+/// # Errors
+/// [`VaultError`].
+pub fn read_source(
     name: &Label,
     secret: &Secret,
     context: SecretSourceContext<'_>,

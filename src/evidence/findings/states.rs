@@ -5,7 +5,7 @@ use countersign_plan::manifest::object::is_cluster_scoped;
 use serde_json::Value;
 
 use super::{Coverage, Finding};
-use crate::evidence::object::{list, text};
+use crate::evidence::object::{describe_condition, list, text};
 
 /// Parts of the types of conditions that are bad when true.
 const BAD_TYPES: [&str; 8] =
@@ -87,11 +87,7 @@ fn check_condition(condition: &Value) -> Option<Finding> {
         false => status != "True" && GOOD_TYPES.iter().any(|end| kind.ends_with(end)),
     };
     // A controller chooses these words, so they are quoted.
-    let quotes = vec![format!(
-        "{kind}={status} {}: {}",
-        text(condition, "/reason"),
-        text(condition, "/message")
-    )];
+    let quotes = vec![describe_condition(condition)];
     let word: String = kind.chars().filter(char::is_ascii_alphanumeric).take(40).collect();
     is_bad.then(|| Finding {
         weight: if status == "Unknown" { 4 } else { 7 },

@@ -7,7 +7,7 @@ use countersign_core::document::effect::{Certainty, Change, FileChange, PreviewS
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_core::document::operation::ResourceRef;
 use countersign_plan::check::directory::{EditedObject, edited_objects};
-use countersign_plan::manifest::object::{display_id, is_cluster_scoped};
+use countersign_plan::manifest::object::{display_id, with_default_namespace};
 use countersign_plan::{Plan, diff, mask};
 use serde_json::Value;
 
@@ -72,12 +72,8 @@ impl Terms {
     ) -> Result<(), String> {
         for file in files {
             for one in updated_objects(file, is_built)? {
-                let mut named = one.resource;
-                if named.namespace.is_empty()
-                    && is_cluster_scoped(named.group(), &named.kind) != Some(true)
-                {
-                    named.namespace = namespace.map(Label::to_string).unwrap_or_default();
-                }
+                let named =
+                    with_default_namespace(&one.resource, namespace).unwrap_or(one.resource);
                 self.cover_update(&named.id(), &one.before, &one.after)?;
             }
         }

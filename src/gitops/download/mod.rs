@@ -141,20 +141,16 @@ impl Engine {
     fn index(&self, url: &str) -> Fetched<Arc<Index>> {
         let bytes = self.get(&format!("{url}/index.yaml"))?;
         let entry = self.entry(&Digest::of(&bytes).to_string(), "index");
-        if let Some(index) = self.cache.load(&entry) {
-            return Ok(index);
-        }
         let row = |one: &Value| {
             let url = (*one.texts("urls").first()?).to_owned();
             Some((plain(one.at("version")), (url, one.text("digest").to_owned())))
         };
-        let parsed = parse("index.yaml", &bytes).map_err(|failure| failure.reason)?;
-        let charts = parsed.members("entries").into_iter();
-        let index: Index = charts
-            .map(|(name, all)| (name.clone(), all.list("").iter().filter_map(row).collect()))
-            .collect();
-        self.cache.store(&entry, &index).map_err(|error| self.abort(error).reason)?;
-        Ok(Arc::new(index))
+        let chart = |(name, all): (&String, &Value)| {
+            (name.clone(), all.list("").iter().filter_map(row).collect())
+        };
+        let read =
+            || Ok(parse("index.yaml", &bytes)?.members("entries").into_iter().map(chart).collect());
+        self.cached(&entry, read).map(Arc::new).map_err(|failure| failure.reason)
     }
 
     /// The bytes with this SHA-256, from the cache or else from `fetch`.

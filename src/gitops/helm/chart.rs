@@ -57,18 +57,6 @@ impl Engine {
         traced.0.clone()
     }
 
-    /// A chart from an HTTP repository or a registry.
-    pub(in crate::gitops) fn remote_chart(
-        &self,
-        url: &str,
-        name: &str,
-        version: &str,
-        inputs: &mut Inputs,
-    ) -> Built<Arc<Chart>> {
-        let tree = self.download_chart(url, name, version, inputs)?;
-        self.chart(Place { tree: &tree, folder: "" }, inputs)
-    }
-
     /// Parses one file of a chart; null if it is absent.
     pub(in crate::gitops) fn chart_file(&self, files: &Files, name: &str) -> Built<Value> {
         files.get(name).map_or(Ok(Value::Null), |blob| parse(name, self.bytes(blob)?))

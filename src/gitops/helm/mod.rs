@@ -116,14 +116,10 @@ impl Engine {
     }
 
     fn asks_cluster(&self, chart: &Chart) -> Built<bool> {
-        let entry = self.entry(&chart.digest, "asks");
-        if let Some(known) = self.cache.load(&entry) {
-            return Ok(known);
-        }
-        self.load(chart.files.values())?;
-        let asks = chart.files.values().filter_map(Blob::loaded).any(varying::asks_cluster);
-        self.cache.store(&entry, &asks).map_err(|error| self.abort(error))?;
-        Ok(asks)
+        self.cached(&self.entry(&chart.digest, "asks"), || {
+            self.load(chart.files.values())?;
+            Ok(chart.files.values().filter_map(Blob::loaded).any(varying::asks_cluster))
+        })
     }
 
     /// A chart that may use randomness or the time is rendered twice.

@@ -29,7 +29,10 @@ impl Rewriter<'_> {
         };
         let chart = match url.is_empty() || tree.contains(&tree.follow(folder, self.inputs)?) {
             true => engine.chart(Place { tree, folder }, self.inputs)?,
-            false => engine.remote_chart(url, name, &version, self.inputs)?,
+            false => {
+                let tree = &engine.download_chart(url, name, &version, self.inputs)?;
+                engine.chart(Place { tree, folder: "" }, self.inputs)?
+            }
         };
 
         let mut values = file.transpose()?.or_else(|| chart.files.get("values.yaml").cloned());

@@ -114,8 +114,7 @@ impl<'r> Rewriter<'r> {
                 continue;
             };
             for part in parts.into_iter().map(|one| one.value) {
-                let [kind, namespace, name] = ["kind", "metadata/namespace", "metadata/name"]
-                    .map(|path| regex::escape(part.text(path)));
+                let [kind, namespace, name] = part.identity().map(regex::escape);
                 let target = json!({"kind": kind, "namespace": namespace, "name": name});
                 value
                     .slot("patches")

@@ -89,6 +89,11 @@ impl Flags {
         self.named.iter().rev().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
 
+    /// Whether `kubectl` or `helm` is told to change nothing.
+    pub(super) fn is_dry_run(&self) -> bool {
+        matches!(self.last("dry-run"), Some("true" | "client" | "server"))
+    }
+
     /// Takes the flags with one of these names, in order.
     pub(super) fn take_pairs(&mut self, names: &[&str]) -> Vec<(String, String)> {
         self.named.extract_if(.., |(name, _)| names.contains(&name.as_str())).collect()

@@ -150,20 +150,11 @@ fn descend<'v>(value: &'v mut Value, key: &Key) -> Option<&'v mut Value> {
 pub(super) fn translate(call: &Call<'_>) -> Translation {
     let mut flags = Flags::parse(call.arguments, &SYNTAX);
     let verb = flags.word(0).to_owned();
-    let is_dry = matches!(flags.last("dry-run"), Some("true" | "client" | "server"));
-    if is_dry || flags.last("help").is_some() || READING.contains(&verb.as_str()) {
+    if flags.is_dry_run() || flags.last("help").is_some() || READING.contains(&verb.as_str()) {
         return Translation::reads(&verb, None);
     }
-    let own = |name: &str| flags.last(name).map(str::to_owned);
-    let cluster = ClusterChoice {
-        kubeconfig: own("kubeconfig")
-            .map(|file| call.state.path(&file))
-            .or_else(|| call.state.kubeconfig.clone()),
-        context: own("kube-context").or_else(|| call.state.context.clone()),
-        namespace: own("namespace"),
-        is_confined: true,
-    };
-    let destination = if own("kube-apiserver").is_some() {
+    let cluster = call.cluster(&flags, "kube-context", true);
+    let destination = if flags.last("kube-apiserver").is_some() {
         Destination::Unknown
     } else {
         Destination::Cluster(cluster.clone())

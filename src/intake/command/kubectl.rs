@@ -159,7 +159,7 @@ pub(super) fn translate(call: Call<'_>, later: &mut ShellState) -> Translation {
         let folder = call.state.path(if second.is_empty() { "." } else { &second });
         return Translation::reads(&verb, Some(ManifestInput::Kustomization(folder)));
     }
-    let is_dry = matches!(flags.last("dry-run"), Some("true" | "client" | "server"));
+    let is_dry = flags.is_dry_run();
     if is_dry && first == "create" && flags.last("filename").is_none() {
         let namespace = flags.take("namespace").ok().flatten();
         let made = kubectl_create::generate(&mut flags, namespace.as_deref())
@@ -180,15 +180,8 @@ pub(super) fn translate(call: Call<'_>, later: &mut ShellState) -> Translation {
     {
         return Translation::reads(&verb, None);
     }
-    let own = |name: &str| flags.last(name).map(str::to_owned);
-    let cluster = ClusterChoice {
-        kubeconfig: own("kubeconfig")
-            .map(|file| call.state.path(&file))
-            .or_else(|| call.state.kubeconfig.clone()),
-        context: own("context").or_else(|| call.state.context.clone()),
-        namespace: own("namespace"),
-        is_confined: is_confined(&flags, usize::from(has_subcommand) + 1),
-    };
+    let is_confined = is_confined(&flags, usize::from(has_subcommand) + 1);
+    let cluster = call.cluster(&flags, "context", is_confined);
     let is_redirected = ["server", "cluster", "raw"].iter().any(|name| flags.last(name).is_some());
     let destination =
         if is_redirected { Destination::Unknown } else { Destination::Cluster(cluster.clone()) };

@@ -13,6 +13,7 @@ mod tofu;
 use countersign_plan::manifest::diagnostic::Problem;
 
 pub use self::aws::StackCommand;
+use self::flags::Flags;
 pub use self::helm::HelmUpgrade;
 pub use self::kubectl::{Kubectl, KubectlRequest, ManifestInput, ManifestVerb, Selection};
 pub use self::object_change::ObjectChange;
@@ -100,6 +101,19 @@ struct Call<'c> {
     /// What its standard input has, if that is known.
     input: Option<ManifestInput>,
     state: &'c ShellState,
+}
+
+impl Call<'_> {
+    /// The cluster that the flags choose, or else earlier commands. `context` is the flag's name.
+    fn cluster(&self, flags: &Flags, context: &str, is_confined: bool) -> ClusterChoice {
+        let kubeconfig = flags.last("kubeconfig").map(|file| self.state.path(file));
+        ClusterChoice {
+            kubeconfig: kubeconfig.or_else(|| self.state.kubeconfig.clone()),
+            context: flags.last(context).or(self.state.context.as_deref()).map(str::to_owned),
+            namespace: flags.last("namespace").map(str::to_owned),
+            is_confined,
+        }
+    }
 }
 
 /// What a translator makes of a command.

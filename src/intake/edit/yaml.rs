@@ -139,7 +139,7 @@ pub fn apply(
     }
     let edited = editor::edit_values(file, &values, path.ends_with(".json"))
         .map_err(|error| EditError::Unclear(error.to_string()))?;
-    let text = edited.text.unwrap_or_default();
+    let text = edited.unwrap_or_default();
     let separator = if added.is_empty() || text.ends_with('\n') { "" } else { "\n" };
     Ok(Edited { text: format!("{text}{separator}{added}"), is_anchored })
 }

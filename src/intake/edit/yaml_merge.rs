@@ -46,7 +46,7 @@ pub(super) fn placements(
         {
             continue;
         }
-        let merged = Merger { cues, appends: is_kustomization }.merge(node, part, "").map(|node| {
+        let merged = merge(node, part, is_kustomization, cues).map(|node| {
             let mut whole = document.clone();
             whole.pointer_mut(pointer.as_str()).into_iter().for_each(|slot| slot.clone_from(&node));
             whole

@@ -7,7 +7,7 @@ use super::{NamespaceConnection, NamespaceError, codec, with_deadline};
 use crate::ledger::compare_and_swap::{CompareAndSwap as _, SelfTestReport, run_self_test};
 use crate::ledger::store::{Name, StoreError};
 use crate::remote::kubernetes::{
-    ApiError, Kind, Mutation, ObjectRef, ObjectRequest, Permission, StatusReason,
+    Kind, Mutation, ObjectRef, ObjectRequest, Permission, StatusReason,
 };
 
 /// The verbs that every apply needs.
@@ -52,33 +52,17 @@ async fn check_permissions(open: &NamespaceConnection) -> Result<(), StoreError>
 }
 
 async fn create_namespace(open: &NamespaceConnection) -> Result<(), StoreError> {
-    let kind = Kind {
-        group: String::new(),
-        version: "v1".to_owned(),
-        kind: "Namespace".to_owned(),
-        plural: "namespaces".to_owned(),
-        namespaced: false,
-        listable: true,
-    };
     let name = open.namespace.clone();
     let body = json!({
         "apiVersion": "v1", "kind": "Namespace",
         "metadata": {"name": name, "labels": {"app.kubernetes.io/managed-by": "countersign"}},
     });
-    let place = ObjectRef { kind, namespace: String::new(), name };
+    let place = ObjectRef { kind: Kind::namespace(), namespace: String::new(), name };
     let call = ObjectRequest { place, change: Mutation::Create(body) };
-    let made = open.commit(call, Instant::now() + open.timeout).await;
-    let ended = match made {
-        Ok(_) => return Ok(()),
-        Err(ended) => ended,
+    let Err(ended) = open.commit(call, Instant::now() + open.timeout).await else {
+        return Ok(());
     };
-    let reason = match &ended {
-        super::ApiCallError::Failed(ApiError::Refused(refused)) => Some(&refused.reason),
-        super::ApiCallError::Failed(ApiError::Unanswered(_)) | super::ApiCallError::Timeout(_) => {
-            None
-        }
-    };
-    match reason {
+    match ended.refusal().map(|refused| &refused.reason) {
         // It was created concurrently.
         Some(StatusReason::Exists) => Ok(()),
         Some(StatusReason::Forbidden) => {

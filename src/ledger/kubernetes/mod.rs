@@ -149,6 +149,17 @@ enum ApiCallError {
     Timeout(Duration),
 }
 
+impl ApiCallError {
+    /// The server's rejection, if there was one.
+    fn refusal(&self) -> Option<&remote::StatusError> {
+        if let Self::Failed(remote::ApiError::Refused(refused)) = self {
+            Some(refused)
+        } else {
+            None
+        }
+    }
+}
+
 impl NamespaceConnection {
     /// Sends a write. The connection enforces `end` itself, so that it can report when a request
     /// was never sent.
@@ -188,14 +199,8 @@ impl NamespaceConnection {
                 | StatusReason::Other => FailureKind::Refused,
             },
         };
-        let wait = match &ended {
-            ApiCallError::Failed(remote::ApiError::Refused(refused)) => refused.retry_after,
-            ApiCallError::Failed(remote::ApiError::Unanswered(_)) | ApiCallError::Timeout(_) => {
-                None
-            }
-        };
         Failure {
-            retry_after: wait,
+            retry_after: ended.refusal().and_then(|refused| refused.retry_after),
             ..Failure::new(fate, NamespaceError::from_request(ended, &self.namespace))
         }
     }

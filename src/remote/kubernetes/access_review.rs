@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::cluster::Cluster;
 use super::discovery::Kind;
 use super::response::ApiError;
-use super::transport::{PreparedRequest, RequestInfo, build_request};
+use super::transport::RequestInfo;
 
 /// Maximum number of concurrent access reviews.
 const MAX_CONCURRENCY: usize = 16;
@@ -92,11 +92,6 @@ impl Cluster {
         about: &RequestInfo,
     ) -> Result<Value, ApiError> {
         let content = ("application/json", review.to_string().into_bytes());
-        match build_request(Method::POST, path, "application/json", Some(content)) {
-            Some(request) => {
-                Ok(self.send_read(&PreparedRequest { request, about: about.clone() }).await?.object)
-            }
-            None => Err(about.unanswered("no request can be made".to_owned())),
-        }
+        self.fetch(about, Method::POST, path, "application/json", Some(content)).await
     }
 }

@@ -4,45 +4,39 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Digest;
-use thiserror::Error;
 
-/// Why a single authority could not be selected.
-#[derive(Debug, Error)]
-pub(super) enum PinError {
-    /// No authority matches the pin.
-    #[error("trusts {found}, and the target is pinned to {pinned}")]
-    Mismatch { found: String, pinned: String },
-    /// There are several authorities and no pin.
-    #[error(
-        "names several certificate authorities ({0}); leave the one that signed the server's \
-         certificate"
-    )]
-    Ambiguous(String),
-    /// The certificates are missing or cannot be parsed.
-    #[error("its certificate authority is no PEM certificate")]
-    Unreadable,
-}
+use super::kubeconfig::{ClusterConfig, ConnectError};
 
 /// The certificates (DER) of the pinned authority, or of the only one, and its digest.
 pub(super) fn select_authority(
+    access: &ClusterConfig,
     roots: Vec<Vec<u8>>,
     pinned: Option<&str>,
-) -> Result<(Vec<Vec<u8>>, String), PinError> {
+) -> Result<(Vec<Vec<u8>>, String), ConnectError> {
+    let unreadable =
+        || access.unusable("its certificate authority is no PEM certificate".to_owned());
     let mut all = Vec::new();
     for root in roots {
-        let digest = spki_digest(&root).ok_or(PinError::Unreadable)?;
+        let digest = spki_digest(&root).ok_or_else(unreadable)?;
         all.push((digest, root));
     }
     let digests: BTreeSet<String> = all.iter().map(|(digest, _)| digest.clone()).collect();
     let listed = || digests.iter().cloned().collect::<Vec<_>>().join(", ");
     let meant = match (pinned, digests.len()) {
-        (_, 0) => return Err(PinError::Unreadable),
+        (_, 0) => return Err(unreadable()),
         (Some(pinned), _) if digests.contains(pinned) => pinned.to_owned(),
         (Some(pinned), _) => {
-            return Err(PinError::Mismatch { found: listed(), pinned: pinned.to_owned() });
+            let (context, pinned) = (access.context.clone(), pinned.to_owned());
+            return Err(ConnectError::Authority { context, found: listed(), pinned });
         }
         (None, 1) => listed(),
-        (None, _) => return Err(PinError::Ambiguous(listed())),
+        (None, _) => {
+            return Err(access.unusable(format!(
+                "names several certificate authorities ({}); leave the one that signed the \
+                 server's certificate",
+                listed()
+            )));
+        }
     };
     all.retain(|(digest, _)| *digest == meant);
     Ok((all.into_iter().map(|(_, root)| root).collect(), meant))

@@ -160,16 +160,8 @@ impl Cluster {
 
     /// The permission that [`Cluster::identity`] requires.
     pub fn identity_permission() -> Permission {
-        let kind = Kind {
-            group: String::new(),
-            version: "v1".to_owned(),
-            kind: "Namespace".to_owned(),
-            plural: "namespaces".to_owned(),
-            namespaced: false,
-            listable: true,
-        };
         let (namespace, name) = (String::new(), "kube-system".to_owned());
-        Permission { verb: "get", kind, namespace, name }
+        Permission { verb: "get", kind: Kind::namespace(), namespace, name }
     }
 
     /// Reads the cluster's identity.

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::cluster::Cluster;
 use super::response::ApiError;
-use super::transport::{PreparedRequest, RequestInfo, build_request};
+use super::transport::RequestInfo;
 
 /// The only supported format: all groups in one response, with failed ones marked.
 const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
@@ -29,6 +29,20 @@ pub struct Kind {
     pub namespaced: bool,
     /// Whether it can be listed.
     pub listable: bool,
+}
+
+impl Kind {
+    /// The kind of namespaces.
+    pub fn namespace() -> Self {
+        Self {
+            group: String::new(),
+            version: "v1".to_owned(),
+            kind: "Namespace".to_owned(),
+            plural: "namespaces".to_owned(),
+            namespaced: false,
+            listable: true,
+        }
+    }
 }
 
 /// Every kind that the cluster serves.
@@ -93,11 +107,8 @@ impl Cluster {
     pub async fn version(&self) -> Result<String, ApiError> {
         let about =
             RequestInfo { verb: "get", what: "the version".to_owned(), plural: String::new() };
-        let Some(request) = build_request(Method::GET, "/version", "application/json", None) else {
-            return Err(about.unanswered("no request can be made".to_owned()));
-        };
-        let answer = self.send_read(&PreparedRequest { request, about: about.clone() }).await?;
-        let version = answer.object.get("gitVersion").and_then(Value::as_str).map(str::to_owned);
+        let answer = self.fetch(&about, Method::GET, "/version", "application/json", None).await?;
+        let version = answer.get("gitVersion").and_then(Value::as_str).map(str::to_owned);
         version.ok_or_else(|| about.unanswered("the answer names no version".to_owned()))
     }
 
@@ -107,11 +118,8 @@ impl Cluster {
             what: format!("the kinds that the cluster serves ({address})"),
             plural: String::new(),
         };
-        let Some(request) = build_request(Method::GET, address, AGGREGATED, None) else {
-            return Err(about.unanswered("no request can be made".to_owned()));
-        };
-        let answer = self.send_read(&PreparedRequest { request, about: about.clone() }).await?;
-        parse_discovery(&answer.object).map_err(|message| about.unanswered(message))
+        let answer = self.fetch(&about, Method::GET, address, AGGREGATED, None).await?;
+        parse_discovery(&answer).map_err(|message| about.unanswered(message))
     }
 }
 

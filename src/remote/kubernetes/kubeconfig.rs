@@ -140,15 +140,7 @@ impl ClusterConfig {
         let (mut config, namespace, plugin) = self.resolve_context(kubeconfig)?;
         self.check_addresses(&config)?;
         let roots = config.root_cert.take().unwrap_or_default();
-        let (roots, authority) =
-            ca_pin::select_authority(roots, pinned).map_err(|error| match error {
-                ca_pin::PinError::Mismatch { found, pinned } => {
-                    ConnectError::Authority { context: self.context.clone(), found, pinned }
-                }
-                ca_pin::PinError::Ambiguous(_) | ca_pin::PinError::Unreadable => {
-                    self.unusable(error.to_string())
-                }
-            })?;
+        let (roots, authority) = ca_pin::select_authority(self, roots, pinned)?;
         config.root_cert = Some(roots);
         // Prevents a different authority from being loaded from the file later.
         config.root_cert_file = None;

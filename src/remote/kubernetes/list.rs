@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use super::cluster::Cluster;
 use super::discovery::Kind;
+use super::request::percent_encode;
 use super::response::{ApiError, StatusReason};
 use super::transport::{PreparedRequest, RequestInfo, build_request};
 
@@ -97,7 +98,7 @@ impl Cluster {
             let mut address = format!("{path}?limit={PAGE_SIZE}");
             for (parameter, value) in [("labelSelector", selector), ("continue", &next)] {
                 if !value.is_empty() {
-                    address.push_str(&format!("&{parameter}={}", encode_query_value(value)));
+                    address.push_str(&format!("&{parameter}={}", percent_encode(value, b"")));
                 }
             }
             let Some(request) = build_request(Method::GET, &address, form, None) else {
@@ -130,18 +131,4 @@ fn add_type_meta(item: &mut Value, kind: &Kind) {
         item.insert("apiVersion".to_owned(), json!(format!("{group}{slash}{version}")));
         item.insert("kind".to_owned(), json!(kind));
     }
-}
-
-/// Percent-encodes a query value.
-fn encode_query_value(text: &str) -> String {
-    let mut written = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => {
-                written.push(char::from(byte));
-            }
-            _ => written.push_str(&format!("%{byte:02X}")),
-        }
-    }
-    written
 }

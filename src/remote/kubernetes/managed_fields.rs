@@ -91,15 +91,9 @@ fn collect_leaves(
             continue;
         };
         let at = at.join(&segment);
-        match inner {
-            Value::Object(inner) => collect_leaves(inner, child, &at, found),
-            Value::Null
-            | Value::Bool(_)
-            | Value::Number(_)
-            | Value::String(_)
-            | Value::Array(_) => {
-                found.push(at);
-            }
+        match inner.as_object() {
+            Some(inner) => collect_leaves(inner, child, &at, found),
+            None => found.push(at),
         }
     }
     if !parent && *at != Pointer::default() {
@@ -114,12 +108,8 @@ pub fn extract_fields(
     object: &Value,
     which: &dyn Fn(&Pointer) -> bool,
 ) -> Value {
-    match fields {
-        Value::Object(owned) => extract_from_map(owned, object, &Pointer::default(), which).into(),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) => {
-            Value::Object(Map::new())
-        }
-    }
+    let Some(owned) = fields.as_object_mut() else { return Map::new().into() };
+    extract_from_map(owned, object, &Pointer::default(), which).into()
 }
 
 fn extract_from_map(

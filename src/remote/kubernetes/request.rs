@@ -177,13 +177,9 @@ impl ObjectRequest {
                 "it lacks a namespace, or has one that its kind has not",
             ));
         }
-        let path = match change {
-            Mutation::Create(_) => place.kind.url_path(&place.namespace, &about)?,
-            Mutation::Apply { .. }
-            | Mutation::Merge(_)
-            | Mutation::JsonPatch(_)
-            | Mutation::Replace(_)
-            | Mutation::Delete { .. } => place.url_path(&about)?,
+        let path = match matches!(change, Mutation::Create(_)) {
+            true => place.kind.url_path(&place.namespace, &about)?,
+            false => place.url_path(&about)?,
         };
         let mark = if query.is_empty() { "" } else { "?" };
         let address = format!("{path}{mark}{query}");
@@ -254,16 +250,19 @@ fn encode_segment(name: &str) -> Option<String> {
     if matches!(name, "" | "." | "..") || name.contains(['/', '%']) {
         return None;
     }
-    let mut written = String::with_capacity(name.len());
-    for byte in name.bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' | b':' => {
-                written.push(char::from(byte));
-            }
-            _ => written.push_str(&format!("%{byte:02X}")),
+    Some(percent_encode(name, b":"))
+}
+
+/// Percent-encodes all but the unreserved characters of RFC 3986 and those to `keep`.
+pub(super) fn percent_encode(text: &str, keep: &[u8]) -> String {
+    let mut written = String::with_capacity(text.len());
+    for byte in text.bytes() {
+        match byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) || keep.contains(&byte) {
+            true => written.push(char::from(byte)),
+            false => written.push_str(&format!("%{byte:02X}")),
         }
     }
-    Some(written)
+    written
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::time::Duration;
 
 use http::header::{ACCEPT, CONTENT_TYPE, RETRY_AFTER, USER_AGENT};
-use http::{HeaderMap, Request, StatusCode};
+use http::{HeaderMap, Request};
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use hyper_util::client::legacy::Error as HttpError;
 use kube::client::{AuthError, Body};
@@ -47,12 +47,6 @@ pub(super) struct RequestInfo {
     pub(super) plural: String,
 }
 
-/// The result of one attempt.
-enum TransportResult {
-    Received(RawResponse),
-    Failed(TransportError),
-}
-
 /// A complete response.
 #[derive(Debug, Default)]
 pub(super) struct RawResponse {
@@ -78,6 +72,21 @@ impl Cluster {
         self.send(asked, Idempotency::ReadOnly).await
     }
 
+    /// Builds and sends a request that changes nothing, and returns the body of the response.
+    pub(super) async fn fetch(
+        &self,
+        about: &RequestInfo,
+        method: http::Method,
+        address: &str,
+        accept: &'static str,
+        content: Option<(&'static str, Vec<u8>)>,
+    ) -> Result<Value, ApiError> {
+        let Some(request) = build_request(method, address, accept, content) else {
+            return Err(about.unanswered("no request can be made".to_owned()));
+        };
+        Ok(self.send_read(&PreparedRequest { request, about: about.clone() }).await?.object)
+    }
+
     /// Sends a write, retrying only if it certainly had no effect.
     pub(super) async fn send_write(
         &self,
@@ -97,18 +106,15 @@ impl Cluster {
             tries += 1;
             let started = Instant::now();
             let reply = self.send_once(&asked.request, end).await;
-            let status = match &reply {
-                TransportResult::Received(heard) => heard.status,
-                TransportResult::Failed(_) => 0,
-            };
+            let status = reply.as_ref().map_or(0, |heard| heard.status);
             let RequestInfo { verb, what, plural: _ } = &asked.about;
             let milliseconds = started.elapsed().as_millis();
             tracing::debug!(status, milliseconds, tries, "{verb} {what}");
             let (failure, again, wait) = match reply {
-                TransportResult::Received(heard) if is_success(&heard) => {
-                    return Ok(into_api_response(heard));
+                Ok(RawResponse { status: 200..300, warnings, body, .. }) => {
+                    return Ok(ApiResponse { object: body.unwrap_or_default(), warnings });
                 }
-                TransportResult::Received(heard) => {
+                Ok(heard) => {
                     let (status, wait) = (heard.status, heard.retry_after);
                     let failure = status_reason::classify_failure(&asked.about, heard);
                     let again = match failure.reason() {
@@ -119,7 +125,7 @@ impl Cluster {
                     };
                     (failure, again, wait)
                 }
-                TransportResult::Failed(lost) => {
+                Err(lost) => {
                     let again = !lost.permanent
                         && tries < MAX_ATTEMPTS
                         && idempotency.may_retry_error(&lost);
@@ -141,46 +147,41 @@ impl Cluster {
         (now + self.retry_timeout(), now + self.retry_timeout().max(self.timeout()))
     }
 
-    async fn send_once(&self, request: &Request<Vec<u8>>, end: Instant) -> TransportResult {
+    async fn send_once(
+        &self,
+        request: &Request<Vec<u8>>,
+        end: Instant,
+    ) -> Result<RawResponse, TransportError> {
         let end = end.min(Instant::now() + self.timeout());
         let mut request = request.clone();
         let agent =
             http::HeaderValue::from_static(concat!("countersign/", env!("CARGO_PKG_VERSION")));
         request.headers_mut().insert(USER_AGENT, agent);
+        let late =
+            |_| transport_error(format!("nothing came within {} s", self.timeout().as_secs_f32()));
         let sent = timeout_at(end, self.client().send(request.map(Body::from))).await;
-        let response = match sent {
-            Ok(Ok(response)) => response,
-            Ok(Err(error)) => return TransportResult::Failed(self.classify_client_error(&error)),
-            Err(_) => return TransportResult::Failed(timeout_error(self.timeout())),
-        };
+        let response = sent.map_err(late)?.map_err(|error| self.classify_client_error(&error))?;
         let (head, body) = response.into_parts();
-        let heard = RawResponse {
+        let read = timeout_at(end, Limited::new(body, MAX_RESPONSE_BYTES).collect()).await;
+        let bytes = read.map_err(late)?.map_err(|error| {
+            let permanent = error.is::<LengthLimitError>();
+            let message = if permanent {
+                format!("the answer is larger than {} MiB", MAX_RESPONSE_BYTES >> 20)
+            } else {
+                format!("the answer was cut off: {}", format_error_chain(&*error))
+            };
+            TransportError { permanent, ..transport_error(message) }
+        })?;
+        let body = serde_json::from_slice(&bytes.to_bytes()).ok();
+        if body.is_none() && head.status.is_success() {
+            return Err(transport_error("the answer is no JSON".to_owned()));
+        }
+        Ok(RawResponse {
             status: head.status.as_u16(),
             retry_after: retry_after(&head.headers),
             warnings: warnings(&head.headers),
-            body: None,
-        };
-        let bytes = match timeout_at(end, Limited::new(body, MAX_RESPONSE_BYTES).collect()).await {
-            Ok(Ok(bytes)) => bytes.to_bytes(),
-            Ok(Err(error)) => {
-                let message = if error.is::<LengthLimitError>() {
-                    format!("the answer is larger than {} MiB", MAX_RESPONSE_BYTES >> 20)
-                } else {
-                    format!("the answer was cut off: {}", format_error_chain(&*error))
-                };
-                let settled = error.is::<LengthLimitError>();
-                return TransportResult::Failed(TransportError {
-                    permanent: settled,
-                    ..transport_error(message)
-                });
-            }
-            Err(_) => return TransportResult::Failed(timeout_error(self.timeout())),
-        };
-        let body = serde_json::from_slice(&bytes).ok();
-        if body.is_none() && head.status.is_success() {
-            return TransportResult::Failed(transport_error("the answer is no JSON".to_owned()));
-        }
-        TransportResult::Received(RawResponse { body, ..heard })
+            body,
+        })
     }
 
     /// Classifies a client error. Messages from lower layers contain addresses but no credentials;
@@ -274,20 +275,8 @@ pub(super) fn build_request(
     builder.body(content.map(|(_, body)| body).unwrap_or_default()).ok()
 }
 
-fn is_success(heard: &RawResponse) -> bool {
-    StatusCode::from_u16(heard.status).is_ok_and(|status| status.is_success())
-}
-
-fn into_api_response(heard: RawResponse) -> ApiResponse {
-    ApiResponse { object: heard.body.unwrap_or_default(), warnings: heard.warnings }
-}
-
 fn transport_error(message: String) -> TransportError {
     TransportError { unsent: false, untrusted: false, permanent: false, message }
-}
-
-fn timeout_error(timeout: Duration) -> TransportError {
-    transport_error(format!("nothing came within {} s", timeout.as_secs_f32()))
 }
 
 /// Joins an error and its causes, removing text that an error repeats from its source.
@@ -296,11 +285,8 @@ fn format_error_chain(error: &(dyn StdError + 'static)) -> String {
     texts.extend(countersign_core::error_chain::causes(error));
     let mut line = String::new();
     for (index, text) in texts.iter().enumerate() {
-        let deeper = texts.get(index + 1).is_some_and(|next| text.ends_with(next.as_str()));
-        let text = match texts.get(index + 1) {
-            Some(next) if deeper => text.strip_suffix(next.as_str()).unwrap_or(text),
-            Some(_) | None => text,
-        };
+        let next = texts.get(index + 1);
+        let text = next.and_then(|next| text.strip_suffix(next.as_str())).unwrap_or(text);
         let text = text.trim_end_matches([' ', ':']);
         if !text.is_empty() {
             line.push_str(if line.is_empty() { "" } else { ": " });

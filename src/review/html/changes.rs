@@ -64,7 +64,7 @@ struct RowTemplate<'r> {
     fetch: Option<String>,
 }
 
-#[derive(Template)]
+#[derive(Default, Template)]
 #[template(path = "body.html")]
 struct BodyTemplate<'b> {
     blocks: Html,
@@ -86,8 +86,7 @@ impl<'p> Printer<'p> {
         options: &'p HtmlOptions<'p>,
         style: Style,
     ) -> Self {
-        let budget =
-            Cell::new(if style.detail == Detail::Full { usize::MAX } else { MAX_TEXT_BYTES });
+        let budget = Cell::new(style.detail.limit(MAX_TEXT_BYTES));
         Self { content, effect, texts, options, style, budget, has_omitted: Cell::new(false) }
     }
 
@@ -102,27 +101,17 @@ impl<'p> Printer<'p> {
 
     /// The changes. The position of a group among them is what fetches its rows.
     pub(super) fn changes(&self, blocks: &[Block]) -> Html {
-        Html::join(blocks.iter().enumerate().map(|(position, block)| match block {
-            Block::Change(heading, body) => {
-                let open = blocks.len() <= MAX_OPEN_ROWS
-                    || heading.is_dangerous
-                    || heading.state.is_some();
-                match self.item(heading.numbers.first()).filter(|_| heading.numbers.len() == 1) {
-                    Some(item) if heading.is_folded && body.is_empty() => {
-                        self.closed_row(item, heading)
-                    }
-                    Some(item) => self.row(item, heading, body, open),
-                    None => self.group(position, heading, body, open),
+        Html::join(blocks.iter().enumerate().map(|(position, block)| {
+            let Block::Change(heading, body) = block else { return self.blocks([block]) };
+            let open =
+                blocks.len() <= MAX_OPEN_ROWS || heading.is_dangerous || heading.state.is_some();
+            match self.item(heading.numbers.first()).filter(|_| heading.numbers.len() == 1) {
+                Some(item) if heading.is_folded && body.is_empty() => {
+                    self.closed_row(item, heading)
                 }
+                Some(item) => self.row(item, heading, body, open),
+                None => self.group(position, heading, body, open),
             }
-            other @ (Block::Consequence(_)
-            | Block::Text(_)
-            | Block::Facts(_)
-            | Block::Finding(_)
-            | Block::Quote(_)
-            | Block::Field(..)
-            | Block::Diff(_)
-            | Block::Names(..)) => self.blocks([other]),
         }))
     }
 
@@ -133,28 +122,13 @@ impl<'p> Printer<'p> {
     fn row(&self, item: &ChangeItem, heading: &Heading, body: &[Block], open: bool) -> Html {
         let anchor = format!("{}change-{}", self.options.id, item.number);
         let body = self.body(item, heading, body);
-        Html::from_template(&RowTemplate {
-            heading,
-            anchor,
-            open,
-            body,
-            rows: Html::default(),
-            fetch: None,
-        })
+        Html::from_template(&RowTemplate { anchor, open, body, ..RowTemplate::new(heading) })
     }
 
     /// A row whose body is fetched when it is opened.
     pub(super) fn closed_row(&self, item: &ChangeItem, heading: &Heading) -> Html {
         let fetch = self.options.more.map(|more| format!("{more}/{}", item.number));
-        let (body, rows) = Default::default();
-        Html::from_template(&RowTemplate {
-            heading,
-            anchor: String::new(),
-            open: false,
-            body,
-            rows,
-            fetch,
-        })
+        Html::from_template(&RowTemplate { fetch, ..RowTemplate::new(heading) })
     }
 
     fn group(&self, position: usize, heading: &Heading, body: &[Block], open: bool) -> Html {
@@ -178,14 +152,7 @@ impl<'p> Printer<'p> {
             _ => Some(block.clone()),
         });
         let blocks = self.blocks(&shown.collect::<Vec<_>>());
-        let body = BodyTemplate {
-            blocks,
-            text: None,
-            alternative: None,
-            reasons: Vec::new(),
-            flags: Vec::new(),
-            whole: None,
-        };
+        let body = BodyTemplate { blocks, ..BodyTemplate::default() };
         Html::from_template(&RowTemplate {
             heading,
             anchor: String::new(),
@@ -266,7 +233,13 @@ impl BlockTemplate<'_> {
     }
 }
 
-impl RowTemplate<'_> {
+impl<'r> RowTemplate<'r> {
+    /// A closed row with nothing in it.
+    fn new(heading: &'r Heading) -> Self {
+        let (anchor, open, body, rows, fetch) = Default::default();
+        Self { heading, anchor, open, body, rows, fetch }
+    }
+
     fn line(&self, line: &[Span]) -> Html {
         text::line(line, Detail::Folded)
     }

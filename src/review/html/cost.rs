@@ -6,7 +6,7 @@ use askama::Template;
 use countersign_policy::cost::{Cost, CostLine};
 
 use super::super::change::ChangeItem;
-use super::super::cost::format_money;
+use super::super::cost::{format_money, format_range};
 use super::super::untrusted::Untrusted;
 use super::text::Html;
 
@@ -46,15 +46,11 @@ pub(super) fn render(cost: &Cost, items: &[ChangeItem], id: &str) -> Option<Html
     let row = |line: &&CostLine| {
         let item = known.get(&line.change)?;
         let by = difference(line);
-        let range = |[least, most]: [i64; 2]| match least == most {
-            true => format_money(least),
-            false => format!("{} to {}", format_money(least), format_money(most)),
-        };
         Some(CostRow {
             item,
             object: super::object_text(&item.id),
-            before: range(line.before),
-            after: range(line.after),
+            before: format_range(line.before),
+            after: format_range(line.after),
             difference: format!("{}{}", if by > 0 { "+" } else { "-" }, format_money(by.abs())),
         })
     };

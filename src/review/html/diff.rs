@@ -6,7 +6,7 @@ use askama::Template;
 use countersign_plan::diff::Side;
 use similar::{Algorithm, DiffOp, capture_diff_slices};
 
-use super::super::text_diff::{DiffLine, FileDiff, field_key};
+use super::super::text_diff::{DiffLine, FileDiff, Placed, pair_by_field};
 use super::text::Html;
 
 /// In longer runs of changed lines, and in longer lines, no words are marked.
@@ -75,15 +75,9 @@ fn rows(run: &[DiffLine]) -> Vec<Row> {
     run.iter().enumerate().map(row).collect()
 }
 
-type Placed<'t> = (usize, &'t str);
-
 /// Pairs removed and added lines by field name, or else by position.
 fn pair_lines<'t>(gone: &[Placed<'t>], new: &[Placed<'t>]) -> Vec<(Placed<'t>, Placed<'t>)> {
-    let mut come: BTreeMap<&str, Vec<Placed<'t>>> = BTreeMap::new();
-    new.iter().rev().for_each(|line| come.entry(field_key(line.1)).or_default().push(*line));
-    let pairs =
-        gone.iter().filter_map(|line| Some((*line, come.get_mut(field_key(line.1))?.pop()?)));
-    match pairs.collect::<Vec<_>>() {
+    match pair_by_field(gone, new) {
         none if none.is_empty() && gone.len() == new.len() => {
             gone.iter().copied().zip(new.iter().copied()).collect()
         }

@@ -1,7 +1,7 @@
 //! Renders receipts as HTML.
 
 use askama::Template;
-use countersign_core::document::statement::{Fate, Outcome, ReceiptItem};
+use countersign_core::document::statement::{Fate, ReceiptItem};
 use countersign_plan::manifest::object;
 
 use super::super::approvals;
@@ -36,8 +36,7 @@ struct ReceiptTemplate<'r> {
 /// Renders one receipt. `plan` is the URL of its plan, if available.
 pub fn receipt(entry: &Entry<'_>, plan: Option<&str>) -> Html {
     let receipt = entry.receipt;
-    let word = labels::outcome(receipt.outcome);
-    let (outcome, rest) = word.split_once(", ").unwrap_or((word, ""));
+    let (outcome, rest, tone) = labels::outcome(receipt.outcome);
     let item = |ReceiptItem { item, fate, because, .. }: &ReceiptItem| {
         let name = Untrusted::value(object::display_item(item)).to_string();
         (labels::item_outcome(*fate), name, Html::text(because))
@@ -55,13 +54,7 @@ pub fn receipt(entry: &Entry<'_>, plan: Option<&str>) -> Html {
         } else {
             Untrusted::name(entry.name).to_string()
         },
-        tone: match receipt.outcome {
-            Outcome::Applied => "good",
-            Outcome::NotReady | Outcome::RolledBack | Outcome::FailedClean | Outcome::Abandoned => {
-                "open"
-            }
-            Outcome::Partial | Outcome::Indeterminate => "bad",
-        },
+        tone: super::css_class(tone),
         outcome,
         rest,
         seconds: receipt.finished_at.seconds_since(receipt.started_at),

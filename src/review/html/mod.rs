@@ -23,9 +23,9 @@ use super::consequence::{self, Consequence};
 use super::fold::{self, Room};
 use super::plan_texts::PlanTexts;
 use super::span::Span;
-use super::status::State;
 use super::text_diff::DiffSet;
 use super::view_model::{Page, PageContent};
+use super::wrap::Tone;
 use super::{Detail, Style, labels};
 
 pub use document::{SCRIPT, STYLE, document};
@@ -124,7 +124,7 @@ pub fn article(page: &Page<'_>, detail: Detail, options: &HtmlOptions<'_>) -> Ht
         .any(|block| !matches!(block, Block::Change(one, _) if one.numbers.len() == 1));
     let digest = content.brief.digest.to_string();
     let (start, rest) = digest.split_at_checked(8).unwrap_or((&digest, ""));
-    let states = content.brief.states.iter().map(|state| (state.word(), tone(*state)));
+    let states = content.brief.states.iter().map(|state| (state.word(), css_class(state.tone())));
     let cost = page.verdict.and_then(|verdict| verdict.cost.as_ref());
     Html::from_template(&PlanTemplate {
         id: options.id,
@@ -272,16 +272,16 @@ fn search_text(item: &ChangeItem) -> String {
     format!("[{}] {class} {} {object} {}", item.number, item.verb, more.join(" ")).to_lowercase()
 }
 
-/// The CSS class for a state.
-fn tone(state: State) -> &'static str {
-    match state {
-        State::Blocked | State::Incomplete | State::Denied | State::Rejected => "bad",
-        State::NotApproved => "open",
-        State::Approved => "good",
+/// The CSS class for a state or an outcome.
+fn css_class(tone: Tone) -> &'static str {
+    match tone {
+        Tone::Good => "good",
+        Tone::Warning | Tone::Plain | Tone::Info | Tone::Faint => "open",
+        Tone::Critical | Tone::Bad => "bad",
     }
 }
 
 /// The sanitized display name of an object.
 fn object_text(id: &ResourceId) -> String {
-    Span::Object(id.clone()).sanitized(Detail::Folded).text
+    Span::Object(id.clone()).sanitized(Detail::Folded)
 }

@@ -20,12 +20,8 @@ pub(super) struct SourceLine {
 /// The rule that begins at this line, with the comments above it.
 pub(super) fn source(text: &str, line: u32) -> Vec<SourceLine> {
     let lines: Vec<&str> = text.lines().collect();
-    let Some(at) = usize::try_from(line).ok().and_then(|line| line.checked_sub(1)) else {
-        return Vec::new();
-    };
-    if lines.get(at).is_none() {
-        return Vec::new();
-    }
+    let at = usize::try_from(line).ok().and_then(|line| line.checked_sub(1));
+    let Some(at) = at.filter(|at| *at < lines.len()) else { return Vec::new() };
     let is_comment = |line: &&&str| line.starts_with('#');
     let above = lines.get(..at).unwrap_or_default().iter().rev().take_while(is_comment).count();
     // A rule ends at an unindented closing bracket, or where the next rule begins.
@@ -41,7 +37,7 @@ pub(super) fn source(text: &str, line: u32) -> Vec<SourceLine> {
     let mut shown: Vec<SourceLine> = shown
         .map(|(index, text)| SourceLine {
             number: index + 1,
-            text: sanitize(text, TextKind::Source, usize::MAX).text.replace("\\t", "    "),
+            text: sanitize(text, TextKind::Source, usize::MAX).replace("\\t", "    "),
             named: index == at,
         })
         .collect();

@@ -69,7 +69,7 @@ impl HtmlSafe for Html {}
 pub(super) fn line(line: &[Span], detail: Detail) -> Html {
     let mut out = String::new();
     for span in line {
-        let text = escape_html(&span.sanitized(detail).text);
+        let text = escape_html(&span.sanitized(detail));
         // Writing to a text cannot fail.
         let _ = match span {
             Span::Text(_) => write!(out, "{text}"),

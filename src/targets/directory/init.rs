@@ -68,7 +68,6 @@ pub(crate) fn find(
     })?;
     let mut because = Vec::new();
     let overlays = if named.is_some() { Vec::new() } else { top_level_overlays(&found) };
-    let is_below = |path: &str, folder: &str| folder == "." || is_within(path, folder);
     let rest: Vec<&InventoryObject> = found
         .objects
         .iter()
@@ -119,6 +118,10 @@ pub(crate) fn find(
     Ok(Folders { targets, example, reasons: because, overlays })
 }
 
+fn is_below(path: &str, folder: &str) -> bool {
+    folder == "." || is_within(path, folder)
+}
+
 fn invalid_name_error() -> WorkflowError {
     WorkflowError::new(Code::Error, "cannot derive target names from the folder names")
         .hint("name one folder with --manifests PATH")
@@ -166,9 +169,8 @@ fn common_folder(objects: &[&InventoryObject], because: &mut Vec<String>) -> Opt
     };
     // Where folders are variants of each other, a plan could not tell which of them is meant.
     loop {
-        let beneath = |one: &&&InventoryObject| folder == "." || is_within(&one.path, &folder);
         let (mut ids, mut children) = (BTreeMap::new(), BTreeMap::<String, BTreeSet<_>>::new());
-        for one in objects.iter().filter(beneath) {
+        for one in objects.iter().filter(|one| is_below(&one.path, &folder)) {
             let id = one.resource.id();
             *ids.entry(id.clone()).or_insert(0_usize) += 1;
             let start = if folder == "." { 0 } else { folder.len() + 1 };
@@ -203,7 +205,7 @@ fn variant_files(
     because: &mut Vec<String>,
 ) -> Vec<String> {
     let mut files = BTreeMap::<&str, BTreeSet<_>>::new();
-    for one in objects.iter().filter(|one| folder == "." || is_within(&one.path, folder)) {
+    for one in objects.iter().filter(|one| is_below(&one.path, folder)) {
         files.entry(&one.path).or_default().insert(one.resource.id());
     }
     let mut files: Vec<_> = files.into_iter().collect();
@@ -228,7 +230,7 @@ fn default_namespace(found: &ManifestInventory, folder: &str) -> Option<String> 
         let (group, kind) = (one.resource.group(), one.resource.kind.as_str());
         one.resource.namespace.is_empty() && object::is_cluster_scoped(group, kind) == Some(false)
     };
-    let beneath = |path: &str| folder == "." || is_within(path, folder);
+    let beneath = |path: &str| is_below(path, folder);
     let mut builds = found.builds.iter().filter(|build| !build.namespace.is_empty());
     let own = builds.clone().find(|build| build.folder == folder);
     if own.is_none() && !found.objects.iter().filter(named_nowhere).any(|one| beneath(&one.path)) {

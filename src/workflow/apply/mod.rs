@@ -8,6 +8,7 @@ use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use clap::Args;
 use countersign_core::document::basis::Merge;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
@@ -29,32 +30,47 @@ use crate::gate::{self, AuthorizeInputs};
 use crate::ledger::LedgerError;
 use crate::review::shell_quote;
 
-/// The options of an apply.
-#[derive(Clone, Debug, Default)]
+/// Verify a plan, apply exactly the approved bytes, and sign a receipt
+///
+/// Example: countersign apply plans/scale-web --trusted .
+#[derive(Clone, Debug, Default, Args)]
 pub struct ApplyRequest {
-    /// The plan's folder.
+    /// The plan's folder, or its plan.json
+    #[arg(value_name = "PLAN")]
     pub plan: PathBuf,
-    /// Additional folders of approvals.
+    /// An additional folder of approvals
+    #[arg(long, value_name = "DIR")]
     pub approvals: Vec<PathBuf>,
-    /// The digest that the plan must have, if given.
+    /// Apply the plan only if it has this digest
+    #[arg(long, value_name = "SHA256")]
     pub digest: Option<Digest>,
-    /// Whether to count approvals by people whose unencrypted private key this user can read.
-    pub exposed_keys: ExposedKeys,
-    /// The applier's key, if given.
+    /// Ignore approvals by people whose private key this user can read without a passphrase
+    #[arg(long)]
+    pub refuse_exposed_keys: bool,
+    /// The applier's key; defaults to COUNTERSIGN_APPLIER_KEY, or the key that `init` created
+    #[arg(long)]
     pub key: Option<String>,
-    /// Whether to resume a partial apply.
+    /// Resume a partial apply of this plan
+    #[arg(long, conflicts_with = "abandon")]
     pub resume: bool,
-    /// Whether to abandon a partial apply.
+    /// Abandon a partial apply of this plan
+    #[arg(long, requires = "reason")]
     pub abandon: bool,
-    /// The reason for abandoning it.
+    /// The reason for abandoning the apply
+    #[arg(long, requires = "abandon")]
     pub reason: Option<String>,
-    /// An additional file to write the receipt to.
+    /// Also write the receipt to this file
+    #[arg(long, value_name = "FILE")]
     pub receipt: Option<PathBuf>,
     /// What the check of a merge knows about the plan.
+    #[arg(skip)]
     pub origin: PlanOrigin,
-    /// Whether the changed files and the receipt are committed.
+    /// Commit the changed files and the receipt, and push the commit atomically with the ledger
+    /// record. Partial changes are never committed
+    #[arg(long, conflicts_with = "abandon")]
     pub commit: bool,
-    /// The branch that gets the commit.
+    /// The branch to commit to when HEAD is detached
+    #[arg(long, value_name = "NAME", requires = "commit")]
     pub branch: Option<String>,
 }
 
@@ -68,16 +84,6 @@ pub enum PlanOrigin {
     Request(BTreeSet<Label>),
     /// The check of this merge made it, for a standing approval. Its folder is temporary.
     Standing(Merge),
-}
-
-/// How to treat an approval that this process could have signed itself.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum ExposedKeys {
-    /// Count it like any other.
-    #[default]
-    Count,
-    /// Do not count it.
-    Refuse,
 }
 
 /// The result of an apply, whether or not it completed.
@@ -103,9 +109,8 @@ pub fn apply(args: &ApplyRequest, session: &mut Session<'_>) -> Result<AppliedPl
     if matches!(args.origin, PlanOrigin::Folder) && !args.resume {
         trusted.route = gate::Route::Direct;
     }
-    match args.exposed_keys {
-        ExposedKeys::Count => {}
-        ExposedKeys::Refuse => trusted.exposed = keys::find_exposed(&trusted, session),
+    if args.refuse_exposed_keys {
+        trusted.exposed = keys::find_exposed(&trusted, session);
     }
     let project = session.project()?;
     let mut folder = plan_folder::open(&args.plan, trusted.config.limits.max_plan_bytes, session)?;
@@ -126,10 +131,10 @@ pub fn apply(args: &ApplyRequest, session: &mut Session<'_>) -> Result<AppliedPl
             .hint("review the current plan and pass its digest"));
     }
     let whose = LedgerSelection::for_plan(&folder.bytes);
-    let wish = crate::workflow::apply::git_commit::commit_settings(args, &whose, &trusted)?;
+    let wish = git_commit::commit_settings(args, &whose, &trusted)?;
     let ledger = whose.open(&trusted, session)?;
     let applier = keys::load_applier(args.key.as_deref(), &trusted, session)?;
-    session.catch_signals().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+    session.catch_signals().map_err(WorkflowError::general)?;
     let interrupted = std::sync::Arc::clone(&session.interrupted);
     let interrupted = move || interrupted.load(std::sync::atomic::Ordering::SeqCst);
     let clock = std::sync::Arc::clone(&session.clock);
@@ -155,12 +160,7 @@ pub fn apply(args: &ApplyRequest, session: &mut Session<'_>) -> Result<AppliedPl
     };
     if args.resume || args.abandon {
         let earlier = (&trusted, &*ledger, &applier);
-        if let Some(applied) = crate::workflow::apply::recover_finished_apply(
-            args,
-            (&folder, digest),
-            earlier,
-            session,
-        )? {
+        if let Some(applied) = recover_finished_apply(args, (&folder, digest), earlier, session)? {
             return Ok(save_receipt(args, folder, digest, applied, session));
         }
     }
@@ -193,7 +193,7 @@ pub fn apply(args: &ApplyRequest, session: &mut Session<'_>) -> Result<AppliedPl
     let refused = |refused| WorkflowError::from_refusals(&refused, &shown);
     let examined = folder
         .check_offline(&papers, &trusted, Some(&ledger), session)
-        .map_err(|refusal| WorkflowError::from_refusals(&refusal.into(), &shown))?;
+        .map_err(|refusal| WorkflowError::from_refusal(&refusal, &shown))?;
     // Free the bytes: they can be large, and the verified plan has its own copy.
     folder.bytes = Vec::new();
     let cleared = examined.into_cleared().map_err(refused)?;
@@ -201,13 +201,7 @@ pub fn apply(args: &ApplyRequest, session: &mut Session<'_>) -> Result<AppliedPl
         return Err(WorkflowError::new(Code::Error, "interrupted"));
     }
     let of = (&trusted, &folder);
-    let base = crate::workflow::apply::git_commit::find_base(
-        wish.as_ref(),
-        cleared.plan(),
-        args.resume,
-        of,
-        session,
-    )?;
+    let base = git_commit::find_base(wish.as_ref(), cleared.plan(), args.resume, of, session)?;
     let document = cleared.plan().document();
     let purpose = ConnectOptions {
         planned: Some(&document.effect),
@@ -235,9 +229,7 @@ pub fn apply(args: &ApplyRequest, session: &mut Session<'_>) -> Result<AppliedPl
             branch: base.as_ref().map(writer::commit::CommitBase::branch),
         },
     )
-    .map_err(|refusal| {
-        with_resume_hint(args, WorkflowError::from_refusals(&refusal.into(), &shown))
-    })?;
+    .map_err(|refusal| with_resume_hint(args, WorkflowError::from_refusal(&refusal, &shown)))?;
     session.progress("writing");
     let world = ApplyContext { commit: base.as_ref(), ..world(&*target) };
     let applied = writer::apply(authorized, world).map_err(|error| apply_error(&error, &shown))?;

@@ -9,13 +9,10 @@ use super::ApplyRequest;
 use crate::apply::{self, ApplyResult};
 use crate::gate::{self, Trusted};
 use crate::ledger::{Holder, Ledger};
-use crate::workflow::Session;
-use crate::workflow::WorkflowError;
-use crate::workflow::keys;
 use crate::workflow::keys::Machine;
-use crate::workflow::ledger::ledger_error;
 use crate::workflow::plan_folder::PlanFolder;
 use crate::workflow::receipts::verify_receipt;
+use crate::workflow::{Session, WorkflowError, keys};
 
 /// Returns the result of an earlier apply if it already did what `--resume` or `--abandon` asks
 /// for, and `None` otherwise.
@@ -25,7 +22,7 @@ pub(crate) fn recover_finished_apply(
     (trusted, ledger, applier): (&Trusted, &Ledger, &Machine),
     session: &mut Session<'_>,
 ) -> Result<Option<ApplyResult>, WorkflowError> {
-    let rounds = ledger.attempts(plan).map_err(|error| ledger_error(&error))?;
+    let rounds = ledger.attempts(plan)?;
     if !rounds.last().is_some_and(|round| round.state.is_open()) {
         return Ok(None);
     }
@@ -37,7 +34,7 @@ pub(crate) fn recover_finished_apply(
         since: session.now(),
     };
     let found = ledger.conclude(&gate::target_key(&document), plan, keys::random_id()?, holder);
-    let Some(found) = found.map_err(|error| ledger_error(&error))? else { return Ok(None) };
+    let Some(found) = found? else { return Ok(None) };
     let receipt = verify_receipt(&found.envelope, plan, &trusted.root).map_err(|because| {
         WorkflowError::new(
             Code::LedgerUnusable,

@@ -1,27 +1,21 @@
 //! `approve` without a plan: reviews and signs all plans on the branch that await this person.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use countersign_core::document::exit_code::Code;
 
 use super::{
-    ApproveRequest, PlanUnderReview, build_approval, confirm, ensure_approvable, load_for_review,
+    ApproveRequest, PlanUnderReview, SignedDecision, Unsigned, build_approval, confirm,
+    drift_error, ensure_approvable, ensure_approval_counts, load_for_review, sign,
 };
-use super::{SignedDecision, Unsigned, drift_error, ensure_approval_counts, sign};
 use crate::files;
 use crate::gate::Trusted;
 use crate::request::merged_plans;
 use crate::review;
-use crate::workflow::Session;
-use crate::workflow::WorkflowError;
-use crate::workflow::checkout;
 use crate::workflow::keys::{self, Person};
 use crate::workflow::receipts::was_applied;
 use crate::workflow::status::applied;
-
-/// The timeout for each Git command.
-const GIT_TIMEOUT: Duration = Duration::from_secs(60);
+use crate::workflow::{Session, WorkflowError, checkout};
 
 /// A plan in the batch, with its unsigned approval.
 pub(super) struct PendingApproval<'t> {
@@ -37,7 +31,7 @@ pub(crate) fn approve_pending(
 ) -> Result<(Vec<PathBuf>, Vec<SignedDecision>), WorkflowError> {
     let (mut waiting, mut folders) = (Vec::new(), Vec::new());
     let mut person = None;
-    let tree = checkout::open(GIT_TIMEOUT, session).ok();
+    let tree = checkout::open(checkout::LOCAL_TIMEOUT, session).ok();
     let merged = tree.and_then(|tree| merged_plans(&tree).ok()).unwrap_or_default();
     for typed in applied::split(trusted, session)?.open {
         let shown = review::shell_quote(&typed.display().to_string());

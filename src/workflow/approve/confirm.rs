@@ -7,10 +7,9 @@ use countersign_core::document::operation::ResourceRef;
 use countersign_plan::Plan;
 
 use super::{Acknowledgement, ApproveRequest, PlanUnderReview};
-use crate::workflow::Session;
-use crate::workflow::WorkflowError;
 use crate::workflow::keys::Person;
 use crate::workflow::view::with_page;
+use crate::workflow::{Session, WorkflowError};
 
 /// A confirmation prompt.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -136,15 +135,13 @@ pub(crate) fn confirm_data_loss(
             if has(class).next().is_some()
                 && !args.acknowledge.contains(&Acknowledgement::Class(class))
             {
-                let word = serde_json::to_value(class).unwrap_or_default();
-                let word = word.as_str().unwrap_or_default().to_owned();
                 return Err(WorkflowError::new(
                     Code::Error,
                     format!(
-                        "the plan has changes of class {word}, and --acknowledge does not name it"
+                        "the plan has changes of class {class}, and --acknowledge does not name it"
                     ),
                 )
-                .hint(format!("if this is intended, pass `--acknowledge {word}`")));
+                .hint(format!("if this is intended, pass `--acknowledge {class}`")));
             }
         }
         if unknown_effect_question(plan).is_some()

@@ -8,7 +8,6 @@ use super::{PlanUnderReview, Unsigned};
 use crate::gate::{OfflineChecks, Refusal, emergency};
 use crate::ledger::{ApplyAttempt, Ledger};
 use crate::workflow::WorkflowError;
-use crate::workflow::ledger::ledger_error;
 
 /// The emergency in which a plan was applied, if its `last` apply has ended.
 pub(super) fn applied_in(
@@ -19,7 +18,7 @@ pub(super) fn applied_in(
     let Some(ledger) = ledger.filter(|_| last.is_some_and(|last| !last.state.is_open())) else {
         return Ok(None);
     };
-    let mut all = ledger.emergencies().map_err(|error| ledger_error(&error))?.into_iter();
+    let mut all = ledger.emergencies()?.into_iter();
     Ok(all.find(|(stored, _)| stored.plan == examined.plan().digest()).map(|(_, found)| found))
 }
 

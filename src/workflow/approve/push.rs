@@ -6,10 +6,7 @@ use std::time::Duration;
 use countersign_core::document::exit_code::Code;
 
 use crate::request::{Destination, Identity, publish};
-use crate::workflow::Session;
-use crate::workflow::WorkflowError;
-use crate::workflow::checkout;
-use crate::workflow::checkout::request_error;
+use crate::workflow::{Session, WorkflowError, checkout};
 
 /// The timeout for each Git command.
 const GIT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -46,10 +43,10 @@ pub(crate) fn push(
         ))
     })?;
     let tree = checkout::open(GIT_TIMEOUT, session).map_err(kept)?;
-    let to = Destination::from_checkout(&tree).map_err(|error| kept(request_error(&error)))?;
+    let to = Destination::from_checkout(&tree).map_err(|error| kept(error.into()))?;
     let message = format!("{verb} {}", names.join(", "));
     let published = publish(&tree, &names, &to, (&message, Identity::User))
-        .map_err(|error| kept(request_error(&error)))?;
+        .map_err(|error| kept(error.into()))?;
     let commit = published.map(|published| published.commit.chars().take(12).collect());
     Ok(PushedBranch { branch: to.branch.short().to_owned(), commit })
 }

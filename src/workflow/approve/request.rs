@@ -15,10 +15,8 @@ use crate::gate::Trusted;
 use crate::git::Edit;
 use crate::request::RequestError;
 use crate::review::Untrusted;
-use crate::workflow::checkout::request_error;
 use crate::workflow::keys::{self, Person};
 use crate::workflow::open_requests::{Origin, RequestPlan, RequestPlans};
-use crate::workflow::plan_folder::file_error;
 use crate::workflow::{Session, WorkflowError};
 
 /// How often the signatures are pushed while others push to the same branch.
@@ -119,7 +117,7 @@ fn decide(
     ) -> Result<Vec<SignedDecision>, WorkflowError>,
 ) -> Result<ApproveOutcome, WorkflowError> {
     let origin = Origin::fetch(Some(name), session)?;
-    let missing = || request_error(&RequestError::NoRequest(name.to_owned()));
+    let missing = || RequestError::NoRequest(name.to_owned());
     let request = origin.requests.first().ok_or_else(missing)?;
     let branch = request.branch.short().to_owned();
     origin.with_rules(session, |trusted: &Trusted, session| {
@@ -162,7 +160,7 @@ fn push(
         for name in [file.clone(), format!("{file}.sig")] {
             let bytes = match crate::files::read_path(&files.path().join(&name), 1 << 20) {
                 Err(error) if error.is_absent() && name != *file => continue,
-                read => read.map_err(|error| file_error(&error))?,
+                read => read?,
             };
             edits.push(Edit::Put {
                 path: format!("{}{name}", origin.tree.prefix()),
@@ -182,7 +180,7 @@ fn push(
             Err(RequestError::Moved(branch)) => {
                 requests = Origin::fetch(Some(&branch), session)?.requests
             }
-            Err(error) => return Err(request_error(&error)),
+            Err(error) => return Err(error.into()),
         }
         requests.retain(|newer| {
             let only_signatures = |path: &str| {

@@ -30,8 +30,7 @@ pub(in crate::workflow) fn signature_files(
             ])
         }
         Some(PersonSigner::Key(signer)) => {
-            let envelope = envelope::seal(&statement, signer)
-                .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+            let envelope = envelope::seal(&statement, signer).map_err(WorkflowError::general)?;
             Ok(vec![(format!("{name}.intoto.json"), envelope)])
         }
     }

@@ -10,14 +10,12 @@ use countersign_core::document::ids::Digest;
 use countersign_core::document::plan::PlanDocument;
 use countersign_plan::manifest::kustomization::split;
 
-use super::git_error;
 use super::plans::Examined;
 use super::walk::Walk;
 use crate::config::Config;
 use crate::gate::Trusted;
 use crate::git::{Difference, ObjectId};
 use crate::request::{PullRequestChanges, TextChange, WorkTree};
-use crate::workflow::checkout::request_error;
 use crate::workflow::plan::modules::{self, NamedTarget};
 use crate::workflow::{PlanRequest, Session, WorkflowError, module_changes, release, rendered};
 
@@ -209,8 +207,7 @@ impl Walk<'_> {
                 Some(module) => {
                     let ids: Vec<_> =
                         inputs.iter().filter_map(|one| one.after.as_ref()?.id.clone()).collect();
-                    let mut blobs =
-                        tree.repository().blobs(&ids, u64::MAX).map_err(git_error)?.into_iter();
+                    let mut blobs = tree.repository().blobs(&ids, u64::MAX)?.into_iter();
                     inputs.iter().all(|one| {
                         let digest = one
                             .after
@@ -221,8 +218,7 @@ impl Walk<'_> {
                     })
                 }
                 None => {
-                    TextChange::new(tree, target.clone(), SourceScope::Unbuilt, &inputs, config)
-                        .map_err(|error| request_error(&error))?
+                    TextChange::new(tree, target.clone(), SourceScope::Unbuilt, &inputs, config)?
                         .is_part_of(document)
                 }
             };

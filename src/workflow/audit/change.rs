@@ -7,7 +7,6 @@ use countersign_core::document::effect::SourceScope;
 use countersign_core::document::ids::Label;
 
 use super::branch::{self, Step};
-use super::git_error;
 use super::plans::{self, Examined, Examiner};
 use super::row::{Kind, Row};
 use super::walk::Walk;
@@ -16,7 +15,6 @@ use crate::git::{AuthoredCommit, Difference};
 use crate::request::{
     OfferedPlan, PathState, PullRequestChanges, account, editors, is_plan_record, split_plan_path,
 };
-use crate::workflow::checkout::request_error;
 use crate::workflow::rule_history::{decides, is_plan_of, needs_approval};
 use crate::workflow::{Session, WorkflowError};
 
@@ -95,7 +93,7 @@ impl Walk<'_> {
                 judged.rules_approved = Some(false);
                 return Ok(judged);
             }
-            Err(error) => return Err(request_error(&error)),
+            Err(error) => return Err(error.into()),
         };
         let examined = self.examine_plans(&request, &commits, last, rules, session)?;
         let built = self.add_built(&mut request, &judged.range, &examined, rules, session)?;
@@ -292,10 +290,8 @@ impl Walk<'_> {
         else {
             return Ok(Some(Vec::new()));
         };
-        let fault = |error| request_error(&error);
-        let differences = self.tree.repository().differences(from, &last.id).map_err(git_error)?;
-        let mut changed =
-            self.tree.changed_rules(&differences, &last.id, &rules.config).map_err(fault)?;
+        let differences = self.tree.repository().differences(from, &last.id)?;
+        let mut changed = self.tree.changed_rules(&differences, &last.id, &rules.config)?;
         changed.retain(|one| decides(&one.path));
         let plan_of = |text| {
             let mut approved = examined.iter().filter(|one| one.passes());
@@ -303,7 +299,7 @@ impl Walk<'_> {
                 .find(|one| is_plan_of(text, one.checks.plan().document(), rules))
                 .map(|one| one.name.clone())
         };
-        let texts = self.tree.rule_changes(&changed, rules).map_err(fault)?;
+        let texts = self.tree.rule_changes(&changed, rules)?;
         Ok(texts.iter().map(plan_of).collect())
     }
 }

@@ -18,9 +18,8 @@ use countersign_core::instant::Instant;
 use self::branch::Step;
 use self::receipts::Receipts;
 use self::walk::Walk;
-use super::checkout::{self, request_error};
-use super::{Session, WorkflowError};
-use crate::git::{GitError, ObjectId};
+use super::{Session, WorkflowError, checkout};
+use crate::git::ObjectId;
 use crate::request::{RequestError, WorkTree, protected_tip};
 
 pub(crate) use row::{Kind, Review, Row};
@@ -78,10 +77,6 @@ impl Limit {
     }
 }
 
-fn git_error(error: GitError) -> WorkflowError {
-    request_error(&error.into())
-}
-
 /// Runs an audit.
 ///
 /// # Errors
@@ -98,13 +93,13 @@ pub(crate) fn audit(
     }
     let tip = match &args.branch {
         Some(name) => resolve(&tree, name)?,
-        None => protected_tip(&tree).map_err(|error| request_error(&error))?.ok_or_else(|| {
+        None => protected_tip(&tree)?.ok_or_else(|| {
             WorkflowError::new(Code::Usage, "cannot tell which branch is the protected one")
                 .hint("name it with --branch")
         })?,
     };
     session.progress("reading the history");
-    let steps = branch::read(&tree, &tip, session.now()).map_err(git_error)?;
+    let steps = branch::read(&tree, &tip, session.now())?;
     let limit = |bound: &Option<Bound>| {
         bound.as_ref().map(|bound| find_limit(bound, &tree, &steps)).transpose()
     };
@@ -155,8 +150,8 @@ pub(crate) fn audit(
 }
 
 fn resolve(tree: &WorkTree, name: &str) -> Result<ObjectId, WorkflowError> {
-    let found = tree.repository().resolve_revision(name).map_err(git_error)?;
-    found.ok_or_else(|| request_error(&RequestError::UnknownRevision(name.to_owned())))
+    let found = tree.repository().resolve_revision(name)?;
+    found.ok_or_else(|| RequestError::UnknownRevision(name.to_owned()).into())
 }
 
 fn find_limit(bound: &Bound, tree: &WorkTree, steps: &[Step]) -> Result<Limit, WorkflowError> {

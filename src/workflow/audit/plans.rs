@@ -8,13 +8,11 @@ use countersign_core::document::statement::ApprovalId;
 use countersign_core::instant::Instant;
 use countersign_plan::Plan;
 
-use super::git_error;
 use super::receipts::{Entry, Receipts};
 use crate::files::line_endings::crlf_to_lf;
 use crate::gate::{self, Attestations, OfflineChecks, PastInputs, Trusted, approval};
 use crate::git::{Difference, ObjectId};
 use crate::request::{RequestError, WorkTree, is_plan_record};
-use crate::workflow::checkout::request_error;
 use crate::workflow::{Session, WorkflowError};
 
 const MAX_FOLDER_SIZE: u64 = 2 << 30;
@@ -59,9 +57,9 @@ pub(super) fn changed_folders(
 pub(super) fn read(tree: &WorkTree, listing: &Listing) -> Result<Files, WorkflowError> {
     let (names, ids): (Vec<&String>, Vec<ObjectId>) =
         listing.iter().map(|(name, id)| (name, id.clone())).unzip();
-    let blobs = tree.repository().blobs(&ids, MAX_FOLDER_SIZE).map_err(git_error)?;
+    let blobs = tree.repository().blobs(&ids, MAX_FOLDER_SIZE)?;
     let file = |((name, id), bytes): ((&String, &ObjectId), Option<Vec<u8>>)| {
-        let bytes = bytes.ok_or_else(|| request_error(&RequestError::NoBase(id.to_string())))?;
+        let bytes = bytes.ok_or_else(|| RequestError::NoBase(id.to_string()))?;
         Ok((name.clone(), crlf_to_lf(bytes)))
     };
     names.into_iter().zip(&ids).zip(blobs).map(file).collect()

@@ -11,14 +11,12 @@ use countersign_core::trust::root::TrustRoot;
 use countersign_plan::manifest::text;
 
 use super::branch::Step;
-use super::git_error;
 use crate::config::{self, Config};
 use crate::files::line_endings::crlf_to_lf;
 use crate::git::ObjectId;
 use crate::ledger::git::GitStore;
 use crate::ledger::{Ledger, LedgerBackend, LedgerError, StoredPlan, parse_receipt};
 use crate::request::{WorkTree, split_plan_path};
-use crate::workflow::ledger::ledger_error;
 use crate::workflow::ledger::open::{self, OpenMode};
 use crate::workflow::receipts::verify_receipt;
 use crate::workflow::{Session, WorkflowError, log};
@@ -60,12 +58,7 @@ impl Receipts {
             let ids: Vec<ObjectId> =
                 wanted.filter_map(|one| one.after.as_ref()?.id.clone()).collect();
             Ok::<Vec<Vec<u8>>, WorkflowError>(
-                tree.repository()
-                    .blobs(&ids, MAX_READ)
-                    .map_err(git_error)?
-                    .into_iter()
-                    .flatten()
-                    .collect(),
+                tree.repository().blobs(&ids, MAX_READ)?.into_iter().flatten().collect(),
             )
         };
         let (mut all, mut notes, mut seen) = (Self::default(), Vec::new(), Vec::new());
@@ -82,7 +75,7 @@ impl Receipts {
                     continue;
                 }
                 match open_ledger(tree, &config, &key.1, age == 0, session)? {
-                    Ok(ledger) => all.add_ledger(ledger).map_err(|error| ledger_error(&error))?,
+                    Ok(ledger) => all.add_ledger(ledger)?,
                     Err(why) => notes.push(format!(
                         "a ledger was not read, so only receipts on the branch count for it: {why}"
                     )),
@@ -161,7 +154,7 @@ impl Receipts {
     ) -> Result<BTreeMap<Digest, StoredPlan>, WorkflowError> {
         let mut found = BTreeMap::new();
         for ledger in &self.ledgers {
-            let stored = ledger.stored_plans(plans).map_err(|error| ledger_error(&error))?;
+            let stored = ledger.stored_plans(plans)?;
             found.extend(stored.into_iter().map(|one| (one.plan, one)));
         }
         Ok(found)
@@ -182,13 +175,10 @@ fn open_ledger(
     session: &mut Session<'_>,
 ) -> Result<Result<Ledger, String>, WorkflowError> {
     let is_local = matches!(ledger, config::Ledger::Local(_));
-    let fetched = match ledger {
-        config::Ledger::Git(git) => {
-            GitStore::open_fetched(tree.repository(), open::git_location(git, session)).ok()
-        }
-        config::Ledger::Local(_)
-        | config::Ledger::ObjectStore(_)
-        | config::Ledger::Kubernetes(_) => None,
+    let fetched = if let config::Ledger::Git(git) = ledger {
+        GitStore::open_fetched(tree.repository(), open::git_location(git, session)).ok()
+    } else {
+        None
     };
     let backend = match fetched {
         Some(store) => Ok(LedgerBackend::shared(Arc::new(store))),
@@ -203,6 +193,6 @@ fn open_ledger(
         Err(error) if !current || (is_local && matches!(error, LedgerError::Missing(_))) => {
             Ok(Err(error_chain::to_line(&error)))
         }
-        Err(error) => Err(ledger_error(&error)),
+        Err(error) => Err(error.into()),
     }
 }

@@ -176,7 +176,7 @@ impl Cluster {
         if let Some(files) = &choice.kubeconfig {
             config.kubeconfig = files.split(':').map(|file| folder.join(file)).collect();
         }
-        let address = config.address().map_err(crate::workflow::project_files::io_error)?;
+        let address = config.address().map_err(WorkflowError::general)?;
         Ok(Self {
             context: address.as_ref().map_or(config.context, |own| own.context.clone()),
             namespace: address

@@ -3,22 +3,19 @@
 
 mod aim;
 
-use std::io::{self, Read};
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use countersign_core::document::exit_code::Code;
 
 use self::aim::Aim;
-use super::given_input::UserWithInput;
 use super::plan::{AgentRequest, PlanRequest, PlanSource, plan};
 use super::{
-    Context, Event, ProgressCallback, Session, User, WorkflowError, masker, no_edits_message,
-    unchanged_message,
+    Context, Event, Session, User, WorkflowError, masker, no_edits_message, unchanged_message,
 };
 use crate::custody::masked::{Masked, Masker};
 use crate::intake::command::read_script;
-use crate::review::{self, Detail, Page, Style};
+use crate::review::{self, Detail, Style};
 
 /// Agents cut longer messages off. The review is in the plan's folder.
 const MAX_REVIEW_BYTES: usize = 6_000;
@@ -50,7 +47,7 @@ pub(crate) fn decide(
     let inside = if folder.starts_with(&project) { folder.clone() } else { project.clone() };
     let context = Arc::new(context.with_empty_cache().in_folder(inside));
     let masker = masker::for_context(&context);
-    let mut collector = Collector { masker: &masker, texts: Vec::new(), input: io::empty() };
+    let mut collector = Collector { masker: &masker, texts: Vec::new() };
     let Some(Aim { env, target, namespace }) = aim::find(
         &invocations,
         (&project, &folder),
@@ -72,10 +69,7 @@ pub(crate) fn decide(
         ..PlanRequest::default()
     };
     let planned = match folder.starts_with(&project) {
-        true => plan(
-            &request,
-            &mut Session::new(&context, &mut UserWithInput::new(command, &mut collector)),
-        ),
+        true => plan(&request, &mut Session::new(&context, &mut collector).with_input(command)),
         false => Err(WorkflowError::new(Code::Error, "it runs outside of the project")
             .hint(format!("run it in {}", project.display()))),
     };
@@ -114,7 +108,6 @@ pub(crate) fn decide(
 struct Collector<'m> {
     masker: &'m Masker,
     texts: Vec<Masked>,
-    input: io::Empty,
 }
 
 impl User for Collector<'_> {
@@ -129,25 +122,5 @@ impl User for Collector<'_> {
             | Event::Signed(_)
             | Event::Prompting => None,
         });
-    }
-
-    fn can_prompt(&self) -> bool {
-        false
-    }
-
-    fn ask(&mut self, question: &str, flag: &str) -> Result<String, WorkflowError> {
-        Err(WorkflowError::unanswered(question, flag))
-    }
-
-    fn review(&mut self, _: &Page<'_>) -> bool {
-        false
-    }
-
-    fn input(&mut self) -> &mut dyn Read {
-        &mut self.input
-    }
-
-    fn progress_callback(&self) -> ProgressCallback {
-        Arc::new(|_| {})
     }
 }

@@ -6,10 +6,3 @@ mod kubernetes;
 mod object_store;
 pub(crate) mod open;
 pub(crate) mod selection;
-
-use super::WorkflowError;
-use crate::ledger::LedgerError;
-
-pub(crate) fn ledger_error(error: &LedgerError) -> WorkflowError {
-    WorkflowError::from_error(error.code(), error).hint(error.hint())
-}

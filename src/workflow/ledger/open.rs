@@ -15,15 +15,12 @@ use super::kubernetes::namespace;
 #[cfg(feature = "ledger-object-store")]
 use super::object_store::bucket;
 use crate::config::{self, Config, GitLedger, LocalLedger};
-use crate::custody::state_dir::StateDir;
 use crate::git::{CommitAuthor, GitEnvironment, Repository};
 use crate::ledger::git::{GitLocation, GitStore};
 use crate::ledger::local::LocalStore;
 use crate::ledger::store::{Store, StoreError};
 use crate::ledger::{LedgerBackend, LedgerError, RollbackGuard};
-use crate::workflow::WorkflowError;
-use crate::workflow::external_access;
-use crate::workflow::{Session, state_error};
+use crate::workflow::{Session, WorkflowError, external_access, state_error};
 
 /// Whether to open an existing ledger or create one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,8 +100,9 @@ fn open_local(
     let store = match mode {
         OpenMode::Create => {
             if default {
-                let made =
-                    ensure_state_folder(session)?.ensure_ledger_folder(&config.ledger_name());
+                let made = session
+                    .ensure_state(Code::LedgerUnusable)?
+                    .ensure_ledger_folder(&config.ledger_name());
                 made.map_err(|error| state_error(Code::LedgerUnusable, &error))?;
             }
             LocalStore::create(&path)
@@ -183,14 +181,13 @@ pub(crate) fn repository(
 
 /// How git is run for this session.
 pub(crate) fn git_environment(timeout: Duration, session: &mut Session<'_>) -> GitEnvironment {
-    let world = session;
-    let interrupted = Arc::clone(&world.interrupted);
+    let interrupted = Arc::clone(&session.interrupted);
     GitEnvironment {
         program: "git".into(),
-        environment: world.environment.clone(),
+        environment: session.environment.clone(),
         timeout,
         interrupted: Arc::new(move || interrupted.load(Ordering::SeqCst)),
-        clock: Arc::clone(&world.clock),
+        clock: Arc::clone(&session.clock),
     }
 }
 
@@ -246,22 +243,18 @@ fn open_rollback_guard(
     place: &str,
     session: &Session<'_>,
 ) -> Result<Result<RollbackGuard, LedgerError>, WorkflowError> {
-    let folder = ensure_state_folder(session)?.folder().ensure_private_folder("seen");
+    let folder = session.ensure_state(Code::LedgerUnusable)?.folder().ensure_private_folder("seen");
     let folder = folder.map_err(|error| WorkflowError::from_error(Code::LedgerUnusable, &error))?;
     Ok(RollbackGuard::open(folder, place))
 }
 
 /// Opens the local store for the journals of directory targets.
 fn open_journals(project: &Label, session: &Session<'_>) -> Result<LocalStore, WorkflowError> {
-    let folder = ensure_state_folder(session)?.folder().ensure_private_folder("journals");
+    let folder =
+        session.ensure_state(Code::LedgerUnusable)?.folder().ensure_private_folder("journals");
     let folder = folder.map_err(|error| WorkflowError::from_error(Code::LedgerUnusable, &error))?;
     LocalStore::create(&folder.path().join(project.as_str())).map_err(|error| {
         WorkflowError::new(Code::LedgerUnusable, "the journal of an apply cannot be kept")
             .because(error_chain::to_line(&error))
     })
-}
-
-fn ensure_state_folder(session: &Session<'_>) -> Result<StateDir, WorkflowError> {
-    StateDir::open_or_create(&session.state()?)
-        .map_err(|error| state_error(Code::LedgerUnusable, &error))
 }

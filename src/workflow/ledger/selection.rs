@@ -11,9 +11,7 @@ use super::open::{self, OpenMode};
 use crate::config::{self, Config, Target};
 use crate::gate::Trusted;
 use crate::ledger::{Ledger, LedgerError, TargetKey};
-use crate::workflow::Session;
-use crate::workflow::WorkflowError;
-use crate::workflow::external_access;
+use crate::workflow::{Session, WorkflowError, external_access};
 
 /// The part of a plan that is read before verification, to find its target.
 #[derive(serde::Deserialize)]
@@ -39,6 +37,11 @@ pub(crate) struct LedgerSelection {
 }
 
 impl LedgerSelection {
+    /// The ledger of one target.
+    pub(crate) fn of(environment: &Label, target: &Label) -> Self {
+        Self { env: Some(environment.clone()), target: Some(target.clone()) }
+    }
+
     /// Selects the ledger of the plan's target, or the project's if the plan is unreadable.
     pub(crate) fn for_plan(plan: &[u8]) -> Self {
         let place = || {
@@ -54,7 +57,6 @@ impl LedgerSelection {
     /// # Errors
     /// A name that the configuration does not have.
     pub(crate) fn resolve(self, config: &Config) -> Result<Self, WorkflowError> {
-        let unknown = |error| WorkflowError::from_error(Code::Error, &error);
         let env = match (&self.env, &self.target) {
             (None, Some(target)) => Some(config.only_environment().ok_or_else(|| {
                 WorkflowError::new(Code::Error, format!("target {target} needs an environment"))
@@ -64,9 +66,11 @@ impl LedgerSelection {
         };
         match (&env, &self.target) {
             (Some(environment), Some(target)) => {
-                config.target(environment, target).map_err(unknown)?;
+                config.target(environment, target).map_err(WorkflowError::general)?;
             }
-            (Some(environment), None) => drop(config.environment(environment).map_err(unknown)?),
+            (Some(environment), None) => {
+                config.environment(environment).map_err(WorkflowError::general)?;
+            }
             (None, _) => {}
         }
         Ok(Self { env, target: self.target })
@@ -144,12 +148,7 @@ impl LedgerSelection {
     }
 
     fn is_local(&self, config: &Config) -> bool {
-        match self.configured(config) {
-            config::Ledger::Local(_) => true,
-            config::Ledger::Git(_)
-            | config::Ledger::ObjectStore(_)
-            | config::Ledger::Kubernetes(_) => false,
-        }
+        matches!(self.configured(config), config::Ledger::Local(_))
     }
 
     /// Whether the selected target is a local folder.
@@ -164,11 +163,9 @@ impl LedgerSelection {
         if !matches!(error, LedgerError::Missing(_)) {
             return fault.hint(error.hint());
         }
-        let fault = match self.configured(config) {
-            config::Ledger::Local(_) => fault,
-            config::Ledger::Git(_)
-            | config::Ledger::ObjectStore(_)
-            | config::Ledger::Kubernetes(_) => fault.hint(
+        let fault = match self.is_local(config) {
+            true => fault,
+            false => fault.hint(
                 "if a ledger existed, find out who removed it and restore it: in an empty one, approvals that were spent count again",
             ),
         };

@@ -9,20 +9,38 @@ use countersign_core::document::operation::{Action, Consent, Operation, Wait};
 use countersign_core::document::proposal::{Intent, Proposal};
 use countersign_plan::Plan;
 
-use super::{PlanningContext, observe_and_plan, observe_error};
+use super::{PlanningContext, observe_and_plan};
 use crate::applied::{AppliedPlan, Record};
 use crate::config::{KubernetesTarget, Target};
 use crate::gate::Trusted;
 use crate::observe::LiveObjects;
 use crate::request::{ProposalMetadata, is_planned_as, wait_for};
 use crate::workflow::connect::{self, ConnectOptions};
-use crate::workflow::history::{self, History};
+use crate::workflow::history::History;
+use crate::workflow::ledger::selection::LedgerSelection;
 use crate::workflow::{Session, WorkflowError};
 
 /// The configuration of a cluster, and its objects.
 pub(super) type Cluster<'c> = (&'c KubernetesTarget, &'c dyn LiveObjects);
 
 impl PlanningContext<'_> {
+    /// Names a plan by this planner, for the person who asked.
+    pub(super) fn metadata(
+        &self,
+        name: Label,
+        environment: &Label,
+        target: &Label,
+    ) -> ProposalMetadata {
+        ProposalMetadata {
+            project: self.trusted.config.name.clone(),
+            name,
+            environment: environment.clone(),
+            target: target.clone(),
+            planner: self.planner.principal.clone(),
+            requested_by: self.args.requested_by.clone(),
+        }
+    }
+
     pub(super) fn sides(&self) -> (&Path, &Trusted) {
         (&self.project, &self.trusted)
     }
@@ -47,7 +65,7 @@ impl PlanningContext<'_> {
         let target =
             connect::open_target(&nothing, ConnectOptions::default(), self.sides(), session)?;
         let Some(cluster) = self.cluster_of(proposal).zip(target.live_objects()) else {
-            target.identify().map_err(|error| observe_error(&error))?;
+            target.identify()?;
             return Err(WorkflowError::new(Code::Error, "only a cluster has sets of objects"));
         };
         read(cluster, session)
@@ -127,7 +145,7 @@ impl PlanningContext<'_> {
             return Err(error);
         }
         let gone = self.with_cluster(&proposal, session, |(target, cluster), _| {
-            let capabilities = cluster.capabilities().map_err(|error| observe_error(&error))?;
+            let capabilities = cluster.capabilities()?;
             let default = namespace.map(Label::as_str).unwrap_or_default();
             let deletions = proposal.operations.iter().filter(|one| is_deletion(one));
             let named = deletions.filter_map(|one| {
@@ -135,9 +153,7 @@ impl PlanningContext<'_> {
             });
             let mut gone: BTreeMap<_, _> =
                 named.filter(|(_, one)| target.covers(&one.id())).collect();
-            let live = cluster
-                .read(gone.values().cloned().collect())
-                .map_err(|error| observe_error(&error))?;
+            let live = cluster.read(gone.values().cloned().collect())?;
             gone.retain(|_, one| {
                 !live.contains_key(&one.id())
                     && record.as_ref().is_none_or(|record| record.contains(&one.id().to_string()))
@@ -160,8 +176,9 @@ impl PlanningContext<'_> {
         session: &mut Session<'_>,
     ) -> Option<Record> {
         let name = (&proposal.environment, &proposal.target);
-        let ledger =
-            history::selection(name.0, name.1).open_if_available(&self.trusted, session).ok()??;
+        let ledger = LedgerSelection::of(name.0, name.1)
+            .open_if_available(&self.trusted, session)
+            .ok()??;
         Some(History::new(&ledger, name, self.sides()).current().ok()?.record)
     }
 

@@ -2,34 +2,27 @@
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::operation::Consent;
+use countersign_core::document::proposal::Proposal;
 use countersign_plan::Plan;
 
-use super::{PlanRequest, PlanningContext, existing, kustomize, observe_error};
+use super::{PlanRequest, PlanningContext, existing, kustomize};
 use crate::config::{Config, Target, TargetPath};
 use crate::files;
 use crate::git::ObjectId;
 use crate::observe;
-use crate::observe::PlanError;
+use crate::observe::{PlanError, Preview};
 use crate::request::{
     Edits as RequestEdits, ProposalMetadata, TargetEdits, TextChange, WorkTree, edit_proposal,
     object_proposal, taken_names,
 };
-use crate::workflow::Session;
-use crate::workflow::WorkflowError;
-use crate::workflow::checkout;
-use crate::workflow::checkout::request_error;
-use crate::workflow::connect;
 use crate::workflow::connect::ConnectOptions;
 use crate::workflow::rendered::{self, SourceChange};
-
-/// How long git may take to find what was edited.
-const GIT_TIMEOUT: Duration = Duration::from_secs(60);
+use crate::workflow::{Session, WorkflowError, checkout, connect};
 
 /// The edits in the work tree, with the information needed to name their plans.
 pub(crate) struct EditsToPlan {
@@ -50,16 +43,16 @@ pub(crate) struct EditsToPlan {
 
 /// Finds the edits in the work tree, limited to the files in `args` if there are any.
 pub(crate) fn find(
-    args: &PlanRequest,
     context: &PlanningContext<'_>,
     session: &mut Session<'_>,
 ) -> Result<EditsToPlan, WorkflowError> {
+    let args = context.args;
     session.progress("comparing the files with what is committed");
-    let tree = checkout::open(GIT_TIMEOUT, session)?;
-    let base = tree.base(args.base.as_deref()).map_err(|error| request_error(&error))?;
+    let tree = checkout::open(checkout::LOCAL_TIMEOUT, session)?;
+    let base = tree.base(args.base.as_deref())?;
     let wanted = |environment: &Label, target: &Label| is_selected(args, environment, target);
     let config = &context.trusted.config;
-    let found = tree.edits(&base, config, &wanted).map_err(|error| request_error(&error))?;
+    let found = tree.edits(&base, config, &wanted)?;
     let RequestEdits { mut targets, mut strays } = found;
     if !args.source.files().is_empty() {
         let named: Vec<PathBuf> =
@@ -75,9 +68,9 @@ pub(crate) fn find(
     }
     let mut gitops_inputs = BTreeSet::new();
     let found = (&mut targets, &mut strays, &mut gitops_inputs);
-    let (sources, unbuilt) = add_rendered_changes(args, &tree, &base, context, found, session)?;
-    let branch = tree.branch().map_err(|error| request_error(&error))?;
-    let taken = taken_names(&tree, args.base.as_deref()).map_err(|error| request_error(&error))?;
+    let (sources, unbuilt) = add_rendered_changes(&tree, &base, context, found, session)?;
+    let branch = tree.branch()?;
+    let taken = taken_names(&tree, args.base.as_deref())?;
     Ok(EditsToPlan {
         targets,
         unbuilt,
@@ -107,7 +100,7 @@ pub(super) fn unedited_releases(
     if targets.is_empty() {
         return Ok(None);
     }
-    Ok(Some(EditsToPlan { targets, ..find(args, context, session)? }))
+    Ok(Some(EditsToPlan { targets, ..find(context, session)? }))
 }
 
 /// Whether the target matches `--env` and `--target`.
@@ -119,14 +112,13 @@ fn is_selected(args: &PlanRequest, environment: &Label, target: &Label) -> bool 
 /// Adds changes in rendered manifests to `found` and removes their sources from `strays`. Returns
 /// the edits to those sources, and the changes that cannot be built.
 fn add_rendered_changes(
-    args: &PlanRequest,
     tree: &WorkTree,
     base: &ObjectId,
     context: &PlanningContext<'_>,
     (found, strays, gitops): (&mut Vec<TargetEdits>, &mut Vec<String>, &mut BTreeSet<String>),
     session: &mut Session<'_>,
 ) -> Result<(Vec<FileChange>, Vec<TextChange>), WorkflowError> {
-    let config = &context.trusted.config;
+    let (args, config) = (context.args, &context.trusted.config);
     if rendered::targets(config).next().is_none() {
         return Ok(Default::default());
     }
@@ -165,6 +157,23 @@ fn add_rendered_changes(
     Ok((change.source_edits(&used)?, unbuilt))
 }
 
+impl PlanningContext<'_> {
+    /// Makes the plan of edited files of a folder.
+    pub(super) fn observe_edits(
+        &self,
+        proposal: Proposal,
+        edits: Vec<FileChange>,
+        target: &dyn Preview,
+    ) -> Result<Plan, WorkflowError> {
+        let observed =
+            target.observe_edits(self.trusted.bundle.with_risk_rules(proposal), edits)?;
+        observe::plan_from_observed(observed, target).map_err(|error| match error {
+            PlanError::Observe(error) => error.into(),
+            PlanError::Make(error) => WorkflowError::general(error),
+        })
+    }
+}
+
 impl EditsToPlan {
     /// Whether any rendered target changes.
     pub(crate) fn has_rendered_changes(&self, config: &Config) -> bool {
@@ -182,40 +191,25 @@ impl EditsToPlan {
     pub(crate) fn plan(
         &self,
         edits: &TargetEdits,
-        args: &PlanRequest,
         context: &PlanningContext<'_>,
         session: &mut Session<'_>,
     ) -> Result<Option<(Plan, Vec<String>, Digest)>, WorkflowError> {
-        let config = &context.trusted.config;
+        let (args, config) = (context.args, &context.trusted.config);
         let TargetEdits { environment, target, files } = edits;
         let texts = files.iter().filter_map(|file| file.after.as_deref());
         let input = Digest::of(texts.collect::<String>().as_bytes());
         let replace = if args.allow_replace { Consent::Allowed } else { Consent::Refused };
-        let names = ProposalMetadata {
-            project: config.name.clone(),
-            name: self.plan_name(edits, args, context)?,
-            environment: environment.clone(),
-            target: target.clone(),
-            planner: context.planner.principal.clone(),
-            requested_by: args.requested_by.clone(),
-        };
+        let names = context.metadata(self.plan_name(edits, context)?, environment, target);
         let folder = config.target(environment, target).ok().and_then(Target::as_directory);
         let Some(folder) = folder else {
             let planned = plan_objects(names, files, context, session)?;
             return Ok(planned.map(|(plan, notes)| (plan, notes, input)));
         };
-        let mut proposal = edit_proposal(names, files, replace)
-            .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+        let mut proposal = edit_proposal(names, files, replace).map_err(WorkflowError::general)?;
         proposal.intent = args.intent.clone();
-        let sides = (context.project.as_path(), &context.trusted);
-        let target = connect::open_target(&proposal, ConnectOptions::default(), sides, session)?;
-        let proposal = context.trusted.bundle.with_risk_rules(proposal);
-        let observed = target.observe_edits(proposal, files.clone()).map_err(PlanError::from);
-        let plan = observed.and_then(|observed| observe::plan_from_observed(observed, &*target));
-        let plan = plan.map_err(|error| match error {
-            PlanError::Observe(error) => observe_error(&error),
-            PlanError::Make(error) => WorkflowError::from_error(Code::Error, &error),
-        })?;
+        let target =
+            connect::open_target(&proposal, ConnectOptions::default(), context.sides(), session)?;
+        let plan = context.observe_edits(proposal, files.clone(), &*target)?;
         let notes = match folder.render {
             None => kustomize::check(files, folder, context)?,
             // Unknown values and other people's charts need not match the schemas.
@@ -233,9 +227,9 @@ impl EditsToPlan {
         &self,
         name: &str,
         edits: &TargetEdits,
-        args: &PlanRequest,
         context: &PlanningContext<'_>,
     ) -> Result<Option<Label>, WorkflowError> {
+        let args = context.args;
         // A plan made with `--base` covers all edits, so earlier plans need not be kept.
         let since_commit = args.base.is_none() && args.name.is_none();
         let is_taken = |name: &Label| args.name.is_none() && self.taken.contains(name.as_str());
@@ -255,9 +249,9 @@ impl EditsToPlan {
     pub(super) fn plan_name(
         &self,
         edits: &TargetEdits,
-        args: &PlanRequest,
         context: &PlanningContext<'_>,
     ) -> Result<Label, WorkflowError> {
+        let args = context.args;
         let folders: Vec<(&Label, &Label)> = context.trusted.config.file_backed_targets().collect();
         let TargetEdits { environment, target, .. } = edits;
         let name = args.name.as_ref().or(self.name.as_ref()).ok_or_else(|| {
@@ -269,16 +263,14 @@ impl EditsToPlan {
         })?;
         if folders.len() < 2 || (args.name.is_some() && self.targets.len() + self.unbuilt.len() < 2)
         {
-            return Ok(self
-                .available_name(name.as_str(), edits, args, context)?
-                .unwrap_or(name.clone()));
+            return Ok(self.available_name(name.as_str(), edits, context)?.unwrap_or(name.clone()));
         }
         let alike = folders.iter().filter(|(_, other)| *other == target).count();
         let whole = match alike {
             0 | 1 => format!("{name}-{target}"),
             _ => format!("{name}-{environment}-{target}"),
         };
-        self.available_name(&shorten(&whole), edits, args, context)?.ok_or_else(|| {
+        self.available_name(&shorten(&whole), edits, context)?.ok_or_else(|| {
             WorkflowError::new(Code::Error, format!("{whole} is too long for the name of a plan"))
                 .hint("choose a shorter one with --name")
         })
@@ -299,8 +291,7 @@ fn plan_objects(
     }
     let namespace =
         context.args.namespace.as_ref().or_else(|| target?.as_cluster()?.default_namespace());
-    let mut asked = object_proposal(names, files, namespace, &config.limits)
-        .map_err(|error| request_error(&error))?;
+    let mut asked = object_proposal(names, files, namespace, &config.limits)?;
     context.add_options(&mut asked);
     context.observe_or_forget(asked, (namespace, true), session).map(Some)
 }
@@ -331,10 +322,10 @@ pub(super) fn branch_label(branch: &str) -> Option<Label> {
 
 /// Whether all `-f` inputs are in the project's work tree, so they may be edited in place.
 pub(crate) fn inputs_are_in_work_tree(
-    args: &PlanRequest,
     context: &PlanningContext<'_>,
     session: &Session<'_>,
 ) -> bool {
+    let args = context.args;
     let inside = |typed: &PathBuf| session.path(typed).starts_with(&context.project);
     matches!(args.source, super::PlanSource::Input { .. })
         && args.source.files().iter().all(|typed| typed.as_os_str() != "-" && inside(typed))

@@ -12,7 +12,6 @@ use countersign_plan::manifest::{Limits, object, read};
 use flate2::read::GzDecoder;
 use serde_json::Value;
 
-use super::observe_error;
 use crate::observe::LiveObjects;
 use crate::workflow::WorkflowError;
 
@@ -32,9 +31,7 @@ pub(super) fn find(
     namespace: &str,
     name: &str,
 ) -> Result<Option<HelmRecord>, WorkflowError> {
-    let listed = cluster
-        .list_secrets(namespace, &format!("owner=helm,name={name}"))
-        .map_err(|error| observe_error(&error))?;
+    let listed = cluster.list_secrets(namespace, &format!("owner=helm,name={name}"))?;
     let label = |secret: &Value, name: &str| {
         Some(secret.pointer("/metadata/labels")?.get(name)?.as_str()?.to_owned())
     };
@@ -62,9 +59,7 @@ pub(super) fn find(
         namespace: namespace.to_owned(),
         name: format!("sh.helm.release.v1.{name}.v{revision}"),
     };
-    let secrets = cluster
-        .read(revisions.iter().skip(deployed).map(secret).collect())
-        .map_err(|error| observe_error(&error))?;
+    let secrets = cluster.read(revisions.iter().skip(deployed).map(secret).collect())?;
     let mut objects = Vec::new();
     for (id, secret) in secrets {
         objects.extend(manifest_objects(&secret).ok_or_else(|| {

@@ -59,6 +59,5 @@ pub(crate) fn check(
     }
     let fault =
         WorkflowError::new(Code::Error, "the edit leaves a folder that Kustomize cannot build");
-    let fault = gone.into_iter().fold(fault, WorkflowError::because);
-    Err(fault.hint("take it out of the list, then plan again"))
+    Err(fault.because_all(gone).hint("take it out of the list, then plan again"))
 }

@@ -12,13 +12,11 @@ use countersign_plan::Plan;
 use countersign_plan::manifest::object::display_id;
 use serde_json::Value;
 
-use super::observe_error;
 use crate::applied::{Entry, Group, Record};
 use crate::config::KubernetesTarget;
 use crate::observe::{LiveObjects, reference_to};
 use crate::render::annotation;
 use crate::workflow::WorkflowError;
-use crate::workflow::history::record_error;
 
 /// The current members of a group.
 #[derive(Default)]
@@ -61,7 +59,7 @@ impl Members {
     ) -> Result<Self, WorkflowError> {
         let (mut recorded, mut earlier) = (Vec::new(), Vec::new());
         for entry in record.entries() {
-            let (key, entry) = entry.map_err(record_error)?;
+            let (key, entry) = entry?;
             let Some(id) = key.parse::<ResourceId>().ok().filter(|id| target.covers(id)) else {
                 continue;
             };
@@ -79,7 +77,7 @@ impl Members {
         // After the first plan of the group, only what an earlier version has applied since is added.
         earlier.retain(|(.., inherited)| *inherited || recorded.is_empty());
         let all = recorded.iter().chain(&earlier).map(|(resource, ..)| resource.clone());
-        let mut found = cluster.read(all.collect()).map_err(|error| observe_error(&error))?;
+        let mut found = cluster.read(all.collect())?;
         let mut members = Self::default();
         for (candidates, is_recorded) in [(recorded, true), (earlier, false)] {
             for (resource, known, _) in candidates {
@@ -147,7 +145,5 @@ impl Members {
 
 /// `PREFIX-NUMBER`.
 pub(super) fn operation_id(prefix: &str, number: u32) -> Result<Label, WorkflowError> {
-    format!("{prefix}-{number}")
-        .parse()
-        .map_err(|error| WorkflowError::from_error(Code::Error, &error))
+    format!("{prefix}-{number}").parse().map_err(WorkflowError::general)
 }

@@ -1,22 +1,18 @@
 //! `plan` without `-f` for root modules, whose changes are computed by OpenTofu or Terraform.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::document::operation::{Operation, Wait};
-use countersign_core::document::proposal::{Intent, Proposal};
+use countersign_core::document::proposal::Proposal;
 use countersign_core::error_chain;
 
-use super::{PlanOutcome, PlanRequest, PlanningContext, edits, existing, observe_error, write};
+use super::{PlanOutcome, PlanRequest, PlanningContext, edits, existing, write};
 use crate::config::{Config, Target};
 use crate::files;
-use crate::workflow::connect::{self, ConnectOptions};
-use crate::workflow::{Session, WorkflowError, checkout};
-
-/// How long git may take to find what was edited.
-const GIT_TIMEOUT: Duration = Duration::from_secs(60);
+use crate::workflow::target_reader::{metadata, selected};
+use crate::workflow::{Session, WorkflowError, checkout, connect};
 
 /// The maximum length of a plan name, leaving space for a numeric suffix.
 const MAX_NAME_LEN: usize = 58;
@@ -26,15 +22,9 @@ pub(crate) type NamedTarget<'c> = (&'c Label, &'c Label, &'c Target);
 
 /// The module targets that match `--env` and `--target`.
 pub(crate) fn targets<'c>(args: &PlanRequest, config: &'c Config) -> Vec<NamedTarget<'c>> {
-    let all = config.environments.iter().flat_map(|(environment, inner)| {
-        inner.targets.iter().map(move |(name, target)| (environment, name, target))
-    });
-    let is_wanted = |(environment, name, target): &NamedTarget<'_>| {
-        target.default_operation().is_some()
-            && args.env.as_ref().is_none_or(|wanted| wanted == *environment)
-            && args.target.as_ref().is_none_or(|wanted| wanted == *name)
-    };
-    all.filter(is_wanted).collect()
+    let mut all = selected(config, args.env.as_ref(), args.target.as_ref());
+    all.retain(|(.., target)| target.default_operation().is_some());
+    all
 }
 
 /// A proposal to apply a target's own files, with placeholders for the name and planner.
@@ -45,20 +35,10 @@ pub(crate) fn base_proposal(
     let action = target.default_operation().ok_or_else(|| {
         WorkflowError::new(Code::Error, format!("target {name} takes a proposal"))
     })?;
-    let label = "module".parse().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+    let label = "module".parse().map_err(WorkflowError::general)?;
     let operation = Operation { wait: Wait::STACK, ..Operation::new(label, action) };
-    Ok(Proposal {
-        risk_rules: Default::default(),
-        tracking: Default::default(),
-        project: config.name.clone(),
-        name: environment.clone(),
-        environment: environment.clone(),
-        target: name.clone(),
-        planner: name.clone(),
-        requested_by: None,
-        intent: Intent::default(),
-        operations: vec![operation],
-    })
+    let names = metadata(config, (environment, name, target), name.clone());
+    Ok(Proposal { name: environment.clone(), ..names.proposal(vec![operation]) })
 }
 
 impl PlanningContext<'_> {
@@ -83,14 +63,8 @@ impl PlanningContext<'_> {
             let is_edited = match &edited {
                 None => true,
                 Some(files) => {
-                    let sides = (self.project.as_path(), &self.trusted);
-                    let target = connect::open_target(
-                        &proposal,
-                        ConnectOptions::FILES_ONLY,
-                        sides,
-                        session,
-                    )?;
-                    target.uses_any_file(files).map_err(|error| observe_error(&error))?
+                    let target = connect::open_files(&proposal, self.sides(), session)?;
+                    target.uses_any_file(files)?
                 }
             };
             asked.push((proposal, is_edited));
@@ -142,13 +116,11 @@ impl PlanningContext<'_> {
     ) -> Result<Vec<Proposal>, WorkflowError> {
         let config = &self.trusted.config;
         let edited = self.edited_files(session)?.unwrap_or_default();
-        let is_only = config.environments.values().map(|one| one.targets.len()).sum::<usize>() == 1;
+        let is_only = selected(config, None, None).len() == 1;
         let mut found: Vec<Proposal> = Vec::new();
         for (environment, name, target) in targets(self.args, config) {
             let mut proposal = self.module_proposal(environment, name, target)?;
-            let sides = (self.project.as_path(), &self.trusted);
-            let files =
-                connect::open_target(&proposal, ConnectOptions::FILES_ONLY, sides, session)?;
+            let files = connect::open_files(&proposal, self.sides(), session)?;
             match files.uses_any_file(&edited) {
                 Ok(true) => {}
                 Ok(false) => continue,
@@ -185,16 +157,12 @@ impl PlanningContext<'_> {
         if files::git_work_tree_above(&self.project).is_ok_and(|found| found.is_none()) {
             return Ok(None);
         }
-        let tree = checkout::open(GIT_TIMEOUT, session)?;
-        let fault = |error| checkout::request_error(&error);
-        if tree.repository().head().map_err(|error| fault(error.into()))?.is_none() {
+        let tree = checkout::open(checkout::LOCAL_TIMEOUT, session)?;
+        if tree.repository().head()?.is_none() {
             return Ok(None);
         }
-        let base = tree.base(self.args.base.as_deref()).map_err(fault)?;
-        let found = tree
-            .repository()
-            .work_tree_changes(&base, None)
-            .map_err(|error| fault(error.into()))?;
+        let base = tree.base(self.args.base.as_deref())?;
+        let found = tree.repository().work_tree_changes(&base, None)?;
         Ok(Some(found.into_iter().map(|edit| edit.path).collect()))
     }
 
@@ -205,7 +173,6 @@ impl PlanningContext<'_> {
         target: &Target,
     ) -> Result<Proposal, WorkflowError> {
         Ok(Proposal {
-            risk_rules: Default::default(),
             name: self.module_plan_name(environment, name)?,
             planner: self.planner.principal.clone(),
             requested_by: self.args.requested_by.clone(),

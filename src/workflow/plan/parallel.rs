@@ -1,7 +1,6 @@
 //! Plans several root modules at once. Planning writes no state, so their order does not matter.
 
-use std::io::{self, Read};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 
 use countersign_core::document::canonical;
 use countersign_core::document::exit_code::Code;
@@ -10,9 +9,8 @@ use countersign_core::document::proposal::Proposal;
 use countersign_plan::Plan;
 
 use super::{PlanningContext, observe_and_plan};
-use crate::review::Page;
 use crate::workflow::order::target_name;
-use crate::workflow::session::{Event, ProgressCallback, User};
+use crate::workflow::session::{Event, User};
 use crate::workflow::{Session, WorkflowError, external_access};
 
 /// Each run mostly waits for the network, but a large provider takes about a gigabyte of memory.
@@ -30,8 +28,7 @@ impl PlanningContext<'_> {
     ) -> Result<Vec<Planned>, WorkflowError> {
         let (trusted, count) = (&self.trusted, proposals.len());
         let plan = |proposal: Proposal, session: &mut Session<'_>| -> Planned {
-            let input = canonical::to_jcs(&proposal.operations);
-            let input = input.map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+            let input = canonical::to_jcs(&proposal.operations).map_err(WorkflowError::general)?;
             let (plan, notes) = observe_and_plan(proposal, None, trusted, session)?;
             Ok((plan, notes, Digest::of(&input)))
         };
@@ -77,9 +74,8 @@ impl PlanningContext<'_> {
 
 /// Keeps a thread's messages for later.
 #[derive(Default)]
-pub(super) struct Background {
+struct Background {
     notes: Vec<String>,
-    input: io::Empty,
 }
 
 impl User for Background {
@@ -87,25 +83,5 @@ impl User for Background {
         if let Event::Note(text) | Event::Warning(text) = event {
             self.notes.push(text.to_owned());
         }
-    }
-
-    fn can_prompt(&self) -> bool {
-        false
-    }
-
-    fn ask(&mut self, question: &str, flag: &str) -> Result<String, WorkflowError> {
-        Err(WorkflowError::unanswered(question, flag))
-    }
-
-    fn review(&mut self, _: &Page<'_>) -> bool {
-        false
-    }
-
-    fn input(&mut self) -> &mut dyn Read {
-        &mut self.input
-    }
-
-    fn progress_callback(&self) -> ProgressCallback {
-        Arc::new(|_| {})
     }
 }

@@ -15,7 +15,6 @@ use crate::observe;
 use crate::request::{TargetEdits, TargetName, changes_nothing};
 use crate::review::Detail;
 use crate::workflow::connect::{self, ConnectOptions};
-use crate::workflow::plan_folder::file_error;
 use crate::workflow::{Session, WorkflowError, keys, module_changes};
 
 /// The options for planning a pull request.
@@ -62,10 +61,10 @@ pub(crate) fn plan_pull_request(
     };
     let (project, trusted) = (session.project()?, session.trusted(false)?);
     let planner = keys::load_machine("planner", "COUNTERSIGN_PLANNER_KEY", &trusted, session)?;
-    let root = files::open_folder(&project).map_err(|error| file_error(&error))?;
+    let root = files::open_folder(&project)?;
     let mut planning =
         PlanningContext { args, project, root, trusted, planner, earlier: Vec::new() };
-    let found = edits::find(args, &planning, session)?.with_branch(asked.branch);
+    let found = edits::find(&planning, session)?.with_branch(asked.branch);
     if let Some(strays) = stray_files_message(&found.strays) {
         session.note(&strays);
     }
@@ -86,7 +85,7 @@ pub(crate) fn plan_pull_request(
             names.extend(kept);
             continue;
         }
-        let Some((plan, notes, input)) = found.plan(target, args, &planning, session)? else {
+        let Some((plan, notes, input)) = found.plan(target, &planning, session)? else {
             continue;
         };
         if !plan.is_empty() || planning.covers_edits(&plan, target) {
@@ -153,13 +152,9 @@ impl PlanningContext<'_> {
             {
                 continue;
             }
-            let live = connect::open_target(
-                proposal,
-                ConnectOptions::default(),
-                (&self.project, &self.trusted),
-                session,
-            )
-            .ok()?;
+            let live =
+                connect::open_target(proposal, ConnectOptions::default(), self.sides(), session)
+                    .ok()?;
             if gate::ensure_no_drift(plan.clone(), &self.trusted, &session.program, &*live, true)
                 .is_ok()
             {

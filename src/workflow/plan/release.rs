@@ -2,7 +2,6 @@
 //! upgraded or uninstalled, and which objects leave it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::exit_code::Code;
@@ -17,18 +16,13 @@ use serde_json::Value;
 
 use super::cluster::Cluster;
 use super::members::{Members, group_of, is_terminating, uid};
-use super::{PlanningContext, helm_record, observe_and_plan, observe_error};
+use super::{PlanningContext, helm_record, observe_and_plan};
 use crate::applied::{Group, Record};
 use crate::observe::Capabilities;
 use crate::render::{Chart, annotation};
 use crate::request::{ProposalMetadata, release_proposal};
-use crate::workflow::checkout::{self, request_error};
-use crate::workflow::history::{self, record_error};
 use crate::workflow::release::ChartSource;
-use crate::workflow::{Session, WorkflowError, rendered};
-
-/// How long git may take to list the files.
-const GIT_TIMEOUT: Duration = Duration::from_secs(60);
+use crate::workflow::{Session, WorkflowError, checkout, history, rendered};
 
 /// Whether Helm leaves an object in the cluster when it leaves its release.
 pub(super) fn is_kept(object: &Value) -> bool {
@@ -45,8 +39,8 @@ impl PlanningContext<'_> {
         edits: &[FileChange],
         session: &mut Session<'_>,
     ) -> Result<Option<(Plan, Vec<String>)>, WorkflowError> {
-        let tree = checkout::open(GIT_TIMEOUT, session)?;
-        let base = tree.base(self.args.base.as_deref()).map_err(|error| request_error(&error))?;
+        let tree = checkout::open(checkout::LOCAL_TIMEOUT, session)?;
+        let base = tree.base(self.args.base.as_deref())?;
         let (header, files) = (names.proposal(Vec::new()), rendered::work_tree(&tree, session)?);
         let Some(source) =
             ChartSource::open(&header, (&tree, &base, &files), &self.trusted.config)?
@@ -134,7 +128,7 @@ impl PlanningContext<'_> {
         let record =
             history::record_of((&header.environment, &header.target), self.sides(), session)?;
         session.progress("reading the release");
-        let mut capabilities = cluster.capabilities().map_err(|error| observe_error(&error))?;
+        let mut capabilities = cluster.capabilities()?;
         let mut members = Members::read(&group, &record, (target, cluster))?;
         let is_recorded = !members.live.is_empty();
         let may_be_helms = !is_recorded && target.namespaces.contains(&namespace);
@@ -175,7 +169,7 @@ impl PlanningContext<'_> {
         };
         let read = |mut wanted: Vec<ResourceRef>| {
             wanted.retain(|one| target.covers(&one.id()));
-            cluster.read(wanted).map_err(|error| observe_error(&error))
+            cluster.read(wanted).map_err(WorkflowError::from)
         };
         if !is_recorded {
             // Helm, or an earlier version of Countersign, may have installed it.
@@ -239,9 +233,8 @@ impl PlanningContext<'_> {
         let forgets = members.gone.iter().chain(&release.kept).cloned().collect();
         let (names, limits) =
             (ProposalMetadata::from_proposal(header), &self.trusted.config.limits);
-        let proposal =
-            release_proposal(names, (&chart, release), members.deletions(&group)?, &place, limits);
-        let mut proposal = proposal.map_err(|error| request_error(&error))?;
+        let mut proposal =
+            release_proposal(names, (&chart, release), members.deletions(&group)?, &place, limits)?;
         proposal.tracking.forgets = forgets;
         Ok((proposal, members))
     }
@@ -285,7 +278,7 @@ fn is_adoptable(
     record: &Record,
 ) -> Result<bool, WorkflowError> {
     // The entry of an earlier object says nothing about another one of that name.
-    let entry = record.get(&id.to_string()).map_err(record_error)?.filter(|entry| {
+    let entry = record.get(&id.to_string())?.filter(|entry| {
         let known = entry.object().and_then(|known| known.uid.as_deref());
         known.is_none_or(|known| Some(known) == uid(live))
     });

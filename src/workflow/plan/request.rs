@@ -117,6 +117,13 @@ pub struct StackRequest {
     pub capabilities: Vec<String>,
 }
 
+impl PlanRequest {
+    /// Whether the input is a command that an agent was about to run.
+    pub(super) fn is_intercepted(&self) -> bool {
+        self.agent.is_some_and(|agent| agent.is_intercepted)
+    }
+}
+
 impl PlanSource {
     /// The input in these files, or the edits if there are none.
     pub fn files_or_edits(files: Vec<PathBuf>) -> Self {

@@ -13,14 +13,10 @@ use serde_json::Value;
 
 use super::field_edits::{FieldEdits, body_from_result, replacing};
 use super::members::{is_terminating, operation_id};
-use super::parallel::Background;
-use super::{
-    PlanOutcome, PlanRequest, PlanningContext, edits, observe_and_plan, observe_error, undo, write,
-};
+use super::{PlanOutcome, PlanRequest, PlanningContext, edits, observe_and_plan, undo, write};
 use crate::applied::{AppliedObject, Drift, DriftKind, DriftedItem, Record, State};
 use crate::request::ProposalMetadata;
 use crate::secrets::manifest_files;
-use crate::workflow::history::record_error;
 use crate::workflow::{Session, WorkflowError};
 
 /// The plans that were written for one target.
@@ -39,14 +35,14 @@ pub(crate) fn restore(
     requested_by: Option<Label>,
     session: &Session<'_>,
 ) -> Result<Restoration, WorkflowError> {
-    let mut user = Background::default();
-    let session = &mut Session::new(&session.shared_context(), &mut user);
+    let session = &mut Session::silent(&session.shared_context());
     let args = PlanRequest { requested_by, ..PlanRequest::default() };
     let context = PlanningContext::open(&args, session)?;
     let mut restorer =
         Restorer { context: &context, compared, record, drift, done: Restoration::default() };
-    let target = context.trusted.config.target(&compared.environment, &compared.target);
-    let target = target.map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+    let config = &context.trusted.config;
+    let target =
+        config.target(&compared.environment, &compared.target).map_err(WorkflowError::general)?;
     match target.as_directory() {
         Some(folder) if folder.render.is_none() => restorer.files(session)?,
         Some(_) => restorer.note(
@@ -73,7 +69,7 @@ impl Restorer<'_> {
     }
 
     fn state(&self, item: &DriftedItem) -> Result<Option<State>, WorkflowError> {
-        Ok(self.record.get(&item.key).map_err(record_error)?.map(|entry| entry.state))
+        Ok(self.record.get(&item.key)?.map(|entry| entry.state))
     }
 
     /// A run that finds the same drift again writes the same plan, which keeps its approvals.
@@ -109,7 +105,7 @@ impl Restorer<'_> {
 
     fn write(&mut self, plan: Plan, session: &mut Session<'_>) -> Result<(), WorkflowError> {
         let input = canonical::to_jcs(&plan.document().proposal.operations)
-            .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+            .map_err(WorkflowError::general)?;
         let mut outcome = PlanOutcome::default();
         self.context.finish(plan, &[], Digest::of(&input), &mut outcome, session)?;
         self.done.plans.extend(outcome.plans.into_iter().map(|one| one.place));
@@ -129,7 +125,7 @@ impl Restorer<'_> {
         let live = self.context.with_cluster(self.compared, session, |(_, cluster), _| {
             cluster
                 .read(objects.iter().map(|(_, object)| object.resource.clone()).collect())
-                .map_err(|error| observe_error(&error))
+                .map_err(WorkflowError::from)
         })?;
         let mut operations = Vec::new();
         for (number, (item, object)) in (1..).zip(&objects) {

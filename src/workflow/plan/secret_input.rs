@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use countersign_core::document::effect::Effect;
 use countersign_core::document::exit_code::Code;
@@ -14,9 +13,6 @@ use crate::gate::Trusted;
 use crate::intake::Source;
 use crate::secrets::{Detector, Field, Genre, text};
 use crate::workflow::{Session, WorkflowError, checkout, masker};
-
-/// How long git may take to list the files.
-const GIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Checks input from ignored files for anything that looks like a secret, and other input from
 /// outside the project, as `envsubst` writes it, for the secrets of the environment.
@@ -80,10 +76,8 @@ fn refuse(causes: BTreeSet<String>) -> Result<(), WorkflowError> {
     if causes.is_empty() {
         return Ok(());
     }
-    let error = WorkflowError::new(Code::Error, "the plan would bring a secret into Git");
-    Err(causes
-        .into_iter()
-        .fold(error, WorkflowError::because)
+    Err(WorkflowError::new(Code::Error, "the plan would bring a secret into Git")
+        .because_all(causes)
         .hint("move the value to a Secret, and refer to that")
         .hint("if it is no secret, commit the file or list the name in the target's `not-secret`"))
 }
@@ -94,11 +88,10 @@ struct IgnoredPaths(BTreeSet<PathBuf>);
 impl IgnoredPaths {
     fn list(session: &mut Session<'_>) -> Result<Self, WorkflowError> {
         // Without a checkout, nothing is ignored.
-        let Ok(tree) = checkout::open(GIT_TIMEOUT, session) else {
+        let Ok(tree) = checkout::open(checkout::LOCAL_TIMEOUT, session) else {
             return Ok(Self(BTreeSet::new()));
         };
-        let paths = tree.repository().ignored_paths();
-        let paths = paths.map_err(|error| checkout::request_error(&error.into()))?;
+        let paths = tree.repository().ignored_paths()?;
         Ok(Self(paths.iter().map(|path| tree.top().join(path)).collect()))
     }
 

@@ -13,8 +13,7 @@ use serde_json::{Value, json};
 use super::members::{Members, group_of};
 use super::{PlanningContext, observe_and_plan};
 use crate::applied::{FieldPath, Group, Record, SET_LABEL};
-use crate::workflow::history::{self, record_error};
-use crate::workflow::{Session, WorkflowError};
+use crate::workflow::{Session, WorkflowError, history};
 
 impl PlanningContext<'_> {
     /// Labels each object in the proposal and adds a deletion for each missing member. Up to
@@ -78,7 +77,7 @@ impl PlanningContext<'_> {
 fn check_ownership(plan: &Plan, record: &Record, set: &Group) -> Result<(), WorkflowError> {
     let mut found = Vec::new();
     for change in plan.document().effect.changes.iter().filter(|change| !change.before.is_null()) {
-        let Some(entry) = record.get(&change.id.to_string()).map_err(record_error)? else {
+        let Some(entry) = record.get(&change.id.to_string())? else {
             continue;
         };
         let mut live = json!({"metadata": change.before.get("metadata")});
@@ -95,8 +94,7 @@ fn check_ownership(plan: &Plan, record: &Record, set: &Group) -> Result<(), Work
         return Ok(());
     }
     let fault = WorkflowError::new(Code::Error, format!("objects of {set} belong to another one"));
-    let fault = found.into_iter().fold(fault, WorkflowError::because);
-    Err(fault.hint(format!(
+    Err(fault.because_all(found).hint(format!(
         "to move an object, patch its label {SET_LABEL} with a plan of its own first"
     )))
 }

@@ -1,7 +1,5 @@
 //! Plans source text: rule changes, and edits to targets that cannot be built.
 
-use std::time::Duration;
-
 use countersign_core::document::effect::SourceScope;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
@@ -15,14 +13,9 @@ use crate::custody::masked::Masker;
 use crate::gate::Trusted;
 use crate::git::{Difference, ObjectId};
 use crate::request::{
-    ProposalMetadata, RULES_TARGET, TargetEdits, TextChange, WorkTree, config_at, edit_proposal,
-    taken_names,
+    RULES_TARGET, TargetEdits, TextChange, WorkTree, config_at, edit_proposal, taken_names,
 };
-use crate::workflow::checkout::{self, request_error};
-use crate::workflow::{Session, WorkflowError, module_changes, rendered, trusted_error};
-
-/// How long git may take to find what was edited.
-const GIT_TIMEOUT: Duration = Duration::from_secs(60);
+use crate::workflow::{Session, WorkflowError, checkout, module_changes, rendered};
 
 /// A change of source text, and the name of its plan.
 pub(super) type NamedText = (Label, TextChange);
@@ -34,10 +27,7 @@ fn compare(
     session: &Session<'_>,
 ) -> Result<(ObjectId, Vec<Difference>), WorkflowError> {
     let files = rendered::work_tree(tree, session)?;
-    let found = tree
-        .repository()
-        .differences(base, &files)
-        .map_err(|error| request_error(&error.into()))?;
+    let found = tree.repository().differences(base, &files)?;
     Ok((files, found))
 }
 
@@ -49,29 +39,26 @@ impl PlanningContext<'_> {
         branch: Option<&str>,
         session: &mut Session<'_>,
     ) -> Result<Vec<NamedText>, WorkflowError> {
-        let fault = |error| request_error(&error);
-        let Ok(tree) = checkout::open(GIT_TIMEOUT, session) else { return Ok(Vec::new()) };
+        let Ok(tree) = checkout::open(checkout::LOCAL_TIMEOUT, session) else {
+            return Ok(Vec::new());
+        };
         let base = match tree.base(self.args.base.as_deref()) {
             Err(_) if self.args.base.is_none() => return Ok(Vec::new()),
-            base => base.map_err(fault)?,
+            base => base?,
         };
-        let Some(config) =
-            config_at(&tree, &base).map_err(fault)?.filter(|config| config.approve_rule_changes)
+        let Some(config) = config_at(&tree, &base)?.filter(|config| config.approve_rule_changes)
         else {
             return Ok(Vec::new());
         };
-        let touched = tree
-            .repository()
-            .work_tree_changes(&base, None)
-            .map_err(|error| fault(error.into()))?;
+        let touched = tree.repository().work_tree_changes(&base, None)?;
         if !touched.iter().any(|one| tree.is_rule(&one.path, &config)) {
             return Ok(Vec::new());
         }
         let (files, differences) = compare(&tree, &base, session)?;
-        let rules = tree.changed_rules(&differences, &files, &config).map_err(fault)?;
+        let rules = tree.changed_rules(&differences, &files, &config)?;
         let folder = checkout::extract_rules(&tree, &base, session)?;
-        let previous = Trusted::load(folder.path()).map_err(|error| trusted_error(&error))?;
-        let mut texts = tree.rule_changes(&rules, &previous).map_err(fault)?;
+        let previous = Trusted::load(folder.path())?;
+        let mut texts = tree.rule_changes(&rules, &previous)?;
         texts
             .retain(|text| self.args.env.as_ref().is_none_or(|wanted| *wanted == text.environment));
         self.name_texts(texts, &tree, branch)
@@ -85,18 +72,18 @@ impl PlanningContext<'_> {
         branch: Option<&str>,
         session: &mut Session<'_>,
     ) -> Result<Vec<NamedText>, WorkflowError> {
-        let (fault, config) = (|error| request_error(&error), &self.trusted.config);
+        let config = &self.trusted.config;
         let as_text = |named: &NamedTarget<'_>| {
             self.args.source_only.is_some() || module_changes::is_deleted(named.2, &self.project)
         };
         if !targets.iter().any(as_text) {
             return Ok(Vec::new());
         }
-        let tree = match checkout::open(GIT_TIMEOUT, session) {
+        let tree = match checkout::open(checkout::LOCAL_TIMEOUT, session) {
             Err(_) if self.args.source_only.is_none() => return Ok(Vec::new()),
             tree => tree?,
         };
-        let base = tree.base(self.args.base.as_deref()).map_err(fault)?;
+        let base = tree.base(self.args.base.as_deref())?;
         let (_, differences) = compare(&tree, &base, session)?;
         let mut texts = Vec::new();
         for named in targets.extract_if(.., |named| as_text(named)) {
@@ -109,8 +96,7 @@ impl PlanningContext<'_> {
                 }
                 continue;
             }
-            let mut text =
-                module_changes::text_change(named, &tree, &base, &read, config).map_err(fault)?;
+            let mut text = module_changes::text_change(named, &tree, &base, &read, config)?;
             text.reason = self.args.source_only.clone().or(obstacle).unwrap_or_default();
             texts.push(text);
         }
@@ -129,7 +115,7 @@ impl PlanningContext<'_> {
                 target: text.target.clone(),
                 files: Vec::new(),
             };
-            let usual = found.plan_name(&edits, self.args, self)?;
+            let usual = found.plan_name(&edits, self)?;
             let is_used = found
                 .targets
                 .iter()
@@ -151,9 +137,8 @@ impl PlanningContext<'_> {
         tree: &WorkTree,
         branch: Option<&str>,
     ) -> Result<Vec<NamedText>, WorkflowError> {
-        let fault = |error| request_error(&error);
-        let mut taken = taken_names(tree, self.args.base.as_deref()).map_err(fault)?;
-        let current = tree.branch().map_err(fault)?;
+        let mut taken = taken_names(tree, self.args.base.as_deref())?;
+        let current = tree.branch()?;
         let start = self
             .args
             .name
@@ -202,22 +187,14 @@ impl PlanningContext<'_> {
     ) -> Result<(), WorkflowError> {
         for (name, mut text) in texts {
             text.reason = Masker::with_secrets([]).mask_message(&text.reason).as_str().to_owned();
-            let names = ProposalMetadata {
-                project: self.trusted.config.name.clone(),
-                name,
-                environment: text.environment.clone(),
-                target: text.target.clone(),
-                planner: self.planner.principal.clone(),
-                requested_by: self.args.requested_by.clone(),
-            };
+            let names = self.metadata(name, &text.environment, &text.target);
             let proposal = edit_proposal(names, &text.files, Consent::Allowed)
-                .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+                .map_err(WorkflowError::general)?;
             let proposal = match text.scope {
                 SourceScope::Rules => proposal,
                 SourceScope::Unbuilt => self.trusted.bundle.with_risk_rules(proposal),
             };
-            let plan = Plan::make(text.observe(proposal))
-                .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+            let plan = Plan::make(text.observe(proposal)).map_err(WorkflowError::general)?;
             check_size(&plan, &self.trusted)?;
             let input: String =
                 text.files.iter().filter_map(|file| file.after.as_deref()).collect();

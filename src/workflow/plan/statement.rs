@@ -10,7 +10,6 @@ use countersign_plan::Plan;
 use super::{PlanRequest, PlanningContext, write};
 use crate::files;
 use crate::gate::{self, Trusted};
-use crate::workflow::plan_folder::file_error;
 use crate::workflow::{Session, WorkflowError};
 
 impl PlanningContext<'_> {
@@ -42,10 +41,8 @@ impl PlanningContext<'_> {
                     .filter(|_| gate::is_shared_planner(&trusted.root, &planner.principal)),
             },
         };
-        let bytes =
-            statement.to_bytes().map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
-        envelope::seal(&bytes, &planner.signer)
-            .map_err(|error| WorkflowError::from_error(Code::Error, &error))
+        let bytes = statement.to_bytes().map_err(WorkflowError::general)?;
+        envelope::seal(&bytes, &planner.signer).map_err(WorkflowError::general)
     }
 }
 
@@ -86,6 +83,6 @@ fn prompt_digest(args: &PlanRequest, session: &Session<'_>) -> Result<String, Wo
     let Some(prompt) = &args.prompt else {
         return Ok(String::new());
     };
-    let bytes = files::read_path(&session.path(prompt), 64 << 20).map_err(|e| file_error(&e))?;
+    let bytes = files::read_path(&session.path(prompt), 64 << 20)?;
     Ok(Digest::of(&bytes).to_string())
 }

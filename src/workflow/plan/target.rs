@@ -6,21 +6,14 @@ use countersign_core::document::ids::Label;
 use countersign_core::document::operation::ResourceRef;
 
 use super::PlanRequest;
-use crate::config::{DirectoryTarget, Target};
+use crate::config::DirectoryTarget;
 use crate::gate::Trusted;
 use crate::intake::{self, Defaults, Source};
 use crate::targets::directory::preview as directory;
+use crate::workflow::target_reader::selected;
 
 /// A target with the name of its environment.
 type NamedDirectory<'t> = (&'t Label, &'t Label, &'t DirectoryTarget);
-
-/// The only target that is configured, if there is just one.
-pub(crate) fn only_target(trusted: &Trusted) -> Option<(Label, Label)> {
-    let mut all = trusted.config.environments.iter().flat_map(|(environment, inner)| {
-        inner.targets.keys().map(move |target| (environment.clone(), target.clone()))
-    });
-    all.next().filter(|_| all.next().is_none())
-}
 
 /// Infers the environment and target from the configuration and the input's objects.
 pub(crate) fn infer(
@@ -30,17 +23,11 @@ pub(crate) fn infer(
     trusted: &Trusted,
     project: &Path,
 ) -> Option<(Label, Label)> {
-    let environments = trusted.config.environments.iter();
-    let all = environments.flat_map(|(name, one)| one.targets.iter().map(move |t| (name, t)));
-    let fits = |(environment, (target, _)): &(&Label, (&Label, &Target))| {
-        args.env.as_ref().is_none_or(|named| named == *environment)
-            && args.target.as_ref().is_none_or(|named| named == *target)
-    };
-    let all: Vec<_> = all.filter(fits).collect();
-    if let [(environment, (target, _))] = all.as_slice() {
+    let all = selected(&trusted.config, args.env.as_ref(), args.target.as_ref());
+    if let [(environment, target, _)] = all.as_slice() {
         return Some(((*environment).clone(), (*target).clone()));
     }
-    let ((environment, (target, _)), limits) = (all.first()?, trusted.config.limits);
+    let ((environment, target, _), limits) = (all.first()?, trusted.config.limits);
     // Any target will do for finding out what the input refers to.
     let only_target = Some(((*environment).clone(), (*target).clone()));
     let read = || {
@@ -55,16 +42,16 @@ pub(crate) fn infer(
     let has_proposal =
         sources.iter().any(|one| one.bytes.windows(12).any(|word| word == b"countersign/"));
     if let Some(read) = has_proposal.then(read).flatten().filter(|read| read.names_target) {
-        let mut named = all.iter().filter(|(_, (target, _))| **target == read.proposal.target);
+        let mut named = all.iter().filter(|(_, target, _)| **target == read.proposal.target);
         return named
             .next()
             .filter(|_| named.next().is_none())
-            .map(|(environment, (target, _))| ((*environment).clone(), (*target).clone()));
+            .map(|(environment, target, _)| ((*environment).clone(), (*target).clone()));
     }
     let folders: Vec<NamedDirectory<'_>> = all
-        .clone()
-        .into_iter()
-        .map(|(environment, (target, kind))| Some((environment, target, kind.as_directory()?)))
+        .iter()
+        .copied()
+        .map(|(environment, target, kind)| Some((environment, target, kind.as_directory()?)))
         .collect::<Option<_>>()?;
     let read = read()?;
     let objects: Vec<ResourceRef> =

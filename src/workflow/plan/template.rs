@@ -7,7 +7,7 @@ use countersign_core::document::exit_code::Code;
 use countersign_core::document::operation::{Consent, SECRET_REF_KEY};
 use serde_json::{Value, json};
 
-use super::{PlanRequest, Session, WorkflowError, file_error};
+use super::{PlanRequest, Session, WorkflowError};
 use crate::files;
 use crate::intake::{Source, StackOptions};
 
@@ -23,8 +23,7 @@ pub(crate) fn stack_options(
     let parameters = match stack.parameters.as_slice() {
         [] => None,
         [file] if !file.contains('=') => {
-            let bytes = files::read_path(&session.path(Path::new(file)), MAX_PARAMETERS_BYTES)
-                .map_err(|error| file_error(&error))?;
+            let bytes = files::read_path(&session.path(Path::new(file)), MAX_PARAMETERS_BYTES)?;
             Some(Source { name: file.clone(), bytes })
         }
         given => {

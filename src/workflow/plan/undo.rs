@@ -10,16 +10,11 @@ use countersign_core::document::plan::PlanDocument;
 use countersign_plan::Plan;
 use countersign_plan::check;
 use countersign_plan::check::Undo;
-use countersign_plan::manifest::kustomization::split;
 
-use super::{PlanningContext, observe_error, write};
-use crate::files::{FileError, Mode, open_folder};
-use crate::observe;
-use crate::observe::PlanError;
+use super::{PlanningContext, write};
 use crate::request::{ProposalMetadata, edit_proposal};
 use crate::secrets::manifest_files;
 use crate::workflow::connect::{self, ConnectOptions};
-use crate::workflow::plan_folder::file_error;
 use crate::workflow::status::{PlanState, status};
 use crate::workflow::{Session, WorkflowError};
 
@@ -90,14 +85,14 @@ fn plan_file_restore(
         edits.push(FileChange { path: file.path.clone(), before, after });
     }
     if edits.is_empty() {
-        let none = WorkflowError::new(Code::NotApplyable, "nothing in this plan can be undone");
-        return Err(notes.into_iter().fold(none, WorkflowError::because));
+        return Err(WorkflowError::new(Code::NotApplyable, "nothing in this plan can be undone")
+            .because_all(notes));
     }
     let put_back = matches!(context.args.source, super::PlanSource::Undo { edit: true, .. })
         .then(|| edits.clone());
     let plan = plan_file_edits(names, edits, context, session)?;
     if let (Some(edits), Some(path)) = (put_back, document.effect.target.folder()) {
-        write_edits(&context.project.join(path), &edits).map_err(|error| file_error(&error))?;
+        write::write_edits(&context.project.join(path), &edits)?;
     }
     Ok((plan, notes))
 }
@@ -109,37 +104,16 @@ pub(super) fn plan_file_edits(
     context: &PlanningContext<'_>,
     session: &mut Session<'_>,
 ) -> Result<Plan, WorkflowError> {
-    let mut asked = edit_proposal(names, &edits, Consent::Allowed)
-        .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+    let mut asked =
+        edit_proposal(names, &edits, Consent::Allowed).map_err(WorkflowError::general)?;
     asked.intent.clone_from(&context.args.intent);
     let target = connect::open_target(&asked, ConnectOptions::default(), context.sides(), session)?;
-    let changed = target.unexpected_files(&edits, false).map_err(|error| observe_error(&error))?;
+    let changed = target.unexpected_files(&edits, false)?;
     if !changed.is_empty() {
         let message = "files were changed again since the plan was applied";
-        let fault = WorkflowError::new(Code::PlanStale, message);
-        return Err(changed
-            .into_iter()
-            .fold(fault, WorkflowError::because)
+        return Err(WorkflowError::new(Code::PlanStale, message)
+            .because_all(changed)
             .hint("edit them by hand, then run `countersign plan`"));
     }
-    let asked = context.trusted.bundle.with_risk_rules(asked);
-    let observed = target.observe_edits(asked, edits).map_err(PlanError::from);
-    let plan = observed.and_then(|observed| observe::plan_from_observed(observed, &*target));
-    plan.map_err(|error| match error {
-        PlanError::Observe(error) => observe_error(&error),
-        PlanError::Make(error) => WorkflowError::from_error(Code::Error, &error),
-    })
-}
-
-/// Writes the edits to the work tree.
-fn write_edits(folder: &Path, edits: &[FileChange]) -> Result<(), FileError> {
-    let root = open_folder(folder)?;
-    for file in edits {
-        let (above, name) = split(&file.path);
-        match &file.after {
-            Some(text) => root.ensure_folder(above)?.replace(name, text.as_bytes(), Mode::Open)?,
-            None => root.folder(above)?.remove(name)?,
-        }
-    }
-    Ok(())
+    context.observe_edits(asked, edits, &*target)
 }

@@ -13,11 +13,12 @@ use countersign_plan::manifest::object::display_id;
 use super::members::{is_terminating, operation_id};
 use super::release::is_kept;
 use super::undo_object::{Findings, Method, UndoneChange};
-use super::{PlanningContext, observe_and_plan, observe_error};
+use super::{PlanningContext, observe_and_plan};
 use crate::applied::{AppliedPlan, Group, Record};
 use crate::render::annotation;
 use crate::request::ProposalMetadata;
-use crate::workflow::history::{self, History, record_error};
+use crate::workflow::history::History;
+use crate::workflow::ledger::selection::LedgerSelection;
 use crate::workflow::{Session, WorkflowError, target_drift};
 
 impl PlanningContext<'_> {
@@ -43,16 +44,14 @@ impl PlanningContext<'_> {
         let name = (&header.environment, &header.target);
         let (mut record, mut earlier, mut later) =
             (Record::default(), Record::default(), Vec::new());
-        match history::selection(name.0, name.1).open_if_available(&self.trusted, session)? {
+        match LedgerSelection::of(name.0, name.1).open_if_available(&self.trusted, session)? {
             Some(ledger) => {
                 let history = History::new(&ledger, name, self.sides());
                 record = history.current()?.record.filtered(|key| keys.contains(key));
                 (earlier, later) = history.around(undone.digest())?;
             }
             // Later plans then look like changes by somebody else.
-            None => record
-                .add(&AppliedPlan::whole(document, undone.digest(), session.now()))
-                .map_err(record_error)?,
+            None => record.add(&AppliedPlan::whole(document, undone.digest(), session.now()))?,
         }
         let mut drift = target_drift::compare(&header, &record, self.sides(), session)?;
         drift
@@ -62,7 +61,7 @@ impl PlanningContext<'_> {
         let mut live = self.with_cluster(&header, session, |(_, cluster), _| {
             cluster
                 .read(changes.iter().map(|(change, _)| change.resource.clone()).collect())
-                .map_err(|error| observe_error(&error))
+                .map_err(WorkflowError::from)
         })?;
 
         let (release, mut kept) = (
@@ -87,8 +86,7 @@ impl PlanningContext<'_> {
                 }));
                 continue;
             }
-            let (earlier, current) =
-                (earlier.get(&key).map_err(record_error)?, record.get(&key).map_err(record_error)?);
+            let (earlier, current) = (earlier.get(&key)?, record.get(&key)?);
             let (plan, action, outside) =
                 (undone.digest(), &operation.action, drift.ceded.remove(&key).unwrap_or_default());
             objects.insert(
@@ -143,13 +141,13 @@ impl PlanningContext<'_> {
 fn check(proposal: &Proposal, findings: &Findings) -> Result<(), WorkflowError> {
     if !findings.conflicts.is_empty() {
         let fault = WorkflowError::new(Code::PlanStale, "what the plan changed was changed again");
-        return Err(findings.conflicts.iter().fold(fault, |fault, one| fault.because(one))
+        return Err(fault.because_all(&findings.conflicts)
             .hint("undo the later plans first, and restore changes by others with `countersign drift --plan`")
             .hint("or plan the manifest that you want"));
     }
     if proposal.operations.is_empty() && proposal.tracking.forgets.is_empty() {
         let fault = WorkflowError::new(Code::NotApplyable, "nothing in this plan is left to undo");
-        return Err(findings.notes.iter().fold(fault, |fault, one| fault.because(one)));
+        return Err(fault.because_all(&findings.notes));
     }
     Ok(())
 }

@@ -17,10 +17,8 @@ use serde_json::Value;
 use super::PlanningContext;
 use crate::files::line_endings::crlf_to_lf;
 use crate::files::{self, Folder, Mode};
-use crate::workflow::WorkflowError;
-use crate::workflow::masking_key;
-use crate::workflow::plan_folder::file_error;
 use crate::workflow::receipts::was_applied;
+use crate::workflow::{WorkflowError, masking_key};
 
 /// The file beside a plan with the edits that it was made from.
 pub(super) const EDITS_FILE: &str = "edits.patch";
@@ -35,9 +33,8 @@ pub(crate) fn check_locked(root: &Folder, shown: &str, plan: &Plan) -> Result<()
         // An empty plan needs no committed file.
         Err(error) if error.is_absent() && plan.is_empty() => return Ok(()),
         Err(error) => {
-            return Err(
-                file_error(&error).hint("plan without --locked first, and commit the folder")
-            );
+            return Err(WorkflowError::from(error)
+                .hint("plan without --locked first, and commit the folder"));
         }
     };
     if committed == plan.bytes() {
@@ -71,10 +68,9 @@ pub(crate) fn write(
     plan: &Plan,
     envelope: &[u8],
 ) -> Result<String, WorkflowError> {
-    let fault = |error| file_error(&error);
     let name = &plan.document().proposal.name;
-    let folder = root.ensure_folder(&format!("plans/{name}")).map_err(fault)?;
-    if was_applied(&folder).map_err(fault)? {
+    let folder = root.ensure_folder(&format!("plans/{name}"))?;
+    if was_applied(&folder)? {
         return Err(WorkflowError::new(
             Code::Error,
             format!("{shown} was applied already: it has a receipt"),
@@ -82,8 +78,8 @@ pub(crate) fn write(
         .hint("choose another name with --name; a plan that was applied stays as it is"));
     }
     // Fail before writing if the old approvals could not be removed afterwards.
-    subfolder(&folder, "approvals").map_err(fault)?;
-    let before = folder.read_if_exists("plan.json", u64::MAX).map_err(fault)?.map(crlf_to_lf);
+    subfolder(&folder, "approvals")?;
+    let before = folder.read_if_exists("plan.json", u64::MAX)?.map(crlf_to_lf);
     let same = before.as_deref() == Some(plan.bytes());
     if let Some(before) = before.as_deref().filter(|_| !same && has_decisions(root, plan)) {
         ensure_same_key(before, plan)
@@ -92,14 +88,14 @@ pub(crate) fn write(
     // Write plan.json last, so that existing decisions stay valid until it is replaced.
     let files = [("planner.intoto.json", envelope), ("plan.json", plan.bytes())];
     let files = if same { files.get(..1).unwrap_or_default() } else { &files };
-    folder.replace_all(files, Mode::Open).map_err(fault)?;
-    if !same && folder.kind(EDITS_FILE).map_err(fault)?.is_some() {
-        folder.remove(EDITS_FILE).map_err(fault)?;
+    folder.replace_all(files, Mode::Open)?;
+    if !same && folder.kind(EDITS_FILE)?.is_some() {
+        folder.remove(EDITS_FILE)?;
     }
     let now = (plan.digest(), same);
-    let dropped = remove_stale_statements(&folder, "approvals", now).map_err(fault)?;
+    let dropped = remove_stale_statements(&folder, "approvals", now)?;
     // These receipts are from applies that changed nothing. The ledger keeps them.
-    remove_stale_statements(&folder, "receipts", now).map_err(fault)?;
+    remove_stale_statements(&folder, "receipts", now)?;
     Ok(match (before.is_some(), same, dropped) {
         (false, ..) => format!("Wrote {shown}/plan.json and its planner's statement."),
         (true, true, _) => {
@@ -163,18 +159,7 @@ fn subject(folder: &Folder, name: &str) -> Option<Digest> {
 
 /// Names a plan after its stack. Adds a number to avoid overwriting an approved or applied plan.
 pub(crate) fn name_for_stack(root: &Folder, stack: &str) -> Option<Label> {
-    let own = stack.to_lowercase();
-    let free = |name: &Label| match root.folder(&format!("plans/{name}")) {
-        Ok(folder) => {
-            was_applied(&folder).is_ok_and(|is| !is)
-                && has_entries(&folder, "approvals").is_ok_and(|is| !is)
-        }
-        Err(_) => true,
-    };
-    (1_u64..)
-        .map(|number| if number == 1 { own.clone() } else { format!("{own}-{number}") })
-        .map_while(|name| name.parse().ok())
-        .find(free)
+    available_name(root, &stack.to_lowercase(), |name| is_decided(root, name.as_str()))
 }
 
 /// Returns `name`, with a number if a plan of that name was applied or `stays` reserves it.
@@ -249,7 +234,7 @@ pub(super) fn write_edits(folder: &Path, edits: &[FileChange]) -> Result<(), Wor
             None => root.folder(above)?.remove(name),
         }
     };
-    edits.iter().try_for_each(write).map_err(|error| file_error(&error))
+    edits.iter().try_for_each(write).map_err(WorkflowError::from)
 }
 
 /// Writes edits beside their plan, as `git apply` takes them in the project's folder.
@@ -269,10 +254,7 @@ pub(super) fn write_patch(
         diff.unified_diff().header(&name("a", before), &name("b", after)).to_string()
     };
     let (text, name) = (edits.iter().map(diff).collect::<String>(), &plan.document().proposal.name);
-    let written = root
-        .folder(&format!("plans/{name}"))
-        .and_then(|folder| folder.replace(EDITS_FILE, text.as_bytes(), Mode::Open));
-    written.map_err(|error| file_error(&error))
+    Ok(root.folder(&format!("plans/{name}"))?.replace(EDITS_FILE, text.as_bytes(), Mode::Open)?)
 }
 
 /// Whether the subfolder `inner` exists and is not empty.

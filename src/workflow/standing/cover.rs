@@ -16,9 +16,7 @@ use crate::observe::{self, PlanError};
 use crate::request::{
     CompareWith, ProposalMetadata, PullRequestChanges, TargetEdits, edit_proposal, object_proposal,
 };
-use crate::workflow::checkout::request_error;
 use crate::workflow::connect::{self, ConnectOptions};
-use crate::workflow::ledger::ledger_error;
 use crate::workflow::ledger::selection::LedgerSelection;
 use crate::workflow::plan::observe_and_plan;
 use crate::workflow::request_check::PullRequestPlan;
@@ -55,10 +53,7 @@ pub(crate) fn cover(
         if own.is_empty() {
             continue;
         }
-        let selection = LedgerSelection {
-            env: Some(edits.environment.clone()),
-            target: Some(edits.target.clone()),
-        };
+        let selection = LedgerSelection::of(&edits.environment, &edits.target);
         let ledger = selection.open(trusted, session)?;
         let found = Unplanned { edits: &edits, merge: &merge, own, trusted, ledger: &ledger }
             .check(with, session);
@@ -100,7 +95,7 @@ impl Unplanned<'_> {
         let plan = earlier.map_or_else(|| self.plan(session), Ok)?;
         let name = plan.document().proposal.name.to_string();
         let refuse = |refusal: &Refusal| WorkflowError::from_refusal(refusal, &name);
-        let attempt = ledger.attempts(plan.digest()).map_err(|error| ledger_error(&error))?.pop();
+        let attempt = ledger.attempts(plan.digest())?.pop();
         let outcome = crate::workflow::unapplied::outcome(ledger, plan.digest());
         let attestations = &Attestations::default();
         let examined: OfflineChecks = match attempt.filter(|_| outcome == Some(Outcome::Applied)) {
@@ -131,10 +126,9 @@ impl Unplanned<'_> {
 
     /// The plan that an earlier job has made for this merge, and begun to apply.
     fn stored_plan(&self) -> Result<Option<Plan>, WorkflowError> {
-        let fault = |error| ledger_error(&error);
         let id = self.merge.approval_id(&self.edits.environment, &self.edits.target);
-        let Some(digest) = self.ledger.claimed_by(&id).map_err(fault)? else { return Ok(None) };
-        let stored = self.ledger.stored_plans(&[digest]).map_err(fault)?.pop();
+        let Some(digest) = self.ledger.claimed_by(&id)? else { return Ok(None) };
+        let stored = self.ledger.stored_plans(&[digest])?.pop();
         let plan = stored.and_then(|one| Plan::open(one.file_bytes().remove("plan.json")?).ok());
         let missing =
             || format!("this merge is recorded with plan {digest}, which the ledger does not have");
@@ -144,19 +138,18 @@ impl Unplanned<'_> {
     fn plan(&self, session: &mut Session<'_>) -> Result<Plan, WorkflowError> {
         let (trusted, config) = (self.trusted, &self.trusted.config);
         let TargetEdits { environment, target, files } = self.edits;
-        fn fault(error: impl std::error::Error + 'static) -> WorkflowError {
-            WorkflowError::from_error(Code::Error, &error)
-        }
         let id = self.merge.approval_id(environment, target);
         let names = ProposalMetadata {
             project: config.name.clone(),
-            name: format!("standing-{:.12}", id.as_str()).parse().map_err(fault)?,
+            name: format!("standing-{:.12}", id.as_str())
+                .parse()
+                .map_err(WorkflowError::general)?,
             environment: environment.clone(),
             target: target.clone(),
-            planner: PLANNER.parse().map_err(fault)?,
+            planner: PLANNER.parse().map_err(WorkflowError::general)?,
             requested_by: None,
         };
-        let declared = config.target(environment, target).map_err(fault)?;
+        let declared = config.target(environment, target).map_err(WorkflowError::general)?;
         if declared.is_release() {
             let reason = "an upgrade of a Helm release runs hooks, and always needs people";
             let refusal = Refusal::NotStanding(vec![reason.to_owned()]);
@@ -165,11 +158,11 @@ impl Unplanned<'_> {
         if declared.as_directory().is_none() {
             let namespace = declared.as_cluster().and_then(|one| one.default_namespace());
             self.ensure_edits_covered(declared.render_settings().is_some(), namespace, session)?;
-            let proposal = object_proposal(names, files, namespace, &config.limits)
-                .map_err(|error| request_error(&error))?;
+            let proposal = object_proposal(names, files, namespace, &config.limits)?;
             return Ok(observe_and_plan(proposal, namespace, trusted, session)?.0);
         }
-        let proposal = edit_proposal(names, files, Consent::Refused).map_err(fault)?;
+        let proposal =
+            edit_proposal(names, files, Consent::Refused).map_err(WorkflowError::general)?;
         let project = session.project()?;
         let folder = connect::open_target(
             &proposal,
@@ -182,7 +175,7 @@ impl Unplanned<'_> {
         observed
             .map_err(PlanError::from)
             .and_then(|observed| observe::plan_from_observed(observed, &*folder))
-            .map_err(fault)
+            .map_err(WorkflowError::general)
     }
 
     /// A cluster is asked only about edits that are themselves within terms that are in force.

@@ -16,7 +16,6 @@ use crate::gate::standing::{
 use crate::review::{self, Untrusted};
 use crate::workflow::approve::signature_files;
 use crate::workflow::keys::{self, Person};
-use crate::workflow::plan_folder::file_error;
 use crate::workflow::{Session, WorkflowError};
 
 /// What to do about a standing approval that is not in force.
@@ -65,7 +64,7 @@ pub(crate) fn describe(Standing { terms, digest, .. }: &Standing) -> String {
 }
 
 fn project_folder(session: &Session<'_>) -> Result<Folder, WorkflowError> {
-    files::open_folder(&session.project()?).map_err(|error| file_error(&error))
+    files::open_folder(&session.project()?).map_err(WorkflowError::from)
 }
 
 /// The standing approvals of the work tree.
@@ -114,8 +113,7 @@ pub(crate) fn propose(
         .environment(&terms.environment)
         .map_err(|error| WorkflowError::from_error(Code::Usage, &error))?;
     check_expiry(terms.expires_at, session)?;
-    let bytes = canonical::to_bytes(terms)
-        .map_err(|error| WorkflowError::from_error(Code::Error, &error))?;
+    let bytes = canonical::to_bytes(terms).map_err(WorkflowError::general)?;
     Terms::parse(&bytes).map_err(|error| usage(error.to_string()))?;
     let signature = signature(terms, Digest::of(&bytes), person, trusted, session)?;
     remove(&terms.name, session)?;
@@ -218,14 +216,11 @@ fn confirm(
 /// A file cannot be written.
 pub(crate) fn revoke(standing: &Standing, session: &Session<'_>) -> Result<(), WorkflowError> {
     let project = project_folder(session)?;
-    let (_, root) = crate::gate::read_settings(project.path())
-        .map_err(|error| crate::workflow::trusted_error(&error))?;
+    let (_, root) = crate::gate::read_settings(project.path())?;
     if !root.is_revoked_approval(&standing.terms.id) {
         let root = root.revoke(&Revocation::Approval(standing.terms.id.clone()));
         let root = root.map_err(|error| WorkflowError::from_error(Code::TrustInvalid, &error))?;
-        project
-            .replace("trust.json", root.to_bytes(), Mode::Open)
-            .map_err(|error| file_error(&error))?;
+        project.replace("trust.json", root.to_bytes(), Mode::Open)?;
     }
     remove(&standing.terms.name, session)
 }
@@ -251,12 +246,7 @@ fn signature(
         withdraws: Vec::new(),
     };
     let bytes = Statement { plan: digest, predicate }.to_bytes_for(Purpose::Standing);
-    signature_files(
-        bytes.map_err(|error| WorkflowError::from_error(Code::Error, &error))?,
-        person,
-        &id,
-        session,
-    )
+    signature_files(bytes.map_err(WorkflowError::general)?, person, &id, session)
 }
 
 fn write(
@@ -265,20 +255,15 @@ fn write(
     files: &[(String, Vec<u8>)],
     session: &Session<'_>,
 ) -> Result<(), WorkflowError> {
-    let folder = project_folder(session)?.ensure_folder(&format!("{FOLDER}/{name}{below}"));
-    folder
-        .and_then(|folder| {
-            files.iter().try_for_each(|(file, bytes)| folder.create(file, bytes, Mode::Open))
-        })
-        .map_err(|error| file_error(&error))
+    let folder = project_folder(session)?.ensure_folder(&format!("{FOLDER}/{name}{below}"))?;
+    Ok(files.iter().try_for_each(|(file, bytes)| folder.create(file, bytes, Mode::Open))?)
 }
 
 fn remove(name: &Label, session: &Session<'_>) -> Result<(), WorkflowError> {
     // Opening it refuses a symlink on the way.
     match project_folder(session)?.folder(&format!("{FOLDER}/{name}")) {
-        Ok(folder) => std::fs::remove_dir_all(folder.path())
-            .map_err(|error| WorkflowError::from_error(Code::Error, &error)),
+        Ok(folder) => std::fs::remove_dir_all(folder.path()).map_err(WorkflowError::general),
         Err(error) if error.is_absent() => Ok(()),
-        Err(error) => Err(file_error(&error)),
+        Err(error) => Err(error.into()),
     }
 }

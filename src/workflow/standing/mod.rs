@@ -7,9 +7,7 @@ use std::collections::BTreeSet;
 
 use countersign_core::document::exit_code::Code;
 
-use super::checkout::{self, request_error};
-use super::plan_folder::file_error;
-use super::{Session, WorkflowError};
+use super::{Session, WorkflowError, checkout};
 use crate::files;
 use crate::gate::Trusted;
 use crate::gate::standing::{FOLDER, StandingFolder, TERMS_FILE};
@@ -38,9 +36,8 @@ pub(crate) fn check_new(
         return Ok(None);
     };
     let copy = checkout::temp_folder("base", session)?;
-    export_path(tree, merged, &format!("{}{FOLDER}", tree.prefix()), &copy)
-        .map_err(|error| request_error(&error))?;
-    let project = files::open_folder(copy.path()).map_err(|error| file_error(&error))?;
+    export_path(tree, merged, &format!("{}{FOLDER}", tree.prefix()), &copy)?;
+    let project = files::open_folder(copy.path())?;
     let now = session.now();
     for folder in
         StandingFolder::read_all(&project).iter().filter(|one| names.contains(one.name.as_str()))

@@ -9,7 +9,6 @@ use serde_json::Value;
 use crate::applied::{Drift, DriftKind, DriftedField, Record};
 use crate::custody::masked::Masker;
 use crate::workflow::WorkflowError;
-use crate::workflow::history::record_error;
 use crate::workflow::plan::modules::NamedTarget;
 
 /// Stands for a secret value.
@@ -116,7 +115,7 @@ impl TargetReport {
         self.unreadable.extend(drift.unread.iter().cloned());
         self.notes.extend(drift.notes.iter().cloned());
         for item in &drift.items {
-            let entry = record.get(&item.key).map_err(record_error)?;
+            let entry = record.get(&item.key)?;
             let (plan, applied_at) = entry.map(|entry| (entry.plan_name(), entry.at)).unzip();
             let field = |field: &DriftedField| {
                 let DriftedField { path, applied, live, by, at, .. } = field.clone();

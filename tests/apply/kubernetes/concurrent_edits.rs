@@ -388,5 +388,5 @@ fn a_policy_that_changes_what_is_written_is_seen_in_the_result() {
     ended.must(Outcome::Partial);
     assert_eq!(ended.fates(), [Fate::Failed]);
     assert!(ended.stop().contains("differs from the plan at /data/added"), "{}", ended.stop());
-    assert!(!ended.report.receipt_items()[0].digest.is_empty());
+    assert!(!ended.report.items()[0].digest.is_empty());
 }

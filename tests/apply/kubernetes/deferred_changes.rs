@@ -80,7 +80,7 @@ fn what_the_cluster_adds_to_a_deferred_object_is_in_the_receipt() {
     let plan = added.stage.plan(added.operations());
     let ended = added.stage.apply(&plan);
     ended.must(Outcome::Applied);
-    let lines = ended.report.receipt_items();
+    let lines = ended.report.items();
     let web = lines.iter().find(|line| line.item.starts_with("apps/Deployment/")).unwrap();
     assert_eq!(web.fate, Fate::Written);
     let said = "the cluster added /spec/template/metadata/annotations, ";

@@ -42,7 +42,7 @@ fn every_verb_is_written_once_and_reads_back_as_planned() {
     assert_eq!(stage.data("listed"), json!({"a": "2"}));
     assert_eq!(stage.data("gone"), Value::Null);
     assert_eq!(ended.writes.len(), 5, "{:?}", ended.writes);
-    let without: Vec<_> = ended.report.receipt_items();
+    let without = ended.report.items();
     assert_eq!(without.iter().filter(|line| line.digest.is_empty()).count(), 1, "{without:?}");
 }
 
@@ -115,7 +115,7 @@ fn abandoning_reports_which_objects_were_written() {
     let report = report_abandoned(&plan, place);
     let fates: Vec<Fate> = report.items().iter().map(|item| item.fate).collect();
     assert_eq!(fates, [Fate::AlreadyWritten, Fate::NotWritten, Fate::NotWritten]);
-    assert!(report.receipt_items()[2].because.contains("not what it was when planned"));
+    assert!(report.items()[2].because.contains("not what it was when planned"));
     assert!(report.stop().is_none(), "{report:?}");
     assert!(stage.writes(mark).is_empty());
 }
@@ -169,7 +169,7 @@ fn abandoning_without_reading_does_not_claim_nothing_was_written() {
         ExecutionTarget { target: stage.target(), connection: &reach, timeouts: PATIENCE },
     );
     assert!(report.stop().is_some());
-    for line in report.receipt_items() {
+    for line in report.items() {
         assert!(line.because.starts_with("not looked at: "), "{line:?}");
     }
 }

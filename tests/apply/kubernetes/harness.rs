@@ -240,7 +240,7 @@ impl Stage {
         let (report, told) = self.run(plan, (&ledger, &spent), hooks, vault);
         let writes = if audited { self.writes(mark) } else { Vec::new() };
         let outcome = report.outcome();
-        let receipt = receipt(spent.lock(), spent.apply_id(), outcome, report.receipt_items());
+        let receipt = receipt(spent.lock(), spent.apply_id(), outcome, report.items().to_vec());
         ledger.finish(spent, &envelope(&receipt), None).unwrap();
         Ended { report, writes, told }
     }

@@ -26,7 +26,7 @@ fn operations(stage: &Stage) -> Value {
 }
 
 fn clean(ended: &Ended) {
-    let shown = format!("{:?} {:?} {:?}", ended.report, ended.report.receipt_items(), ended.told);
+    let shown = format!("{:?} {:?} {:?}", ended.report, ended.report.items(), ended.told);
     for canary in [OLD.to_owned(), NEW.to_owned(), STANDARD.encode(OLD), STANDARD.encode(NEW)] {
         assert!(!shown.contains(&canary), "{shown}");
     }
@@ -48,7 +48,7 @@ fn a_secret_value_gets_to_its_place_and_nowhere_else() {
         let path = format!("{}/db", stage.namespace.path("secrets"));
         assert_eq!(stage.cluster.admin().read(&path)["data"]["password"], STANDARD.encode(NEW));
         let guessed = countersign_core::document::ids::Digest::of(NEW.as_bytes()).to_string();
-        assert_ne!(ended.report.receipt_items()[0].digest, guessed);
+        assert_ne!(ended.report.items()[0].digest, guessed);
     }
 }
 

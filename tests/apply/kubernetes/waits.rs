@@ -44,7 +44,7 @@ fn what_does_not_become_ready_is_written_all_the_same() {
     let ended = stage.apply(&plan);
     ended.must(Outcome::NotReady);
     assert_eq!(ended.fates(), [Fate::Written]);
-    let because = &ended.report.receipt_items()[0].because;
+    let because = &ended.report.items()[0].because;
     assert!(because.contains("not ready: 0 of 1 replica is"), "{because}");
     assert!(ended.stop().contains("is not ready"), "{}", ended.stop());
     // All of it is written: there is nothing to resume, and the target is free.

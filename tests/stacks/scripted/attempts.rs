@@ -138,7 +138,7 @@ impl Rounds {
         let place = StackContext { target: &target, timeouts: patience };
         let report = execute(&self.plan, &run, place);
         let receipt =
-            receipt(spent.lock(), spent.apply_id(), report.outcome(), report.receipt_items());
+            receipt(spent.lock(), spent.apply_id(), report.outcome(), report.items().to_vec());
         ledger.finish(spent, &envelope(&receipt), None).unwrap();
         report
     }

@@ -16,17 +16,9 @@ fn taken_back(settings: &'static str, status: &str, last: &[[&str; 6]]) -> Scrip
     let report = applied(&script);
     assert_eq!(report.outcome(), Outcome::RolledBack, "{}", why(&report));
     assert!(why(&report).starts_with("AWS::SQS::Queue Orders: no such key"), "{}", why(&report));
-    assert!(
-        report.receipt_items()[0].item.ends_with("shop-edge/Orders"),
-        "{:?}",
-        report.receipt_items()
-    );
+    assert!(report.items()[0].item.ends_with("shop-edge/Orders"), "{:?}", report.items());
     let written = |fate: Fate| matches!(fate, Fate::Written | Fate::AlreadyWritten);
-    assert!(
-        !report.receipt_items().iter().any(|line| written(line.fate)),
-        "{:?}",
-        report.receipt_items()
-    );
+    assert!(!report.items().iter().any(|line| written(line.fate)), "{:?}", report.items());
     script
 }
 

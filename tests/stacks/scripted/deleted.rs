@@ -58,7 +58,7 @@ fn a_deletion_that_fails_names_the_resource_that_stays() {
     assert_eq!(report.outcome(), Outcome::Partial, "{}", why(&report));
     let says = "AWS::SQS::Queue Orders: it is in use; the stack is DELETE_FAILED";
     assert!(why(&report).starts_with(says), "{}", why(&report));
-    let lines = report.receipt_items();
+    let lines = report.items();
     let fate = |name| lines.iter().find(|line| line.item.ends_with(name)).map(|line| line.fate);
     assert_eq!(fate("shop-edge/Orders"), Some(Fate::Failed));
     assert_eq!(fate("shop-edge/Late"), Some(Fate::Written));

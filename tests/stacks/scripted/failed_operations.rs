@@ -36,7 +36,7 @@ fn an_update_that_is_rolled_back_names_the_resource_that_failed_first() {
     assert_eq!(report.outcome(), Outcome::RolledBack);
     let why = why(&report);
     assert!(why.starts_with("AWS::SQS::Queue Orders: Value 3600 is too long"), "{why}");
-    let first = &report.receipt_items()[0];
+    let first = &report.items()[0];
     assert_eq!(
         (first.fate, first.because.as_str()),
         (Fate::Failed, "Value 3600 is too long for this queue")

@@ -2,47 +2,48 @@
 
 use serde::{Serialize, Serializer};
 
-/// How a command ended.
+/// How a command ended, with the exit status of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[repr(u8)]
 pub enum Code {
     /// Success.
-    Ok,
+    Ok = 0,
     /// Input, I/O, policy engine or API failed, or a person declined.
-    Error,
+    Error = 1,
     /// There are changes (`drift` and `plan --detailed-exitcode` only).
-    ChangesPresent,
+    ChangesPresent = 2,
     /// A policy denies the plan.
-    PolicyDenied,
+    PolicyDenied = 10,
     /// Below quorum.
-    ApprovalRequired,
+    ApprovalRequired = 11,
     /// The plan was rejected, or is below quorum and has an invalid approval.
-    ApprovalInvalid,
+    ApprovalInvalid = 12,
     /// The live state or the identity of the target differs.
-    PlanStale,
+    PlanStale = 13,
     /// plan.json or the planner's statement failed verification.
-    PlanIntegrity,
+    PlanIntegrity = 14,
     /// Another process holds the target's lock, or an apply attempt has already begun.
-    LockHeld,
+    LockHeld = 15,
     /// The plan cannot be applied at all.
-    NotApplyable,
+    NotApplyable = 16,
     /// Trust root or configuration does not load, is expired or rolled back.
-    TrustInvalid,
+    TrustInvalid = 17,
     /// The ledger is missing, another project's, or cannot be written.
-    LedgerUnusable,
+    LedgerUnusable = 18,
     /// Failed before the first write took effect.
-    ApplyFailedClean,
+    ApplyFailedClean = 20,
     /// Some writes landed.
-    ApplyPartial,
+    ApplyPartial = 21,
     /// All writes landed, readiness failed.
-    AppliedNotReady,
+    AppliedNotReady = 22,
     /// The target rolled back by itself.
-    RolledBack,
+    RolledBack = 23,
     /// The result of a write is unknown.
-    Indeterminate,
+    Indeterminate = 25,
     /// The command line is wrong.
-    Usage,
+    Usage = 64,
     /// Interrupted before the first write.
-    Interrupted,
+    Interrupted = 130,
 }
 
 impl Code {
@@ -71,27 +72,7 @@ impl Code {
 
     /// The exit status of the process.
     pub fn number(self) -> u8 {
-        match self {
-            Self::Ok => 0,
-            Self::Error => 1,
-            Self::ChangesPresent => 2,
-            Self::PolicyDenied => 10,
-            Self::ApprovalRequired => 11,
-            Self::ApprovalInvalid => 12,
-            Self::PlanStale => 13,
-            Self::PlanIntegrity => 14,
-            Self::LockHeld => 15,
-            Self::NotApplyable => 16,
-            Self::TrustInvalid => 17,
-            Self::LedgerUnusable => 18,
-            Self::ApplyFailedClean => 20,
-            Self::ApplyPartial => 21,
-            Self::AppliedNotReady => 22,
-            Self::RolledBack => 23,
-            Self::Indeterminate => 25,
-            Self::Usage => 64,
-            Self::Interrupted => 130,
-        }
+        self as u8
     }
 
     /// The name used in messages and JSON.

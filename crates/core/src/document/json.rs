@@ -38,3 +38,8 @@ pub fn members<'a>(
     let map = at(value, pointer).and_then(Value::as_object);
     map.into_iter().flatten().map(|(key, value)| (key.as_str(), value))
 }
+
+/// The strings in the list at a pointer.
+pub fn strings<'a>(value: &'a Value, pointer: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+    list(value, pointer).iter().filter_map(Value::as_str)
+}

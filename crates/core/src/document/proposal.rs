@@ -53,13 +53,9 @@ pub struct Proposal {
 impl Proposal {
     /// The proposal's `edit` operation, if it has one.
     pub fn edit(&self) -> Option<(&Operation, &EditBody)> {
-        self.operations.iter().find_map(|operation| match &operation.action {
-            Action::Edit(body) => Some((operation, body)),
-            Action::Apply(_)
-            | Action::Patch(_)
-            | Action::Delete(_)
-            | Action::Stack(_)
-            | Action::Module(_) => None,
+        self.operations.iter().find_map(|operation| {
+            let Action::Edit(body) = &operation.action else { return None };
+            Some((operation, body))
         })
     }
 }

@@ -52,10 +52,7 @@ impl Principal {
 
     /// Whether it is a machine.
     pub fn is_machine(&self) -> bool {
-        match self.kind {
-            PrincipalKind::Person => false,
-            PrincipalKind::Machine { .. } => true,
-        }
+        matches!(self.kind, PrincipalKind::Machine { .. })
     }
 
     /// The person behind it: itself, or the owner of a machine.

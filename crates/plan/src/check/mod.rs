@@ -17,6 +17,7 @@ use countersign_core::document::proposal::Proposal;
 use crate::objects::assessment::{Assessment, ChangeView};
 use crate::objects::observed::{ObservedChange, RelatedObjects, UnparsedObjects};
 use crate::objects::validate::{DeriveError, ValidatedChange};
+use crate::objects::{class, waves};
 
 pub use file_texts::{FileEditor, FileTexts, WrittenFile};
 
@@ -75,12 +76,16 @@ pub trait Check: fmt::Debug + Sync {
     ) -> Result<Vec<ValidatedChange<'s>>, DeriveError>;
 
     /// Returns the class, certainty and flags of each change, and the facts they are based on.
+    /// The default is for Kubernetes objects.
     fn assess(
         &self,
-        input: CheckInput<'_>,
+        _input: CheckInput<'_>,
         cases: &[ChangeView<'_>],
         facts: Facts,
-    ) -> (Facts, Vec<Assessment>);
+    ) -> (Facts, Vec<Assessment>) {
+        let assessments = class::classify(cases, &facts);
+        (facts, assessments)
+    }
 
     /// The files that the changes produce, sorted by path.
     ///
@@ -95,11 +100,14 @@ pub trait Check: fmt::Debug + Sync {
         Err(DeriveError::Target)
     }
 
-    /// The order of execution.
+    /// The order of execution. The default is for Kubernetes objects.
     ///
     /// # Errors
     /// [`DeriveError`] if no valid order exists.
-    fn order(&self, changes: &[ValidatedChange<'_>]) -> Result<Vec<Vec<ResourceId>>, DeriveError>;
+    fn order(&self, changes: &[ValidatedChange<'_>]) -> Result<Vec<Vec<ResourceId>>, DeriveError> {
+        let items: Vec<_> = changes.iter().map(ValidatedChange::wave_item).collect();
+        Ok(waves::waves(&items)?)
+    }
 
     /// Describes how the target itself differs between two plans.
     fn differences(&self, _planned: &Effect, _now: &Effect) -> Vec<String> {

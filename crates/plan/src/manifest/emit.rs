@@ -30,20 +30,23 @@ pub fn document(value: &Value) -> String {
 /// Like [`document`], with the given indentation.
 pub fn document_with_indent(value: &Value, indent: Indent) -> String {
     let mut out = String::new();
-    match value {
-        Value::Object(map) if !map.is_empty() => write_collection(value, 0, indent, &mut out),
-        Value::Array(list) if !list.is_empty() => write_collection(value, 0, indent, &mut out),
-        Value::Null
-        | Value::Bool(_)
-        | Value::Number(_)
-        | Value::String(_)
-        | Value::Array(_)
-        | Value::Object(_) => {
-            out.push_str(&flow(value));
-            out.push('\n');
-        }
+    if has_entries(value) {
+        write_collection(value, 0, indent, &mut out);
+    } else {
+        write_flow_line(value, &mut out);
     }
     out
+}
+
+/// Whether a value is a map or list that is not empty.
+fn has_entries(value: &Value) -> bool {
+    value.as_object().is_some_and(|map| !map.is_empty())
+        || value.as_array().is_some_and(|list| !list.is_empty())
+}
+
+fn write_flow_line(value: &Value, out: &mut String) {
+    out.push_str(&flow(value));
+    out.push('\n');
 }
 
 /// Renders a member of a block map at `column`, from its key to its final newline.
@@ -88,73 +91,45 @@ pub fn flow_key(name: &str) -> String {
 
 /// Writes a block map or list with its keys or dashes at `column`.
 pub fn write_collection(value: &Value, column: usize, indent: Indent, out: &mut String) {
-    match value {
-        Value::Object(map) => {
-            for (name, value) in sorted_members(map) {
-                pad(column, out);
-                write_block_key(name, column, out);
-                write_after_colon(value, column, indent, out);
-            }
-        }
-        Value::Array(list) => {
-            for value in list {
-                pad(column, out);
-                out.push('-');
-                write_after_dash(value, column, indent, out);
-            }
-        }
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    write_entries(value, column, column, indent, out);
+}
+
+/// Like [`write_collection`], with only `first` spaces before the first entry.
+fn write_entries(value: &Value, first: usize, column: usize, indent: Indent, out: &mut String) {
+    for (at, (name, value)) in value.as_object().into_iter().flat_map(sorted_members).enumerate() {
+        pad(if at == 0 { first } else { column }, out);
+        write_block_key(name, column, out);
+        write_after_colon(value, column, indent, out);
+    }
+    for (at, value) in value.as_array().into_iter().flatten().enumerate() {
+        pad(if at == 0 { first } else { column }, out);
+        out.push('-');
+        write_after_dash(value, column, indent, out);
     }
 }
 
 /// Writes the value for a key at `column`, including the final newline.
 pub fn write_after_colon(value: &Value, column: usize, indent: Indent, out: &mut String) {
-    match value {
-        Value::Object(map) if !map.is_empty() => {
-            out.push('\n');
-            write_collection(value, column + indent.map, indent, out);
-        }
-        Value::Array(list) if !list.is_empty() => {
-            out.push('\n');
-            write_collection(value, column + indent.list, indent, out);
-        }
-        Value::String(text) => {
-            out.push(' ');
-            write_string(text, column, indent.map, out);
-        }
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => {
-            out.push(' ');
-            out.push_str(&flow(value));
-            out.push('\n');
-        }
+    if has_entries(value) {
+        out.push('\n');
+        let step = if value.is_object() { indent.map } else { indent.list };
+        return write_collection(value, column + step, indent, out);
+    }
+    out.push(' ');
+    match value.as_str() {
+        Some(text) => write_string(text, column, indent.map, out),
+        None => write_flow_line(value, out),
     }
 }
 
 /// Writes the value for a dash at `column`, including the final newline.
 pub fn write_after_dash(value: &Value, column: usize, indent: Indent, out: &mut String) {
-    let inner = column + indent.item;
     pad(indent.item - 1, out);
-    match value {
+    match value.as_str() {
+        Some(text) => write_string(text, column, indent.item, out),
         // The first entry shares a line with the dash.
-        Value::Object(map) if !map.is_empty() => {
-            for (at, (name, value)) in sorted_members(map).enumerate() {
-                pad(if at == 0 { 0 } else { inner }, out);
-                write_block_key(name, inner, out);
-                write_after_colon(value, inner, indent, out);
-            }
-        }
-        Value::Array(list) if !list.is_empty() => {
-            for (at, value) in list.iter().enumerate() {
-                pad(if at == 0 { 0 } else { inner }, out);
-                out.push('-');
-                write_after_dash(value, inner, indent, out);
-            }
-        }
-        Value::String(text) => write_string(text, column, indent.item, out),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => {
-            out.push_str(&flow(value));
-            out.push('\n');
-        }
+        None if has_entries(value) => write_entries(value, 0, column + indent.item, indent, out),
+        None => write_flow_line(value, out),
     }
 }
 

@@ -31,6 +31,11 @@ pub fn resources(kustomization: &Value) -> impl Iterator<Item = &str> {
     RESOURCE_FIELDS.iter().flat_map(|name| list(kustomization, name)).filter_map(Value::as_str)
 }
 
+/// The path in an entry of a file list.
+fn entry_path(entry: &Value) -> Option<&str> {
+    entry.as_str().or_else(|| entry.get("path")?.as_str())
+}
+
 fn list<'v>(value: &'v Value, name: &str) -> impl Iterator<Item = &'v Value> {
     value.get(name).and_then(Value::as_array).into_iter().flatten()
 }
@@ -85,8 +90,7 @@ pub fn with_updated_lists(
     let mut next = value.clone();
     let Value::Object(members) = &mut next else { return next };
     let gone = |entry: &Value| {
-        let path = entry.as_str().or_else(|| entry.get("path")?.as_str());
-        let path = path.and_then(|path| resolve(folder, path));
+        let path = entry_path(entry).and_then(|path| resolve(folder, path));
         path.is_some_and(|path| removed.contains(path.as_str()))
     };
     for name in RESOURCE_FIELDS.iter().chain(&PATCH_FIELDS).chain(&PATCH_MAP_FIELDS) {
@@ -148,8 +152,7 @@ pub fn revert_file_entries(
 /// Whether an entry of the Kustomization in `folder` refers to one of `files`, or to a folder whose
 /// Kustomization is among them.
 fn refers_to_any(folder: &str, entry: &Value, files: &BTreeSet<&str>) -> bool {
-    let path = entry.as_str().or_else(|| entry.get("path")?.as_str());
-    let path = path.and_then(|path| resolve(folder, path));
+    let path = entry_path(entry).and_then(|path| resolve(folder, path));
     path.is_some_and(|path| {
         let builds = |file: &&str| {
             let (above, name) = split(file);
@@ -179,9 +182,7 @@ pub fn check_file_lists(
     let entries = names.flat_map(|name| list(kustomization, name));
     let gone = entries
         .filter(|one| refers_to_any(folder, one, removed) && !refers_to_any(folder, one, added));
-    let path = |entry: &Value| {
-        entry.as_str().or_else(|| entry.get("path")?.as_str()).unwrap_or_default().to_owned()
-    };
+    let path = |entry: &Value| entry_path(entry).unwrap_or_default().to_owned();
     let manifest = |path: &&&str| {
         let name = split(path).1;
         object::is_manifest_name(name) && !object::is_kustomization_name(name)
@@ -201,9 +202,7 @@ pub fn should_list(folder: &str, kustomization: &Value, path: &str) -> bool {
         return false;
     }
     let mut beside = own == folder;
-    for entry in
-        RESOURCE_FIELDS.iter().flat_map(|name| list(kustomization, name)).filter_map(Value::as_str)
-    {
+    for entry in resources(kustomization) {
         let Some(entry) = resolve(folder, entry) else { continue };
         if entry == path {
             return false;

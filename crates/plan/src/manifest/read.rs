@@ -107,7 +107,7 @@ pub fn parse_as(text: &str, limits: &Limits, dialect: Dialect) -> ParseOutput {
         let (line, column) = position(text, at);
         return refused(Problem::new("a NUL byte").at(line, column));
     }
-    let mut reader = Reader::new(text, limits, dialect);
+    let mut reader = Reader { text, limits: *limits, dialect, ..Reader::default() };
     let parser = Parser::new_from_str_with_options(text, parser_options(limits));
     for event in parser {
         match event {
@@ -180,6 +180,7 @@ enum TagKind {
     Function(&'static str),
 }
 
+#[derive(Default)]
 struct Reader<'t> {
     text: &'t str,
     limits: Limits,
@@ -200,28 +201,7 @@ struct Reader<'t> {
     problems: Vec<Problem>,
 }
 
-impl<'t> Reader<'t> {
-    fn new(text: &'t str, limits: &Limits, dialect: Dialect) -> Self {
-        Self {
-            text,
-            limits: *limits,
-            dialect,
-            stack: Vec::new(),
-            anchors: HashMap::new(),
-            expanded: 0,
-            expanded_before: 0,
-            documents: Vec::new(),
-            root: None,
-            start: 0,
-            line: 0,
-            comments: 0,
-            aliased: false,
-            unsafe_integer: None,
-            overridden: Vec::new(),
-            problems: Vec::new(),
-        }
-    }
-
+impl Reader<'_> {
     /// Handles one parser event. Returns `None` to stop parsing.
     fn on_event(&mut self, event: Event<'_>, span: Span) -> Option<()> {
         let bytes = span.byte_range().unwrap_or(0..0);
@@ -423,10 +403,8 @@ impl<'t> Reader<'t> {
     }
 
     fn expects_key(&self) -> bool {
-        match self.stack.last() {
-            Some(OpenCollection { kind: OpenKind::Map(map), .. }) => map.expects_key(),
-            Some(_) | None => false,
-        }
+        let kind = self.stack.last().map(|open| &open.kind);
+        matches!(kind, Some(OpenKind::Map(map)) if map.expects_key())
     }
 
     /// Adds a finished value as a key, a map value, a list item or the document root.

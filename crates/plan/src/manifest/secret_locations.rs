@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::secret_values::{SecretError, is_literal};
 use super::{Limits, object, read};
+use crate::mask::SECRET_DATA_FIELDS;
 
 /// Annotation in which `kubectl apply` keeps the whole object, values included.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
@@ -13,8 +14,6 @@ const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 const GENERATOR: &str = "secretGenerator";
 /// Kustomization fields that can contain inline patches.
 const PATCHES: [&str; 3] = ["patches", "patchesJson6902", "patchesStrategicMerge"];
-/// The fields of a Secret that contain its values.
-const DATA_FIELDS: [&str; 2] = ["data", "stringData"];
 
 /// Identifies a value by its Secret and key, regardless of its position in the file.
 pub(super) type SecretValueId = (String, Pointer);
@@ -58,7 +57,7 @@ pub(super) fn visit(value: &Value, see: &mut impl FnMut(SecretEntry<'_>)) {
         let place = (name.clone(), at.clone());
         see(SecretEntry { place, at, prefix: "", value: value.clone() });
     };
-    for holder in DATA_FIELDS {
+    for holder in SECRET_DATA_FIELDS {
         let members = value.get(holder).and_then(Value::as_object);
         for (key, value) in members.into_iter().flatten() {
             own(Pointer::default().join(holder).join(key), value);
@@ -132,7 +131,7 @@ fn sets_secret_values(patch: &Value) -> bool {
         Some(operations) => operations.iter().any(operation),
         None => {
             (targets || secret_name(value).is_some())
-                && DATA_FIELDS.into_iter().any(|member| holder(value, member))
+                && SECRET_DATA_FIELDS.into_iter().any(|member| holder(value, member))
         }
     })
 }
@@ -148,7 +147,7 @@ pub(super) fn check_unparsable(text: &str) -> Option<SecretError> {
         text.split("\n---").filter(|document| document.lines().any(declares_secret_kind));
     let holds = |document: &str| {
         has_plain_value(document)
-            || DATA_FIELDS.iter().any(|name| document.contains(&format!("\"{name}\"")))
+            || SECRET_DATA_FIELDS.iter().any(|name| document.contains(&format!("\"{name}\"")))
     };
     documents.any(holds).then_some(match text.contains("{{") {
         true => SecretError::Template,
@@ -184,7 +183,8 @@ fn has_plain_value(template: &str) -> bool {
             return is_plain(bare.split_once(": ").map_or(bare.trim_end_matches(':'), |(_, v)| v))
                 && !bare.trim_end().ends_with(':');
         }
-        let rest = DATA_FIELDS.iter().find_map(|name| bare.strip_prefix(name)?.strip_prefix(':'));
+        let rest =
+            SECRET_DATA_FIELDS.iter().find_map(|name| bare.strip_prefix(name)?.strip_prefix(':'));
         holder = rest.map(|_| indent);
         rest.is_some_and(is_plain)
     })

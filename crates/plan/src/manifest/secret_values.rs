@@ -219,17 +219,17 @@ fn placeholder(spot: &SecretSpan, number: usize) -> (Range<usize>, String) {
 /// # Errors
 /// [`SecretError::Added`] for the first that is not.
 pub fn ensure_none_added(before: &[Document], after: &[Document]) -> Result<(), SecretError> {
-    let values = |documents: &[Document]| -> Result<BTreeMap<SecretValueId, Value>, SecretError> {
+    let values = |documents: &[Document]| {
         let mut found = BTreeMap::new();
         for document in documents {
             visit(&document.value, &mut |held: SecretEntry<'_>| {
                 let _first_counts = found.entry(held.place).or_insert(held.value);
             });
         }
-        Ok(found)
+        found
     };
-    let before = values(before)?;
-    for (place, value) in values(after)? {
+    let before = values(before);
+    for (place, value) in values(after) {
         let secret = is_literal(&value) || is_placeholder(&value);
         if secret && (before.get(&place) != Some(&value) || is_literal(&value)) {
             return Err(SecretError::Added { name: place.0, at: place.1 });

@@ -25,7 +25,7 @@ pub const MAX_DEPTH: usize = 8;
 pub const MAX_DEPENDENTS: usize = 1_000;
 
 /// Whether a change deletes its object, including as part of a replacement.
-pub(crate) fn deletes_object(change: &ChangeView<'_>) -> bool {
+fn deletes_object(change: &ChangeView<'_>) -> bool {
     change.actions.contains(&Step::Delete)
 }
 
@@ -151,14 +151,6 @@ fn by_workload(facts: &Facts) -> BTreeMap<&ResourceId, BTreeSet<usize>> {
     index
 }
 
-fn walk_facts(
-    cases: &[ChangeView<'_>],
-    starts: &BTreeMap<ResourceId, bool>,
-    facts: &Facts,
-) -> Walk {
-    walk_from(&cases.iter().map(|case| &case.id).collect(), starts, facts)
-}
-
 fn walk_from(
     changed: &BTreeSet<&ResourceId>,
     starts: &BTreeMap<ResourceId, bool>,
@@ -200,12 +192,12 @@ pub fn impact(
     facts: &Facts,
     unresolved: &BTreeSet<String>,
 ) -> Impact {
-    let starts = starting_points(cases, judgements);
-    let walk = walk_facts(cases, &starts, facts);
+    let starts = starting_points(cases, judgements, Class::Disruptive);
     let changed: BTreeSet<&ResourceId> = cases.iter().map(|case| &case.id).collect();
+    let walk = walk_from(&changed, &starts, facts);
     let dependents = walk.reached.iter().filter(|id| !changed.contains(id)).cloned();
     let mut impact = Impact {
-        by_class: CLASSES.into_iter().map(|class| (class, 0)).collect(),
+        by_class: Class::ALL.into_iter().map(|class| (class, 0)).collect(),
         dependents: dependents.take(MAX_DEPENDENTS).collect(),
         unresolved: unresolved.iter().cloned().collect(),
         truncated: walk.truncated,
@@ -251,22 +243,14 @@ pub fn impact(
     impact
 }
 
-const CLASSES: [Class; 6] = [
-    Class::None,
-    Class::Additive,
-    Class::Mutating,
-    Class::Disruptive,
-    Class::Outage,
-    Class::DataLoss,
-];
-
-/// The changes to walk from, each with whether it deletes its object.
-fn starting_points(
+/// The changes of class `least` or worse, each with whether it deletes its object.
+pub(crate) fn starting_points(
     cases: &[ChangeView<'_>],
     judgements: &[Assessment],
+    least: Class,
 ) -> BTreeMap<ResourceId, bool> {
     let judged = cases.iter().zip(judgements);
-    let worse = judged.filter(|(_, judgement)| judgement.class >= Class::Disruptive);
+    let worse = judged.filter(|(_, judgement)| judgement.class >= least);
     worse.map(|(case, _)| (case.id.clone(), deletes_object(case))).collect()
 }
 
@@ -308,8 +292,8 @@ pub fn radius_stats(
 ) -> RadiusStats {
     let chosen: Vec<&ChangeView<'_>> = cases.iter().filter(|case| of.contains(&case.id)).collect();
     let starts = chosen.iter().map(|case| (case.id.clone(), deletes_object(case))).collect();
-    let walk = walk_facts(cases, &starts, facts);
     let changed: BTreeSet<&ResourceId> = cases.iter().map(|case| &case.id).collect();
+    let walk = walk_from(&changed, &starts, facts);
     let ids: BTreeSet<&ResourceId> = walk.reached.iter().chain(starts.keys()).collect();
     let declared: BTreeMap<&ResourceId, u64> = facts
         .declared

@@ -9,7 +9,9 @@ use serde_json::{Map, Value};
 use crate::risk::module_types;
 use crate::risk::stack_types;
 
-pub(crate) use countersign_core::document::json::{is_on, is_true_at, list, members, number, text};
+pub(crate) use countersign_core::document::json::{
+    is_on, is_true_at, list, members, number, strings, text,
+};
 
 /// The labels of an object, or of a pod template.
 pub(crate) fn labels(object: &Value) -> Option<&Map<String, Value>> {

@@ -9,6 +9,8 @@ use countersign_core::document::ids::{Label, Pointer, ResourceId};
 use countersign_core::document::operation::ResourceRef;
 use serde_json::Value;
 
+use super::class::ObjectDiff;
+
 /// A target's preview of the change to one object.
 #[derive(Clone, Debug)]
 pub struct ObservedChange {
@@ -61,6 +63,11 @@ impl ObservedChange {
             without_effect: Vec::new(),
             guard: BTreeMap::new(),
         }
+    }
+
+    /// The diff between `before` and `after`.
+    pub(crate) fn difference(&self) -> ObjectDiff<'_> {
+        ObjectDiff::between(&self.resource, &self.before, &self.after)
     }
 }
 

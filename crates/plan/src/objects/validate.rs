@@ -88,12 +88,6 @@ pub struct ValidatedChange<'s> {
 }
 
 impl<'s> ValidatedChange<'s> {
-    /// Orders Kubernetes objects by `dependsOn` and the required order of kinds.
-    pub(crate) fn waves_by_kind(changes: &[Self]) -> Result<Vec<Vec<ResourceId>>, DeriveError> {
-        let items: Vec<WaveItem<'_>> = changes.iter().map(Self::wave_item).collect();
-        Ok(super::waves::waves(&items)?)
-    }
-
     /// Puts all changes in one wave, for a tool that orders them itself.
     pub(crate) fn single_wave(changes: &[Self]) -> Vec<Vec<ResourceId>> {
         let acts = changes.iter().filter(|one| !one.actions.is_empty());
@@ -172,9 +166,7 @@ pub(crate) fn validate_pairs<'s>(
     }
     let mut validated = Vec::with_capacity(changes.len());
     let mut ids = BTreeSet::new();
-    let differences = parallel::map(changes, |seen| {
-        ObjectDiff::between(&seen.resource, &seen.before, &seen.after)
-    });
+    let differences = parallel::map(changes, ObservedChange::difference);
     for (seen, difference) in changes.iter().zip(differences) {
         let unpaired = || DeriveError::Pairing(seen.operation.clone());
         let operation = operations.remove(&seen.operation).ok_or_else(unpaired)?;

@@ -28,7 +28,7 @@ pub(super) fn is_present(value: &Value) -> bool {
 }
 
 /// The items of a list. Any other value is a list of one.
-pub(super) fn items(value: &Value) -> &[Value] {
+pub(crate) fn items(value: &Value) -> &[Value] {
     value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice)
 }
 

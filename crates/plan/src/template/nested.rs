@@ -32,13 +32,7 @@ impl<'s> StackNode<'s> {
 
     /// Its name.
     pub fn name(&self) -> &str {
-        match &self.target {
-            TargetIdentity::Cloudformation { stack, .. } => stack,
-            TargetIdentity::Directory { .. }
-            | TargetIdentity::Kubernetes { .. }
-            | TargetIdentity::Opentofu { .. }
-            | TargetIdentity::Source { .. } => "",
-        }
+        if let TargetIdentity::Cloudformation { stack, .. } = &self.target { stack } else { "" }
     }
 
     /// The secrets that its templates declare.

@@ -54,7 +54,7 @@ impl<'t> TemplateResolver<'t> {
         self.template.get("Resources").and_then(Value::as_object).into_iter().flat_map(Map::keys)
     }
 
-    /// Whether a resource's condition is known to be false.
+    /// Whether the condition of a resource or output is known to be false.
     pub fn is_excluded(&self, resource: &Value) -> bool {
         let condition = resource.get("Condition").and_then(Value::as_str);
         condition.is_some_and(|name| self.evaluate_named_condition(name, 0) == Some(false))
@@ -75,10 +75,7 @@ impl<'t> TemplateResolver<'t> {
     /// The outputs whose conditions are true or unknown.
     pub fn outputs(&self) -> BTreeMap<&'t String, Value> {
         let declared = self.template.get("Outputs").and_then(Value::as_object);
-        let stand = declared.into_iter().flatten().filter(|(_, output)| {
-            let condition = output.get("Condition").and_then(Value::as_str);
-            condition.is_none_or(|name| self.evaluate_named_condition(name, 0) != Some(false))
-        });
+        let stand = declared.into_iter().flatten().filter(|(_, output)| !self.is_excluded(output));
         stand.filter_map(|(name, output)| Some((name, self.resolve(output)?))).collect()
     }
 

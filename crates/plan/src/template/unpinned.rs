@@ -62,9 +62,11 @@ pub fn has_macros(template: &Value) -> bool {
 /// Returns the dynamic references without a version, such as `ssm:/shop/size`, which resolve to
 /// whatever is current at deploy time.
 pub fn unversioned_references(value: &Value) -> BTreeSet<&str> {
-    let mut found = BTreeSet::new();
-    collect_unversioned(value, &mut found);
-    found
+    strings_in(value)
+        .into_iter()
+        .flat_map(dynamic_references)
+        .filter(|name| !is_pinned(name))
+        .collect()
 }
 
 /// The contents of a string's dynamic references, such as `ssm:/shop/size`.
@@ -72,14 +74,13 @@ pub fn dynamic_references(text: &str) -> impl Iterator<Item = &str> {
     text.split("{{resolve:").skip(1).filter_map(|rest| rest.split("}}").next())
 }
 
-fn collect_unversioned<'v>(value: &'v Value, found: &mut BTreeSet<&'v str>) {
+/// Every string in a value, in traversal order.
+pub(crate) fn strings_in(value: &Value) -> Vec<&str> {
     match value {
-        Value::Null | Value::Bool(_) | Value::Number(_) => {}
-        Value::String(text) => {
-            found.extend(dynamic_references(text).filter(|name| !is_pinned(name)));
-        }
-        Value::Array(items) => items.iter().for_each(|item| collect_unversioned(item, found)),
-        Value::Object(map) => map.values().for_each(|inner| collect_unversioned(inner, found)),
+        Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
+        Value::String(text) => vec![text.as_str()],
+        Value::Array(items) => items.iter().flat_map(strings_in).collect(),
+        Value::Object(map) => map.values().flat_map(strings_in).collect(),
     }
 }
 

@@ -121,3 +121,16 @@ fn string_arg(arguments: &[Value], index: usize) -> Result<&str, CallError> {
     let text = arguments.get(index).and_then(|value| value.as_string().ok());
     text.map(|text| &**text).ok_or(CallError::Operand(index + 1, "a string"))
 }
+
+/// The elements of a list or a set.
+pub(super) fn elements(value: &Value) -> Option<Vec<&Value>> {
+    if let Value::Set(set) = value {
+        return Some(set.iter().collect());
+    }
+    Some(value.as_array().ok()?.iter().collect())
+}
+
+/// The elements of the first argument.
+fn collection_arg(arguments: &[Value]) -> Result<Vec<&Value>, CallError> {
+    arguments.first().and_then(elements).ok_or(CallError::Operand(1, "a list or a set"))
+}

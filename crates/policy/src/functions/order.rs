@@ -3,14 +3,10 @@
 
 use regorus::Value;
 
-use super::CallError;
+use super::{CallError, collection_arg};
 
 fn elements(arguments: &[Value]) -> Result<Vec<Value>, CallError> {
-    let elements: Vec<Value> = match arguments.first() {
-        Some(Value::Array(list)) => list.iter().cloned().collect(),
-        Some(Value::Set(set)) => set.iter().cloned().collect(),
-        Some(_) | None => return Err(CallError::Operand(1, "a list or a set")),
-    };
+    let elements: Vec<Value> = collection_arg(arguments)?.into_iter().cloned().collect();
     if elements.iter().any(has_set) && elements.iter().any(has_object) {
         return Err(CallError::Operand(
             1,

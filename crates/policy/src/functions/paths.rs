@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use regorus::Value;
 
-use super::CallError;
+use super::{CallError, elements};
 
 /// A tree of paths. A leaf selects the whole value.
 #[derive(Debug, Default)]
@@ -13,11 +13,7 @@ struct PathTree(BTreeMap<Value, PathTree>);
 impl PathTree {
     fn read(value: Option<&Value>) -> Result<Self, CallError> {
         const WANTED: &str = "a list or a set of paths: \"a/b\", or [\"a\", \"b\"]";
-        let paths: Vec<&Value> = match value {
-            Some(Value::Array(list)) => list.iter().collect(),
-            Some(Value::Set(set)) => set.iter().collect(),
-            Some(_) | None => return Err(CallError::Operand(2, WANTED)),
-        };
+        let paths = value.and_then(elements).ok_or(CallError::Operand(2, WANTED))?;
         let mut root = Self::default();
         for path in paths {
             let steps: Vec<Value> = match (path.as_array(), path.as_string()) {
@@ -66,11 +62,19 @@ pub(super) fn remove(arguments: &[Value]) -> Result<Value, CallError> {
 
 /// Returns `value` without the selected members.
 fn remove_paths(value: &Value, paths: &PathTree) -> Value {
-    let left = |value: &Value, paths: Option<&PathTree>| match paths {
+    map_members(value, paths, |value, paths| match paths {
         None => Some(value.clone()),
         Some(all) if all.0.is_empty() => None,
         Some(some) => Some(remove_paths(value, some)),
-    };
+    })
+}
+
+/// Replaces each member by what `left` makes of it and of the paths that select it.
+fn map_members(
+    value: &Value,
+    paths: &PathTree,
+    left: fn(&Value, Option<&PathTree>) -> Option<Value>,
+) -> Value {
     match value {
         Value::Object(members) => {
             let members = members.iter();
@@ -104,25 +108,5 @@ fn keep_paths(value: &Value, paths: &PathTree) -> Value {
     if paths.0.is_empty() {
         return value.clone();
     }
-    match value {
-        Value::Object(members) => {
-            let members = members.iter();
-            let members = members.filter_map(|(name, value)| {
-                Some((name.clone(), keep_paths(value, paths.0.get(name)?)))
-            });
-            Value::from(members.collect::<BTreeMap<Value, Value>>())
-        }
-        Value::Array(items) => {
-            let items = items.iter().enumerate();
-            let items = items.filter_map(|(index, item)| Some(keep_paths(item, paths.at(index)?)));
-            Value::from(items.collect::<Vec<Value>>())
-        }
-        Value::Set(items) => {
-            let items = items.iter().filter_map(|item| Some(keep_paths(item, paths.0.get(item)?)));
-            Value::from(items.collect::<BTreeSet<Value>>())
-        }
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Undefined => {
-            value.clone()
-        }
-    }
+    map_members(value, paths, |value, paths| Some(keep_paths(value, paths?)))
 }

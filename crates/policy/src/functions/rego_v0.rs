@@ -2,24 +2,16 @@
 
 use regorus::Value;
 
-use super::CallError;
-
-fn elements(arguments: &[Value]) -> Result<Vec<&Value>, CallError> {
-    match arguments.first() {
-        Some(Value::Array(list)) => Ok(list.iter().collect()),
-        Some(Value::Set(set)) => Ok(set.iter().collect()),
-        Some(_) | None => Err(CallError::Operand(1, "a list or a set")),
-    }
-}
+use super::{CallError, collection_arg};
 
 /// Whether every element is true.
 pub(super) fn all(arguments: &[Value]) -> Result<Value, CallError> {
-    Ok(Value::from(elements(arguments)?.into_iter().all(|value| *value == Value::from(true))))
+    Ok(Value::from(collection_arg(arguments)?.into_iter().all(|value| *value == Value::from(true))))
 }
 
 /// Whether an element is true.
 pub(super) fn any(arguments: &[Value]) -> Result<Value, CallError> {
-    Ok(Value::from(elements(arguments)?.into_iter().any(|value| *value == Value::from(true))))
+    Ok(Value::from(collection_arg(arguments)?.into_iter().any(|value| *value == Value::from(true))))
 }
 
 /// The elements of the first set that the second lacks.

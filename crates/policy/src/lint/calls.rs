@@ -17,7 +17,7 @@ impl RuleVisitor<'_, '_> {
             self.report(span, "a call of something that is not a function".to_owned(), "");
             return;
         };
-        let dotted = [vec![name.to_owned()], chain.static_prefix()].concat().join(".");
+        let dotted = chain.names().join(".");
         let path = self.full_path(name, &chain);
         let path = path.as_ref().and_then(|path| path.split_first());
         if let Some((root, path)) = path {
@@ -89,15 +89,13 @@ impl RuleVisitor<'_, '_> {
                 // `with input.x` and `with data.x` have no effect unless the path exists.
                 self.check_reference(with.refr.span(), name, &target);
             } else {
-                let dotted = [vec![name.to_owned()], target.static_prefix()].concat().join(".");
-                self.check_builtin(with.refr.span(), &dotted, None);
+                self.check_builtin(with.refr.span(), &target.names().join("."), None);
             }
         }
         let value = chain(&with.r#as);
         match value.variable() {
             Some(name) if !self.is_global(name) && !self.is_declared(name) => {
-                let dotted = [vec![name.to_owned()], value.static_prefix()].concat().join(".");
-                self.check_builtin(with.r#as.span(), &dotted, None);
+                self.check_builtin(with.r#as.span(), &value.names().join("."), None);
             }
             Some(_) | None => self.visit_expr(&with.r#as),
         }

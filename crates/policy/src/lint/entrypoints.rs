@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_plan::manifest::diagnostic::Problem;
+use countersign_plan::risk::pattern::glob;
 use regorus::unstable::{Expr, Rule, RuleHead};
 
 use super::recursion::RuleDependencies;
@@ -111,16 +112,12 @@ pub(super) fn collect(
             let chain = chain(head(rule).name);
             let name = chain.variable().unwrap_or_default();
             let is_test = name.starts_with("test_") || name.starts_with("todo_test_");
-            if module.file.tests {
+            if module.file.tests || (is_test && input != PolicyInput::Plan) {
                 if is_test && arity(rule).is_none() {
                     add_test(module, rule, &mut tests, &mut seen);
                 }
-                refuse_entry_in_tests(module, rule, name, problems);
-                continue;
-            }
-            if is_test && input != PolicyInput::Plan {
-                if arity(rule).is_none() {
-                    add_test(module, rule, &mut tests, &mut seen);
+                if module.file.tests {
+                    refuse_entry_in_tests(module, rule, name, problems);
                 }
                 continue;
             }
@@ -172,13 +169,8 @@ fn problem_at(module: &ParsedModule<'_>, rule: &Rule, message: String) -> Proble
 
 /// Whether the rule has the form `name contains x`.
 fn is_set(rule: &Rule) -> bool {
-    match rule {
-        Rule::Spec { head: RuleHead::Set { refr, key, .. }, .. } => {
-            key.is_some() && matches!(refr.as_ref(), Expr::Var { .. })
-        }
-        Rule::Spec { head: RuleHead::Compr { .. } | RuleHead::Func { .. }, .. }
-        | Rule::Default { .. } => false,
-    }
+    let Rule::Spec { head: RuleHead::Set { refr, key, .. }, .. } = rule else { return false };
+    key.is_some() && matches!(refr.as_ref(), Expr::Var { .. })
 }
 
 /// Whether the rule has the form `name := …` with a value that may be a list.
@@ -207,19 +199,7 @@ fn is_list(rule: &Rule) -> bool {
 pub(super) fn is_selected(module: &ParsedModule<'_>) -> bool {
     let package = module.package.join(".");
     let patterns = &module.file.namespaces;
-    patterns.is_empty() || patterns.iter().any(|pattern| matches_wildcard(pattern, &package))
-}
-
-/// Whether `text` matches a pattern with `*` wildcards.
-fn matches_wildcard(pattern: &str, text: &str) -> bool {
-    match pattern.split_once('*') {
-        None => pattern == text,
-        Some((start, rest)) => text.strip_prefix(start).is_some_and(|text| {
-            let ends = text.char_indices().map(|(at, _)| at).chain([text.len()]);
-            ends.into_iter()
-                .any(|at| text.get(at..).is_some_and(|text| matches_wildcard(rest, text)))
-        }),
-    }
+    patterns.is_empty() || patterns.iter().any(|pattern| glob(pattern, &package))
 }
 
 /// Reports an unused set named almost like an entry point, which conftest would silently skip.

@@ -32,8 +32,8 @@ pub(super) fn check(index: &SymbolTable<'_>, uses: &RuleDependencies, problems: 
             }
         }
     }
-    // Every remaining rule is in a cycle or depends on one.
-    while let Some(start) = open.keys().next().copied() {
+    // Every remaining rule is in a cycle or depends on one. Report one cycle per run.
+    if let Some(start) = open.keys().next().copied() {
         let circle = find_cycle(start, uses, &open);
         if let Some(named) = circle.first().and_then(|first| index.rules.get(*first)) {
             let names: Vec<String> =
@@ -41,8 +41,6 @@ pub(super) fn check(index: &SymbolTable<'_>, uses: &RuleDependencies, problems: 
             let message = format!("recursion: {}", names.join(" needs "));
             problems.push(Problem::in_file(&named.file, named.line, message));
         }
-        // Report one cycle per run.
-        open.clear();
     }
 }
 

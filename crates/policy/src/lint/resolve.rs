@@ -28,10 +28,7 @@ pub(super) fn check_rules(
     for module in &index.modules {
         check_imports(index, module, problems);
         for rule in &module.module.policy {
-            let name = chain(head(rule).name);
-            let mut path = module.package.clone();
-            path.extend(name.variable().map(str::to_owned));
-            path.extend(name.static_prefix());
+            let path = [module.package.clone(), chain(head(rule).name).names()].concat();
             let reads = uses.entry(path.clone()).or_default();
             let (scopes, bodies) = (Vec::new(), Vec::new());
             let mut walk = RuleVisitor {

@@ -88,10 +88,7 @@ fn visit_bindings(expr: &Expr, bind: &mut dyn FnMut(&str)) {
         pattern_names(index, bind);
     } else if let Expr::Call { fcn, params, .. } = expr {
         // `walk(x, [path, value])`: the extra argument receives the result.
-        let chain = chain(fcn);
-        let mut name: Vec<String> = chain.variable().map(str::to_owned).into_iter().collect();
-        name.extend(chain.static_prefix());
-        if let Builtin::Arity(arity) = builtin(&name.join("."))
+        if let Builtin::Arity(arity) = builtin(&chain(fcn).names().join("."))
             && params.len() == arity + 1
             && let Some(out) = params.last()
         {

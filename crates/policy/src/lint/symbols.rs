@@ -80,10 +80,7 @@ impl<'a> SymbolTable<'a> {
 
     fn add(&mut self, file: &ModuleFile, package: &Path, rule: &Rule) {
         let head = head(rule);
-        let chain = chain(head.name);
-        let mut path = package.clone();
-        path.extend(chain.variable().map(str::to_owned));
-        path.extend(chain.static_prefix());
+        let path = [package.clone(), chain(head.name).names()].concat();
         let named = self.rules.entry(path).or_insert_with(|| RuleSymbol {
             file: file.file.clone(),
             line: head.span.line,
@@ -114,9 +111,7 @@ impl<'a> SymbolTable<'a> {
 }
 
 fn package(file: &ModuleFile, module: &Module, problems: &mut Vec<Problem>) -> Path {
-    let chain = chain(&module.package.refr);
-    let mut path: Path = chain.variable().map(str::to_owned).into_iter().collect();
-    path.extend(chain.static_prefix());
+    let path = chain(&module.package.refr).names();
     let mut wrong = |message: String, hint: &str| {
         problems.push(Problem::in_file(&file.file, module.package.span.line, message).hint(hint));
     };
@@ -148,9 +143,7 @@ fn aliases(
 ) -> BTreeMap<String, Path> {
     let mut found = BTreeMap::new();
     for import in &module.imports {
-        let chain = chain(&import.refr);
-        let mut path: Path = chain.variable().map(str::to_owned).into_iter().collect();
-        path.extend(chain.static_prefix());
+        let path = chain(&import.refr).names();
         if !matches!(path.first().map(String::as_str), Some("data" | "input")) {
             continue;
         }

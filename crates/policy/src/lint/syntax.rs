@@ -29,13 +29,12 @@ impl Chain<'_> {
 
     /// The steps before the first dynamic one.
     pub(super) fn static_prefix(&self) -> Vec<String> {
-        self.steps
-            .iter()
-            .map_while(|step| match step {
-                Step::Static(name) => Some(name.clone()),
-                Step::Dynamic(_) => None,
-            })
-            .collect()
+        self.to_path().into_iter().map_while(|step| step).collect()
+    }
+
+    /// The name of the variable, then the steps before the first dynamic one.
+    pub(super) fn names(&self) -> Vec<String> {
+        self.variable().map(str::to_owned).into_iter().chain(self.static_prefix()).collect()
     }
 
     /// All steps, with `None` for dynamic ones.

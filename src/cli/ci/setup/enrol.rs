@@ -11,7 +11,6 @@ use crate::config;
 use crate::custody::state_dir::StateDir;
 use crate::gate::Trusted;
 use crate::pipeline::{APPLIER_NAME, PLANNER_NAME};
-use crate::workflow::ledger::ledger_error;
 use crate::workflow::ledger::selection::LedgerSelection;
 use crate::workflow::{WorkflowError, keys};
 
@@ -26,9 +25,7 @@ pub(super) fn machines(
     state: &StateDir,
     session: &mut Session<'_, '_>,
 ) -> Result<TrustRoot, WorkflowError> {
-    let label = |text: &str| {
-        text.parse::<Label>().map_err(|error| WorkflowError::from_error(Code::Error, &error))
-    };
+    let label = |text: &str| text.parse::<Label>().map_err(WorkflowError::general);
     let mut root = trusted.root.clone();
     scaffold::ensure_masking_key(state)?;
     for (name, role) in [(PLANNER_NAME, PLANNER), (APPLIER_NAME, APPLIER)] {
@@ -77,7 +74,7 @@ pub(super) fn revoke_spent(
         session.warn(&format!("The local ledger is on another machine. Approvals that it spent in the last {hours} hours count again, unless you revoke them."));
         return Ok(root);
     };
-    for history in ledger.describe().map_err(|error| ledger_error(&error))?.plans {
+    for history in ledger.describe()?.plans {
         if history.rounds.last().is_some_and(|last| last.state.may_be_partial()) {
             return Err(WorkflowError::new(Code::Error, format!("the apply of plan {} is not finished", history.plan))
                 .hint("resume or abandon it first, because the new ledger does not know it: `countersign status`"));

@@ -13,7 +13,6 @@ use crate::pipeline::{Needs, PROGRAM_REFS, Program, Tool, pinned};
 use crate::request::{COMMIT_ADDRESS, WorkTree};
 use crate::subprocess::{self, Limits};
 use crate::workflow::WorkflowError;
-use crate::workflow::plan_folder::file_error;
 
 const OTHER_BUILD: &str =
     "name a release build for Linux with --program, or a page of releases with --releases";
@@ -34,8 +33,7 @@ pub(super) fn choose(
         ));
     }
     let path = session.path(args.program.as_ref().unwrap_or(&session.program));
-    let bytes = crate::files::read_path(&path.canonicalize().unwrap_or(path), 1 << 30)
-        .map_err(|error| file_error(&error))?;
+    let bytes = crate::files::read_path(&path.canonicalize().unwrap_or(path), 1 << 30)?;
     if !bytes.starts_with(b"\x7fELF") && !bytes.starts_with(b"#!") {
         return Err(
             WorkflowError::new(Code::Error, "this program does not run on Linux").hint(OTHER_BUILD)

@@ -6,10 +6,8 @@ use crate::cli::session::Session;
 use crate::config::{Config, Ledger};
 use crate::ledger::LedgerError;
 use crate::pipeline::ledgers;
-use crate::workflow::WorkflowError;
-use crate::workflow::external_access;
-use crate::workflow::ledger::ledger_error;
 use crate::workflow::ledger::open::{OpenMode, open};
+use crate::workflow::{WorkflowError, external_access};
 
 /// The configuration with a shared ledger and these bots, as text and parsed.
 pub(super) fn for_pipeline(text: &str, bots: &[String]) -> Result<(String, Config), WorkflowError> {
@@ -87,7 +85,7 @@ pub(super) fn ensure_ledgers(
                 Err(error @ LedgerError::Missing(_))
                     if merged.is_some_and(|old| ledgers(old).contains(&ledger)) =>
                 {
-                    return Err(ledger_error(&error)
+                    return Err(WorkflowError::from(error)
                         .because("the protected branch names it already")
                         .hint(
                             "restore it; if there never was one, run `countersign ledger create`",
@@ -96,7 +94,7 @@ pub(super) fn ensure_ledgers(
                 Err(LedgerError::Missing(_)) => {
                     crate::cli::ledger::create(config, ledger, session)?.place
                 }
-                Err(error) => return Err(ledger_error(&error)),
+                Err(error) => return Err(error.into()),
             },
         );
     }

@@ -68,7 +68,8 @@ pub(super) fn stacked(nodes: &[Node], uses: &BTreeSet<(usize, usize)>) -> Drawin
 
 /// Each node in a column to the right of what it depends on.
 pub(super) fn in_columns(nodes: &[Node], uses: &BTreeSet<(usize, usize)>) -> Drawing {
-    let mut corners = vec![(0, 0); nodes.len()];
+    // Each node is either in a column or alone.
+    let mut corners = BTreeMap::new();
     let joined: BTreeSet<usize> = uses.iter().flat_map(|(from, to)| [*from, *to]).collect();
     let mut columns: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
     for (at, node) in nodes.iter().enumerate().filter(|(at, _)| joined.contains(at)) {
@@ -81,12 +82,7 @@ pub(super) fn in_columns(nodes: &[Node], uses: &BTreeSet<(usize, usize)>) -> Dra
         // Centre short columns vertically.
         let free = (tall - column.len()) * (HEIGHT + ROW_GAP) / 2;
         for (y, at) in column.iter().enumerate() {
-            set_position(
-                &mut corners,
-                *at,
-                x * (WIDTH + COLUMN_GAP),
-                free + y * (HEIGHT + ROW_GAP),
-            );
+            corners.insert(*at, (x * (WIDTH + COLUMN_GAP), free + y * (HEIGHT + ROW_GAP)));
         }
     }
     let alone: Vec<usize> = (0..nodes.len()).filter(|at| !joined.contains(at)).collect();
@@ -94,27 +90,17 @@ pub(super) fn in_columns(nodes: &[Node], uses: &BTreeSet<(usize, usize)>) -> Dra
     let gap = if columns.is_empty() { ROW_GAP } else { COLUMN_GAP };
     let top = tall * (HEIGHT + ROW_GAP);
     for (place, at) in alone.iter().enumerate() {
-        set_position(
-            &mut corners,
-            *at,
-            place % wide * (WIDTH + gap),
-            top + place / wide * (HEIGHT + ROW_GAP),
-        );
+        let y = top + place / wide * (HEIGHT + ROW_GAP);
+        corners.insert(*at, (place % wide * (WIDTH + gap), y));
     }
     let height = top + alone.len().div_ceil(wide) * (HEIGHT + ROW_GAP);
     let paths =
-        uses.iter().map(|(from, to)| edge_path(corners.get(*from), corners.get(*to))).collect();
+        uses.iter().map(|(from, to)| edge_path(corners.get(from), corners.get(to))).collect();
     Drawing {
         width: wide * (WIDTH + gap) - gap,
         height: height.saturating_sub(ROW_GAP),
-        corners,
+        corners: corners.into_values().collect(),
         paths,
-    }
-}
-
-fn set_position(corners: &mut [Point], at: usize, x: usize, y: usize) {
-    if let Some(corner) = corners.get_mut(at) {
-        *corner = (x, y);
     }
 }
 

@@ -9,6 +9,7 @@ use super::service::AwsClient;
 use super::types::{self, LiveStack};
 use super::{AwsError, AwsErrorKind};
 use crate::remote::aws_json::{self, AwsEndpoint, Operation};
+use crate::targets::values::{items, str_field};
 
 /// The maximum number of pages read from a list.
 const MAX_PAGES: usize = 20;
@@ -46,18 +47,10 @@ impl AwsClient {
     /// # Errors
     /// [`AwsError`].
     pub fn stacks(&self) -> Result<Vec<LiveStack>, AwsError> {
-        const CALL: &str = "DescribeStacks";
-        let client = self.client();
-        self.run(CALL, async move {
-            let mut pages = client.describe_stacks().into_paginator().send();
-            let mut stacks = Vec::new();
-            while let Some(page) = pages.next().await {
-                let page = page.map_err(|error| AwsError::from_sdk(CALL, error))?;
-                stacks
-                    .extend(page.stacks.unwrap_or_default().into_iter().map(types::convert_stack));
-            }
-            Ok(stacks)
-        })
+        let pages = self.client().describe_stacks().into_paginator().send();
+        let pages = self.send("DescribeStacks", pages.try_collect())?;
+        let stacks = pages.into_iter().flat_map(|page| page.stacks.unwrap_or_default());
+        Ok(stacks.map(types::convert_stack).collect())
     }
 
     /// Lists the region's alarms in the `ALARM` state.
@@ -66,8 +59,7 @@ impl AwsClient {
     /// [`AwsError`].
     pub fn alarms(&self) -> Result<Vec<Alarm>, AwsError> {
         const CALL: &str = "DescribeAlarms";
-        let (credentials, region, endpoint) = self.connection_settings();
-        let at = AwsEndpoint { credentials, region, endpoint };
+        let at = self.endpoint();
         self.run(CALL, async move {
             let (mut alarms, mut next) = (Vec::new(), Value::Null);
             for _ in 0..MAX_PAGES {
@@ -78,8 +70,7 @@ impl AwsClient {
                 let answer = aws_json::send_request(ALARMS, &at, &body)
                     .await
                     .map_err(|why| request_error(CALL, why))?;
-                let found = answer.get("MetricAlarms").and_then(Value::as_array);
-                alarms.extend(found.into_iter().flatten().map(parse_alarm));
+                alarms.extend(items(&answer, "MetricAlarms").map(parse_alarm));
                 next = answer.get("NextToken").cloned().unwrap_or_default();
                 if next.is_null() {
                     break;
@@ -96,10 +87,10 @@ impl AwsClient {
     /// [`AwsError`].
     pub fn cost_by_service(&self, now: Instant) -> Result<Vec<(String, String)>, AwsError> {
         const CALL: &str = "GetCostAndUsage";
-        let (credentials, region, endpoint) = self.connection_settings();
+        let at = self.endpoint();
         // Cost Explorer has one endpoint for all regions.
-        let region = if region.starts_with("cn-") { "cn-northwest-1" } else { "us-east-1" };
-        let at = AwsEndpoint { credentials, region: region.to_owned(), endpoint };
+        let region = if at.region.starts_with("cn-") { "cn-northwest-1" } else { "us-east-1" };
+        let at = AwsEndpoint { region: region.to_owned(), ..at };
         let day = |at: Instant| at.to_string().chars().take(10).collect::<String>();
         let body = json!({
             "TimePeriod": {"Start": day(now.plus_seconds(-30 * 86_400)), "End": day(now)},
@@ -121,8 +112,8 @@ fn request_error(call: &'static str, message: String) -> AwsError {
 }
 
 fn parse_alarm(alarm: &Value) -> Alarm {
-    let text = |name: &str| alarm.get(name).and_then(Value::as_str).unwrap_or_default();
-    let dimensions = alarm.get("Dimensions").and_then(Value::as_array).into_iter().flatten();
+    let text = |name: &str| str_field(alarm, name);
+    let dimensions = items(alarm, "Dimensions");
     let of: Vec<&str> = dimensions.filter_map(|one| one.get("Value")?.as_str()).collect();
     Alarm {
         name: text("AlarmName").to_owned(),
@@ -135,9 +126,7 @@ fn parse_alarm(alarm: &Value) -> Alarm {
 /// Sums the cost of each service. A period that spans two months has two amounts per service.
 fn sum_by_service(answer: &Value) -> Vec<(String, String)> {
     let mut spent: BTreeMap<(String, String), f64> = BTreeMap::new();
-    let months = answer.get("ResultsByTime").and_then(Value::as_array);
-    let groups = months.into_iter().flatten().filter_map(|one| one.get("Groups")?.as_array());
-    for group in groups.flatten() {
+    for group in items(answer, "ResultsByTime").flat_map(|month| items(month, "Groups")) {
         let text = |at: &str| group.pointer(at).and_then(Value::as_str).unwrap_or_default();
         let service = (text("/Keys/0").to_owned(), text("/Metrics/UnblendedCost/Unit").to_owned());
         let amount = text("/Metrics/UnblendedCost/Amount").parse().unwrap_or(0.0);

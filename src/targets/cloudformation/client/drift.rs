@@ -45,38 +45,34 @@ impl AwsClient {
         if !retries {
             once = once.retry_config(RetryConfig::disabled());
         }
-        self.run(CALL, async move {
-            let answer = request.customize().config_override(once).send().await;
-            let found = match answer.map_err(|error| AwsError::from_sdk(CALL, error)) {
-                Err(failure) if failure.message.contains("Drift detection is not supported") => {
-                    return Ok(Some(Drift::Unchecked));
-                }
-                answer => answer?.stack_resource_drift,
-            };
-            let found =
-                found.ok_or_else(|| AwsError::invalid_response(CALL, "it has no result"))?;
-            let expected = found.expected_properties.unwrap_or_default();
-            let properties = found.actual_properties.unwrap_or_default();
-            Ok(match found.stack_resource_drift_status {
-                Some(StackResourceDriftStatus::Deleted) => Some(Drift::Deleted),
-                Some(StackResourceDriftStatus::Modified) => Some(Drift::Modified {
-                    properties: serde_json::from_str(&properties).unwrap_or_default(),
-                    expected: serde_json::from_str(&expected).unwrap_or_default(),
-                    paths: found
-                        .property_differences
-                        .unwrap_or_default()
-                        .into_iter()
-                        .filter_map(|one| one.property_path)
-                        .collect(),
-                }),
-                Some(StackResourceDriftStatus::InSync) => None,
-                Some(
-                    StackResourceDriftStatus::NotChecked | StackResourceDriftStatus::Unsupported,
-                ) => Some(Drift::Unchecked),
-                Some(_) | None => {
-                    return Err(AwsError::invalid_response(CALL, "its status is unknown"));
-                }
-            })
+        let found = match self.send(CALL, request.customize().config_override(once).send()) {
+            Err(failure) if failure.message.contains("Drift detection is not supported") => {
+                return Ok(Some(Drift::Unchecked));
+            }
+            answer => answer?.stack_resource_drift,
+        };
+        let found = found.ok_or_else(|| AwsError::invalid_response(CALL, "it has no result"))?;
+        let expected = found.expected_properties.unwrap_or_default();
+        let properties = found.actual_properties.unwrap_or_default();
+        Ok(match found.stack_resource_drift_status {
+            Some(StackResourceDriftStatus::Deleted) => Some(Drift::Deleted),
+            Some(StackResourceDriftStatus::Modified) => Some(Drift::Modified {
+                properties: serde_json::from_str(&properties).unwrap_or_default(),
+                expected: serde_json::from_str(&expected).unwrap_or_default(),
+                paths: found
+                    .property_differences
+                    .unwrap_or_default()
+                    .into_iter()
+                    .filter_map(|one| one.property_path)
+                    .collect(),
+            }),
+            Some(StackResourceDriftStatus::InSync) => None,
+            Some(StackResourceDriftStatus::NotChecked | StackResourceDriftStatus::Unsupported) => {
+                Some(Drift::Unchecked)
+            }
+            Some(_) | None => {
+                return Err(AwsError::invalid_response(CALL, "its status is unknown"));
+            }
         })
     }
 }

@@ -76,6 +76,14 @@ impl AwsError {
     }
 }
 
+/// The answer to a request; `None` if its stack or change set does not exist.
+pub(super) fn if_found<T>(answer: Result<T, AwsError>) -> Result<Option<T>, AwsError> {
+    match answer {
+        Err(failure) if failure.why == AwsErrorKind::NotFound => Ok(None),
+        answer => answer.map(Some),
+    }
+}
+
 /// Classifies an error. A missing stack can be recognized only by the message text.
 fn classify(code: &str, message: &str) -> AwsErrorKind {
     match code {

@@ -5,11 +5,10 @@ use aws_sdk_cloudformation::types::{
     RollbackConfiguration, RollbackTrigger, Tag,
 };
 use std::collections::BTreeMap;
-use std::fmt;
 
 use zeroize::Zeroizing;
 
-use super::error::{AwsError, AwsErrorKind};
+use super::error::{AwsError, if_found};
 use super::service::AwsClient;
 use super::types::Rollback;
 
@@ -21,7 +20,7 @@ const EMPTY_STACK_STATUS: &str = "REVIEW_IN_PROGRESS";
 /// Requests that change no resource.
 #[derive(Clone, Copy, Debug)]
 pub struct PreviewClient<'s> {
-    service: &'s AwsClient,
+    pub(super) service: &'s AwsClient,
 }
 
 /// The input of `CreateChangeSet`.
@@ -57,25 +56,7 @@ pub struct NewChangeSet {
     pub express: Option<bool>,
 }
 
-impl fmt::Debug for NewChangeSet {
-    /// Omits fields that may contain secrets.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("NewChangeSet")
-            .field("name", &self.name)
-            .field("stack", &self.stack)
-            .finish_non_exhaustive()
-    }
-}
-
-impl<'s> PreviewClient<'s> {
-    pub(super) fn new(service: &'s AwsClient) -> Self {
-        Self { service }
-    }
-
-    pub(super) fn service(&self) -> &'s AwsClient {
-        self.service
-    }
-
+impl PreviewClient<'_> {
     /// Starts creating a change set and returns its ARN and the stack's ARN. Its contents become
     /// available later. The request is idempotent.
     ///
@@ -116,29 +97,20 @@ impl<'s> PreviewClient<'s> {
             .set_tags(Some(new.tags.into_iter().map(tag).collect()))
             .set_on_stack_failure(on_failure.map(|name| OnStackFailure::from(name.as_str())))
             .set_deployment_config(new.express.map(express_config));
-        self.service.run(CALL, async move {
-            let answer = request.send().await.map_err(|error| AwsError::from_sdk(CALL, error))?;
-            match (answer.id, answer.stack_id) {
-                (Some(id), Some(stack)) => Ok((id, stack)),
-                _ => Err(AwsError::invalid_response(CALL, "it names no change set")),
-            }
-        })
+        let answer = self.service.send(CALL, request.send())?;
+        answer
+            .id
+            .zip(answer.stack_id)
+            .ok_or_else(|| AwsError::invalid_response(CALL, "it names no change set"))
     }
 
     /// Deletes a change set. Succeeds if it does not exist.
     ///
     /// # Errors
-    /// [`AwsError`]; [`AwsErrorKind::Outdated`] while it is being executed.
+    /// [`AwsError`]; [`Outdated`](super::AwsErrorKind::Outdated) while it is being executed.
     pub fn delete(&self, id: &str) -> Result<(), AwsError> {
-        const CALL: &str = "DeleteChangeSet";
         let request = self.service.client().delete_change_set().change_set_name(id);
-        self.service.run(CALL, async move {
-            match request.send().await.map_err(|error| AwsError::from_sdk(CALL, error)) {
-                Ok(_) => Ok(()),
-                Err(failure) if failure.why == AwsErrorKind::NotFound => Ok(()),
-                Err(failure) => Err(failure),
-            }
-        })
+        if_found(self.service.send("DeleteChangeSet", request.send())).map(drop)
     }
 
     /// Deletes, by ARN, the empty stack that a change set created, and returns whether it did.
@@ -147,7 +119,6 @@ impl<'s> PreviewClient<'s> {
     /// # Errors
     /// [`AwsError`].
     pub fn delete_empty_stack(&self, stack_id: &str) -> Result<bool, AwsError> {
-        const CALL: &str = "DeleteStack";
         // Check in this order: if a change set is executed in between, the status shows it.
         if !self.service.change_sets(stack_id)?.is_empty() {
             return Ok(false);
@@ -157,9 +128,7 @@ impl<'s> PreviewClient<'s> {
             return Ok(false);
         }
         let request = self.service.client().delete_stack().stack_name(stack_id);
-        self.service.run(CALL, async move {
-            request.send().await.map_err(|error| AwsError::from_sdk(CALL, error)).map(|_| true)
-        })
+        self.service.send("DeleteStack", request.send()).map(|_| true)
     }
 }
 

@@ -5,15 +5,17 @@ use std::fmt;
 use std::future::Future;
 use std::sync::Arc;
 
+use aws_sdk_cloudformation::config::Builder;
 use aws_sdk_cloudformation::config::retry::RetryConfig;
-use aws_sdk_cloudformation::config::{Builder, SharedCredentialsProvider};
+use aws_sdk_cloudformation::error::{ProvideErrorMetadata, SdkError};
 use aws_sdk_cloudformation::types::{ResourceStatus, TemplateStage};
 
 use super::change_set::{self, ChangeSet, ChangeSetSummary};
 use super::config::{AwsConfig, Clients, ConnectError};
-use super::error::{AwsError, AwsErrorKind};
+use super::error::{AwsError, AwsErrorKind, if_found};
 use super::preview_client::PreviewClient;
 use super::types::{self, LiveStack, StackEvent};
+use crate::remote::aws_json::AwsEndpoint;
 use crate::remote::runtime::RequestRuntime;
 
 /// The caller's identity according to STS.
@@ -61,11 +63,10 @@ impl AwsClient {
     }
 
     /// The credentials, region and custom endpoint.
-    pub(super) fn connection_settings(
-        &self,
-    ) -> (SharedCredentialsProvider, String, Option<String>) {
+    pub(super) fn endpoint(&self) -> AwsEndpoint {
         let AwsClientInner { clients, region, endpoint, worker: _ } = &*self.inner;
-        (clients.credentials.clone(), region.clone(), endpoint.clone())
+        let credentials = clients.credentials.clone();
+        AwsEndpoint { credentials, region: region.clone(), endpoint: endpoint.clone() }
     }
 
     /// Runs a request to completion.
@@ -81,25 +82,38 @@ impl AwsClient {
         self.inner.worker.run(request).unwrap_or_else(broken)
     }
 
+    /// Runs a request of the SDK to completion.
+    pub(super) fn send<T, E, R>(
+        &self,
+        call: &'static str,
+        request: impl Future<Output = Result<T, SdkError<E, R>>> + Send + 'static,
+    ) -> Result<T, AwsError>
+    where
+        T: Send + 'static,
+        E: ProvideErrorMetadata + std::error::Error + 'static,
+        R: fmt::Debug + 'static,
+    {
+        self.run(
+            call,
+            async move { request.await.map_err(|error| AwsError::from_sdk(call, error)) },
+        )
+    }
+
     /// Returns the caller's identity, which determines whose stacks are visible.
     ///
     /// # Errors
     /// [`AwsError`].
     pub fn identity(&self) -> Result<CallerIdentity, AwsError> {
         const CALL: &str = "GetCallerIdentity";
-        let client = self.inner.clients.sts.clone();
-        self.run(CALL, async move {
-            let answer = client.get_caller_identity().send().await;
-            let answer = answer.map_err(|error| AwsError::from_sdk(CALL, error))?;
-            let arn = answer.arn.unwrap_or_default();
-            let partition = arn.split(':').nth(1).unwrap_or_default().to_owned();
-            match answer.account {
-                Some(account) if !partition.is_empty() => {
-                    Ok(CallerIdentity { partition, account, arn })
-                }
-                Some(_) | None => Err(AwsError::invalid_response(CALL, "it names no account")),
+        let answer = self.send(CALL, self.inner.clients.sts.get_caller_identity().send())?;
+        let arn = answer.arn.unwrap_or_default();
+        let partition = arn.split(':').nth(1).unwrap_or_default().to_owned();
+        match answer.account {
+            Some(account) if !partition.is_empty() => {
+                Ok(CallerIdentity { partition, account, arn })
             }
-        })
+            Some(_) | None => Err(AwsError::invalid_response(CALL, "it names no account")),
+        }
     }
 
     /// Looks up a stack by name or ARN; `None` if not found. An ARN also finds a deleted stack.
@@ -107,15 +121,9 @@ impl AwsClient {
     /// # Errors
     /// [`AwsError`].
     pub fn stack(&self, name: &str) -> Result<Option<LiveStack>, AwsError> {
-        const CALL: &str = "DescribeStacks";
         let request = self.client().describe_stacks().stack_name(name);
-        self.run(CALL, async move {
-            match request.send().await.map_err(|error| AwsError::from_sdk(CALL, error)) {
-                Ok(answer) => Ok(answer.stacks.unwrap_or_default().pop().map(types::convert_stack)),
-                Err(failure) if failure.why == AwsErrorKind::NotFound => Ok(None),
-                Err(failure) => Err(failure),
-            }
-        })
+        let answer = if_found(self.send("DescribeStacks", request.send()))?;
+        Ok(answer.and_then(|answer| answer.stacks?.pop()).map(types::convert_stack))
     }
 
     /// Returns a stack's template as originally submitted.
@@ -125,13 +133,8 @@ impl AwsClient {
     pub fn template(&self, stack: &str) -> Result<String, AwsError> {
         const CALL: &str = "GetTemplate";
         let request = self.client().get_template().stack_name(stack);
-        let request = request.template_stage(TemplateStage::Original);
-        self.run(CALL, async move {
-            let answer = request.send().await.map_err(|error| AwsError::from_sdk(CALL, error))?;
-            answer
-                .template_body
-                .ok_or_else(|| AwsError::invalid_response(CALL, "it holds no template"))
-        })
+        let answer = self.send(CALL, request.template_stage(TemplateStage::Original).send())?;
+        answer.template_body.ok_or_else(|| AwsError::invalid_response(CALL, "it holds no template"))
     }
 
     /// Returns the template after macro expansion, given the ARN of a stack or change set.
@@ -148,13 +151,8 @@ impl AwsClient {
         // Without a processed template every attempt fails, so retry only once.
         let retry = RetryConfig::standard().with_max_attempts(2);
         let once = Builder::default().retry_config(retry);
-        self.run(CALL, async move {
-            let answer = request.customize().config_override(once).send().await;
-            let answer = answer.map_err(|error| AwsError::from_sdk(CALL, error))?;
-            answer
-                .template_body
-                .ok_or_else(|| AwsError::invalid_response(CALL, "it holds no template"))
-        })
+        let answer = self.send(CALL, request.customize().config_override(once).send())?;
+        answer.template_body.ok_or_else(|| AwsError::invalid_response(CALL, "it holds no template"))
     }
 
     /// Reads all pages of a change set by ARN, with property values; `None` if not found. A change
@@ -180,25 +178,19 @@ impl AwsClient {
     }
 
     fn describe_change_set(&self, id: &str, values: bool) -> Result<Option<ChangeSet>, AwsError> {
-        const CALL: &str = "DescribeChangeSet";
-        let (client, id) = (self.client(), id.to_owned());
-        self.run(CALL, async move {
-            let (mut changes, mut token) = (Vec::new(), None);
-            loop {
-                let request = client.describe_change_set().change_set_name(&id);
-                let request = request.include_property_values(values).set_next_token(token);
-                let answer = match request.send().await.map_err(|e| AwsError::from_sdk(CALL, e)) {
-                    Ok(answer) => answer,
-                    Err(failure) if failure.why == AwsErrorKind::NotFound => return Ok(None),
-                    Err(failure) => return Err(failure),
-                };
-                token = answer.next_token.clone().filter(|token| !token.is_empty());
-                let page = change_set::convert_page(answer, &mut changes);
-                if token.is_none() {
-                    return Ok(Some(ChangeSet { changes, ..page }));
-                }
+        let (mut changes, mut token) = (Vec::new(), None);
+        loop {
+            let request = self.client().describe_change_set().change_set_name(id);
+            let request = request.include_property_values(values).set_next_token(token);
+            let Some(answer) = if_found(self.send("DescribeChangeSet", request.send()))? else {
+                return Ok(None);
+            };
+            token = answer.next_token.clone().filter(|token| !token.is_empty());
+            let page = change_set::convert_page(answer, &mut changes);
+            if token.is_none() {
+                return Ok(Some(ChangeSet { changes, ..page }));
             }
-        })
+        }
     }
 
     /// The change sets of a stack.
@@ -206,18 +198,10 @@ impl AwsClient {
     /// # Errors
     /// [`AwsError`].
     pub fn change_sets(&self, stack: &str) -> Result<Vec<ChangeSetSummary>, AwsError> {
-        const CALL: &str = "ListChangeSets";
-        let mut pages = self.client().list_change_sets().stack_name(stack).into_paginator().send();
-        self.run(CALL, async move {
-            let mut found = Vec::new();
-            while let Some(page) = pages.next().await {
-                let page = page.map_err(|error| AwsError::from_sdk(CALL, error))?;
-                found.extend(
-                    page.summaries.unwrap_or_default().into_iter().map(change_set::convert_summary),
-                );
-            }
-            Ok(found)
-        })
+        let pages = self.client().list_change_sets().stack_name(stack).into_paginator().send();
+        let pages = self.send("ListChangeSets", pages.try_collect())?;
+        let found = pages.into_iter().flat_map(|page| page.summaries.unwrap_or_default());
+        Ok(found.map(change_set::convert_summary).collect())
     }
 
     /// Names of the stacks that import an export.
@@ -246,28 +230,20 @@ impl AwsClient {
     /// # Errors
     /// [`AwsError`].
     pub fn resources(&self, stack: &str) -> Result<BTreeMap<String, String>, AwsError> {
-        const CALL: &str = "ListStackResources";
-        let request = self.client().list_stack_resources().stack_name(stack);
-        let mut pages = request.into_paginator().send();
-        self.run(CALL, async move {
-            let mut found = BTreeMap::new();
-            while let Some(page) = pages.next().await {
-                let page = page.map_err(|error| AwsError::from_sdk(CALL, error))?;
-                for one in page.stack_resource_summaries.unwrap_or_default() {
-                    let (status, own) = (one.resource_status, one.physical_resource_id);
-                    let own = own.filter(|id| !id.is_empty());
-                    let gone = matches!(
-                        status,
-                        Some(ResourceStatus::DeleteComplete | ResourceStatus::DeleteSkipped)
-                    );
-                    if let (false, Some(logical), Some(own)) = (gone, one.logical_resource_id, own)
-                    {
-                        found.insert(logical, own);
-                    }
-                }
+        let pages = self.client().list_stack_resources().stack_name(stack).into_paginator().send();
+        let pages = self.send("ListStackResources", pages.try_collect())?.into_iter();
+        let mut found = BTreeMap::new();
+        for one in pages.flat_map(|page| page.stack_resource_summaries.unwrap_or_default()) {
+            let own = one.physical_resource_id.filter(|id| !id.is_empty());
+            let gone = matches!(
+                one.resource_status,
+                Some(ResourceStatus::DeleteComplete | ResourceStatus::DeleteSkipped)
+            );
+            if let (false, Some(logical), Some(own)) = (gone, one.logical_resource_id, own) {
+                found.insert(logical, own);
             }
-            Ok(found)
-        })
+        }
+        Ok(found)
     }
 
     /// Id of the newest event of a stack; empty if there is none.
@@ -275,13 +251,10 @@ impl AwsClient {
     /// # Errors
     /// [`AwsError`].
     pub fn newest_event(&self, stack: &str) -> Result<String, AwsError> {
-        const CALL: &str = "DescribeStackEvents";
         let request = self.client().describe_stack_events().stack_name(stack);
-        self.run(CALL, async move {
-            let page = request.send().await.map_err(|error| AwsError::from_sdk(CALL, error))?;
-            let first = page.stack_events.unwrap_or_default().into_iter().next();
-            Ok(first.map(|event| types::convert_event(event).id).unwrap_or_default())
-        })
+        let page = self.send("DescribeStackEvents", request.send())?;
+        let first = page.stack_events.unwrap_or_default().into_iter().next();
+        Ok(first.map(|event| types::convert_event(event).id).unwrap_or_default())
     }
 
     /// Returns the stack's events after the one with ID `after`, newest first. Returns all events
@@ -312,7 +285,7 @@ impl AwsClient {
 
     /// Returns a client for creating and deleting change sets.
     pub fn preview(&self) -> PreviewClient<'_> {
-        PreviewClient::new(self)
+        PreviewClient { service: self }
     }
 }
 

@@ -10,6 +10,7 @@ use object_store::{ClientOptions, ObjectStore as _, PutOptions, PutPayload};
 
 use super::error::{AwsError, AwsErrorKind};
 use super::preview_client::PreviewClient;
+use crate::remote::aws_json::AwsEndpoint;
 
 const CALL: &str = "PutObject";
 
@@ -19,7 +20,7 @@ impl PreviewClient<'_> {
     /// # Errors
     /// [`AwsError`], including when the bucket is not versioned.
     pub fn upload(&self, bucket: &str, template: &str) -> Result<String, AwsError> {
-        let (credentials, region, endpoint) = self.service().connection_settings();
+        let AwsEndpoint { credentials, region, endpoint } = self.service.endpoint();
         let name = format!("countersign/{}.json", Digest::of(template.as_bytes()));
         let url = match &endpoint {
             Some(endpoint) => format!("{endpoint}/{bucket}/{name}"),
@@ -29,7 +30,7 @@ impl PreviewClient<'_> {
             }
         };
         let (bucket, bytes) = (bucket.to_owned(), template.as_bytes().to_vec());
-        self.service().run(CALL, async move {
+        self.service.run(CALL, async move {
             let keys = credentials.provide_credentials().await;
             let keys = keys.map_err(|error| upload_error(AwsErrorKind::Credentials, &error))?;
             let mut builder = AmazonS3Builder::new()

@@ -26,13 +26,10 @@ impl Writer {
     /// # Errors
     /// [`AwsError`].
     pub fn execute(&self, id: &str, token: &str, keeps: Option<bool>) -> Result<(), AwsError> {
-        const CALL: &str = "ExecuteChangeSet";
         let request = self.service.client().execute_change_set().change_set_name(id);
         let request = request.client_request_token(token).set_disable_rollback(keeps);
-        self.service.run(CALL, async move {
-            let answer = request.customize().config_override(without_retries()).send().await;
-            answer.map_err(|error| AwsError::from_sdk(CALL, error)).map(|_| ())
-        })
+        let request = request.customize().config_override(without_retries());
+        self.service.send("ExecuteChangeSet", request.send()).map(drop)
     }
 
     /// Deletes a stack by ARN. With `waits`, deletion completes only when all resources are gone.
@@ -45,15 +42,12 @@ impl Writer {
         token: &str,
         (role, waits): (&str, bool),
     ) -> Result<(), AwsError> {
-        const CALL: &str = "DeleteStack";
         let request = self.service.client().delete_stack().stack_name(stack_id);
         let role = Some(role.to_owned()).filter(|role| !role.is_empty());
         let request = request.client_request_token(token).set_role_arn(role);
         let request = request.set_deployment_config((!waits).then(|| express_config(false)));
-        self.service.run(CALL, async move {
-            let answer = request.customize().config_override(without_retries()).send().await;
-            answer.map_err(|error| AwsError::from_sdk(CALL, error)).map(|_| ())
-        })
+        let request = request.customize().config_override(without_retries());
+        self.service.send("DeleteStack", request.send()).map(drop)
     }
 }
 

@@ -69,12 +69,8 @@ impl Execute for StackTarget<'_> {
     }
 
     fn report_abandoned(&self, plan: &Plan, attempts: &[ApprovalId], ledger: &Ledger) -> Report {
-        report_abandoned(
-            plan,
-            attempts,
-            ledger,
-            StackContext { target: self, timeouts: StackTimeouts::default() },
-        )
+        let place = StackContext { target: self, timeouts: StackTimeouts::default() };
+        report_abandoned(plan, attempts, ledger, place)
     }
 }
 
@@ -96,7 +92,7 @@ pub fn execute(plan: &Plan, context: &ExecuteContext<'_>, place: StackContext<'_
 
 /// Reports what abandoned attempts left behind. A running operation continues; a change set that
 /// was never executed is deleted.
-pub fn report_abandoned(
+fn report_abandoned(
     plan: &Plan,
     ids: &[ApprovalId],
     ledger: &Ledger,
@@ -169,6 +165,8 @@ struct StackExecutor<'w> {
     connection: &'w AccountConnection,
     /// ARN of the stack; empty if the plan creates it.
     stack_id: &'w str,
+    /// The stack's name in messages.
+    item: String,
 }
 
 impl<'w> StackExecutor<'w> {
@@ -177,12 +175,14 @@ impl<'w> StackExecutor<'w> {
         run: &'w ExecuteContext<'w>,
         place: StackContext<'w>,
     ) -> Result<Self, StopReason> {
-        let TargetIdentity::Cloudformation { stack_id, .. } = &plan.document().effect.target else {
+        let TargetIdentity::Cloudformation { stack, stack_id, .. } = &plan.document().effect.target
+        else {
             return Err(StopReason::Target(
                 "it is of another kind than when it was planned".to_owned(),
             ));
         };
-        Ok(Self { plan, run, context: place, connection: connect(place)?, stack_id })
+        let item = format!("stack {stack}");
+        Ok(Self { plan, run, context: place, connection: connect(place)?, stack_id, item })
     }
 
     fn apply(&self, report: &mut Report) -> Result<OperationState, StopReason> {
@@ -251,7 +251,7 @@ impl<'w> StackExecutor<'w> {
     /// Returns `false` if an operation is in progress and there is time to wait for it.
     fn recheck_plan(&self, patient: bool) -> Result<bool, StopReason> {
         let proposal = self.plan.document().proposal.clone();
-        let stale = |found: String| StopReason::Stale { item: self.item(), found };
+        let stale = |found: String| StopReason::Stale { item: self.item.clone(), found };
         match observe::plan(proposal, self.context.target) {
             Ok(again) => {
                 let found = observe::differences(self.plan.document(), again.document());
@@ -262,23 +262,11 @@ impl<'w> StackExecutor<'w> {
         }
     }
 
-    fn item(&self) -> String {
-        match &self.plan.document().effect.target {
-            TargetIdentity::Cloudformation { stack, .. } => format!("stack {stack}"),
-            TargetIdentity::Directory { .. }
-            | TargetIdentity::Kubernetes { .. }
-            | TargetIdentity::Opentofu { .. }
-            | TargetIdentity::Source { .. } => String::new(),
-        }
-    }
-
     fn execute(&self, report: &mut Report) -> Result<OperationState, StopReason> {
         let made = self.context.target.connector.take_change_set();
         let made = made.ok_or_else(|| stack_error(StackError::NoChangeSet))?;
         let stack_id = made.stack_id().to_owned();
-        let newest = self.connection.service.newest_event(&stack_id);
-        let mark =
-            EventCursor::After(newest.map_err(|failure| request_error(self.context, failure))?);
+        let mark = self.newest_event(&stack_id)?;
         let keeps = match self.plan.document().effect.stack() {
             Some(stack) if !made.creates_stack() && stack.waits_until_ready() => {
                 Some(stack.is_rollback_disabled())
@@ -292,6 +280,12 @@ impl<'w> StackExecutor<'w> {
         self.release_change_set(made, &sent);
         sent?;
         self.follow(&stack_id, &mark, report)
+    }
+
+    /// Where the events of an operation that starts now will begin.
+    fn newest_event(&self, stack: &str) -> Result<EventCursor, StopReason> {
+        let newest = self.connection.service.newest_event(stack);
+        newest.map(EventCursor::After).map_err(|failure| request_error(self.context, failure))
     }
 
     /// Deletes the change set unless it may have been executed.
@@ -312,7 +306,8 @@ impl<'w> StackExecutor<'w> {
     }
 
     fn delete(&self, report: &mut Report) -> Result<OperationState, StopReason> {
-        let stale = |found: &str| StopReason::Stale { item: self.item(), found: found.to_owned() };
+        let stale =
+            |found: &str| StopReason::Stale { item: self.item.clone(), found: found.to_owned() };
         let now = self.connection.service.stack(self.stack_id);
         let now = now.map_err(|failure| request_error(self.context, failure))?;
         // A lookup by ARN also finds a deleted stack.
@@ -322,9 +317,7 @@ impl<'w> StackExecutor<'w> {
         {
             return Err(stale("it has changed since it was observed"));
         }
-        let newest = self.connection.service.newest_event(self.stack_id);
-        let mark =
-            EventCursor::After(newest.map_err(|failure| request_error(self.context, failure))?);
+        let mark = self.newest_event(self.stack_id)?;
         let stack = self.plan.document().effect.stack();
         let how =
             stack.map_or(("", true), |stack| (stack.role.as_str(), stack.waits_until_ready()));
@@ -349,6 +342,7 @@ impl<'w> StackExecutor<'w> {
         let token = request_token(self.plan, self.run.spent.apply_id());
         let begun = RecordedOperations::from_tokens([token.clone()].into(), items.iter().copied());
         let patience = self.context.timeouts;
+        let redact = |failure| self.context.target.connector.redact(failure);
         let (writer, since, mut pause) =
             (Writer::new(&self.connection.service), Instant::now(), patience.min_interval);
         // If a response is lost, the operation may have started. Responses to retries say
@@ -390,29 +384,23 @@ impl<'w> StackExecutor<'w> {
                     | AwsErrorKind::AlreadyStarted => {}
                     AwsErrorKind::Outdated | AwsErrorKind::NotFound => {
                         let found = "it has changed since it was observed".to_owned();
-                        return Err(StopReason::Stale { item: self.item(), found });
+                        return Err(StopReason::Stale { item: self.item.clone(), found });
                     }
                     AwsErrorKind::Denied
                     | AwsErrorKind::Credentials
                     | AwsErrorKind::Capabilities
                     | AwsErrorKind::Invalid
                     | AwsErrorKind::Other => {
-                        return Err(stack_error(StackError::Refused(
-                            self.context.target.connector.redact(failure),
-                        )));
+                        return Err(stack_error(StackError::Refused(redact(failure))));
                     }
                 }
             }
             if !self.has_time_left(since) {
                 if lost.is_none() {
-                    return Err(stack_error(StackError::Refused(
-                        self.context.target.connector.redact(failure),
-                    )));
+                    return Err(stack_error(StackError::Refused(redact(failure))));
                 }
                 report.mark_indeterminate();
-                return Err(stack_error(StackError::Unknown(
-                    self.context.target.connector.redact(failure),
-                )));
+                return Err(stack_error(StackError::Unknown(redact(failure))));
             }
             std::thread::sleep(pause);
             pause = (pause * 3 / 2).min(patience.max_interval);
@@ -425,13 +413,8 @@ impl<'w> StackExecutor<'w> {
         mark: &EventCursor,
         report: &mut Report,
     ) -> Result<OperationState, StopReason> {
-        let tell = self.run.progress;
-        let follow = StackWatcher {
-            connection: self.connection,
-            context: self.context,
-            stack,
-            progress: tell,
-        };
+        let (connection, context, progress) = (self.connection, self.context, self.run.progress);
+        let follow = StackWatcher { connection, context, stack, progress };
         let most = self.plan.document().proposal.operations.first();
         let most = most.map(|operation| operation.wait.timeout_seconds.into());
         let most = Duration::from_secs(most.unwrap_or_default());

@@ -2,20 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::canonical;
 use countersign_core::document::effect::Change;
-use countersign_core::document::ids::Digest;
 use countersign_core::document::operation::ResourceRef;
 use countersign_plan::Plan;
 use countersign_plan::template::nested;
 
-use super::StackError;
 use super::stack_events::OperationState;
-use crate::apply::report::{Report, StopReason};
+use super::{StackError, stack_error};
+use crate::apply::report::Report;
 use crate::custody::vault::{HIDDEN, Vault};
 use crate::secrets::names;
 use crate::secrets::stack::Secrets;
-use crate::targets::cloudformation::client::{LiveStack, StackEvent};
+use crate::targets::cloudformation::client::{LiveStack, Output, StackEvent};
+use crate::targets::values::{digest, entries};
 
 /// Status reasons of resources that failed only because another one did.
 const CASCADED_FAILURES: [&str; 3] = [
@@ -72,9 +71,9 @@ pub(super) fn build_report(plan: &Plan, ended: &OperationState, vault: &Vault) -
         let done = last.get(event_logical_id(change));
         let done = done.is_some_and(|event| event.status.ends_with("_COMPLETE"));
         match (&end, own) {
-            (StackOutcome::Done, _) => report.mark_written(at, digest(change)),
+            (StackOutcome::Done, _) => report.mark_written(at, digest(&change.after)),
             (_, Some(event)) => report.mark_failed(at, None, vault.redact(&event.reason)),
-            (StackOutcome::Failed, None) if done => report.mark_written(at, digest(change)),
+            (StackOutcome::Failed, None) if done => report.mark_written(at, digest(&change.after)),
             (StackOutcome::Failed | StackOutcome::RolledBack | StackOutcome::Running, None) => {}
         }
     }
@@ -82,18 +81,17 @@ pub(super) fn build_report(plan: &Plan, ended: &OperationState, vault: &Vault) -
         StackOutcome::Done => report.set_outputs(outputs(plan, &ended.stack, vault)),
         StackOutcome::RolledBack => {
             report.mark_rolled_back();
-            report.set_stop(StopReason::Stack(Box::new(StackError::RolledBack(why))));
+            report.set_stop(stack_error(StackError::RolledBack(why)));
         }
         StackOutcome::Failed => {
             report.mark_changed();
             let status = ended.status.clone();
-            report
-                .set_stop(StopReason::Stack(Box::new(StackError::Failed { reason: why, status })));
+            report.set_stop(stack_error(StackError::Failed { reason: why, status }));
         }
         StackOutcome::Running => {
             report.mark_indeterminate();
             let status = ended.status.clone();
-            report.set_stop(StopReason::Stack(Box::new(StackError::StillRunning(status))));
+            report.set_stop(stack_error(StackError::StillRunning(status)));
         }
     }
     report
@@ -134,34 +132,21 @@ fn describe_failure(event: &StackEvent, vault: &Vault) -> String {
     format!("{} {}: {reason}", event.kind, event.logical)
 }
 
-/// The digest of the resource as the executed change set leaves it.
-fn digest(change: &Change) -> Option<Digest> {
-    let there = !change.after.is_null();
-    there.then(|| canonical::to_jcs(&change.after).ok()).flatten().map(|bytes| Digest::of(&bytes))
-}
-
 /// The stack's outputs, with values derived from secrets hidden.
 fn outputs(plan: &Plan, live: &LiveStack, vault: &Vault) -> BTreeMap<String, String> {
     let Some(stack) = plan.document().effect.stack() else { return BTreeMap::new() };
     let none = serde_json::Value::Null;
     let secrets = Secrets::new(&none, &stack.template, &stack.not_secret);
-    let declared = stack.template.get("Outputs");
-    let hidden: BTreeSet<&String> = declared
-        .and_then(serde_json::Value::as_object)
-        .into_iter()
-        .flatten()
+    let hidden: BTreeSet<&String> = entries(&stack.template, "Outputs")
         .filter(|(_, output)| secrets.is_referenced_in(output))
         .map(|(name, _)| name)
         .collect();
     let is_named = |name: &str, value: &str| {
         !stack.not_secret.contains(name) && names::is_secret(name, &value.into())
     };
-    let shown = |output: &crate::targets::cloudformation::client::Output| match hidden
-        .contains(&output.key)
-        || is_named(&output.key, &output.value)
-    {
-        true => HIDDEN.to_owned(),
-        false => vault.redact(&output.value),
+    let shown = |output: &Output| {
+        let is_hidden = hidden.contains(&output.key) || is_named(&output.key, &output.value);
+        if is_hidden { HIDDEN.to_owned() } else { vault.redact(&output.value) }
     };
     live.outputs.iter().map(|output| (output.key.clone(), shown(output))).collect()
 }

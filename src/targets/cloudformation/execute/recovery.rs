@@ -89,10 +89,8 @@ impl<'b> RecordedOperations<'b> {
         &self,
         connection: &AccountConnection,
     ) -> Result<(), AwsError> {
-        for stack in &self.stacks {
-            connection.service.preview().delete_empty_stack(stack)?;
-        }
-        Ok(())
+        let client = connection.service.preview();
+        self.stacks.iter().try_for_each(|stack| client.delete_empty_stack(stack).map(drop))
     }
 
     /// Deletes the recorded change sets so that they can no longer be executed.
@@ -100,10 +98,7 @@ impl<'b> RecordedOperations<'b> {
         &self,
         connection: &AccountConnection,
     ) -> Result<(), AwsError> {
-        for change_set in &self.change_sets {
-            connection.service.preview().delete(change_set)?;
-        }
-        Ok(())
+        self.change_sets.iter().try_for_each(|id| connection.service.preview().delete(id))
     }
 }
 

@@ -145,16 +145,8 @@ impl StackWatcher<'_> {
 
 /// Whether a retry may succeed.
 fn is_transient(failure: &AwsError) -> bool {
-    match failure.why {
-        AwsErrorKind::Throttled | AwsErrorKind::NoResponse | AwsErrorKind::Credentials => true,
-        AwsErrorKind::NotFound
-        | AwsErrorKind::Denied
-        | AwsErrorKind::Outdated
-        | AwsErrorKind::AlreadyStarted
-        | AwsErrorKind::Capabilities
-        | AwsErrorKind::Invalid
-        | AwsErrorKind::Other => false,
-    }
+    use AwsErrorKind::{Credentials, NoResponse, Throttled};
+    matches!(failure.why, Throttled | NoResponse | Credentials)
 }
 
 /// Whether this stack status marks the end of an operation.

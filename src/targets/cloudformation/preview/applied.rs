@@ -18,6 +18,7 @@ use crate::applied::{
 };
 use crate::secrets::stack::Secrets;
 use crate::targets::cloudformation::client::{self, AwsClient, LiveStack};
+use crate::targets::values::overlaps;
 
 pub(super) fn compare(
     target: &StackTarget<'_>,
@@ -198,10 +199,6 @@ fn property(path: &str, sides: &[Value; 2], hidden: &BTreeSet<Pointer>) -> Drift
     });
     let path = FieldPath::of(parsed.unwrap_or_default().segments());
     DriftedField { path, applied, live, by: None, at: None, was_set: true }
-}
-
-fn overlaps(at: &Pointer, hidden: &BTreeSet<Pointer>) -> bool {
-    hidden.iter().any(|one| at.is_within(one) || one.is_within(at))
 }
 
 /// A mask that says nothing about its value.

@@ -3,14 +3,14 @@
 use std::time::{Duration, Instant};
 
 use countersign_core::document::canonical;
-use countersign_core::document::operation::{Operation, StackBody};
 use countersign_core::error_chain;
 use countersign_plan::template::nested;
 use serde_json::Value;
 use zeroize::Zeroizing;
 
+use super::StackObserver;
 use super::change_set::ChangeSetGuard;
-use super::connection::{AccountConnection, AwsConnector};
+use super::connection::AwsConnector;
 use super::deployed::parse_template;
 use super::desired::DesiredStack;
 use super::error::ObserveError;
@@ -35,30 +35,144 @@ const NO_CHANGES: [&str; 2] = ["didn't contain changes", "No updates are to be p
 /// The change set; `None` if CloudFormation finds no changes.
 pub(super) type ChangeSetPreview = Option<ChangeSet>;
 
-/// Previews an operation. The change set and its nested ones exist until the guard is dropped.
-pub(super) fn preview(
-    operation: &Operation,
-    body: &StackBody,
-    desired: &DesiredStack,
-    now: Option<&LiveStack>,
-    (reach, here): (&AwsConnector, &AccountConnection),
-) -> Result<(ChangeSetPreview, Option<ChangeSetGuard>), ObserveError> {
-    let refuse =
-        |message: String| Err(ObserveError::Operation { operation: operation.id.clone(), message });
-    let (made, found) = create_and_wait(operation, body, desired, now, (reach, here))?;
-    if found.status == "FAILED" {
-        let reason = reach.vault().redact(&failure_reason(&here.service, &found));
+impl StackObserver<'_> {
+    /// Previews an operation. The change set and its nested ones exist until the guard is dropped.
+    pub(super) fn preview(
+        &self,
+        desired: &DesiredStack,
+    ) -> Result<(ChangeSetPreview, Option<ChangeSetGuard>), ObserveError> {
+        let reach = self.connector;
+        let (made, found) = self.create_and_wait(desired)?;
+        if found.status == "FAILED" {
+            let reason = reach.vault().redact(&failure_reason(&self.connection.service, &found));
+            made.delete().map_err(|failure| reach.request_error(failure))?;
+            return match has_no_changes(&found) {
+                true => Ok((None, None)),
+                false => self.refuse(rejection_message(&reason)),
+            };
+        }
+        if let Some(other) = find_mismatch(&found, desired) {
+            made.delete().map_err(|failure| reach.request_error(failure))?;
+            return self.refuse(other);
+        }
+        Ok((Some(found), Some(made)))
+    }
+
+    /// Asks CloudFormation to run a template's macros and returns the expanded template.
+    pub(super) fn expand(&self, desired: &DesiredStack) -> Result<Value, ObserveError> {
+        let reach = self.connector;
+        let (made, found) = self.create_and_wait(desired)?;
+        if found.status == "FAILED" && !has_no_changes(&found) {
+            let reason = reach.vault().redact(&found.reason);
+            made.delete().map_err(|failure| reach.request_error(failure))?;
+            return self.refuse(rejection_message(&reason));
+        }
+        let text = self.connection.service.processed_template(made.id());
         made.delete().map_err(|failure| reach.request_error(failure))?;
-        return match has_no_changes(&found) {
-            true => Ok((None, None)),
-            false => refuse(rejection_message(&reason)),
+        match text {
+            Ok(text) => parse_template(&text),
+            Err(failure) if failure.why == AwsErrorKind::Denied => {
+                Err(reach.request_error(failure))
+            }
+            Err(_) => self.refuse(
+                "CloudFormation did not return the expanded template; declare the resources directly, without `Transform`",
+            ),
+        }
+    }
+
+    /// Creates a change set and waits until it is ready.
+    fn create_and_wait(
+        &self,
+        desired: &DesiredStack,
+    ) -> Result<(ChangeSetGuard, ChangeSet), ObserveError> {
+        let (body, now, reach) = (self.body, self.live, self.connector);
+        let service = &self.connection.service;
+        let template = canonical::to_jcs(&body.template).ok().map(String::from_utf8);
+        let Some(Ok(template)) = template else {
+            return self.refuse("the template cannot be encoded as canonical JSON");
         };
+        let (size, mut url) = (template.len(), String::new());
+        if size > MAX_INLINE_BYTES {
+            let said = format!("the template has {size} bytes as compact JSON");
+            if size > MAX_S3_BYTES {
+                return self.refuse(format!(
+                    "{said}, but CloudFormation accepts at most {MAX_S3_BYTES}; split it"
+                ));
+            }
+            let Some(bucket) = &desired.bucket else {
+                return self.refuse(format!(
+                    "{said}, but the inline limit is {MAX_INLINE_BYTES}; name a `bucket` for it in countersign.toml"
+                ));
+            };
+            let uploaded = service.preview().upload(bucket, &template);
+            url = uploaded.map_err(|failure| reach.request_error(failure))?;
+        }
+        let name = match random::bytes::<16>() {
+            Ok(bytes) => {
+                let digits: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+                format!("{PREFIX}{digits}")
+            }
+            Err(error) => return self.refuse(error_chain::to_line(&error)),
+        };
+        let express = express_disables_rollback(desired);
+        let nests = nested::logical_ids(&body.template).next().is_some();
+        let new = NewChangeSet {
+            name: name.clone(),
+            stack: now.map_or_else(|| body.name.clone(), |now| now.id.clone()),
+            exists: now.is_some(),
+            template: Zeroizing::new(if url.is_empty() { template } else { String::new() }),
+            template_url: url,
+            parameters: desired.parameters.clone(),
+            capabilities: body.capabilities.clone(),
+            role: desired.role.clone(),
+            notifications: desired.notifications.clone(),
+            rollback: desired.rollback.clone(),
+            tags: desired.tags.clone(),
+            nested: nests,
+            // For an update, this is set at execution time.
+            on_failure: match (now, express) {
+                (None, None) => desired.on_failure.to_owned(),
+                _ => String::new(),
+            },
+            express,
+        };
+        let created = service.preview().create(new);
+        let created = match created {
+            Ok(created) => created,
+            Err(failure) => {
+                if now.is_none() || failure.why == AwsErrorKind::NoResponse {
+                    // It may have been created anyway. The original error matters more than
+                    // cleanup.
+                    let _left = delete_unconfirmed(service, &body.name, &name);
+                }
+                return self.creation_error(failure);
+            }
+        };
+        let made = ChangeSetGuard::new(service, created, now.is_none(), nests);
+        let own = (made.stack_id(), name.as_str());
+        let found = std::thread::scope(|scope| {
+            if let Some(age) = reach.cleanup_age() {
+                scope.spawn(move || delete_leftovers(service, own, age));
+            }
+            wait_for_change_set(service, made.id(), reach)
+        })?;
+        Ok((made, found))
     }
-    if let Some(other) = find_mismatch(&found, desired) {
-        made.delete().map_err(|failure| reach.request_error(failure))?;
-        return refuse(other);
+
+    /// Converts a failed `CreateChangeSet` request to an error.
+    fn creation_error<T>(&self, failure: AwsError) -> Result<T, ObserveError> {
+        use AwsErrorKind::{Capabilities, Invalid, NotFound};
+        if !matches!(failure.why, Capabilities | Invalid | NotFound) {
+            return Err(self.connector.request_error(failure));
+        }
+        let mut message = rejection_message(&self.connector.vault().redact(&failure.message));
+        if failure.why == Capabilities {
+            message.push_str(
+                "; acknowledge that with `--capabilities CAPABILITY_IAM`, or the one that it names",
+            );
+        }
+        self.refuse(message)
     }
-    Ok((Some(found), Some(made)))
 }
 
 /// Returns why a change set failed, following references to failed nested change sets.
@@ -73,34 +187,6 @@ fn failure_reason(client: &AwsClient, failed: &ChangeSet) -> String {
             Ok(_) | Err(_) => return reason,
         }
         seen.push(inner);
-    }
-}
-
-/// Asks CloudFormation to run a template's macros and returns the expanded template.
-pub(super) fn expand(
-    operation: &Operation,
-    body: &StackBody,
-    desired: &DesiredStack,
-    now: Option<&LiveStack>,
-    (reach, here): (&AwsConnector, &AccountConnection),
-) -> Result<Value, ObserveError> {
-    let refuse =
-        |message: String| Err(ObserveError::Operation { operation: operation.id.clone(), message });
-    let (made, found) = create_and_wait(operation, body, desired, now, (reach, here))?;
-    if found.status == "FAILED" && !has_no_changes(&found) {
-        let reason = reach.vault().redact(&found.reason);
-        made.delete().map_err(|failure| reach.request_error(failure))?;
-        return refuse(rejection_message(&reason));
-    }
-    let text = here.service.processed_template(made.id());
-    made.delete().map_err(|failure| reach.request_error(failure))?;
-    match text {
-        Ok(text) => parse_template(&text),
-        Err(failure) if failure.why == AwsErrorKind::Denied => Err(reach.request_error(failure)),
-        Err(_) => refuse(
-            "CloudFormation did not return the expanded template; declare the resources directly, without `Transform`"
-                .to_owned(),
-        ),
     }
 }
 
@@ -119,87 +205,6 @@ pub(super) fn rejection_message(reason: &str) -> String {
 /// Whether a change set failed because there is nothing to do.
 pub(super) fn has_no_changes(found: &ChangeSet) -> bool {
     found.status == "FAILED" && NO_CHANGES.iter().any(|text| found.reason.contains(text))
-}
-
-/// Creates a change set and waits until it is ready.
-fn create_and_wait(
-    operation: &Operation,
-    body: &StackBody,
-    desired: &DesiredStack,
-    now: Option<&LiveStack>,
-    (reach, here): (&AwsConnector, &AccountConnection),
-) -> Result<(ChangeSetGuard, ChangeSet), ObserveError> {
-    let refuse =
-        |message: String| Err(ObserveError::Operation { operation: operation.id.clone(), message });
-    let template = canonical::to_jcs(&body.template).ok().map(String::from_utf8);
-    let Some(Ok(template)) = template else {
-        return refuse("the template cannot be encoded as canonical JSON".to_owned());
-    };
-    let (size, mut url) = (template.len(), String::new());
-    if size > MAX_INLINE_BYTES {
-        let said = format!("the template has {size} bytes as compact JSON");
-        if size > MAX_S3_BYTES {
-            return refuse(format!(
-                "{said}, but CloudFormation accepts at most {MAX_S3_BYTES}; split it"
-            ));
-        }
-        let Some(bucket) = &desired.bucket else {
-            return refuse(format!(
-                "{said}, but the inline limit is {MAX_INLINE_BYTES}; name a `bucket` for it in countersign.toml"
-            ));
-        };
-        let uploaded = here.service.preview().upload(bucket, &template);
-        url = uploaded.map_err(|failure| reach.request_error(failure))?;
-    }
-    let name = match random::bytes::<16>() {
-        Ok(bytes) => {
-            let digits: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-            format!("{PREFIX}{digits}")
-        }
-        Err(error) => return refuse(error_chain::to_line(&error)),
-    };
-    let express = express_disables_rollback(desired);
-    let nests = nested::logical_ids(&body.template).next().is_some();
-    let new = NewChangeSet {
-        name: name.clone(),
-        stack: now.map_or_else(|| body.name.clone(), |now| now.id.clone()),
-        exists: now.is_some(),
-        template: Zeroizing::new(if url.is_empty() { template } else { String::new() }),
-        template_url: url,
-        parameters: desired.parameters.clone(),
-        capabilities: body.capabilities.clone(),
-        role: desired.role.clone(),
-        notifications: desired.notifications.clone(),
-        rollback: desired.rollback.clone(),
-        tags: desired.tags.clone(),
-        nested: nests,
-        // For an update, this is set at execution time.
-        on_failure: match (now, express) {
-            (None, None) => desired.on_failure.to_owned(),
-            _ => String::new(),
-        },
-        express,
-    };
-    let created = here.service.preview().create(new);
-    let created = match created {
-        Ok(created) => created,
-        Err(failure) => {
-            if now.is_none() || failure.why == AwsErrorKind::NoResponse {
-                // It may have been created anyway. The original error matters more than cleanup.
-                let _left = delete_unconfirmed(&here.service, &body.name, &name);
-            }
-            return creation_error(failure, reach, refuse);
-        }
-    };
-    let made = ChangeSetGuard::new(&here.service, created, now.is_none(), nests);
-    let (service, own) = (&here.service, (made.stack_id(), name.as_str()));
-    let found = std::thread::scope(|scope| {
-        if let Some(age) = reach.cleanup_age() {
-            scope.spawn(move || delete_leftovers(service, own, age));
-        }
-        wait_for_change_set(service, made.id(), reach)
-    })?;
-    Ok((made, found))
 }
 
 /// For an express deployment, whether rollback is disabled.
@@ -236,33 +241,6 @@ pub(super) fn find_unsupported_action(found: &ChangeSet) -> Option<String> {
         let (what, name) = (what(&change.action)?, &change.logical);
         Some(format!("{name}: the service would {what}, which is not supported"))
     })
-}
-
-/// Converts a failed `CreateChangeSet` request to an error.
-fn creation_error(
-    failure: AwsError,
-    connector: &AwsConnector,
-    refuse: impl Fn(String) -> Result<(ChangeSetGuard, ChangeSet), ObserveError>,
-) -> Result<(ChangeSetGuard, ChangeSet), ObserveError> {
-    match failure.why {
-        AwsErrorKind::Capabilities => {
-            let message = connector.redact(failure).message;
-            refuse(format!(
-                "{}; acknowledge that with `--capabilities CAPABILITY_IAM`, or the one that it names",
-                rejection_message(&message)
-            ))
-        }
-        AwsErrorKind::Invalid | AwsErrorKind::NotFound => {
-            refuse(rejection_message(&connector.redact(failure).message))
-        }
-        AwsErrorKind::Denied
-        | AwsErrorKind::Credentials
-        | AwsErrorKind::Throttled
-        | AwsErrorKind::Outdated
-        | AwsErrorKind::AlreadyStarted
-        | AwsErrorKind::NoResponse
-        | AwsErrorKind::Other => Err(connector.request_error(failure)),
-    }
 }
 
 /// Deletes a change set whose creation was never confirmed, and its empty stack.

@@ -17,6 +17,7 @@ use crate::config::{CloudformationTarget, DeploymentMode, OnFailure};
 use crate::custody::vault::{self, Vault};
 use crate::secrets::stack::Secrets;
 use crate::targets::cloudformation::client::{LiveStack, Parameter, Rollback, Trigger};
+use crate::targets::values::entries;
 
 /// Statuses of a stack that can only be deleted, or has to be fixed by hand.
 pub const STUCK_STATUSES: [&str; 7] = [
@@ -108,17 +109,13 @@ impl DesiredStack {
         now: Option<&LiveStack>,
         vault: &Vault,
     ) -> Result<Self, ObserveError> {
-        let refuse = |message: String| {
-            Err(ObserveError::Operation { operation: operation.id.clone(), message })
-        };
+        let refuse = |message: String| Err(ObserveError::operation(operation, message));
         let none = Value::Null;
         let secrets = Secrets::new(&none, &body.template, &target.not_secret)
             .except_guessed(|name| vault.recorded().shows_input("", name));
-        let declared = body.template.get("Parameters").and_then(Value::as_object);
-        let declared = declared.into_iter().flatten();
         let (mut parameters, mut given) = (BTreeMap::new(), BTreeMap::new());
         let id = diff::stack_ref(&body.name).id();
-        for (name, about) in declared {
+        for (name, about) in entries(&body.template, "Parameters") {
             let kept = body.parameters.get(name) == Some(&Value::Null);
             let asked = body.parameters.get(name).filter(|value| !value.is_null());
             let before = now.and_then(|now| now.parameters.get(name));
@@ -215,20 +212,17 @@ impl DesiredStack {
                 shown.insert(name.clone(), Value::Null);
                 continue;
             };
+            let at = vault::parameter_pointer(name);
             let exposed = mask.hides_content(stack, name, value);
             let entry = given.and_then(countersign_plan::mask::reference).and_then(Result::ok);
             let plain = || given.cloned().unwrap_or_else(|| Value::from(value.as_str()));
             let value = match (entry, mask.secrets.parameters().contains(name)) {
                 (Some(entry), _) => {
-                    let masked = mask.value(
-                        stack,
-                        &vault::parameter_pointer(name),
-                        &Value::from(value.as_str()),
-                    )?;
+                    let masked = mask.value(stack, &at, &Value::from(value.as_str()))?;
                     json!({"$secret": {"name": entry, "value": masked}})
                 }
                 (None, secret) if (secret && !value.is_empty()) || exposed => {
-                    mask.value(stack, &vault::parameter_pointer(name), &plain())?
+                    mask.value(stack, &at, &plain())?
                 }
                 (None, _) => plain(),
             };

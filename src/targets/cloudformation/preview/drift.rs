@@ -11,6 +11,7 @@ use super::{AwsConnector, join_thread};
 use crate::config::CloudformationTarget;
 use crate::secrets::stack::Secrets;
 use crate::targets::cloudformation::client::{AwsErrorKind, Drift};
+use crate::targets::values::overlaps;
 
 /// How many resources are checked in total, and how many concurrently.
 const MAX_RESOURCES: usize = 40;
@@ -74,8 +75,7 @@ fn describe_drift(change: &Change, drift: &Drift, secrets: &Secrets<'_>) -> Stri
     let hidden = secrets.with_partial(&object, secrets.in_change(resource, &object));
     let values = paths.iter().map(|path| {
         let place: Option<Pointer> = format!("/Properties{path}").parse().ok();
-        let secret =
-            place.is_none_or(|at| hidden.iter().any(|one| at.is_within(one) || one.is_within(&at)));
+        let secret = place.is_none_or(|at| overlaps(&at, &hidden));
         match properties.pointer(path) {
             Some(value) if !secret => format!("{path} is {value}"),
             Some(_) => format!("{path} has another value"),

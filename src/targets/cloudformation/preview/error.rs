@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use countersign_core::document::ids::Label;
+use countersign_core::document::operation::Operation;
 use countersign_core::error_chain;
 use thiserror::Error;
 
@@ -105,6 +106,12 @@ pub struct AccountMismatch {
     pub target: Label,
     /// Account of the target.
     pub pinned: String,
+}
+
+impl ObserveError {
+    pub(super) fn operation(operation: &Operation, message: impl Into<String>) -> Self {
+        Self::Operation { operation: operation.id.clone(), message: message.into() }
+    }
 }
 
 impl TargetError for ObserveError {

@@ -39,8 +39,8 @@ impl StackMasker<'_> {
     }
 
     fn error(&self, resource: &ResourceId, error: &vault::VaultError) -> ObserveError {
-        let message = format!("{resource}: {}", error_chain::to_line(error));
-        ObserveError::Operation { operation: self.operation.id.clone(), message }
+        let why = error_chain::to_line(error);
+        ObserveError::operation(self.operation, format!("{resource}: {why}"))
     }
 
     /// Whether the value of a parameter is hidden because of its content. Conditions compare
@@ -138,10 +138,7 @@ impl StackMasker<'_> {
                 let message = format!(
                     "{at} holds a secret value, and a plan holds masks only; remove it, or list its name in the target's `not-secret`"
                 );
-                return Err(ObserveError::Operation {
-                    operation: self.operation.id.clone(),
-                    message,
-                });
+                return Err(ObserveError::operation(self.operation, message));
             }
         }
         Ok(())

@@ -27,7 +27,6 @@ use countersign_core::document::operation::{Action, Operation, StackBody};
 use countersign_core::document::proposal::Proposal;
 use countersign_core::document::stack::Stack;
 use countersign_plan::check::Observed;
-use countersign_plan::mask::PREFIX;
 use countersign_plan::objects::observed::{ObservedChange, RelatedObjects};
 use countersign_plan::template::diff::{TemplateChange, unreported_changes};
 use countersign_plan::template::unpinned;
@@ -35,6 +34,7 @@ use countersign_plan::template::unpinned;
 use super::client::LiveStack;
 use crate::config::CloudformationTarget;
 use crate::secrets::stack::Secrets;
+use crate::targets::values::has_masks;
 
 pub use change_set::ChangeSetGuard;
 pub use connection::{AccountConnection, AwsConnector};
@@ -73,23 +73,16 @@ pub fn observe(
     }
     let now = desired::check_usable(now, body)?;
     connector.set_last_updated(now.as_ref().map_or("", |now| &now.last_updated));
-    let identity = identity(here, target, body, now.as_ref());
+    let live = now.as_ref();
+    let of = StackObserver { operation, body, target, live, connector, connection: here };
     let (known, asked) = std::thread::scope(|scope| {
         let read = |now| scope.spawn(move || deployed::read(now, connector, here));
-        let known = now.as_ref().map(read);
-        let asked = preview_stack(operation, body, target, now.as_ref(), (connector, here));
+        let known = live.map(read);
+        let asked = of.preview_stack();
         (known.map(join_thread), asked)
     });
     let (wanted, answer, made) = asked?;
     let known = known.transpose()?;
-    let of = StackObserver {
-        operation,
-        body,
-        identity: &identity,
-        live: now.as_ref(),
-        connector,
-        connection: here,
-    };
     let (stack, changes, unresolved) = of.observe_stack(known, wanted, answer)?;
     made.map_or(Ok(()), |made| connector.keep_or_delete(made))?;
     if connector.is_interrupted() {
@@ -101,8 +94,8 @@ pub fn observe(
     };
     let surroundings = RelatedObjects { unresolved, ..RelatedObjects::default() };
     Ok(Observed {
+        target: of.identity(),
         proposal,
-        target: identity,
         changes,
         content: Content::Stack(Box::new(stack)),
         masking,
@@ -125,30 +118,15 @@ fn expand_macros(
     }
     let (here, now) = connector.stack(target, &body.name)?;
     let now = desired::check_usable(now, body)?;
-    let wanted = DesiredStack::new(operation, body, target, now.as_ref(), connector.vault())?;
-    let made = create::expand(operation, body, &wanted, now.as_ref(), (connector, here))?;
+    let of =
+        StackObserver { operation, body, target, live: now.as_ref(), connector, connection: here };
+    let made = of.expand(&of.desired()?)?;
     for operation in &mut proposal.operations {
         if let Action::Stack(body) = &mut operation.action {
             body.template.clone_from(&made);
         }
     }
     Ok(proposal)
-}
-
-/// Computes the desired stack and previews it. A deletion has no change set.
-fn preview_stack(
-    operation: &Operation,
-    body: &StackBody,
-    target: &CloudformationTarget,
-    now: Option<&LiveStack>,
-    (reach, here): (&AwsConnector, &AccountConnection),
-) -> Result<(DesiredStack, Option<ChangeSetPreview>, Option<ChangeSetGuard>), ObserveError> {
-    if body.template.is_null() {
-        return Ok((DesiredStack::for_deletion(target, now), None, None));
-    }
-    let wanted = DesiredStack::new(operation, body, target, now, reach.vault())?;
-    let (answer, made) = create::preview(operation, body, &wanted, now, (reach, here))?;
-    Ok((wanted, Some(answer), made))
 }
 
 /// Joins a thread, propagating any panic.
@@ -158,56 +136,25 @@ fn join_thread<T>(thread: std::thread::ScopedJoinHandle<'_, T>) -> T {
 
 /// Returns the proposal's only operation. A plan covers one stack, which changes as a unit.
 fn single_operation(proposal: &Proposal) -> Result<(&Operation, &StackBody), ObserveError> {
-    let refuse = |operation: &Operation, message: &str| {
-        let (operation, message) = (operation.id.clone(), message.to_owned());
-        Err(ObserveError::Operation { operation, message })
-    };
     match proposal.operations.as_slice() {
         [] => Err(ObserveError::NoOperation),
-        [operation] => match &operation.action {
-            Action::Stack(body) => Ok((operation, body)),
-            Action::Apply(_)
-            | Action::Patch(_)
-            | Action::Delete(_)
-            | Action::Module(_)
-            | Action::Edit(_) => {
-                refuse(operation, "a CloudFormation target accepts only `stack` operations")
-            }
-        },
-        [_, second, ..] => refuse(
+        [operation @ Operation { action: Action::Stack(body), .. }] => Ok((operation, body)),
+        [other] => Err(ObserveError::operation(
+            other,
+            "a CloudFormation target accepts only `stack` operations",
+        )),
+        [_, second, ..] => Err(ObserveError::operation(
             second,
             "a plan has one stack, which changes as a whole: plan each stack separately",
-        ),
+        )),
     }
-}
-
-fn identity(
-    connection: &AccountConnection,
-    target: &CloudformationTarget,
-    body: &StackBody,
-    now: Option<&LiveStack>,
-) -> TargetIdentity {
-    TargetIdentity::Cloudformation {
-        partition: connection.partition.clone(),
-        account: target.account.clone(),
-        region: target.region.clone(),
-        stack: body.name.clone(),
-        stack_id: now.map(|now| now.id.clone()).unwrap_or_default(),
-    }
-}
-
-/// Whether anything in an observation is masked, so that the key matters.
-fn has_masks(stack: &Stack, changes: &[ObservedChange]) -> bool {
-    let in_stack = serde_json::to_string(stack).is_ok_and(|text| text.contains(PREFIX));
-    let held = |value: &serde_json::Value| value.to_string().contains(PREFIX);
-    in_stack || changes.iter().any(|change| held(&change.before) || held(&change.after))
 }
 
 /// The context of one observation.
 struct StackObserver<'o> {
     operation: &'o Operation,
     body: &'o StackBody,
-    identity: &'o TargetIdentity,
+    target: &'o CloudformationTarget,
     live: Option<&'o LiveStack>,
     connector: &'o AwsConnector,
     connection: &'o AccountConnection,
@@ -216,6 +163,37 @@ struct StackObserver<'o> {
 type StackObservation = (Stack, Vec<ObservedChange>, BTreeSet<String>);
 
 impl StackObserver<'_> {
+    fn identity(&self) -> TargetIdentity {
+        TargetIdentity::Cloudformation {
+            partition: self.connection.partition.clone(),
+            account: self.target.account.clone(),
+            region: self.target.region.clone(),
+            stack: self.body.name.clone(),
+            stack_id: self.live.map(|now| now.id.clone()).unwrap_or_default(),
+        }
+    }
+
+    fn refuse<T>(&self, message: impl Into<String>) -> Result<T, ObserveError> {
+        Err(ObserveError::operation(self.operation, message))
+    }
+
+    fn desired(&self) -> Result<DesiredStack, ObserveError> {
+        DesiredStack::new(self.operation, self.body, self.target, self.live, self.connector.vault())
+    }
+
+    /// Computes the desired stack and previews it. A deletion has no change set.
+    fn preview_stack(
+        &self,
+    ) -> Result<(DesiredStack, Option<ChangeSetPreview>, Option<ChangeSetGuard>), ObserveError>
+    {
+        if self.body.template.is_null() {
+            return Ok((DesiredStack::for_deletion(self.target, self.live), None, None));
+        }
+        let wanted = self.desired()?;
+        let (answer, made) = self.preview(&wanted)?;
+        Ok((wanted, Some(answer), made))
+    }
+
     /// Returns the stack and its changes with secrets masked.
     fn observe_stack(
         &self,
@@ -252,7 +230,7 @@ impl StackObserver<'_> {
         mask.refuse_literals(&stack)?;
         deployed::clear_unreadable_secrets(&mut stack, mask.secrets);
         let (changes, unresolved) =
-            self.collect_changes(self.identity, &mask, &mut stack, answer)?;
+            self.collect_changes(&self.identity(), &mask, &mut stack, answer)?;
         Ok((stack, changes, unresolved))
     }
 
@@ -293,7 +271,7 @@ impl StackObserver<'_> {
         let rest = unreported_changes(identity, stack);
         let goes = stack.template.is_null();
         // A nested change set is executed with the others, even if it is empty.
-        let unseen = unseen && identity == self.identity;
+        let unseen = unseen && *identity == self.identity();
         changes.extend(rest.into_iter().map(|one| self.unreported_change(one, goes, unseen)));
         Ok((changes, unresolved))
     }
@@ -303,13 +281,10 @@ impl StackObserver<'_> {
     fn check_rollback_setting(&self, stack: &Stack) -> Result<(), ObserveError> {
         let replaced = stack.said.iter().find(|said| said.replacement == "True");
         match (replaced, &stack.deployed) {
-            (Some(said), Some(_)) if stack.is_rollback_disabled() => Err(ObserveError::Operation {
-                operation: self.operation.id.clone(),
-                message: format!(
-                    "{} is replaced, which the service refuses with `on-failure = \"do-nothing\"`: set it to \"rollback\" in countersign.toml",
-                    said.resource
-                ),
-            }),
+            (Some(said), Some(_)) if stack.is_rollback_disabled() => self.refuse(format!(
+                "{} is replaced, which the service refuses with `on-failure = \"do-nothing\"`: set it to \"rollback\" in countersign.toml",
+                said.resource
+            )),
             _ => Ok(()),
         }
     }

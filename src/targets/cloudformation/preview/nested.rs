@@ -25,6 +25,7 @@ use super::readable::GENERATED_PARAMETERS;
 use super::{StackObservation, StackObserver};
 use crate::secrets::stack::Secrets;
 use crate::targets::cloudformation::client::{Parameter, ResourceChange};
+use crate::targets::values::entries;
 
 /// A nested stack as listed in its parent's change set.
 pub(super) struct NestedStack {
@@ -104,11 +105,7 @@ impl StackObserver<'_> {
         let service = &self.connection.service;
         let failed = |failure| self.connector.request_error(failure);
         let logical = inner.resource.name.as_str();
-        let refuse = |message: String| {
-            let operation = self.operation.id.clone();
-            let message = format!("nested stack {logical}: {message}");
-            Err(ObserveError::Operation { operation, message })
-        };
+        let refuse = |message: String| self.refuse(format!("nested stack {logical}: {message}"));
         let now = match inner.physical.as_str() {
             "" => None,
             own => service.stack(own).map_err(failed)?,
@@ -225,7 +222,7 @@ fn find_secret_leak(
             "its parameter {name} is secret, and gets a plain value; declare a parameter with `NoEcho: true`, and refer to it"
         ));
     }
-    let outputs = template.get("Outputs").and_then(Value::as_object).into_iter().flatten();
+    let outputs = entries(template, "Outputs");
     let mut hidden =
         outputs.filter(|(_, output)| secrets.is_referenced_in(output)).map(|(name, _)| name);
     let uses = references(&around.template);

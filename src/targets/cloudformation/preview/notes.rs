@@ -11,6 +11,7 @@ use serde_json::Value;
 use super::{AwsConnector, drift_notes};
 use crate::config::CloudformationTarget;
 use crate::secrets::stack::Secrets;
+use crate::targets::values::entries;
 
 pub(super) fn notes(
     effect: &Effect,
@@ -29,9 +30,7 @@ fn secret_output_notes(stack: &Stack, inherited: &BTreeSet<String>) -> Vec<Strin
     let secrets =
         Secrets::new(deployed, &stack.template, &stack.not_secret).with_parameters(inherited);
     let mut notes = Vec::new();
-    for (name, output) in
-        stack.template.get("Outputs").and_then(Value::as_object).into_iter().flatten()
-    {
+    for (name, output) in entries(&stack.template, "Outputs") {
         let tells = output.get("Value").is_some_and(|value| secrets.is_referenced_in(value));
         if tells && deployed.get("Outputs").and_then(|known| known.get(name)) != Some(output) {
             notes.push(format!(

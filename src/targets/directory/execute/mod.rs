@@ -16,6 +16,7 @@ use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::{ApprovalId, Fate};
 use countersign_core::error_chain;
 use countersign_plan::Plan;
+use countersign_plan::manifest::kustomization::split;
 
 use super::preview::Directory;
 use crate::apply::report::{Report, StopReason};
@@ -29,8 +30,9 @@ impl Execute for Directory<'_> {
     fn execute(&self, plan: &Plan, context: &ExecuteContext<'_>) -> Report {
         let files = planned_files(plan);
         match self.open_root(&files) {
+            // Merging their pull request may already have written edited files.
             Ok(folder) if plan.document().proposal.edit().is_some() => {
-                execute_edits(&files, &folder, context)
+                write_and_report(&files, &folder, (context, true))
             }
             Ok(folder) => execute(&files, &folder, context),
             Err(error) => {
@@ -75,15 +77,6 @@ pub fn execute(files: &[FileChange], folder: &Folder, context: &ExecuteContext<'
     write_and_report(files, folder, (context, context.resumes()))
 }
 
-/// Like [`execute`], for edited files that merging their pull request may already have written.
-pub fn execute_edits(
-    files: &[FileChange],
-    folder: &Folder,
-    context: &ExecuteContext<'_>,
-) -> Report {
-    write_and_report(files, folder, (context, true))
-}
-
 /// `written` allows files to have their new contents already.
 fn write_and_report(
     files: &[FileChange],
@@ -98,7 +91,7 @@ fn write_and_report(
 }
 
 /// The report for a target folder that cannot be opened. Nothing was written.
-pub fn report_open_failure(files: &[FileChange], error: FileError) -> Report {
+fn report_open_failure(files: &[FileChange], error: FileError) -> Report {
     let mut report = new_report(files);
     report.set_stop(file_stop(".", error));
     report
@@ -106,7 +99,7 @@ pub fn report_open_failure(files: &[FileChange], error: FileError) -> Report {
 
 /// Reports which files abandoned attempts wrote, which they did not, and which match neither state.
 /// Removes their temporary files and changes nothing else.
-pub fn report_abandoned(files: &[FileChange], folder: &Folder, rounds: &[ApprovalId]) -> Report {
+fn report_abandoned(files: &[FileChange], folder: &Folder, rounds: &[ApprovalId]) -> Report {
     let mut report = new_report(files);
     for (at, change) in files.iter().enumerate() {
         let live = write::read_live(folder, change);
@@ -240,7 +233,7 @@ fn clean_up(files: &[FileChange], root: &Folder, rounds: &[ApprovalId]) -> Resul
     for change in files {
         let mut path = change.path.as_str();
         while !path.is_empty() {
-            (path, _) = write::split(path);
+            (path, _) = split(path);
             folders.insert(path);
         }
     }

@@ -2,6 +2,7 @@
 
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::Digest;
+use countersign_plan::manifest::kustomization::split;
 use countersign_plan::manifest::secret_values::SecretError;
 use thiserror::Error;
 
@@ -9,7 +10,8 @@ use super::{digest, file_stop};
 use crate::apply::report::StopReason;
 use crate::files::{FileError, Folder, Mode};
 use crate::ledger::{Recorded, Written};
-use crate::secrets::manifest_files;
+use crate::secrets::manifest_files::{self, max_file_size};
+use crate::targets::directory::preview::read_file;
 
 /// Why a file was not written as planned.
 #[derive(Debug, Error)]
@@ -67,18 +69,12 @@ impl LiveFile {
 
 /// Reads the current state of a change's file.
 pub(super) fn read_live(root: &Folder, change: &FileChange) -> LiveFile {
-    let (above, name) = split(&change.path);
-    let found = match root.folder(above) {
-        Ok(folder) => folder.read_if_exists(name, size_limit(change)),
-        Err(error) => Err(error),
-    };
-    match found {
+    match read_file(root, &change.path, max_file_size(change)) {
         Ok(Some(bytes)) => {
             LiveFile::Present(Digest::of(&manifest_files::as_planned(change, &bytes)))
         }
         Ok(None) => LiveFile::Absent,
         Err(FileError::TooLarge { .. }) => LiveFile::TooLarge,
-        Err(error) if error.is_absent() => LiveFile::Absent,
         Err(error) => LiveFile::Unreadable(error),
     }
 }
@@ -112,14 +108,16 @@ pub fn write(
             match new {
                 Some(new) if manifest_files::has_placeholders(change) => {
                     let live =
-                        folder.read(name, size_limit(change)).map_err(WriteError::Untouched)?;
+                        folder.read(name, max_file_size(change)).map_err(WriteError::Untouched)?;
                     let text =
                         manifest_files::restore_secrets(new, &live).map_err(WriteError::Secrets)?;
                     let same = |found: &[u8]| found == live && expected(found);
-                    folder.replace_if(name, text.as_bytes(), size_limit(change), &same)
+                    folder.replace_if(name, text.as_bytes(), max_file_size(change), &same)
                 }
-                Some(new) => folder.replace_if(name, new.as_bytes(), size_limit(change), &expected),
-                None => folder.remove_if(name, size_limit(change), &expected),
+                Some(new) => {
+                    folder.replace_if(name, new.as_bytes(), max_file_size(change), &expected)
+                }
+                None => folder.remove_if(name, max_file_size(change), &expected),
             }
         }
         (None, None) => Ok(()),
@@ -157,16 +155,6 @@ pub(super) fn check_path(root: &Folder, path: &str) -> Result<(), StopReason> {
     let shown = root.path().join(path.escape_debug().to_string().trim_start_matches('/'));
     let source = FileError::Unsupported { path: shown, what: "not a plain path" };
     Err(file_stop(path, source))
-}
-
-/// The folder of a path (empty for the root) and the name in it.
-pub(super) fn split(path: &str) -> (&str, &str) {
-    path.rsplit_once('/').unwrap_or(("", path))
-}
-
-/// A larger file can have neither the old nor the new contents.
-fn size_limit(change: &FileChange) -> u64 {
-    manifest_files::max_file_size(change)
 }
 
 #[cfg(test)]

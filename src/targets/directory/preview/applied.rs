@@ -5,15 +5,14 @@ use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::Digest;
 use countersign_core::error_chain;
 use countersign_plan::check::directory::edited_objects;
-use countersign_plan::manifest::kustomization::split;
 use countersign_plan::manifest::object::display_id;
 use countersign_plan::manifest::secret_values::SecretError;
 
-use super::Directory;
+use super::{Directory, read_file};
 use crate::applied::{Drift, DriftKind, DriftedField, DriftedItem, Record, State};
 use crate::custody::masked::Masker;
+use crate::files;
 use crate::files::line_endings::crlf_to_lf;
-use crate::files::{self, FileError, Folder};
 use crate::observe::ObserveError;
 use crate::secrets::manifest_files;
 
@@ -25,7 +24,7 @@ pub(super) fn compare(folder: &Directory<'_>, record: &Record) -> Result<Drift, 
         let (key, entry) = entry?;
         let path = format!("{}{key}", folder.target.path.prefix());
         drift.compared += 1;
-        let live = match read(&project, &path, limit) {
+        let live = match read_file(&project, &path, limit) {
             Ok(live) => live,
             Err(error) => {
                 drift.unread.push(error_chain::to_line(&error));
@@ -63,14 +62,6 @@ pub(super) fn compare(folder: &Directory<'_>, record: &Record) -> Result<Drift, 
         }
     }
     Ok(drift)
-}
-
-fn read(project: &Folder, path: &str, limit: u64) -> Result<Option<Vec<u8>>, FileError> {
-    let (above, name) = split(path);
-    match project.folder(above).and_then(|folder| folder.read_if_exists(name, limit)) {
-        Err(error) if error.is_absent() => Ok(None),
-        found => found,
-    }
 }
 
 fn masked_text(live: Vec<u8>, applied: &FileChange) -> Result<String, SecretError> {

@@ -3,10 +3,11 @@
 use std::path::Path;
 
 use countersign_core::document::effect::FileChange;
+use countersign_plan::manifest::kustomization::split;
 
 use super::ObserveError;
 use crate::config::DirectoryTarget;
-use crate::files::{self, FileError};
+use crate::files::{self, FileError, Folder};
 use crate::secrets::manifest_files;
 
 /// The paths of files that do not have their old contents. With `written`, the new contents are
@@ -29,15 +30,12 @@ pub fn drifted_files(
     };
     let mut found = Vec::new();
     for file in planned {
-        let (above, name) = file.path.rsplit_once('/').unwrap_or(("", &file.path));
-        let most = manifest_files::max_file_size(file);
-        let live = match root.folder(above).and_then(|folder| folder.read_if_exists(name, most)) {
+        let live = match read_file(&root, &file.path, manifest_files::max_file_size(file)) {
             Ok(live) => live,
             Err(FileError::TooLarge { .. }) => {
                 found.push(file.path.clone());
                 continue;
             }
-            Err(error) if error.is_absent() => None,
             Err(error) => return Err(error.into()),
         };
         if !manifest_files::is_expected(file, live.as_deref(), written) {
@@ -45,4 +43,17 @@ pub fn drifted_files(
         }
     }
     Ok(found)
+}
+
+/// Reads a file below `root`; `None` if it or its folder does not exist.
+pub(crate) fn read_file(
+    root: &Folder,
+    path: &str,
+    limit: u64,
+) -> Result<Option<Vec<u8>>, FileError> {
+    let (above, name) = split(path);
+    match root.folder(above).and_then(|folder| folder.read_if_exists(name, limit)) {
+        Err(error) if error.is_absent() => Ok(None),
+        found => found,
+    }
 }

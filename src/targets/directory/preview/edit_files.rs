@@ -15,7 +15,7 @@ use countersign_plan::manifest::secret_values::{self, SecretError};
 use countersign_plan::manifest::{Limits, object, parallel, read};
 use countersign_plan::objects::assessment::ChangeView;
 
-use crate::editor::{Edit, EditError, EditOutcome, edit_documents, update_file_lists};
+use crate::editor::{Edit, EditError, edit_documents, update_file_lists};
 
 /// The edits to one file, keyed by object id as written in the file.
 type Edits<'c> = BTreeMap<ResourceId, Edit<'c>>;
@@ -81,7 +81,7 @@ pub(super) fn derive_files(
             continue;
         }
         used.insert(path.clone());
-        let change = FileChange { path, before, after: edited.text };
+        let change = FileChange { path, before, after: edited };
         found.push(WrittenFile { change, ids });
     }
     let homeless = |case: &&&ChangeView<'_>| !case.before.is_null() && !seen.contains(&case.id);
@@ -127,7 +127,8 @@ fn update_kustomizations(
 struct FileEditResult {
     /// Its changed objects. A file without any does not belong in the plan.
     ids: Vec<ResourceId>,
-    edited: EditOutcome,
+    /// The new text, or `None` if the last document was removed.
+    edited: Option<String>,
     /// The subset of `ids` that was already in the file.
     changed: Vec<ResourceId>,
     /// Bytes that aliases expanded to.
@@ -179,12 +180,12 @@ impl FileEditor<'_, '_> {
         ids.extend(changed.iter().cloned());
         let edited = match edits.is_empty() {
             // No change belongs to this file. The caller reports that after checking all files.
-            true => EditOutcome { text: None, comments_lost: 0 },
+            true => None,
             false => {
                 edit_documents(text, &documents, &edits, path.ends_with(".json")).map_err(wrong)?
             }
         };
-        if let Some(after) = edited.text.as_deref().filter(|after| after.contains("(secret ")) {
+        if let Some(after) = edited.as_deref().filter(|after| after.contains("(secret ")) {
             let wrong = |source| FilesError::Secrets { path: path.to_owned(), source };
             let after = read::documents(after, &Limits::default());
             let after = after.map_err(|_| wrong(SecretError::Unreadable))?;

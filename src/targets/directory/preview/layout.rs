@@ -7,6 +7,7 @@ use countersign_plan::manifest::kustomization::{self, split};
 use countersign_plan::manifest::{builtin_kinds, object};
 
 use super::tree::Tree;
+use crate::targets::values::join_path;
 
 /// How many file names are sampled to detect the naming convention.
 const NAME_SAMPLE_SIZE: usize = 200;
@@ -53,7 +54,7 @@ impl Layout {
         let folder = self.deployed_folder(folder);
         let name =
             if self.names_kind_last(folder) { kind_last(resource, name) } else { name.to_owned() };
-        if folder.is_empty() { name } else { format!("{folder}/{name}") }
+        join_path(folder, &name)
     }
 
     /// Returns `folder`, or the folder of the nearest Kustomization above it if that lists no files
@@ -62,8 +63,7 @@ impl Layout {
         let above =
             self.kustomizations.iter().filter(|(of, _)| kustomization::is_within(folder, of));
         let Some((of, list)) = above.max_by_key(|(of, _)| of.len()) else { return folder };
-        let inside = if folder.is_empty() { "new".to_owned() } else { format!("{folder}/new") };
-        if kustomization::should_list(of, list, &inside) { folder } else { of }
+        if kustomization::should_list(of, list, &join_path(folder, "new")) { folder } else { of }
     }
 
     /// Whether a folder's files are named with the kind last, as in `web-service.yaml`.

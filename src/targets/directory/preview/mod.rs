@@ -25,15 +25,13 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use countersign_core::document::content::Content;
-use countersign_core::document::effect::TargetIdentity;
+use countersign_core::document::effect::{TargetIdentity, UnreadFile};
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_core::document::operation::ResourceRef;
 use countersign_core::document::proposal::Proposal;
 use countersign_plan::check::FileTexts;
 use countersign_plan::check::Observed;
-use countersign_plan::check::directory::{
-    FILE_GUARD, PatchBudget, edited_objects, is_manifest_or_kustomization,
-};
+use countersign_plan::check::directory::{FILE_GUARD, PatchBudget, is_manifest_or_kustomization};
 use countersign_plan::manifest::diagnostic::Problem;
 use countersign_plan::manifest::kustomization::{is_within, split};
 use countersign_plan::manifest::secret_values::SecretError;
@@ -50,6 +48,7 @@ use word_search::WordMatcher;
 
 pub use connection::Directory;
 pub use drift::drifted_files;
+pub(crate) use drift::read_file;
 pub use error::ObserveError;
 pub use inventory::{InventoryObject, KustomizeFolder, ManifestInventory, scan_project};
 pub use observe_edits::observe_edits;
@@ -88,29 +87,37 @@ pub fn observe_tree(
     let files = affected_files(&mut found, target, &mut tree)?;
     let changes: Vec<ObservedChange> = found.into_iter().map(|(change, _)| change).collect();
     let unread_files = unread::find_files(&mut tree, &changes);
+    let related = LazyObjects::new(tree, files.keys().cloned().collect());
+    let texts = FileTexts::Before(files, edit_files::derive_files);
+    Ok(observation(proposal, target, changes, texts, related, unread_files))
+}
+
+/// Puts the changes and their files together with the rest of the folder.
+fn observation(
+    proposal: Proposal,
+    target: &DirectoryTarget,
+    changes: Vec<ObservedChange>,
+    texts: FileTexts,
+    mut related: LazyObjects,
+    unread_files: Vec<UnreadFile>,
+) -> Observed {
+    let folder = target.path.as_str().to_owned();
     let identity = TargetIdentity::Directory {
         project: proposal.project.clone(),
-        path: target.path.as_str().to_owned(),
+        path: folder.clone(),
         namespace: target.namespace.clone(),
         render: target.render,
     };
-    let mut related = LazyObjects::new(tree, files.keys().cloned().collect());
     let objects = related.take_parsed();
-    let surroundings = RelatedObjects {
-        objects,
-        unread_files,
-        folder: target.path.as_str().to_owned(),
-        ..RelatedObjects::default()
-    };
-    Ok(Observed {
+    Observed {
         proposal,
         target: identity,
         changes,
-        content: Content::Files(FileTexts::Before(files, edit_files::derive_files)),
+        content: Content::Files(texts),
         masking: String::new(),
-        other_objects: surroundings,
+        other_objects: RelatedObjects { objects, unread_files, folder, ..Default::default() },
         related: Some(Box::new(related)),
-    })
+    }
 }
 
 /// A change, and the file that contains its object if it exists.

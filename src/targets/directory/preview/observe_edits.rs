@@ -1,20 +1,18 @@
 //! Observes edited files in the context of the rest of their folder.
 
-use countersign_core::document::content::Content;
 use countersign_core::document::edited_file;
-use countersign_core::document::effect::{
-    Because, FileChange, Preview, PreviewState, TargetIdentity,
-};
+use countersign_core::document::effect::{Because, FileChange, Preview, PreviewState};
 use countersign_core::document::ids::Label;
 use countersign_core::document::operation::ResourceRef;
 use countersign_core::document::proposal::Proposal;
 use countersign_plan::check::FileTexts;
+use countersign_plan::check::directory::edited_objects;
 
 use super::tree::{Tree, kind_of};
 use super::word_search::WordMatcher;
 use super::{
     ChangeWithPath, LazyObjects, OWNER_REFERENCES, ObserveError, Observed, ObservedChange,
-    RelatedObjects, check_scopes, edited_objects, ok_or_combine, unread,
+    check_scopes, observation, ok_or_combine, unread,
 };
 use crate::config::DirectoryTarget;
 
@@ -55,28 +53,8 @@ pub fn observe_edits(
     let mut unread_files = unread::find_files(&mut tree, &changes);
     // Edited files appear in the plan in full, so they do not count as unread.
     unread_files.retain(|file| !edits.iter().any(|edit| edit.path == file.path));
-    let identity = TargetIdentity::Directory {
-        project: proposal.project.clone(),
-        path: target.path.as_str().to_owned(),
-        namespace: target.namespace.clone(),
-        render: target.render,
-    };
-    let mut related = LazyObjects::new(tree, edits.iter().map(|file| file.path.clone()).collect());
-    let objects = related.take_parsed();
-    Ok(Observed {
-        proposal,
-        target: identity,
-        changes,
-        content: Content::Files(FileTexts::Edited(edits)),
-        masking: String::new(),
-        other_objects: RelatedObjects {
-            objects,
-            unread_files,
-            folder: target.path.as_str().to_owned(),
-            ..RelatedObjects::default()
-        },
-        related: Some(Box::new(related)),
-    })
+    let related = LazyObjects::new(tree, edits.iter().map(|file| file.path.clone()).collect());
+    Ok(observation(proposal, target, changes, FileTexts::Edited(edits), related, unread_files))
 }
 
 /// Checks that every change is in the target's scope. Non-manifest files always are.

@@ -14,6 +14,7 @@ use super::ObserveError;
 use crate::config::{DirectoryTarget, Limits};
 use crate::files::{self, FileError, Folder, RawEntryKind};
 use crate::secrets::manifest_files;
+use crate::targets::values::join_path;
 
 /// Files per batch when reading in parallel.
 const READ_BATCH_SIZE: usize = 64;
@@ -160,10 +161,6 @@ fn root_cause(error: &FileError) -> String {
     // The path is reported separately.
     let of = error_chain::causes(error);
     of.into_iter().next_back().unwrap_or_else(|| error.to_string())
-}
-
-fn join_path(folder: &str, name: &str) -> String {
-    if folder.is_empty() { name.to_owned() } else { format!("{folder}/{name}") }
 }
 
 /// Finds the files without reading them.

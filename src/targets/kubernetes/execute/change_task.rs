@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use countersign_core::document::effect::{Change, Facts, PreviewState, Step};
-use countersign_core::document::ids::{Digest, Label, ResourceId};
-use countersign_core::document::operation::{Action, Operation, Patch};
+use countersign_core::document::ids::{Digest, Label, Pointer, ResourceId};
+use countersign_core::document::operation::{Action, Operation};
 use countersign_plan::Plan;
 use countersign_plan::manifest::{object, subset};
 use serde_json::Value;
@@ -16,7 +16,10 @@ use super::field_managers;
 use super::rollout_status::{Readiness, readiness};
 use crate::ledger::Recorded;
 use crate::remote::kubernetes::{FIELD_MANAGER, ObjectRef, ServedKinds};
-use crate::targets::kubernetes::preview::{Normalizer, overwritten_fields};
+use crate::targets::kubernetes::preview::{
+    Normalizer, is_json_patch, object_ref, overwritten_fields,
+};
+use crate::targets::values::digest;
 
 /// What is done to an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -213,11 +216,7 @@ impl<'p> ChangeTask<'p> {
         let kind = kinds
             .find(&resource.api_version, &resource.kind)
             .or_else(|| kinds.preferred(resource.group(), &resource.kind));
-        self.place = kind.map(|kind| ObjectRef {
-            kind: kind.clone(),
-            namespace: resource.namespace.clone(),
-            name: resource.name.clone(),
-        });
+        self.place = kind.map(|kind| object_ref(kind, resource));
     }
 
     /// Whether the cluster serves its kind in the version that is written.
@@ -252,16 +251,14 @@ impl<'p> ChangeTask<'p> {
         let runs = is_hook
             && self.change.id.kind == "Pod"
             && live.pointer("/status/phase").is_none_or(|phase| phase != "Succeeded");
-        match readiness(live, waited) {
-            Readiness::Ready if runs => Readiness::Waiting("it is still running".to_owned()),
-            Readiness::Silent if is_hook && self.change.id.kind == "Job" => {
-                Readiness::Waiting("it is suspended".to_owned())
-            }
-            found @ (Readiness::Ready
-            | Readiness::Waiting(_)
-            | Readiness::Failed(_)
-            | Readiness::Silent) => found,
+        let found = readiness(live, waited);
+        if found == Readiness::Ready && runs {
+            return Readiness::Waiting("it is still running".to_owned());
         }
+        if found == Readiness::Silent && is_hook && self.change.id.kind == "Job" {
+            return Readiness::Waiting("it is suspended".to_owned());
+        }
+        found
     }
 
     /// Whether it creates an object.
@@ -290,14 +287,7 @@ impl<'p> ChangeTask<'p> {
     }
 
     pub(super) fn is_patch(&self) -> bool {
-        match &self.operation.action {
-            Action::Patch(_) => true,
-            Action::Apply(_)
-            | Action::Delete(_)
-            | Action::Stack(_)
-            | Action::Module(_)
-            | Action::Edit(_) => false,
-        }
+        matches!(self.operation.action, Action::Patch(_))
     }
 
     /// Describes how a patch's field manager conflicts differ from the planned ones.
@@ -309,15 +299,8 @@ impl<'p> ChangeTask<'p> {
 
     /// Whether a generic rejection might just mean that the object has changed.
     pub(super) fn has_ambiguous_errors(&self) -> bool {
-        match &self.operation.action {
-            // A failed `test` looks like any other invalid request.
-            Action::Patch(body) => matches!(body.patch, Patch::Operations(_)),
-            Action::Apply(_)
-            | Action::Delete(_)
-            | Action::Stack(_)
-            | Action::Module(_)
-            | Action::Edit(_) => false,
-        }
+        // A failed `test` looks like any other invalid request.
+        is_json_patch(&self.operation.action)
     }
 
     /// All requests that the change needs, in order. With `again`, the dry run is repeated.
@@ -344,14 +327,11 @@ impl<'p> ChangeTask<'p> {
 
     /// Digests of the object before and after, as they are recorded.
     pub(super) fn digests(&self) -> (Option<Digest>, Option<Digest>) {
-        (compare::digest(&self.change.before), compare::digest(&self.change.after))
+        (digest(&self.change.before), digest(&self.change.after))
     }
 
     /// The paths at which a result differs from the plan.
-    pub(super) fn differing_paths(
-        &self,
-        seen: &Value,
-    ) -> Vec<countersign_core::document::ids::Pointer> {
+    pub(super) fn differing_paths(&self, seen: &Value) -> Vec<Pointer> {
         if self.is_deferred() {
             return subset::missing(&self.change.after, seen);
         }

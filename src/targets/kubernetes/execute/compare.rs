@@ -1,22 +1,14 @@
 //! Compares live objects with the plan, ignoring server-generated fields.
 
-use countersign_core::document::canonical;
-use countersign_core::document::ids::{Digest, Pointer};
+use countersign_core::document::ids::Pointer;
 use countersign_plan::diff;
 use serde_json::Value;
 
 use crate::targets::kubernetes::preview::remove;
+use crate::targets::values::{digest, list_some};
 
 /// How many paths a message lists; the rest are counted.
 const MAX_LISTED_PATHS: usize = 5;
-
-/// Digest of a masked, normalized object; `None` if it is null or has no canonical form.
-pub(super) fn digest(object: &Value) -> Option<Digest> {
-    if object.is_null() {
-        return None;
-    }
-    canonical::to_jcs(object).ok().map(|bytes| Digest::of(&bytes))
-}
 
 /// The paths in which two objects differ; none if they are the same.
 pub(super) fn differences(planned: &Value, found: &Value) -> Vec<Pointer> {
@@ -61,12 +53,7 @@ pub(super) fn format_paths(paths: &[Pointer]) -> String {
         "" => "the object as a whole".to_owned(),
         path => path.to_owned(),
     };
-    let mut words: Vec<String> = paths.iter().take(MAX_LISTED_PATHS).map(name).collect();
-    let rest = paths.len().saturating_sub(MAX_LISTED_PATHS);
-    if rest > 0 {
-        words.push(format!("{rest} more"));
-    }
-    words.join(", ")
+    list_some(paths, MAX_LISTED_PATHS, name)
 }
 
 #[cfg(test)]

@@ -1,15 +1,14 @@
-//! Normalizes and masks live objects, and builds requests, exactly as planning did.
+//! Normalizes and masks live objects exactly as planning did.
 
 use countersign_core::document::effect::Change;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::ApplyTimeouts;
-use super::change_task::{ChangeTask, LastRead};
+use super::change_task::ChangeTask;
 use crate::config::KubernetesTarget;
-use crate::remote::kubernetes::{ApiError, Cluster, ObjectRef, ObjectRequest};
+use crate::remote::kubernetes::{ApiError, Cluster};
 use crate::targets::kubernetes::preview::{
-    ClusterConnection, Normalizer, ObjectMasker, REPLICAS, delete_request, is_aggregated,
-    json_patch_request, operation_request,
+    ClusterConnection, Normalizer, ObjectMasker, REPLICAS, is_aggregated,
 };
 
 /// A cluster connection and the secrets to send over it.
@@ -54,56 +53,6 @@ impl ClusterContext<'_> {
         }
         let (vault, not_secret) = (self.connection.vault(), &self.target.not_secret);
         ObjectMasker::new(vault, not_secret, action, resource, &seen).mask(seen)
-    }
-
-    /// Builds the request that transfers `kubectl`'s fields to us.
-    ///
-    /// # Errors
-    /// A message if the request cannot be built.
-    pub(super) fn handover_request(
-        &self,
-        place: &ObjectRef,
-        known: &LastRead,
-    ) -> Result<ObjectRequest, String> {
-        let (Some(live), Some(managed)) = (&known.version, &known.handover) else {
-            return Err("there is no object whose fields could be handed over".to_owned());
-        };
-        let path = "/metadata/managedFields";
-        json_patch_request(
-            place,
-            live,
-            vec![json!({"op": "replace", "path": path, "value": managed})],
-        )
-    }
-
-    /// Builds the request for a change, conditional on the version that was read.
-    ///
-    /// # Errors
-    /// A message if the request cannot be built.
-    pub(super) fn change_request(
-        &self,
-        task: &ChangeTask<'_>,
-        place: &ObjectRef,
-        live: Option<&Value>,
-        force: bool,
-    ) -> Result<ObjectRequest, String> {
-        operation_request(&task.operation.action, place, live, force, self.connection.vault())
-    }
-
-    /// Builds the deletion that starts a replacement.
-    ///
-    /// # Errors
-    /// A message if the request cannot be built.
-    pub(super) fn delete_request(
-        &self,
-        task: &ChangeTask<'_>,
-        place: &ObjectRef,
-        live: &Value,
-    ) -> Result<ObjectRequest, String> {
-        let propagation = task.change.propagation;
-        let propagation =
-            propagation.ok_or("the plan does not say what becomes of what the object owns")?;
-        delete_request(place, live, propagation)
     }
 
     /// Describes a failure, with secrets redacted.

@@ -9,6 +9,7 @@ use super::change_task::{ChangeTask, LastRead, Verb, last_write_time};
 use super::compare;
 use super::context::ClusterContext;
 use crate::targets::kubernetes::preview::{gitops_conflict, is_aggregated, prepare_handover};
+use crate::targets::values::digest;
 
 /// What earlier apply attempts may have done.
 #[derive(Clone, Copy, Debug)]
@@ -96,14 +97,14 @@ pub(super) fn classify_live_state(
         };
     }
     match task.verb {
-        Verb::Create if after() => return Ok(LiveState::After(compare::digest(&seen))),
+        Verb::Create if after() => return Ok(LiveState::After(digest(&seen))),
         Verb::Create if past.begun => {
             let shown = compare::format_paths(&differs);
             return other(&format!("it exists, and is not what was to be created, at {shown}"));
         }
         Verb::Create => return other("it exists, and was to be created"),
         Verb::Replace if !same_object && past.begun && after() => {
-            return Ok(LiveState::After(compare::digest(&seen)));
+            return Ok(LiveState::After(digest(&seen)));
         }
         Verb::Update | Verb::Delete | Verb::Replace if !same_object => {
             return other("it was deleted and recreated after planning");
@@ -131,7 +132,7 @@ pub(super) fn classify_live_state(
         return Ok(LiveState::Before(LastRead { handover, ..LastRead::new(lens, Some(live)) }));
     }
     if task.verb == Verb::Update && after() {
-        return Ok(LiveState::After(compare::digest(&seen)));
+        return Ok(LiveState::After(digest(&seen)));
     }
     other(&format!("it is not what it was when planned, at {}", compare::format_paths(&changed)))
 }

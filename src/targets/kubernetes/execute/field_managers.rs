@@ -7,36 +7,6 @@ use std::collections::BTreeSet;
 
 use countersign_core::document::effect::Forced;
 
-use crate::remote::kubernetes::{ApiError, StatusReason};
-
-/// The conflicting fields (in the server's notation) and their managers from a failed dry run;
-/// `None` if it failed for another reason.
-pub(super) fn conflicts(failure: &ApiError) -> Option<Vec<(String, String)>> {
-    match failure.reason() {
-        Some(StatusReason::Conflict(held)) => Some(held.clone()),
-        Some(
-            StatusReason::Changed
-            | StatusReason::OtherObject
-            | StatusReason::Exists
-            | StatusReason::Absent
-            | StatusReason::NamespaceAbsent
-            | StatusReason::NamespaceEnding
-            | StatusReason::KindAbsent
-            | StatusReason::Immutable(_)
-            | StatusReason::Invalid
-            | StatusReason::Malformed
-            | StatusReason::NoDryRun
-            | StatusReason::Forbidden
-            | StatusReason::Denied
-            | StatusReason::Unauthorized
-            | StatusReason::Busy
-            | StatusReason::Expired
-            | StatusReason::Other,
-        )
-        | None => None,
-    }
-}
-
 /// Describes how the current conflicts differ from the planned ones.
 pub(super) fn describe_difference(planned: &[Forced], held: &[Forced]) -> Option<String> {
     let planned: BTreeSet<&Forced> = planned.iter().collect();

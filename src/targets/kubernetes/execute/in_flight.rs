@@ -1,7 +1,7 @@
 //! Runs requests concurrently, each for one item, and returns each result exactly once, in
 //! completion order. It sends no requests of its own.
 
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
 use serde_json::Value;
@@ -24,14 +24,6 @@ pub(super) enum Response {
     Write(Box<WriteResponse>),
     /// The task was aborted by an internal error.
     Aborted,
-}
-
-/// A GET that is sent after a delay.
-#[derive(Debug)]
-pub(super) struct DelayedGet {
-    /// The delay.
-    pub(super) after: Duration,
-    pub(super) place: ObjectRef,
 }
 
 /// The requests in flight.
@@ -76,8 +68,8 @@ impl InFlightRequests {
         self.pending
     }
 
-    /// Starts a GET for item `at`.
-    pub(super) fn get(&mut self, at: usize, DelayedGet { after, place }: DelayedGet) {
+    /// Starts a GET for item `at`, which is sent after a delay.
+    pub(super) fn get(&mut self, at: usize, place: ObjectRef, after: Duration) {
         self.start(at, |writer| async move {
             if !after.is_zero() {
                 tokio::time::sleep(after).await;
@@ -122,13 +114,9 @@ impl InFlightRequests {
         if self.pending == 0 {
             return None;
         }
-        match self.receiver.recv_timeout(within) {
-            Ok(told) => {
-                self.pending -= 1;
-                Some(told)
-            }
-            // The channel cannot disconnect, because `self` holds a sender.
-            Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => None,
-        }
+        // The channel cannot disconnect, because `self` holds a sender.
+        let told = self.receiver.recv_timeout(within).ok()?;
+        self.pending -= 1;
+        Some(told)
     }
 }

@@ -160,18 +160,16 @@ struct PlanExecution<'p> {
 
 impl<'p> PlanExecution<'p> {
     fn prepare(plan: &'p Plan, place: ExecutionTarget<'p>) -> Result<Self, StopReason> {
-        let ExecutionTarget { target, connection: reach, timeouts: patience } = place;
+        let ExecutionTarget { target, connection, timeouts } = place;
         let (mut tasks, mut waves) = (Vec::new(), Vec::new());
         for wave in ChangeTask::from_plan(plan).map_err(cluster_stop)? {
             let first = tasks.len();
             tasks.extend(wave);
             waves.push(first..tasks.len());
         }
-        let reached = reach.cluster(target);
-        let reached =
-            reached.map_err(|error| cluster_stop(ClusterError::Connect(Box::new(error))))?;
-        let context =
-            ClusterContext { target, connection: reach, cluster: reached, timeouts: patience };
+        let reached = connection.cluster(target).map_err(Box::new);
+        let cluster = reached.map_err(|error| cluster_stop(ClusterError::Connect(error)))?;
+        let context = ClusterContext { target, connection, cluster, timeouts };
         let kinds = discover_kinds(context, |cluster| async move { cluster.kinds().await })?;
         for task in &mut tasks {
             task.resolve_kind(&kinds);

@@ -11,10 +11,11 @@ use countersign_plan::Plan;
 use serde_json::Value;
 
 use super::change_task::{ChangeTask, TaskState, uid};
+use super::cluster_stop;
 use super::context::ClusterContext;
 use super::drift::{EarlierAttempts, LiveState, classify_live_state};
 use super::error::ClusterError;
-use super::in_flight::{DelayedGet, InFlightRequests, Response};
+use super::in_flight::{InFlightRequests, Response};
 use crate::apply::report::{Report, StopReason};
 use crate::remote::kubernetes::{ApiError, Cluster, CompactObject, Kind, ObjectRef, ServedKinds};
 
@@ -57,7 +58,7 @@ pub(super) fn check_objects<'p>(
         {
             let Some(task) = tasks.get_mut(at) else { continue };
             match task.place.clone() {
-                Some(place) => in_flight.get(at, DelayedGet { after: Duration::ZERO, place }),
+                Some(place) => in_flight.get(at, place, Duration::ZERO),
                 // The kind is not served, so the object cannot exist.
                 None => {
                     if let Err(found) = check_object(task, at, (None, past(task)), context, report)
@@ -82,11 +83,10 @@ pub(super) fn check_objects<'p>(
                     report.mark_changed();
                 }
                 let said = context.describe_failure(&failure);
-                let stop = StopReason::Cluster(Box::new(ClusterError::Unanswered(said)));
-                Err(report.mark_refused(at, stop))
+                Err(report.mark_refused(at, cluster_stop(ClusterError::Unanswered(said))))
             }
             Response::List(_) | Response::DryRun(_) | Response::Write(_) | Response::Aborted => {
-                Err(report.mark_refused(at, StopReason::Cluster(Box::new(ClusterError::Internal))))
+                Err(report.mark_refused(at, cluster_stop(ClusterError::Internal)))
             }
         };
         if let Err(found) = settled {
@@ -154,6 +154,8 @@ fn check_object(
     report: &mut Report,
 ) -> Result<(), StopReason> {
     task.state = TaskState::Idle;
+    let stale =
+        |task: &ChangeTask<'_>, found| StopReason::Stale { item: task.display_name(), found };
     match classify_live_state(task, live, past, context) {
         Ok(LiveState::Before(known)) => task.last_read = Some(known),
         Ok(LiveState::After(digest)) => {
@@ -175,15 +177,9 @@ fn check_object(
                 // This apply may have written it before another writer changed it.
                 report.mark_changed();
             }
-            return Err(
-                report.mark_refused(at, StopReason::Stale { item: task.display_name(), found })
-            );
+            return Err(report.mark_refused(at, stale(task, found)));
         }
-        Err(found) => {
-            return Err(
-                report.mark_refused(at, StopReason::Stale { item: task.display_name(), found })
-            );
-        }
+        Err(found) => return Err(report.mark_refused(at, stale(task, found))),
     }
     Ok(())
 }
@@ -199,10 +195,7 @@ fn planned_uid(task: &ChangeTask<'_>) -> String {
 
 /// Whether a change still has to be written.
 pub(super) fn is_pending(report: &Report, at: usize) -> bool {
-    match report.fate(at) {
-        Some(Fate::NotWritten) => true,
-        Some(Fate::Written | Fate::AlreadyWritten | Fate::Failed) | None => false,
-    }
+    report.fate(at) == Some(Fate::NotWritten)
 }
 
 /// Checks that namespaces still have the uid that was planned or that this apply created, since a
@@ -218,17 +211,12 @@ pub(super) fn check_namespaces(
     context: ClusterContext<'_>,
 ) -> Result<(), StopReason> {
     let none = BTreeMap::new();
-    let named = match &plan.document().effect.target {
-        TargetIdentity::Kubernetes { namespaces, .. } => namespaces,
-        TargetIdentity::Directory { .. }
-        | TargetIdentity::Cloudformation { .. }
-        | TargetIdentity::Opentofu { .. }
-        | TargetIdentity::Source { .. } => &none,
-    };
-    let broken = |error| StopReason::Cluster(Box::new(error));
+    let target = &plan.document().effect.target;
+    let named =
+        if let TargetIdentity::Kubernetes { namespaces, .. } = target { namespaces } else { &none };
     let kind = kinds.find("v1", "Namespace").ok_or_else(|| {
         let (kind, api_version) = ("Namespace".to_owned(), "v1".to_owned());
-        broken(ClusterError::KindNotServed { kind, api_version })
+        cluster_stop(ClusterError::KindNotServed { kind, api_version })
     })?;
     // Namespaces that the plan itself creates have no planned uid.
     let made: BTreeMap<&ResourceId, &str> = tasks
@@ -257,11 +245,11 @@ pub(super) fn check_namespaces(
         let look = |cluster: Cluster, place| async move { cluster.get(&place).await };
         cluster.map_concurrently(places, MAX_CONCURRENCY, look).await
     });
-    let found = found.ok_or_else(|| broken(ClusterError::Internal))?;
+    let found = found.ok_or_else(|| cluster_stop(ClusterError::Internal))?;
     for ((name, uid), found) in known.into_iter().zip(found) {
         let live = found.map_err(|failure| {
             let said = context.describe_failure(&failure);
-            broken(match failure {
+            cluster_stop(match failure {
                 ApiError::Refused(_) => ClusterError::Refused(said),
                 ApiError::Unanswered(_) => ClusterError::Unanswered(said),
             })

@@ -3,13 +3,13 @@
 
 use std::time::{Duration, Instant as Monotonic};
 
+use countersign_core::document::json::strings;
 use serde_json::Value;
 
 use super::change_task::uid;
 use super::change_task::{LastRead, TaskState};
 use super::error::WriteError;
-use super::in_flight::DelayedGet;
-use super::write::WaveWriter;
+use super::write::{WaveWriter, must_stop};
 use crate::ledger::Recorded;
 use crate::remote::kubernetes::ApiError;
 
@@ -20,7 +20,7 @@ impl WaveWriter<'_, '_, '_> {
         let since = Monotonic::now();
         task.state = TaskState::AwaitingDeletion(recorded, since);
         if let Some(place) = task.place.clone() {
-            self.in_flight.get(at, DelayedGet { after, place });
+            self.in_flight.get(at, place, after);
         }
     }
 
@@ -44,12 +44,7 @@ impl WaveWriter<'_, '_, '_> {
             Ok(Some(live)) => describe_pending_deletion(&live),
             Err(failure) => context.describe_failure(&failure),
         };
-        if self.stop.is_none()
-            && let Err(stop) = self.run.ensure_may_write()
-        {
-            self.stop = Some(stop);
-        }
-        if self.stop.is_some() {
+        if must_stop(&mut self.stop, self.run) {
             return self.abandon(at);
         }
         if since.elapsed() >= patience {
@@ -58,8 +53,7 @@ impl WaveWriter<'_, '_, '_> {
         (self.run.progress)(&format!("waiting until {} is gone: {why}", task.display_name()));
         task.state = TaskState::AwaitingDeletion(recorded, since);
         if let Some(place) = task.place.clone() {
-            self.in_flight
-                .get(at, DelayedGet { after: self.context.timeouts.poll_interval(since), place });
+            self.in_flight.get(at, place, self.context.timeouts.poll_interval(since));
         }
     }
 
@@ -75,8 +69,7 @@ impl WaveWriter<'_, '_, '_> {
 
 /// Describes why a deleted object still exists.
 pub(super) fn describe_pending_deletion(live: &Value) -> String {
-    let finalizers = live.pointer("/metadata/finalizers").and_then(Value::as_array);
-    let names: Vec<&str> = finalizers.into_iter().flatten().filter_map(Value::as_str).collect();
+    let names: Vec<&str> = strings(live, "/metadata/finalizers").collect();
     match names.as_slice() {
         [] => "it is still there".to_owned(),
         names => format!("it is kept by {}", names.join(", ")),

@@ -16,11 +16,12 @@ use super::field_managers;
 use super::in_flight::Response;
 use super::rollout_status::Readiness;
 use super::send::WriteResponse;
-use super::write::WaveWriter;
+use super::write::{WaveWriter, must_stop};
 use crate::apply::report::StopReason;
 use crate::ledger::Recorded;
 use crate::remote::kubernetes::{ApiError, ApiResponse, MAX_RETRY_AFTER, StatusReason};
 use crate::targets::kubernetes::preview::resolve_conflicts;
+use crate::targets::values::digest;
 
 /// How long an API server may keep using an old CRD after accepting the new one.
 const CRD_PROPAGATION_TIMEOUT: Duration = Duration::from_secs(30);
@@ -51,18 +52,7 @@ impl WaveWriter<'_, '_, '_> {
                 self.fail(at, WriteError::Internal);
             }
             (TaskState::Sent, _) => self.fail(at, WriteError::Internal),
-            (
-                TaskState::Idle
-                | TaskState::Rereading(_)
-                | TaskState::DryRunSent(..)
-                | TaskState::HandingOver
-                | TaskState::AwaitingDeletion(..),
-                Response::Get(_)
-                | Response::List(_)
-                | Response::DryRun(_)
-                | Response::Write(_)
-                | Response::Aborted,
-            ) => {
+            _ => {
                 let why = "it was broken off by a fault of this program".to_owned();
                 self.fail(at, WriteError::PreflightFailed(why));
             }
@@ -108,9 +98,7 @@ impl WaveWriter<'_, '_, '_> {
         };
         if task.deleted_uid.is_some() {
             return match live {
-                None => {
-                    self.create_replacement(at, recorded);
-                }
+                None => self.create_replacement(at, recorded),
                 Some(_) => {
                     let why = "another object has its name now".to_owned();
                     self.fail(at, WriteError::Refused(why));
@@ -128,12 +116,7 @@ impl WaveWriter<'_, '_, '_> {
                 let stop = self.report.mark_refused(at, stop);
                 self.stop.get_or_insert(stop);
             }
-            Ok(
-                LiveState::After(_)
-                | LiveState::Terminating
-                | LiveState::DeletedForReplacement(_)
-                | LiveState::TerminatingForReplacement,
-            ) => self.fail(at, WriteError::Internal),
+            Ok(_) => self.fail(at, WriteError::Internal),
             Err(why) => self.fail(at, WriteError::PreflightFailed(why)),
         }
     }
@@ -163,20 +146,15 @@ impl WaveWriter<'_, '_, '_> {
             (NextRequest::ConflictCheck, answer) => {
                 task.conflicts = match &answer {
                     Ok(_) => Vec::new(),
-                    Err(failure) => match field_managers::conflicts(failure) {
-                        Some(held) => held,
-                        None => return self.on_dry_run_failed(at, recorded, failure),
+                    Err(failure) => match failure.reason() {
+                        Some(StatusReason::Conflict(held)) => held.clone(),
+                        _ => return self.on_dry_run_failed(at, recorded, failure),
                     },
                 };
                 self.send_next(at, recorded);
             }
-            (NextRequest::Handover | NextRequest::DryRun | NextRequest::Write, Err(failure)) => {
-                self.on_dry_run_failed(at, recorded, &failure);
-            }
-            (
-                NextRequest::Handover | NextRequest::DryRun | NextRequest::Write,
-                Ok(ApiResponse { object, .. }),
-            ) => {
+            (_, Err(failure)) => self.on_dry_run_failed(at, recorded, &failure),
+            (_, Ok(ApiResponse { object, .. })) => {
                 let Some(known) = &task.last_read else {
                     return self.fail(at, WriteError::Internal);
                 };
@@ -210,16 +188,21 @@ impl WaveWriter<'_, '_, '_> {
     }
 
     fn on_dry_run_failed(&mut self, at: usize, recorded: Recorded, failure: &ApiError) {
-        let mut recorded = self.try_postpone_preflight(at, recorded, failure);
-        if self.may_have_changed(at, failure)
-            && let Some(held) = recorded.take()
-        {
-            recorded = self.try_reread(at, held);
-        }
-        if recorded.is_some() {
+        let recorded = self.try_postpone_preflight(at, recorded, failure);
+        if self.try_reread_if_changed(at, recorded, failure).is_some() {
             let said = self.context.describe_failure(failure);
             self.fail(at, WriteError::PreflightFailed(said));
         }
+    }
+
+    /// Reads the object again if it may have changed. Returns the record if the failure is final.
+    fn try_reread_if_changed(
+        &mut self,
+        at: usize,
+        held: Option<Recorded>,
+        why: &ApiError,
+    ) -> Option<Recorded> {
+        if self.may_have_changed(at, why) { self.try_reread(at, held?) } else { held }
     }
 
     /// Whether a rejection might just mean that the object's version changed.
@@ -238,19 +221,7 @@ impl WaveWriter<'_, '_, '_> {
             Some(StatusReason::Conflict(_)) => {
                 self.tasks.get(at).is_some_and(|task| task.rereads == 0)
             }
-            Some(
-                StatusReason::NamespaceAbsent
-                | StatusReason::NamespaceEnding
-                | StatusReason::KindAbsent
-                | StatusReason::Immutable(_)
-                | StatusReason::NoDryRun
-                | StatusReason::Forbidden
-                | StatusReason::Denied
-                | StatusReason::Unauthorized
-                | StatusReason::Busy
-                | StatusReason::Expired,
-            )
-            | None => false,
+            _ => false,
         }
     }
 
@@ -275,13 +246,8 @@ impl WaveWriter<'_, '_, '_> {
                 );
             }
             Err(failure) => {
-                let mut recorded = self.try_postpone(at, recorded, &failure);
-                if self.may_have_changed(at, &failure)
-                    && let Some(held) = recorded.take()
-                {
-                    recorded = self.try_reread(at, held);
-                }
-                if recorded.is_some() {
+                let recorded = self.try_postpone(at, recorded, &failure);
+                if self.try_reread_if_changed(at, recorded, &failure).is_some() {
                     let said = self.context.describe_failure(&failure);
                     let error = match failure {
                         ApiError::Refused(_) => WriteError::Refused(said),
@@ -315,12 +281,7 @@ impl WaveWriter<'_, '_, '_> {
             }
             ApiError::Refused(_) | ApiError::Unanswered(_) => return Some(recorded),
         };
-        if self.stop.is_none()
-            && let Err(stop) = self.run.ensure_may_write()
-        {
-            self.stop = Some(stop);
-        }
-        if self.stop.is_some() {
+        if must_stop(&mut self.stop, self.run) {
             self.abandon(at);
             return None;
         }
@@ -378,7 +339,7 @@ impl WaveWriter<'_, '_, '_> {
         match self.tasks.get(at).and_then(|task| task.describe_risk_increase(seen)) {
             None => self.mark_written(at, recorded, seen),
             Some(why) => {
-                self.fail_with_digest(at, compare::digest(seen), WriteError::ResultExceedsPlan(why))
+                self.fail_with_digest(at, digest(seen), WriteError::ResultExceedsPlan(why))
             }
         }
     }
@@ -398,7 +359,7 @@ impl WaveWriter<'_, '_, '_> {
                 }
                 differs => {
                     let error = WriteError::ResultDiffers(compare::format_paths(&differs));
-                    self.fail_with_digest(at, compare::digest(&seen), error);
+                    self.fail_with_digest(at, digest(&seen), error);
                 }
             },
             Err(why) => self.fail(at, WriteError::ResultUnverified(why)),

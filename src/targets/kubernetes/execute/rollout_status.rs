@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use countersign_core::document::json::{is_true_at, list, number, text};
 use countersign_plan::manifest::object::is_builtin;
 use serde_json::Value;
 
@@ -34,8 +35,8 @@ use Readiness::{Failed, Ready, Silent, Waiting};
 
 /// The readiness of a live object, given how long the apply has waited for it.
 pub fn readiness(object: &Value, waited: Duration) -> Readiness {
-    let text = |pointer: &str| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
     let look = StatusReader { object };
+    let text = |pointer: &str| text(object, pointer);
     let is_job = (text("/apiVersion"), text("/kind")) == ("batch/v1", "Job");
     if let Some(ended) = look.job_outcome().filter(|_| is_job) {
         // Even if its TTL is already deleting it.
@@ -44,24 +45,21 @@ pub fn readiness(object: &Value, waited: Duration) -> Readiness {
     if object.pointer("/metadata/deletionTimestamp").is_some() {
         return Failed("it is being deleted".to_owned());
     }
-    let seen = look.number("/status/observedGeneration");
-    if seen.is_some() && seen != look.number("/metadata/generation") {
+    let seen = number(object, "/status/observedGeneration");
+    if seen.is_some() && seen != number(object, "/metadata/generation") {
         return Waiting("its controller has not seen this version yet".to_owned());
     }
+    // For kinds that always report `observedGeneration`: their status is meaningless until then.
+    let once_observed = |found| match seen {
+        Some(_) => found,
+        None => Waiting("its controller has not seen it yet".to_owned()),
+    };
     let group = text("/apiVersion").split_once('/').map_or("", |(group, _)| group);
     match (group, text("/kind")) {
-        ("apps", "Deployment") => {
-            look.require_observed_generation().unwrap_or_else(|| look.deployment())
-        }
-        ("apps", "StatefulSet") => {
-            look.require_observed_generation().unwrap_or_else(|| look.stateful_set())
-        }
-        ("apps", "DaemonSet") => {
-            look.require_observed_generation().unwrap_or_else(|| look.daemon_set())
-        }
-        ("apps", "ReplicaSet") | ("", "ReplicationController") => {
-            look.require_observed_generation().unwrap_or_else(|| look.replica_set())
-        }
+        ("apps", "Deployment") => once_observed(look.deployment()),
+        ("apps", "StatefulSet") => once_observed(look.stateful_set()),
+        ("apps", "DaemonSet") => once_observed(look.daemon_set()),
+        ("apps", "ReplicaSet") | ("", "ReplicationController") => once_observed(look.replica_set()),
         ("batch", "Job") => look.unfinished_job(),
         ("batch", "CronJob") => Silent,
         ("", "Pod") => look.pod(waited),
@@ -72,9 +70,7 @@ pub fn readiness(object: &Value, waited: Duration) -> Readiness {
             "Terminating" => Failed("it is being deleted".to_owned()),
             phase => Waiting(format!("its phase is {phase:?}")),
         },
-        ("policy", "PodDisruptionBudget") => {
-            look.require_observed_generation().unwrap_or_else(|| look.budget())
-        }
+        ("policy", "PodDisruptionBudget") => once_observed(look.budget()),
         ("apiextensions.k8s.io", "CustomResourceDefinition") => look.crd(),
         ("apiregistration.k8s.io", "APIService") => look.require_condition("Available"),
         ("autoscaling", "HorizontalPodAutoscaler") => match look.status("AbleToScale") {
@@ -105,29 +101,13 @@ fn replicas(count: i64) -> &'static str {
 }
 
 impl StatusReader<'_> {
-    fn number(&self, pointer: &str) -> Option<i64> {
-        self.object.pointer(pointer).and_then(Value::as_i64)
-    }
-
     fn count(&self, pointer: &str) -> i64 {
-        self.number(pointer).unwrap_or(0)
-    }
-
-    fn text(&self, pointer: &str) -> &str {
-        self.object.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
-    }
-
-    fn is_true(&self, pointer: &str) -> bool {
-        self.object.pointer(pointer).and_then(Value::as_bool).unwrap_or(false)
-    }
-
-    fn list(&self, pointer: &str) -> &[Value] {
-        self.object.pointer(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
+        number(self.object, pointer).unwrap_or(0)
     }
 
     fn condition(&self, kind: &str) -> Option<&Value> {
         let is = |condition: &&Value| condition.get("type").and_then(Value::as_str) == Some(kind);
-        self.list("/status/conditions").iter().find(is)
+        list(self.object, "/status/conditions").iter().find(is)
     }
 
     fn status(&self, kind: &str) -> Option<&str> {
@@ -155,14 +135,8 @@ impl StatusReader<'_> {
         }
     }
 
-    /// For kinds that always report `observedGeneration`: their status is meaningless until then.
-    fn require_observed_generation(&self) -> Option<Readiness> {
-        let unseen = self.number("/status/observedGeneration").is_none();
-        unseen.then(|| Waiting("its controller has not seen it yet".to_owned()))
-    }
-
     fn desired_replicas(&self) -> i64 {
-        self.number("/spec/replicas").unwrap_or(1)
+        number(self.object, "/spec/replicas").unwrap_or(1)
     }
 
     /// `Waiting` if a replica count is below `wanted`.
@@ -178,7 +152,7 @@ impl StatusReader<'_> {
     }
 
     fn deployment(&self) -> Readiness {
-        if self.is_true("/spec/paused") {
+        if is_true_at(self.object, "/spec/paused") {
             // A paused Deployment has no rollout to wait for.
             return Ready;
         }
@@ -199,7 +173,7 @@ impl StatusReader<'_> {
 
     fn stateful_set(&self) -> Readiness {
         let wanted = self.desired_replicas();
-        let by_hand = self.text("/spec/updateStrategy/type") == "OnDelete";
+        let by_hand = text(self.object, "/spec/updateStrategy/type") == "OnDelete";
         let kept = self.count("/spec/updateStrategy/rollingUpdate/partition");
         let updated = wanted.saturating_sub(kept).max(0);
         let missing = self
@@ -216,7 +190,10 @@ impl StatusReader<'_> {
             return Waiting("replicas are still to go".to_owned());
         }
         let whole = !by_hand && kept == 0;
-        let revisions = (self.text("/status/currentRevision"), self.text("/status/updateRevision"));
+        let revisions = (
+            text(self.object, "/status/currentRevision"),
+            text(self.object, "/status/updateRevision"),
+        );
         if whole && wanted > 0 && revisions.0 != revisions.1 {
             return Waiting("the new revision is not the current one yet".to_owned());
         }
@@ -225,7 +202,7 @@ impl StatusReader<'_> {
 
     fn daemon_set(&self) -> Readiness {
         let wanted = self.count("/status/desiredNumberScheduled");
-        let by_hand = self.text("/spec/updateStrategy/type") == "OnDelete";
+        let by_hand = text(self.object, "/spec/updateStrategy/type") == "OnDelete";
         let updated = match by_hand {
             true => None,
             false => self.require_replicas("/status/updatedNumberScheduled", wanted, "updated"),
@@ -259,11 +236,12 @@ impl StatusReader<'_> {
     }
 
     fn unfinished_job(&self) -> Readiness {
-        if self.is_true("/spec/suspend") {
+        if is_true_at(self.object, "/spec/suspend") {
             // A suspended Job is not meant to run.
             return Silent;
         }
-        let (done, wanted) = (self.count("/status/succeeded"), self.number("/spec/completions"));
+        let (done, wanted) =
+            (self.count("/status/succeeded"), number(self.object, "/spec/completions"));
         match wanted {
             Some(wanted) => Waiting(format!("{done} of {wanted} completions")),
             None => Waiting("it has not completed yet".to_owned()),
@@ -271,10 +249,11 @@ impl StatusReader<'_> {
     }
 
     fn pod(&self, waited: Duration) -> Readiness {
-        match self.text("/status/phase") {
+        match text(self.object, "/status/phase") {
             "Succeeded" => return Ready,
             "Failed" => {
-                let told = [self.text("/status/reason"), self.text("/status/message")];
+                let told =
+                    [text(self.object, "/status/reason"), text(self.object, "/status/message")];
                 let told: Vec<&str> = told.into_iter().filter(|text| !text.is_empty()).collect();
                 return Failed(format!("its phase is Failed: {}", told.join(": ")));
             }
@@ -284,9 +263,8 @@ impl StatusReader<'_> {
             return Ready;
         }
         let of = ["/status/initContainerStatuses", "/status/containerStatuses"];
-        for container in of.into_iter().flat_map(|pointer| self.list(pointer)) {
-            let text =
-                |pointer: &str| container.pointer(pointer).and_then(Value::as_str).unwrap_or("");
+        for container in of.into_iter().flat_map(|pointer| list(self.object, pointer)) {
+            let text = |pointer: &str| text(container, pointer);
             let reason = text("/state/waiting/reason");
             let told = format!("container {} waits: {reason}", text("/name"));
             match reason {
@@ -304,9 +282,9 @@ impl StatusReader<'_> {
     }
 
     fn service(&self) -> Readiness {
-        match self.text("/spec/type") {
+        match text(self.object, "/spec/type") {
             "ExternalName" => Ready,
-            _ if self.text("/spec/clusterIP").is_empty() => {
+            _ if text(self.object, "/spec/clusterIP").is_empty() => {
                 Waiting("it has no address in the cluster yet".to_owned())
             }
             _ => Ready,
@@ -314,7 +292,7 @@ impl StatusReader<'_> {
     }
 
     fn claim(&self, waited: Duration) -> Readiness {
-        match self.text("/status/phase") {
+        match text(self.object, "/status/phase") {
             "Bound" => Ready,
             "Lost" => Failed("it has lost its volume".to_owned()),
             _ => {
@@ -352,10 +330,8 @@ impl StatusReader<'_> {
         if self.status("NamesAccepted") == Some("False") {
             return Failed(self.describe_condition("NamesAccepted"));
         }
-        match self.require_condition("NamesAccepted") {
-            Ready => self.require_condition("Established"),
-            not_yet @ (Waiting(_) | Failed(_) | Silent) => not_yet,
-        }
+        let accepted = self.require_condition("NamesAccepted");
+        if accepted == Ready { self.require_condition("Established") } else { accepted }
     }
 
     /// Uses the conventional conditions `Ready`, `Reconciling` and `Stalled`.

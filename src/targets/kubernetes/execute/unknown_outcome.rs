@@ -8,7 +8,6 @@ use serde_json::Value;
 use super::change_task::{TaskState, UnansweredRequest, uid};
 use super::drift;
 use super::error::WriteError;
-use super::in_flight::DelayedGet;
 use super::write::WaveWriter;
 use crate::remote::kubernetes::ApiError;
 
@@ -26,7 +25,7 @@ impl WaveWriter<'_, '_, '_> {
             task.display_name()
         ));
         task.state = TaskState::ReadingBack(doubt);
-        self.in_flight.get(at, DelayedGet { after, place });
+        self.in_flight.get(at, place, after);
     }
 
     /// Handles the result of that read.

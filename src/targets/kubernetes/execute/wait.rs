@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::change_task::{ChangeTask, Verb};
 use super::context::ClusterContext;
-use super::in_flight::{DelayedGet, InFlightRequests, Response};
+use super::in_flight::{InFlightRequests, Response};
 use super::preflight::{LIST_THRESHOLD, TICK};
 use super::replace::describe_pending_deletion;
 use super::rollout_status::Readiness;
@@ -77,10 +77,7 @@ pub(super) fn wait(
 }
 
 fn is_awaited(task: &ChangeTask<'_>, fate: Option<Fate>) -> bool {
-    let written = match fate {
-        Some(Fate::Written | Fate::AlreadyWritten) => true,
-        Some(Fate::NotWritten | Fate::Failed) | None => false,
-    };
+    let written = matches!(fate, Some(Fate::Written | Fate::AlreadyWritten));
     written && task.operation.wait.ready && !task.settled
 }
 
@@ -144,7 +141,7 @@ impl ReadinessPoller<'_, '_, '_> {
                 else {
                     break;
                 };
-                self.in_flight.get(at, DelayedGet { after: Duration::ZERO, place });
+                self.in_flight.get(at, place, Duration::ZERO);
                 self.mark_in_flight(at);
             }
         }
@@ -236,15 +233,9 @@ impl ReadinessPoller<'_, '_, '_> {
                 }
             }
             // The TTL only starts once the Job has finished.
-            (Verb::Create | Verb::Update | Verb::Replace, None) if task.removes_itself() => {
-                Readiness::Ready
-            }
-            (Verb::Create | Verb::Update | Verb::Replace, None) => {
-                Readiness::Failed("it is gone".to_owned())
-            }
-            (Verb::Create | Verb::Update | Verb::Replace, Some(live)) => {
-                task.readiness(live, waited)
-            }
+            (_, None) if task.removes_itself() => Readiness::Ready,
+            (_, None) => Readiness::Failed("it is gone".to_owned()),
+            (_, Some(live)) => task.readiness(live, waited),
         }
     }
 
@@ -301,10 +292,7 @@ impl ReadinessPoller<'_, '_, '_> {
             0 => String::new(),
             more => format!(" (and {more} more)"),
         };
-        let until = match task.verb {
-            Verb::Delete => " to be gone",
-            Verb::Create | Verb::Update | Verb::Replace => "",
-        };
+        let until = if task.verb == Verb::Delete { " to be gone" } else { "" };
         let line = format!("waiting for {}{until}: {}{more}", task.display_name(), one.why);
         if line != self.last_progress {
             (self.run.progress)(&line);

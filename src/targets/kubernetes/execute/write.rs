@@ -9,20 +9,23 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant as Monotonic};
 
+use countersign_core::document::ids::Digest;
 use countersign_core::error_chain;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::PlanExecution;
-use super::change_task::{ChangeTask, NextRequest, TaskState, Verb};
-use super::compare;
+use super::change_task::{ChangeTask, LastRead, NextRequest, TaskState, Verb};
 use super::context::ClusterContext;
 use super::error::{SideEffect, WriteError};
-use super::in_flight::{DelayedGet, InFlightRequests};
+use super::in_flight::InFlightRequests;
 use super::preflight::{TICK, is_pending};
 use super::send::RecordedWrite;
 use crate::apply::context::ExecuteContext;
 use crate::apply::report::{Report, StopReason};
 use crate::ledger::Recorded;
+use crate::remote::kubernetes::{ObjectRef, ObjectRequest};
+use crate::targets::kubernetes::preview::{delete_request, json_patch_request, operation_request};
+use crate::targets::values::digest;
 
 /// Maximum number of requests in flight.
 const MAX_CONCURRENCY: usize = 16;
@@ -72,6 +75,14 @@ pub(super) fn write_wave(
     };
     writing.write_all();
     writing.stop.map_or(Ok(()), Err)
+}
+
+/// Whether the apply has stopped, or stops now because it may no longer write.
+pub(super) fn must_stop(stop: &mut Option<StopReason>, run: &ExecuteContext<'_>) -> bool {
+    if stop.is_none() {
+        *stop = run.ensure_may_write().err();
+    }
+    stop.is_some()
 }
 
 impl WaveWriter<'_, '_, '_> {
@@ -153,17 +164,24 @@ impl WaveWriter<'_, '_, '_> {
         else {
             return self.fail(at, WriteError::Unrecorded);
         };
-        let context = self.context;
+        let (action, vault) = (&task.operation.action, self.context.connection.vault());
         let live = known.version.as_ref();
         let force = !task.change.force.is_empty() || !task.conflicts.is_empty();
         let made = match (need, task.deletes(), live) {
-            (NextRequest::Handover, _, _) => context.handover_request(place, known),
-            (NextRequest::ConflictCheck, _, _) => context.change_request(task, place, live, false),
+            (NextRequest::Handover, _, _) => handover_request(place, known),
+            (NextRequest::ConflictCheck, _, _) => {
+                operation_request(action, place, live, false, vault)
+            }
             (NextRequest::Write, true, Some(live)) if task.verb == Verb::Replace => {
-                context.delete_request(task, place, live)
+                match task.change.propagation {
+                    Some(propagation) => delete_request(place, live, propagation),
+                    None => {
+                        Err("the plan does not say what becomes of what the object owns".into())
+                    }
+                }
             }
             (NextRequest::DryRun | NextRequest::Write, _, _) => {
-                context.change_request(task, place, live, force)
+                operation_request(action, place, live, force, vault)
             }
         };
         let call = match made {
@@ -181,22 +199,14 @@ impl WaveWriter<'_, '_, '_> {
                     task.state = TaskState::Idle;
                     return self.recorded.push_front((at, recorded));
                 }
-                if self.stop.is_none()
-                    && let Err(stop) = self.run.ensure_may_write()
-                {
-                    self.stop = Some(stop);
-                }
-                if self.stop.is_some() {
+                if must_stop(&mut self.stop, self.run) {
                     return self.abandon(at);
                 }
                 match RecordedWrite::of(recorded, call) {
                     Ok(ask) => {
-                        task.state = match need {
-                            NextRequest::Handover => TaskState::HandingOver,
-                            NextRequest::ConflictCheck
-                            | NextRequest::DryRun
-                            | NextRequest::Write => TaskState::Sent,
-                        };
+                        let hands_over = need == NextRequest::Handover;
+                        task.state =
+                            if hands_over { TaskState::HandingOver } else { TaskState::Sent };
                         self.in_flight.send(at, ask);
                     }
                     Err(_) => self.fail(at, WriteError::Unrecorded),
@@ -224,12 +234,12 @@ impl WaveWriter<'_, '_, '_> {
             return self.fail(at, WriteError::PreflightFailed(why));
         };
         task.state = TaskState::Rereading(recorded);
-        self.in_flight.get(at, DelayedGet { after, place });
+        self.in_flight.get(at, place, after);
     }
 
     /// Reports and records that an object was written as planned.
     pub(super) fn mark_written(&mut self, at: usize, recorded: Recorded, seen: &Value) {
-        self.report.mark_written(at, compare::digest(seen));
+        self.report.mark_written(at, digest(seen));
         if let Some(more) = self.tasks.get(at).and_then(|task| task.describe_added_fields(seen)) {
             self.report.note_additions(at, more);
         }
@@ -254,7 +264,7 @@ impl WaveWriter<'_, '_, '_> {
     pub(super) fn fail_with_digest(
         &mut self,
         at: usize,
-        digest: Option<countersign_core::document::ids::Digest>,
+        digest: Option<Digest>,
         error: WriteError,
     ) {
         let Some(task) = self.tasks.get_mut(at) else { return };
@@ -274,4 +284,13 @@ impl WaveWriter<'_, '_, '_> {
         self.stop
             .get_or_insert(StopReason::Object { id: task.display_name(), source: Box::new(error) });
     }
+}
+
+/// Builds the request that transfers `kubectl`'s fields to us.
+fn handover_request(place: &ObjectRef, known: &LastRead) -> Result<ObjectRequest, String> {
+    let (Some(live), Some(managed)) = (&known.version, &known.handover) else {
+        return Err("there is no object whose fields could be handed over".to_owned());
+    };
+    let step = json!({"op": "replace", "path": "/metadata/managedFields", "value": managed});
+    json_patch_request(place, live, vec![step])
 }

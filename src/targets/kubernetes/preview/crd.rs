@@ -1,6 +1,7 @@
 //! Validates custom resources against CRDs in the same plan, which the cluster does not have yet.
 
 use countersign_core::document::ids::Pointer;
+use countersign_core::document::json::list;
 use countersign_core::document::operation::Action;
 use countersign_plan::manifest::subset;
 use serde_json::Value;
@@ -25,8 +26,7 @@ pub(super) async fn is_changed_by_plan(
     let Some(place) = &definition.place else { return Ok(false) };
     let Some(live) = observer.read(place).await? else { return Ok(true) };
     let (planned, name) = (&definition.version, definition.version.get("name"));
-    let mut versions =
-        live.pointer("/spec/versions").and_then(Value::as_array).into_iter().flatten();
+    let mut versions = list(&live, "/spec/versions").iter();
     let same = |live: &Value| {
         subset::missing(planned, live).is_empty() && subset::missing(live, planned).is_empty()
     };

@@ -5,8 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::canonical;
-use countersign_core::document::ids::{Digest, Pointer, ResourceId};
+use countersign_core::document::ids::{Pointer, ResourceId};
 use countersign_core::document::operation::{Action, ResourceRef};
 use countersign_plan::check::kubernetes::is_kubectl;
 use countersign_plan::manifest::object::display_id;
@@ -22,6 +21,7 @@ use crate::config::KubernetesTarget;
 use crate::custody::vault::{Recorded, Vault};
 use crate::observe::{DriftInput, ObserveError, reference_to};
 use crate::remote::kubernetes::{FIELD_MANAGER, ManagedEntry, ManagedFields};
+use crate::targets::values::{digest, is_blank};
 
 /// The field managers of tools for people, besides `kubectl`. Browsers and Lens leave the last two.
 const INTERACTIVE_MANAGERS: [&str; 9] =
@@ -91,9 +91,7 @@ impl Comparison<'_> {
             return;
         };
         let Some(applied) = entry.object() else {
-            let digest =
-                canonical::to_jcs(&strip_bookkeeping(&live)).ok().map(|bytes| Digest::of(&bytes));
-            if entry.state != State::Unknown(digest) {
+            if entry.state != State::Unknown(digest(&strip_bookkeeping(&live))) {
                 self.drift.unread.push(entry.describe_unknown(&name));
             }
             return;
@@ -240,9 +238,4 @@ impl Comparison<'_> {
 
 fn is_interactive(manager: &str) -> bool {
     is_kubectl(manager) || INTERACTIVE_MANAGERS.contains(&manager)
-}
-
-/// Whether a value only holds the place of one that a controller fills in, such as `caBundle: ""`.
-fn is_blank(value: &Value) -> bool {
-    [Value::Null, json!(""), json!([]), json!({})].contains(value)
 }

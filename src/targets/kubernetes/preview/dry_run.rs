@@ -15,9 +15,7 @@ use super::error::ObserveError;
 use super::kubectl;
 use super::observer::Observer;
 use super::permissions;
-use super::preview_builder::{
-    self, PreviewBuilder, masker_for, operation_error, plain_change, plain_preview,
-};
+use super::preview_builder::{self, PreviewBuilder, masker_for, plain_change, plain_preview};
 use super::replacement_preview;
 use super::request::{self, NOT_PRESENT};
 use super::resolve::{Deferral, ResolvedOperation};
@@ -52,8 +50,7 @@ pub(super) async fn preview(
     mut live: Option<Value>,
 ) -> Result<ObservedChange, ObserveError> {
     if let Some(because) = subject.external_writers.no_dry_run_reason.clone() {
-        let preview =
-            Preview { because: because.into(), ..plain_preview(PreviewState::Unpreviewable) };
+        let preview = plain_preview(PreviewState::Unpreviewable, because);
         return PreviewBuilder::new(observer, subject, place, live.as_ref())?
             .without_result(preview);
     }
@@ -89,9 +86,9 @@ pub(super) fn preview_deferred(
         return PreviewBuilder::new(observer, subject, older, Some(live))?.without_result(preview);
     }
     let action = &subject.operation.action;
-    let Action::Apply(body) = action else { return Err(operation_error(subject, NOT_PRESENT)) };
+    let Action::Apply(body) = action else { return Err(subject.error(NOT_PRESENT)) };
     let after = masker_for(observer, subject, &Value::Null).mask(body.clone());
-    let after = after.map_err(|message| operation_error(subject, &message))?;
+    let after = after.map_err(|message| subject.error(&message))?;
     Ok(plain_change(subject, Arc::default(), after, preview))
 }
 
@@ -104,14 +101,13 @@ fn check_against_crd(subject: &ResolvedOperation) -> Result<(), ObserveError> {
     else {
         return Ok(());
     };
-    crd::describe_violation(definition, body)
-        .map_or(Ok(()), |why| Err(operation_error(subject, &why)))
+    crd::describe_violation(definition, body).map_or(Ok(()), |why| Err(subject.error(&why)))
 }
 
 async fn attempt_preview(builder: &PreviewBuilder<'_>) -> Result<PreviewAttempt, ObserveError> {
     let needs_one = matches!(builder.action(), Action::Patch(_) | Action::Delete(_));
     if builder.live.is_none() && needs_one {
-        return Err(operation_error(builder.subject, NOT_PRESENT));
+        return Err(builder.subject.error(NOT_PRESENT));
     }
     let ending = |live: &Value| live.pointer("/metadata/deletionTimestamp").is_some();
     if builder.live.is_some_and(ending) {
@@ -127,30 +123,22 @@ async fn attempt_preview(builder: &PreviewBuilder<'_>) -> Result<PreviewAttempt,
     if let Some(round) = preview_without_dropped_fields(builder, &answer, &taken).await? {
         return Ok(round);
     }
-    let (object, mut warnings) = match answer? {
-        DryRunResult::Accepted { object, warnings } => (object, warnings),
-        DryRunResult::Immutable(paths) => return handle_immutable_fields(builder, &paths).await,
-        other @ (DryRunResult::ObjectChanged
-        | DryRunResult::Blocked(_)
-        | DryRunResult::AwaitsCrd(_)
-        | DryRunResult::Unpreviewable(_)
-        | DryRunResult::Conflict(_)) => return handle_rejection(builder, other),
+    let answer = answer?;
+    if let DryRunResult::Immutable(paths) = &answer {
+        return handle_immutable_fields(builder, paths).await;
+    }
+    let DryRunResult::Accepted { object, mut warnings } = answer else {
+        return handle_rejection(builder, answer);
     };
     if builder.live.is_some() {
         return Ok(builder.with_result(&object, None, &taken, &warnings)?.into());
     }
-    match dry_run_operation(builder, !taken.is_empty()).await? {
-        DryRunResult::Accepted { object: again, warnings: more } => {
-            warnings.extend(more);
-            Ok(builder.with_result(&object, Some(&again), &taken, &warnings)?.into())
-        }
-        other @ (DryRunResult::ObjectChanged
-        | DryRunResult::Blocked(_)
-        | DryRunResult::AwaitsCrd(_)
-        | DryRunResult::Unpreviewable(_)
-        | DryRunResult::Immutable(_)
-        | DryRunResult::Conflict(_)) => handle_rejection(builder, other),
-    }
+    let answer = dry_run_operation(builder, !taken.is_empty()).await?;
+    let DryRunResult::Accepted { object: again, warnings: more } = answer else {
+        return handle_rejection(builder, answer);
+    };
+    warnings.extend(more);
+    Ok(builder.with_result(&object, Some(&again), &taken, &warnings)?.into())
 }
 
 /// Fields of other managers that an operation changes, each with its manager.
@@ -220,7 +208,7 @@ async fn send_dry_run(
     call: Result<ObjectRequest, String>,
 ) -> Result<DryRunResult, ObserveError> {
     let PreviewBuilder { observer, subject, place, live, .. } = *builder;
-    let call = call.map_err(|message| operation_error(subject, &message))?;
+    let call = call.map_err(|message| subject.error(&message))?;
     let answer = observer.cluster().dry_run().send(call).await;
     dry_run_result::interpret(observer, subject, place, live, answer).await
 }
@@ -233,10 +221,9 @@ fn handle_rejection(
     let change = match answer {
         DryRunResult::ObjectChanged => return Ok(PreviewAttempt::ObjectChanged),
         DryRunResult::Blocked(because) => builder.blocked(&because)?,
-        DryRunResult::Unpreviewable(because) => builder.without_result(Preview {
-            because: because.into(),
-            ..plain_preview(PreviewState::Unpreviewable)
-        })?,
+        DryRunResult::Unpreviewable(because) => {
+            builder.without_result(plain_preview(PreviewState::Unpreviewable, because))?
+        }
         DryRunResult::AwaitsCrd(by) => {
             check_against_crd(builder.subject)?;
             builder.without_result(Preview {
@@ -275,21 +262,17 @@ async fn handle_immutable_fields(
         return Ok(builder.blocked(&because)?.into());
     }
     let call = request::delete_request(builder.place, live, Propagation::Foreground);
-    match send_dry_run(builder, call).await? {
-        DryRunResult::Accepted { .. } => {}
-        other @ (DryRunResult::ObjectChanged
-        | DryRunResult::Blocked(_)
-        | DryRunResult::AwaitsCrd(_)
-        | DryRunResult::Unpreviewable(_)
-        | DryRunResult::Immutable(_)
-        | DryRunResult::Conflict(_)) => return handle_rejection(builder, other),
+    let answer = send_dry_run(builder, call).await?;
+    if !matches!(answer, DryRunResult::Accepted { .. }) {
+        return handle_rejection(builder, answer);
     }
     // A user who may delete but not create would lose the object.
-    permissions::check_creation(builder.observer, builder.place).await?;
+    let create = permissions::for_object("create", builder.place);
+    permissions::require(builder.observer, vec![create]).await?;
     let preview = Preview {
+        state: PreviewState::Deferred,
         because: Because::Replacement,
         by: builder.subject.resource.id().to_string(),
-        ..plain_preview(PreviewState::Deferred)
     };
     let change = replacement_preview::preview_replacement(builder, preview).await?;
     Ok(ObservedChange { replace_paths: paths, ..change }.into())

@@ -8,7 +8,7 @@ use super::crd;
 use super::error::ObserveError;
 use super::field_path;
 use super::observer::Observer;
-use super::request::{NOT_PRESENT, ObjectVersion};
+use super::request::{NOT_PRESENT, ObjectVersion, is_json_patch};
 use super::resolve::ResolvedOperation;
 use crate::remote::kubernetes::{
     ApiError, ApiResponse, ManagedFields, ObjectRef, StatusCause, StatusError, StatusReason,
@@ -57,26 +57,20 @@ pub(super) async fn interpret(
         Err(failure @ ApiError::Unanswered(_)) => return Err(observer.redact_error(failure)),
     };
     let said = observer.vault().redact(&refused.message);
-    let of_operation = |message: String| ObserveError::Operation {
-        operation: subject.operation.id.clone(),
-        message: format!("{}: {message}", subject.display_name()),
-    };
     match &refused.reason {
         StatusReason::Conflict(fields) => Ok(DryRunResult::Conflict(fields.clone())),
         StatusReason::Changed | StatusReason::OtherObject | StatusReason::Exists => {
             Ok(DryRunResult::ObjectChanged)
         }
         StatusReason::Absent if live.is_some() => Ok(DryRunResult::ObjectChanged),
-        StatusReason::Absent => Err(of_operation(NOT_PRESENT.to_owned())),
+        StatusReason::Absent => Err(subject.error(NOT_PRESENT)),
         StatusReason::NamespaceAbsent => {
-            Err(of_operation(format!("namespace {} is not there", place.namespace)))
+            Err(subject.error(&format!("namespace {} is not there", place.namespace)))
         }
         StatusReason::NamespaceEnding => {
             Ok(DryRunResult::Blocked(format!("namespace {} is being deleted", place.namespace)))
         }
-        StatusReason::KindAbsent => {
-            Err(of_operation("the cluster does not serve its kind".to_owned()))
-        }
+        StatusReason::KindAbsent => Err(subject.error("the cluster does not serve its kind")),
         StatusReason::Immutable(paths) => Ok(DryRunResult::Immutable(paths.clone())),
         StatusReason::NoDryRun => Ok(DryRunResult::Unpreviewable(said)),
         StatusReason::Denied => Ok(DryRunResult::Blocked(format!("denied: {said}"))),
@@ -106,11 +100,11 @@ pub(super) async fn interpret(
             let advice = if lacks { missing_field_hint(action).to_owned() } else { String::new() };
             let left = live.and_then(|live| leftover_default_hint(action, live, &refused.causes));
             let advice = left.unwrap_or(advice);
-            Err(of_operation(format!("the cluster refuses it: {said}{advice}")))
+            Err(subject.error(&format!("the cluster refuses it: {said}{advice}")))
         }
         StatusReason::Other => {
             let status = refused.status;
-            Err(of_operation(format!("the cluster refuses it ({status}): {said}")))
+            Err(subject.error(&format!("the cluster refuses it ({status}): {said}")))
         }
         StatusReason::Unauthorized | StatusReason::Busy | StatusReason::Expired => {
             Err(observer.redact_error(ApiError::Refused(refused)))
@@ -164,17 +158,6 @@ fn leftover_default_hint(action: &Action, live: &Value, causes: &[StatusCause]) 
     Some(format!(
         " ({field} was set by default, and an `apply` does not remove it: use `patch` with `merge: {merge}`)"
     ))
-}
-
-fn is_json_patch(action: &Action) -> bool {
-    match action {
-        Action::Patch(body) => matches!(body.patch, Patch::Operations(_)),
-        Action::Apply(_)
-        | Action::Delete(_)
-        | Action::Stack(_)
-        | Action::Module(_)
-        | Action::Edit(_) => false,
-    }
 }
 
 /// Whether the object's uid or version has changed since it was read.

@@ -8,6 +8,7 @@ use thiserror::Error;
 
 use crate::observe::TargetError;
 use crate::remote::kubernetes::{ApiError, ConnectError, Permission};
+use crate::targets::values::list_some;
 
 /// Why a cluster could not be observed.
 #[derive(Debug, Error)]
@@ -89,7 +90,7 @@ pub struct ClusterMismatch {
 #[derive(Debug, Error)]
 #[error(
     "the user of context {context:?} may not {}",
-    list(.lacking)
+    list_some(.lacking, MAX_LISTED, format_permission)
 )]
 pub struct MissingPermissions {
     /// The context.
@@ -100,15 +101,6 @@ pub struct MissingPermissions {
 
 /// How many permissions a message lists; the rest are counted.
 const MAX_LISTED: usize = 5;
-
-fn list(lacking: &[Permission]) -> String {
-    let mut words: Vec<String> = lacking.iter().take(MAX_LISTED).map(format_permission).collect();
-    let rest = lacking.len().saturating_sub(MAX_LISTED);
-    if rest > 0 {
-        words.push(format!("{rest} more"));
-    }
-    words.join(", ")
-}
 
 /// `patch deployments.apps in namespace shop`.
 fn format_permission(one: &Permission) -> String {
@@ -135,18 +127,10 @@ impl TargetError for ObserveError {
     }
 
     fn is_target_mismatch(&self) -> bool {
-        match self {
-            Self::OtherCluster(_) => true,
-            Self::Connect(error) => matches!(**error, ConnectError::Authority { .. }),
-            Self::Failure(_)
-            | Self::Permissions(_)
-            | Self::Forbidden { .. }
-            | Self::DryRunIgnored { .. }
-            | Self::Operation { .. }
-            | Self::Scope { .. }
-            | Self::Several(_)
-            | Self::Internal => false,
+        if let Self::Connect(error) = self {
+            return matches!(**error, ConnectError::Authority { .. });
         }
+        matches!(self, Self::OtherCluster(_))
     }
 
     fn hint(&self) -> &'static str {
@@ -179,29 +163,16 @@ impl TargetError for ObserveError {
     }
 
     fn is_state_conflict(&self) -> bool {
-        match self {
-            Self::OtherCluster(_) | Self::Operation { .. } | Self::Scope { .. } => true,
-            Self::Connect(error) => matches!(**error, ConnectError::Authority { .. }),
-            Self::Several(errors) => errors.iter().all(Self::is_state_conflict),
-            Self::Failure(_)
-            | Self::Permissions(_)
-            | Self::Forbidden { .. }
-            | Self::DryRunIgnored { .. }
-            | Self::Internal => false,
+        if let Self::Several(errors) = self {
+            return errors.iter().all(Self::is_state_conflict);
         }
+        self.is_target_mismatch() || self.is_operation_error()
     }
 
     fn is_operation_error(&self) -> bool {
-        match self {
-            Self::Operation { .. } | Self::Scope { .. } => true,
-            Self::Several(errors) => errors.iter().all(Self::is_operation_error),
-            Self::Connect(_)
-            | Self::OtherCluster(_)
-            | Self::Failure(_)
-            | Self::Permissions(_)
-            | Self::Forbidden { .. }
-            | Self::DryRunIgnored { .. }
-            | Self::Internal => false,
+        if let Self::Several(errors) = self {
+            return errors.iter().all(Self::is_operation_error);
         }
+        matches!(self, Self::Operation { .. } | Self::Scope { .. })
     }
 }

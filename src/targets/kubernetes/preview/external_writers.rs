@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::IdParts;
+use countersign_core::document::json::text;
 use countersign_plan::manifest::object::display_id;
 use serde_json::Value;
 
@@ -97,9 +98,7 @@ async fn detect_aggregated_apis(
         }
         Err(failure) => return Err(observer.redact_error(failure)),
     };
-    let text = |object: &Value, at: &str| {
-        object.pointer(at).and_then(Value::as_str).unwrap_or_default().to_owned()
-    };
+    let text = |object: &Value, at: &str| text(object, at).to_owned();
     let behind: BTreeMap<(String, String), String> = registered
         .iter()
         .filter(|one| one.pointer("/spec/service").is_some_and(Value::is_object))
@@ -183,7 +182,7 @@ async fn detect_autoscalers(
 
 /// An autoscaler and its bounds: `HorizontalPodAutoscaler web keeps 2 to 9 replicas`.
 fn describe_autoscaler(autoscaler: &Value) -> String {
-    let name = autoscaler.pointer("/metadata/name").and_then(Value::as_str).unwrap_or_default();
+    let name = text(autoscaler, "/metadata/name");
     let number = |at: &str| autoscaler.pointer(at).and_then(Value::as_i64).unwrap_or(1);
     let (least, most) = (number("/spec/minReplicas"), number("/spec/maxReplicas"));
     format!("HorizontalPodAutoscaler {name} keeps {least} to {most} replicas")

@@ -72,6 +72,11 @@ pub(super) fn to_pointer(steps: &[PathStep], object: &Value) -> Option<Pointer> 
     Some(pointer)
 }
 
+/// The value of a field; `None` if it is missing.
+pub(super) fn value_at<'v>(steps: &[PathStep], object: &'v Value) -> Option<&'v Value> {
+    object.pointer(to_pointer(steps, object)?.as_str())
+}
+
 /// Whether an operation sets a field, one of its children or one of its parents. JSON Patch indexes
 /// are resolved against `live`.
 pub(super) fn sets_field(action: &Action, place: &[PathStep], live: &Value) -> bool {

@@ -1,23 +1,7 @@
 //! Detects objects that Argo CD or Flux manages. They would revert or fight a direct change.
 
-use std::fmt;
-
 use countersign_core::document::operation::{Consent, Operation};
 use serde_json::Value;
-
-/// The GitOps tool that manages an object.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct GitopsOwner {
-    product: &'static str,
-    /// How it was detected.
-    by: String,
-}
-
-impl fmt::Display for GitopsOwner {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} ({})", self.product, self.by)
-    }
-}
 
 const ARGO: &str = "Argo CD";
 const FLUX: &str = "Flux";
@@ -44,19 +28,19 @@ pub fn gitops_conflict(operation: &Operation, live: &Value) -> Option<String> {
     Some(format!("the object is kept by {keeper}; the operation lacks `force: allowed`"))
 }
 
-/// The GitOps tool that manages this object, if any.
-fn find_owner(live: &Value) -> Option<GitopsOwner> {
+/// The GitOps tool that manages this object, if any, and how it was detected.
+fn find_owner(live: &Value) -> Option<String> {
     let metadata = live.get("metadata")?;
     let marked = TRACKING_KEYS.iter().find_map(|(member, name, product)| {
         metadata.get(member)?.get(name)?;
-        Some(GitopsOwner { product, by: format!("by {} {name}", member.trim_end_matches('s')) })
+        Some(format!("{product} (by {} {name})", member.trim_end_matches('s')))
     });
     let managers = || {
         let entries = metadata.get("managedFields").and_then(Value::as_array)?;
         let names = entries.iter().filter_map(|entry| entry.get("manager")?.as_str());
         names.into_iter().find_map(|name| {
             let (_, product) = MANAGERS.iter().find(|(manager, _)| *manager == name)?;
-            Some(GitopsOwner { product, by: format!("as manager {name}") })
+            Some(format!("{product} (as manager {name})"))
         })
     };
     marked.or_else(managers)
@@ -86,7 +70,7 @@ mod tests {
             ),
         ];
         for (metadata, expected) in cases {
-            let found = find_owner(&json!({"metadata": metadata})).map(|keeper| keeper.to_string());
+            let found = find_owner(&json!({"metadata": metadata}));
             assert_eq!(found.as_deref(), expected, "{metadata}");
         }
     }

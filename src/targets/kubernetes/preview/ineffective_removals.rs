@@ -4,12 +4,14 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Pointer;
+use countersign_core::document::json::list;
 use countersign_core::document::operation::Action;
 use serde_json::Value;
 
 use super::field_path::{self, FieldPath};
 use super::normalize::Normalizer;
 use crate::remote::kubernetes::{FIELD_MANAGER, ManagedEntry, ManagedFields};
+use crate::targets::values::str_field;
 
 /// The sorted paths that we no longer own in the previewed object, but that keep their value
 /// because another manager owns them.
@@ -31,9 +33,7 @@ pub(super) fn find(live: &Value, previewed: &Value, normalizer: &Normalizer) -> 
         else {
             continue;
         };
-        let old =
-            field_path::to_pointer(&steps, live).and_then(|at| live.pointer(at.as_str()).cloned());
-        let same = old.as_ref() == previewed.pointer(place.as_str());
+        let same = field_path::value_at(&steps, live) == previewed.pointer(place.as_str());
         if same && !normalizer.ignores(&place, previewed) {
             found.insert(place);
         }
@@ -70,14 +70,16 @@ fn owned_paths(
 
 /// The raw `fieldsV1` of our `Apply` entry.
 fn our_fields_v1(object: &Value) -> Option<&Value> {
-    let text = |entry: &Value, member: &str| {
-        entry.get(member).and_then(Value::as_str).unwrap_or_default().to_owned()
-    };
-    let entries = object.pointer("/metadata/managedFields")?.as_array()?;
-    let ours = entries.iter().find(|entry| {
-        text(entry, "manager") == FIELD_MANAGER
-            && text(entry, "operation") == "Apply"
-            && text(entry, "subresource").is_empty()
-    })?;
-    ours.get("fieldsV1")
+    managed_entries(object).iter().find(|entry| is_our_entry(entry))?.get("fieldsV1")
+}
+
+/// The raw `managedFields` of an object.
+pub(super) fn managed_entries(object: &Value) -> &[Value] {
+    list(object, "/metadata/managedFields")
+}
+
+/// Whether a raw entry is our `Apply` entry.
+pub(super) fn is_our_entry(entry: &Value) -> bool {
+    ["manager", "operation", "subresource"].map(|name| str_field(entry, name))
+        == [FIELD_MANAGER, "Apply", ""]
 }

@@ -31,22 +31,18 @@ pub(super) fn find(
     target: &KubernetesTarget,
     connection: &ClusterConnection,
 ) -> Result<Inventory, ObserveError> {
-    let observer = Observer::connect(target, connection)?;
-    let (cluster, query) = (observer.cluster().clone(), query.clone());
-    let found = cluster.run(async move {
+    let query = query.clone();
+    Observer::connect(target, connection)?.run(|observer| async move {
         let (cluster, target) = (observer.cluster(), observer.target());
-        let served = cluster.kinds().await.map_err(|failure| observer.redact_error(failure))?;
+        let served = observer.kinds().await?;
         let mut kinds: Vec<&Kind> = served.iter_preferred().filter(|kind| kind.listable).collect();
         match &query.kind {
             // As in `kubectl`, the first group that has the name wins.
             Some(word) => {
-                kinds = kinds
-                    .into_iter()
-                    .find(|kind| {
-                        kind.plural == *word || kind_names::matches(word, &kind.group, &kind.kind)
-                    })
-                    .into_iter()
-                    .collect()
+                let is_named = |kind: &&Kind| {
+                    kind.plural == *word || kind_names::matches(word, &kind.group, &kind.kind)
+                };
+                kinds = Vec::from_iter(kinds.into_iter().find(is_named));
             }
             None => kinds.retain(|kind| {
                 !ONLY_BY_NAME.contains(&kind.kind.as_str())
@@ -96,8 +92,7 @@ pub(super) fn find(
         }
         inventory.objects.sort_by(|a, b| a.resource.cmp(&b.resource));
         Ok(inventory)
-    });
-    found.ok_or(ObserveError::Internal)?
+    })
 }
 
 async fn read(

@@ -16,8 +16,10 @@ use serde_json::{Map, Value, json};
 
 use crate::remote::kubernetes::{FIELD_MANAGER, ManagedFields, extract_fields};
 use crate::targets::kubernetes::preview::field_path;
-use crate::targets::kubernetes::preview::field_path::{FieldPath, PathStep};
+use crate::targets::kubernetes::preview::field_path::{FieldPath, PathStep, value_at};
+use crate::targets::kubernetes::preview::ineffective_removals::{is_our_entry, managed_entries};
 use crate::targets::kubernetes::preview::local_preview;
+use crate::targets::values::str_field;
 
 /// The last-applied annotation of client-side apply, as a pointer into a `managedFields` entry.
 const LAST_APPLIED: &str =
@@ -26,18 +28,13 @@ const LAST_APPLIED: &str =
 /// Whether a `managedFields` entry is from `kubectl apply`, either client-side (under any manager
 /// name) or server-side.
 fn is_kubectl_apply(entry: &Value) -> bool {
-    let text = |member: &str| entry.get(member).and_then(Value::as_str).unwrap_or_default();
+    let text = |member: &str| str_field(entry, member);
     text("subresource").is_empty()
         && match text("operation") {
             "Update" => entry.pointer(LAST_APPLIED).is_some(),
             "Apply" => text("manager") == "kubectl",
             _ => false,
         }
-}
-
-fn entries(live: &Value) -> &[Value] {
-    let entries = live.pointer("/metadata/managedFields").and_then(Value::as_array);
-    entries.map_or(&[], Vec::as_slice)
 }
 
 /// Members that are part of the key of a list item, although its name or position does not show that.
@@ -55,15 +52,15 @@ struct Dropped {
 
 fn find_dropped(operation: &Operation, live: &Value) -> Dropped {
     let is_succeeded = |entry: &Value| {
-        let manager = entry.get("manager").and_then(Value::as_str).unwrap_or_default();
+        let manager = str_field(entry, "manager");
         is_kubectl_apply(entry) || operation.succeeds.iter().any(|earlier| earlier == manager)
     };
     let action @ Action::Apply(body) = &operation.action else { return Dropped::default() };
-    if operation.removes.is_empty() && !entries(live).iter().any(is_succeeded) {
+    if operation.removes.is_empty() && !managed_entries(live).iter().any(is_succeeded) {
         return Dropped::default();
     }
     let (mut theirs, mut held) = (BTreeSet::new(), BTreeSet::new());
-    for (raw, entry) in entries(live).iter().zip(ManagedFields::from_object(live).entries) {
+    for (raw, entry) in managed_entries(live).iter().zip(ManagedFields::from_object(live).entries) {
         if (entry.manager.as_str(), entry.operation.as_str()) == (FIELD_MANAGER, "Apply") {
             continue;
         }
@@ -89,10 +86,6 @@ fn find_dropped(operation: &Operation, live: &Value) -> Dropped {
             && !rekeyed.iter().any(|item| steps.starts_with(item))
     });
     Dropped { fields: theirs.into_iter().collect(), rekeyed }
-}
-
-fn value_at<'v>(steps: &[PathStep], object: &'v Value) -> Option<&'v Value> {
-    object.pointer(field_path::to_pointer(steps, object)?.as_str())
 }
 
 /// The JSON Patch that gives the operation's result once we own the dropped fields, before server
@@ -184,16 +177,8 @@ pub fn prepare_handover(
 }
 
 fn transfer_fields(live: &Value, which: &dyn Fn(&Pointer) -> bool) -> Value {
-    let text = |entry: &Value, member: &str| {
-        entry.get(member).and_then(Value::as_str).unwrap_or_default().to_owned()
-    };
-    let is_ours = |entry: &&Value| {
-        text(entry, "manager") == FIELD_MANAGER
-            && text(entry, "operation") == "Apply"
-            && text(entry, "subresource").is_empty()
-    };
-    let mut entries = entries(live).to_vec();
-    let ours = entries.iter().position(|entry| is_ours(&entry));
+    let mut entries = managed_entries(live).to_vec();
+    let ours = entries.iter().position(is_our_entry);
     let mut own = match ours {
         Some(at) => entries.remove(at),
         None => {
@@ -202,15 +187,16 @@ fn transfer_fields(live: &Value, which: &dyn Fn(&Pointer) -> bool) -> Value {
                 extract_fields(&mut fields, live, which) != json!({})
             };
             let from = entries.iter().find(owns);
-            let version = from.map(|entry| text(entry, "apiVersion")).unwrap_or_default();
+            let version = from.map(|entry| str_field(entry, "apiVersion")).unwrap_or_default();
             json!({"manager": FIELD_MANAGER, "operation": "Apply", "apiVersion": version,
                 "fieldsType": "FieldsV1", "fieldsV1": {}})
         }
     };
-    let version = text(&own, "apiVersion");
+    let version = str_field(&own, "apiVersion").to_owned();
     for entry in &mut entries {
         // Another version of the kind may name its fields differently.
-        if !text(entry, "subresource").is_empty() || text(entry, "apiVersion") != version {
+        if !str_field(entry, "subresource").is_empty() || str_field(entry, "apiVersion") != version
+        {
             continue;
         }
         let more = entry.get_mut("fieldsV1").map(|fields| extract_fields(fields, live, which));

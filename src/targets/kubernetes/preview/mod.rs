@@ -40,12 +40,12 @@ use std::sync::Arc;
 use countersign_core::document::content::Content;
 use countersign_core::document::effect::{Because, TargetIdentity};
 use countersign_core::document::ids::ResourceId;
+use countersign_core::document::json::text;
 use countersign_core::document::operation::Operation;
 use countersign_core::document::proposal::Proposal;
 use countersign_plan::check::Observed;
 use countersign_plan::mask::occurs_in;
 use countersign_plan::objects::observed::{ObservedChange, RelatedObjects, ResourceList};
-use serde_json::Value;
 
 use crate::config::KubernetesTarget;
 use crate::observe::{TargetError as _, ok_or_combine};
@@ -53,7 +53,6 @@ use crate::remote::kubernetes::{CompactObject, ObjectRef, ServedKinds};
 
 pub use connection::ClusterConnection;
 pub use error::{ClusterMismatch, MissingPermissions, ObserveError};
-pub use evidence::gather;
 pub use field_path::remove;
 pub use gitops_owner::gitops_conflict;
 pub use kubectl::prepare_handover;
@@ -63,10 +62,11 @@ pub use observer::Observer;
 pub use patch_conflicts::overwritten_fields;
 use permissions::OptionalPermissions;
 pub use preview_builder::resolve_conflicts;
-pub use quota::exceeded_quotas;
 pub use request::{
-    ObjectVersion, delete_request, is_aggregated, json_patch_request, operation_request,
+    ObjectVersion, delete_request, is_aggregated, is_json_patch, json_patch_request,
+    operation_request,
 };
+pub(crate) use resolve::object_ref;
 use resolve::{ApiAvailability, Deferral, PlannedPrerequisites, ResolvedOperation};
 pub use target::ClusterTarget;
 
@@ -88,9 +88,8 @@ pub fn observe(
     let operations: Vec<Arc<Operation>> =
         std::mem::take(&mut proposal.operations).into_iter().map(Arc::new).collect();
     let shared = operations.clone();
-    let cluster = observer.cluster().clone();
-    let all = cluster.run(async move { preview_all(&observer, &shared).await });
-    let (changes, namespaces) = all.ok_or(ObserveError::Internal)??;
+    let (changes, namespaces) =
+        observer.run(|observer| async move { preview_all(&observer, &shared).await })?;
     proposal.operations = operations.into_iter().map(Arc::unwrap_or_clone).collect();
     let target = TargetIdentity::Kubernetes {
         cluster_uid: target.cluster.clone(),
@@ -127,10 +126,9 @@ pub fn list_related_objects(
     if wanted.is_empty() {
         return Ok(RelatedObjects::default());
     }
-    let observer = Observer::connect(target, connection)?;
-    let (cluster, wanted, known) = (observer.cluster().clone(), wanted.clone(), Arc::clone(known));
-    let around = cluster.run(async move { related_objects::list(&observer, wanted, &known).await });
-    around.ok_or(ObserveError::Internal)?
+    let (wanted, known) = (wanted.clone(), Arc::clone(known));
+    Observer::connect(target, connection)?
+        .run(|observer| async move { related_objects::list(&observer, wanted, &known).await })
 }
 
 /// Returns each operation's change, and the uid of each namespace involved (empty if the plan
@@ -139,18 +137,15 @@ async fn preview_all(
     observer: &Observer,
     operations: &[Arc<Operation>],
 ) -> Result<(Vec<ObservedChange>, BTreeMap<String, String>), ObserveError> {
-    let kinds =
-        observer.cluster().kinds().await.map_err(|failure| observer.redact_error(failure))?;
+    let kinds = observer.kinds().await?;
     let makes = PlannedPrerequisites::from_operations(operations.iter().map(|one| &**one), &kinds);
     let known = (&*kinds, &makes);
     let subjects =
         resolve::resolve_operations(operations, known, observer.target(), observer.name())?;
     let spaces = namespaces_of(&kinds, &subjects);
     let found = live::read(observer, spaces.iter(), &OptionalPermissions::default()).await?;
-    let uids = found
-        .iter()
-        .map(|(place, object)| (place.name.as_str(), uid(&object.to_value())))
-        .collect();
+    let uid = |object: &CompactObject| text(&object.to_value(), "/metadata/uid").to_owned();
+    let uids = found.iter().map(|(place, object)| (place.name.as_str(), uid(object))).collect();
     let (mut subjects, namespaces) = resolve_namespaces(subjects, &uids, &makes)?;
     let may = permissions::check(observer, &subjects).await?;
     let places = subjects.iter().filter_map(|subject| subject.availability.object_ref());
@@ -222,11 +217,6 @@ fn namespaces_of(kinds: &ServedKinds, subjects: &[ResolvedOperation]) -> Vec<Obj
     names.into_iter().filter(|name| !name.is_empty()).map(place).collect()
 }
 
-fn uid(object: &Value) -> String {
-    let uid = object.pointer("/metadata/uid").and_then(Value::as_str);
-    uid.unwrap_or_default().to_owned()
-}
-
 /// Defers operations whose namespace the plan creates. Also returns each namespace's uid.
 fn resolve_namespaces(
     subjects: Vec<ResolvedOperation>,
@@ -254,9 +244,7 @@ fn resolve_namespaces(
                 namespaces.insert(name, String::new());
             }
             (None, None) => {
-                let message = format!("{}: namespace {name} is not there", subject.display_name());
-                let operation = subject.operation.id.clone();
-                wrong.push(ObserveError::Operation { operation, message });
+                wrong.push(subject.error(&format!("namespace {name} is not there")));
                 continue;
             }
         }

@@ -7,7 +7,7 @@ use countersign_plan::manifest::bookkeeping::{METADATA, is_annotation};
 use serde_json::Value;
 
 use super::field_path::{self, FieldPath};
-use super::ineffective_removals;
+use super::ineffective_removals::{self, managed_entries};
 use crate::config::KubernetesTarget;
 use crate::remote::kubernetes::{CompactObject, ManagedFields};
 
@@ -106,15 +106,10 @@ impl Normalizer {
             return false;
         }
         let live = &live.to_value();
-        let gives_up = || match action {
-            Action::Apply(_) => ineffective_removals::released_fields(action, live)
-                .iter()
-                .any(|at| at.as_str() == REPLICAS),
-            Action::Patch(_)
-            | Action::Delete(_)
-            | Action::Stack(_)
-            | Action::Module(_)
-            | Action::Edit(_) => false,
+        let released = || ineffective_removals::released_fields(action, live);
+        let gives_up = || {
+            matches!(action, Action::Apply(_))
+                && released().iter().any(|at| at.as_str() == REPLICAS)
         };
         unset_replicas_path(action, live).is_some() && !gives_up()
     }
@@ -161,9 +156,8 @@ fn subresource_fields(action: &Action, live: &Value) -> Vec<FieldPath> {
         !subresource.is_empty()
             && fields.is_some_and(|fields| fields.keys().any(|member| member != "f:status"))
     };
-    let entries = live.pointer("/metadata/managedFields").and_then(Value::as_array);
     let mut left: Vec<FieldPath> = unowned_replicas(action, live).into_iter().collect();
-    if !entries.into_iter().flatten().any(through) {
+    if !managed_entries(live).iter().any(through) {
         return left;
     }
     for entry in ManagedFields::from_object(live).entries {
@@ -183,8 +177,7 @@ fn subresource_fields(action: &Action, live: &Value) -> Vec<FieldPath> {
 /// manager when an unowned replica count is scaled.
 fn unowned_replicas(action: &Action, live: &Value) -> Option<FieldPath> {
     let owns = |entry: &Value| entry.pointer("/fieldsV1/f:spec/f:replicas").is_some();
-    let entries = live.pointer("/metadata/managedFields").and_then(Value::as_array);
-    let owned = entries.into_iter().flatten().any(owns);
+    let owned = managed_entries(live).iter().any(owns);
     unset_replicas_path(action, live).filter(|_| !owned)
 }
 

@@ -12,7 +12,7 @@ use super::observer::Observer;
 use super::permissions::OptionalPermissions;
 use super::{ClusterTarget, live};
 use crate::observe::{self, Capabilities, LiveObjects};
-use crate::remote::kubernetes::{CompactObject, Kind, ObjectRef, ServedKinds, StatusReason};
+use crate::remote::kubernetes::{CompactObject, Kind, ObjectRef, StatusReason};
 
 /// More objects of one kind and namespace are listed, if the user may.
 const MAX_SINGLE_READS: usize = 3;
@@ -32,9 +32,8 @@ pub(super) fn read(
     observer: &Observer,
     wanted: Vec<ResourceRef>,
 ) -> Result<ReadObjects, ObserveError> {
-    let task = observer.clone();
-    let read = observer.cluster().run(async move {
-        let kinds = served_kinds(&task).await?;
+    observer.run(|task| async move {
+        let kinds = task.kinds().await?;
         let mut all = ReadObjects::default();
         let mut groups: BTreeMap<(Kind, String), Vec<(ResourceId, ObjectRef)>> = BTreeMap::new();
         for resource in wanted {
@@ -58,8 +57,7 @@ pub(super) fn read(
             all.unread.extend(group.unread);
         }
         Ok(all)
-    });
-    read.ok_or(ObserveError::Internal)?
+    })
 }
 
 async fn read_group(
@@ -85,22 +83,9 @@ async fn read_group(
     group
 }
 
-async fn served_kinds(observer: &Observer) -> Result<std::sync::Arc<ServedKinds>, ObserveError> {
-    observer.cluster().kinds().await.map_err(|failure| observer.redact_error(failure))
-}
-
 impl ClusterTarget<'_> {
     pub(super) fn observer(&self) -> Result<Observer, ObserveError> {
         Observer::connect(self.target, &self.connection)
-    }
-
-    fn run<T: Send + 'static, F: Future<Output = Result<T, ObserveError>> + Send + 'static>(
-        &self,
-        work: impl FnOnce(Observer) -> F,
-    ) -> Result<T, observe::ObserveError> {
-        let observer = self.observer()?;
-        let done = observer.cluster().run(work(observer.clone()));
-        Ok(done.ok_or(ObserveError::Internal)??)
     }
 }
 
@@ -122,30 +107,28 @@ impl LiveObjects for ClusterTarget<'_> {
         selector: &str,
     ) -> Result<Option<Vec<Value>>, observe::ObserveError> {
         let (namespace, selector) = (namespace.to_owned(), selector.to_owned());
-        self.run(|observer| async move {
-            let kinds = served_kinds(&observer).await?;
+        Ok(self.observer()?.run(|observer| async move {
+            let kinds = observer.kinds().await?;
             let Some(kind) = kinds.find("v1", "Secret") else { return Ok(None) };
             match observer.cluster().list_metadata(kind, &namespace, &selector).await {
                 Ok(found) => Ok(Some(found)),
                 Err(failure) if failure.reason() == Some(&StatusReason::Forbidden) => Ok(None),
                 Err(failure) => Err(observer.redact_error(failure)),
             }
-        })
+        })?)
     }
 
     fn capabilities(&self) -> Result<Capabilities, observe::ObserveError> {
-        self.run(|observer| async move {
+        Ok(self.observer()?.run(|observer| async move {
             let version = observer.cluster().version().await;
             let version = version.map_err(|failure| observer.redact_error(failure))?;
             let (mut apis, mut cluster_scoped) = (BTreeSet::new(), BTreeSet::new());
-            for Kind { group, version, kind, namespaced, .. } in
-                served_kinds(&observer).await?.iter()
-            {
+            for Kind { group, version, kind, namespaced, .. } in observer.kinds().await?.iter() {
                 cluster_scoped.extend((!namespaced).then(|| (group.clone(), kind.clone())));
                 let api = format!("{group}/{version}").trim_start_matches('/').to_owned();
                 apis.extend([format!("{api}/{kind}"), api]);
             }
             Ok(Capabilities { version, apis, cluster_scoped })
-        })
+        })?)
     }
 }

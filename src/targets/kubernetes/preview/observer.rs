@@ -9,7 +9,9 @@ use super::connection::ClusterConnection;
 use super::error::ObserveError;
 use crate::config::KubernetesTarget;
 use crate::custody::vault::Vault;
-use crate::remote::kubernetes::{ApiError, Cluster, NoResponseError, ObjectRef, StatusError};
+use crate::remote::kubernetes::{
+    ApiError, Cluster, NoResponseError, ObjectRef, ServedKinds, StatusError,
+};
 
 /// Maximum number of requests in flight.
 pub(super) const MAX_CONCURRENCY: usize = 16;
@@ -71,6 +73,20 @@ impl Observer {
     /// Name of the context.
     pub(super) fn context(&self) -> &str {
         &self.inner.context
+    }
+
+    /// Runs `work` to completion on the connection's thread.
+    pub(super) fn run<T, F>(&self, work: impl FnOnce(Self) -> F) -> Result<T, ObserveError>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T, ObserveError>> + Send + 'static,
+    {
+        self.cluster.run(work(self.clone())).ok_or(ObserveError::Internal)?
+    }
+
+    /// The kinds that the cluster serves.
+    pub(super) async fn kinds(&self) -> Result<Arc<ServedKinds>, ObserveError> {
+        self.cluster.kinds().await.map_err(|failure| self.redact_error(failure))
     }
 
     /// Reads one live object.

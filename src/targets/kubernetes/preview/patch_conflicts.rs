@@ -18,25 +18,14 @@ pub fn overwritten_fields(
     before: &Value,
     after: &Value,
 ) -> Vec<Forced> {
-    match action {
-        Action::Patch(_) => {}
-        Action::Apply(_)
-        | Action::Delete(_)
-        | Action::Stack(_)
-        | Action::Module(_)
-        | Action::Edit(_) => {
-            return Vec::new();
-        }
+    if !matches!(action, Action::Patch(_)) {
+        return Vec::new();
     }
     let mut found = BTreeSet::new();
     for entry in ManagedFields::from_object(live).entries.into_iter().filter(is_other_manager) {
         for field in entry.fields {
             let steps = field_path::from_pointer(&field, live);
-            let at = |object: &Value| {
-                let place = field_path::to_pointer(&steps, object)?;
-                object.pointer(place.as_str()).cloned()
-            };
-            if at(before) != at(after) {
+            if field_path::value_at(&steps, before) != field_path::value_at(&steps, after) {
                 found.insert(Forced { path: field, manager: entry.manager.clone() });
             }
         }

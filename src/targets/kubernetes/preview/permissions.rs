@@ -94,7 +94,7 @@ pub(super) async fn check(
             }
         }
     }
-    ensure_none_missing(observer, find_missing(observer, by_name).await?)?;
+    require(observer, by_name).await?;
     Ok(may)
 }
 
@@ -112,18 +112,18 @@ pub(super) async fn check_creations(
     };
     let wanted: Vec<Permission> =
         absent.filter(doubtful).map(|place| for_object("create", place)).collect();
-    ensure_none_missing(observer, find_missing(observer, wanted).await?)
+    require(observer, wanted).await
 }
 
-/// Checks `create` for one object.
+/// Fails unless the caller has all these permissions.
 ///
 /// # Errors
 /// As [`check`].
-pub(super) async fn check_creation(
+pub(super) async fn require(
     observer: &Observer,
-    place: &ObjectRef,
+    wanted: Vec<Permission>,
 ) -> Result<(), ObserveError> {
-    ensure_none_missing(observer, find_missing(observer, vec![for_object("create", place)]).await?)
+    ensure_none_missing(observer, find_missing(observer, wanted).await?)
 }
 
 async fn find_missing(

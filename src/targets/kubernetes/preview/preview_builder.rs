@@ -19,12 +19,7 @@ use super::request::{ABSENT_VERSION, ObjectVersion};
 use super::resolve::ResolvedOperation;
 use super::{ObserveError, field_path, gitops_owner, ineffective_removals, server_generated};
 use crate::remote::kubernetes::{ManagedFields, ObjectRef};
-
-/// An error that names the operation and its object.
-pub(super) fn operation_error(subject: &ResolvedOperation, message: &str) -> ObserveError {
-    let message = format!("{}: {message}", subject.display_name());
-    ObserveError::Operation { operation: subject.operation.id.clone(), message }
-}
+use crate::targets::values::list_some;
 
 /// The masker for an operation on this live object.
 pub(super) fn masker_for<'s>(
@@ -47,8 +42,8 @@ pub(super) fn plain_change(
     ObservedChange::new(&subject.operation.id, resource, (before, after), preview)
 }
 
-pub(super) fn plain_preview(state: PreviewState) -> Preview {
-    Preview { state, because: Because::Evaluated, by: String::new() }
+pub(super) fn plain_preview(state: PreviewState, because: impl Into<Because>) -> Preview {
+    Preview { state, because: because.into(), by: String::new() }
 }
 
 /// Builds the change for one preview attempt on one object.
@@ -73,16 +68,13 @@ impl<'s> PreviewBuilder<'s> {
         live: Option<&'s Value>,
     ) -> Result<Self, ObserveError> {
         let action = &subject.operation.action;
-        let lens = match live {
-            Some(live) if subject.external_writers.scaled => {
-                Normalizer::new(observer.target(), action, Some(live))
-                    .with_replicas(false, action, live)
-            }
-            live => Normalizer::new(observer.target(), action, live),
-        };
+        let mut lens = Normalizer::new(observer.target(), action, live);
+        if let Some(live) = live.filter(|_| subject.external_writers.scaled) {
+            lens = lens.with_replicas(false, action, live);
+        }
         let before = live.map(|live| lens.normalize(live)).unwrap_or_default();
         let masker = masker_for(observer, subject, &before);
-        let before = masker.mask(before).map_err(|message| operation_error(subject, &message))?;
+        let before = masker.mask(before).map_err(|message| subject.error(&message))?;
         let before = before.into();
         Ok(Self { observer, subject, place, live, lens, masker, before })
     }
@@ -92,7 +84,7 @@ impl<'s> PreviewBuilder<'s> {
     }
 
     fn mask(&self, object: Value) -> Result<Value, ObserveError> {
-        self.masker.mask(object).map_err(|message| operation_error(self.subject, &message))
+        self.masker.mask(object).map_err(|message| self.subject.error(&message))
     }
 
     /// Returns the normalized object.
@@ -124,8 +116,7 @@ impl<'s> PreviewBuilder<'s> {
     }
 
     pub(super) fn blocked(&self, because: &str) -> Result<ObservedChange, ObserveError> {
-        let preview = Preview { because: because.into(), ..plain_preview(PreviewState::Blocked) };
-        self.without_result(preview)
+        self.without_result(plain_preview(PreviewState::Blocked, because))
     }
 
     /// The change that a dry run showed.
@@ -141,10 +132,8 @@ impl<'s> PreviewBuilder<'s> {
             warnings.iter().map(|text| self.observer.vault().redact(text)).collect();
         let warnings: Vec<String> = warnings.into_iter().collect();
         let preview = |fields: &[Forced]| match self.force_required_reason(fields) {
-            Some(because) => {
-                Preview { because: because.into(), ..plain_preview(PreviewState::Blocked) }
-            }
-            None => plain_preview(PreviewState::Server),
+            Some(because) => plain_preview(PreviewState::Blocked, because),
+            None => plain_preview(PreviewState::Server, Because::Evaluated),
         };
         let before = self.before.clone();
         if matches!(operation.action, Action::Delete(_)) {
@@ -262,12 +251,8 @@ const MAX_LISTED: usize = 3;
 
 fn describe_conflicts(fields: &[&Forced]) -> String {
     let one = |field: &&Forced| format!("{} is held by {}", field.path, field.manager);
-    let mut words: Vec<String> = fields.iter().take(MAX_LISTED).map(one).collect();
-    let rest = fields.len().saturating_sub(MAX_LISTED);
-    if rest > 0 {
-        words.push(format!("{rest} more"));
-    }
-    format!("conflict: {}; the operation lacks `force: allowed`", words.join(", "))
+    let words = list_some(fields, MAX_LISTED, one);
+    format!("conflict: {words}; the operation lacks `force: allowed`")
 }
 
 pub(super) fn format_paths(paths: &[Pointer]) -> String {
@@ -275,10 +260,5 @@ pub(super) fn format_paths(paths: &[Pointer]) -> String {
         "" => "the object".to_owned(),
         path => path.to_owned(),
     };
-    let mut words: Vec<String> = paths.iter().take(MAX_LISTED).map(one).collect();
-    let rest = paths.len().saturating_sub(MAX_LISTED);
-    if rest > 0 {
-        words.push(format!("{rest} more"));
-    }
-    words.join(", ")
+    list_some(paths, MAX_LISTED, one)
 }

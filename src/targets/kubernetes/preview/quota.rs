@@ -13,7 +13,9 @@ use super::connection::ClusterConnection;
 use super::error::ObserveError;
 use super::observer::Observer;
 use crate::config::KubernetesTarget;
+use crate::evidence::object::namespace_and_name;
 use crate::remote::kubernetes::{ServedKinds, StatusReason};
+use crate::targets::values::to_text;
 
 /// Amounts by quota resource name, in the unit of [`quantity_in_nanos`].
 type Amounts = BTreeMap<String, i128>;
@@ -33,16 +35,14 @@ struct UsageIncrease {
 ///
 /// # Errors
 /// [`ObserveError`].
-pub fn exceeded_quotas(
+pub(super) fn exceeded_quotas(
     changes: &[Change],
     target: &KubernetesTarget,
     connection: &ClusterConnection,
 ) -> Result<Vec<String>, ObserveError> {
     let observer = Observer::connect(target, connection)?;
-    let cluster = observer.cluster().clone();
-    let asked = cluster.clone();
-    let kinds = cluster.run(async move { asked.kinds().await }).ok_or(ObserveError::Internal)?;
-    let kinds = kinds.map_err(|failure| observer.redact_error(failure))?;
+    let cluster = observer.cluster();
+    let kinds = observer.run(|observer| async move { observer.kinds().await })?;
     // A single object was already checked by its dry run.
     let added: BTreeMap<String, UsageIncrease> = usage_increases(changes, &kinds)
         .into_iter()
@@ -104,10 +104,8 @@ fn describe_excess(quota: &Value, added: &Amounts) -> Option<String> {
         more > 0 && quantity_in_nanos(hard).is_some_and(|hard| used.saturating_add(more) > hard)
     });
     let (name, hard) = over?;
-    let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    let (hard, used) = (text(hard), of(name).map_or_else(|| "0".to_owned(), text));
-    let at = |at: &str| quota.pointer(at).and_then(Value::as_str).unwrap_or_default();
-    let (namespace, quota) = (at("/metadata/namespace"), at("/metadata/name"));
+    let (hard, used) = (to_text(hard), of(name).map_or_else(|| "0".to_owned(), to_text));
+    let (namespace, quota) = namespace_and_name(quota);
     Some(format!(
         "The plan as a whole exceeds ResourceQuota {namespace}/{quota}: {name} is {hard}, and {used} \
          of it is used."

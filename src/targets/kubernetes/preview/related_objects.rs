@@ -30,7 +30,7 @@ pub(super) async fn list(
     known: &Arc<BTreeSet<ResourceId>>,
 ) -> Result<RelatedObjects, ObserveError> {
     let cluster = observer.cluster();
-    let kinds = cluster.kinds().await.map_err(|failure| observer.redact_error(failure))?;
+    let kinds = observer.kinds().await?;
     let lists: Vec<(Kind, String)> = expand_lists(&wanted, &kinds).into_iter().collect();
     let results = cluster
         .map_concurrently(lists, MAX_CONCURRENCY, {

@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 
 use super::error::ObserveError;
 use super::field_path;
-use super::preview_builder::{PreviewBuilder, operation_error};
+use super::preview_builder::PreviewBuilder;
 use super::request;
 use super::server_generated;
 use crate::remote::kubernetes::{ApiError, ApiResponse, Mutation, ObjectRequest};
@@ -30,7 +30,7 @@ pub(super) async fn preview_replacement(
     let PreviewBuilder { observer, subject, place, .. } = *builder;
     let vault = observer.vault();
     let call = request::operation_request(builder.action(), place, None, false, vault);
-    let call = call.map_err(|message| operation_error(subject, &message))?;
+    let call = call.map_err(|message| subject.error(&message))?;
     let digest = Digest::of(subject.resource.id().to_string().as_bytes()).to_string();
     let other =
         format!("countersign-{}", digest.chars().take(NAME_DIGEST_LENGTH).collect::<String>());

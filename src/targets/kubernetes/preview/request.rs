@@ -27,6 +27,10 @@ impl<'o> ObjectVersion<'o> {
         let (uid, resource_version) = (text("/metadata/uid")?, text("/metadata/resourceVersion")?);
         (!uid.is_empty() && !resource_version.is_empty()).then_some(Self { uid, resource_version })
     }
+
+    fn required(live: &'o Value) -> Result<Self, &'static str> {
+        Self::from_object(live).ok_or("the cluster's object has no uid or version")
+    }
 }
 
 /// Builds an operation's request, with preconditions on `live` (`None`: it must not exist).
@@ -41,12 +45,7 @@ pub fn operation_request(
     vault: &Vault,
 ) -> Result<ObjectRequest, String> {
     let resource = action.resource().ok_or(NO_OBJECT)?;
-    let version = match live {
-        Some(live) => Some(
-            ObjectVersion::from_object(live).ok_or("the cluster's object has no uid or version")?,
-        ),
-        None => None,
-    };
+    let version = live.map(ObjectVersion::required).transpose()?;
     let present = || version.ok_or(NOT_PRESENT.to_owned());
     let change = match action {
         Action::Apply(body) => {
@@ -83,8 +82,7 @@ pub fn delete_request(
     live: &Value,
     propagation: Propagation,
 ) -> Result<ObjectRequest, String> {
-    let version =
-        ObjectVersion::from_object(live).ok_or("the cluster's object has no uid or version")?;
+    let version = ObjectVersion::required(live)?;
     Ok(ObjectRequest { place: place.clone(), change: delete(version, propagation) })
 }
 
@@ -144,9 +142,13 @@ pub fn json_patch_request(
     live: &Value,
     operations: Vec<Value>,
 ) -> Result<ObjectRequest, String> {
-    let version =
-        ObjectVersion::from_object(live).ok_or("the cluster's object has no uid or version")?;
+    let version = ObjectVersion::required(live)?;
     Ok(ObjectRequest { place: place.clone(), change: conditional_json_patch(version, operations) })
+}
+
+/// Whether an action is a JSON Patch.
+pub fn is_json_patch(action: &Action) -> bool {
+    matches!(action, Action::Patch(body) if matches!(body.patch, Patch::Operations(_)))
 }
 
 /// Whether an object is an aggregated ClusterRole, whose controller overwrites its rules.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use countersign_core::document::effect::Because;
 use countersign_core::document::ids::{Label, ResourceId};
+use countersign_core::document::json::list;
 use countersign_core::document::operation::{Action, Operation, ResourceRef};
 use countersign_plan::check::kubernetes::find_omitted_field;
 use countersign_plan::manifest::object;
@@ -36,6 +37,12 @@ impl ResolvedOperation {
     /// The object's name in messages.
     pub(super) fn display_name(&self) -> String {
         object::display_id(&self.resource.id())
+    }
+
+    /// An error that names the operation and its object.
+    pub(super) fn error(&self, message: &str) -> ObserveError {
+        let message = format!("{}: {message}", self.display_name());
+        ObserveError::Operation { operation: self.operation.id.clone(), message }
     }
 }
 
@@ -123,8 +130,7 @@ impl PlannedPrerequisites {
             return;
         };
         let namespaced = text("/spec/scope").as_deref() == Some("Namespaced");
-        let versions = body.pointer("/spec/versions").and_then(Value::as_array);
-        for version in versions.into_iter().flatten() {
+        for version in list(body, "/spec/versions") {
             let served = version.get("served").and_then(Value::as_bool) == Some(true);
             if let Some(name) = version.get("name").and_then(Value::as_str).filter(|_| served) {
                 let key = (group.clone(), name.to_owned(), kind.clone());
@@ -156,10 +162,7 @@ pub(super) fn apply_default_namespace(
     namespace: &Label,
     observer: &Observer,
 ) -> Result<(), ObserveError> {
-    let cluster = observer.cluster().clone();
-    let asked = cluster.clone();
-    let kinds = cluster.run(async move { asked.kinds().await }).ok_or(ObserveError::Internal)?;
-    let kinds = kinds.map_err(|failure| observer.redact_error(failure))?;
+    let kinds = observer.run(|observer| async move { observer.kinds().await })?;
     let makes = PlannedPrerequisites::from_operations(operations.iter(), &kinds);
     for operation in operations {
         let Some(resource) = operation.action.resource() else { continue };
@@ -294,7 +297,8 @@ pub(super) fn resolve_operation(
     })
 }
 
-fn object_ref(kind: &Kind, resource: &ResourceRef) -> ObjectRef {
+/// Where to read an object of a served kind.
+pub(crate) fn object_ref(kind: &Kind, resource: &ResourceRef) -> ObjectRef {
     ObjectRef {
         kind: kind.clone(),
         namespace: resource.namespace.clone(),

@@ -9,7 +9,9 @@ use countersign_core::document::proposal::Proposal;
 use countersign_plan::check::Observed;
 use countersign_plan::objects::observed::{RelatedObjects, ResourceList};
 
-use super::{ClusterConnection, exceeded_quotas, gather, list_related_objects, observe};
+use super::evidence::gather;
+use super::quota::exceeded_quotas;
+use super::{ClusterConnection, list_related_objects, observe};
 use crate::applied::Drift;
 use crate::config::KubernetesTarget;
 use crate::evidence::{FactSet, Inventory, ObjectQuery, Question};

@@ -6,44 +6,39 @@ use serde_json::Value;
 use super::failure::Diagnostic;
 
 /// One output line. Unused fields are ignored.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
 pub struct Event {
     /// What happened: `apply_start`, `diagnostic` ...
-    #[serde(default, rename = "type")]
+    #[serde(rename = "type")]
     pub kind: String,
     /// The resource operation that the event is about.
-    #[serde(default)]
     pub hook: Option<Hook>,
     /// An error or a warning.
-    #[serde(default)]
     pub diagnostic: Option<Diagnostic>,
 }
 
 /// An action on one resource.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
 pub struct Hook {
     /// The object.
-    #[serde(default)]
     pub resource: Address,
     /// `create`, `update`, `delete` ...
-    #[serde(default)]
     pub action: String,
     /// The ID reported by the provider, if any.
-    #[serde(default)]
     id_value: Value,
     /// How long the action has been running.
-    #[serde(default)]
     pub elapsed_seconds: f64,
 }
 
 /// The address of an object.
 #[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
 pub struct Address {
     /// The full address, including module path and instance key.
-    #[serde(default)]
     pub addr: String,
     /// Its type.
-    #[serde(default)]
     pub resource_type: String,
 }
 

@@ -69,24 +69,19 @@ fn told(problems: &[String]) -> String {
 
 /// An error or warning from the program.
 #[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
 pub struct Diagnostic {
     /// `error` or `warning`.
-    #[serde(default)]
     pub severity: String,
     /// A short description.
-    #[serde(default)]
     pub summary: String,
     /// The full explanation.
-    #[serde(default)]
     pub detail: String,
     /// The object that it is about; empty if none.
-    #[serde(default)]
     pub address: String,
     /// The source location.
-    #[serde(default)]
     range: Value,
     /// The source excerpt, with the values of its expressions.
-    #[serde(default)]
     snippet: Value,
 }
 

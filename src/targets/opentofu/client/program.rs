@@ -259,14 +259,8 @@ impl Program {
             text.split_inclusive(|byte| *byte == b'\n').take_while(|line| !line.starts_with(b"{"));
         let json = text.get(before.map(<[u8]>::len).sum()..).unwrap_or_default();
         Value::deserialize(&mut serde_json::Deserializer::from_slice(json)).map_err(|error| {
-            TofuError {
-                program: self.name,
-                command,
-                why: TofuErrorKind::Configuration,
-                problems: vec![format!("its answer cannot be read: {error}")],
-                sandboxed: self.runner.sandbox.is_some(),
-                quoted: Vec::new(),
-            }
+            let problems = vec![format!("its answer cannot be read: {error}")];
+            self.error(command, TofuErrorKind::Configuration, problems)
         })
     }
 
@@ -290,14 +284,7 @@ impl Program {
         command: &'static str,
         ended: std::io::Result<ProgramExit>,
     ) -> Result<ProgramExit, TofuError> {
-        ended.map_err(|error| TofuError {
-            program: self.name,
-            command,
-            why: TofuErrorKind::Start,
-            problems: vec![error.to_string()],
-            sandboxed: self.runner.sandbox.is_some(),
-            quoted: Vec::new(),
-        })
+        ended.map_err(|error| self.error(command, TofuErrorKind::Start, vec![error.to_string()]))
     }
 
     /// Builds the error for a failed run from its diagnostics.
@@ -319,8 +306,12 @@ impl Program {
         let problems = errors.iter().map(Diagnostic::line).collect();
         let quoted = errors.iter().flat_map(Diagnostic::values);
         let quoted = quoted.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        TofuError { quoted, ..self.error(command, why, problems) }
+    }
+
+    fn error(&self, command: &'static str, why: TofuErrorKind, problems: Vec<String>) -> TofuError {
         let sandboxed = self.runner.sandbox.is_some();
-        TofuError { program: self.name, command, why, problems, sandboxed, quoted }
+        TofuError { program: self.name, command, why, problems, sandboxed, quoted: Vec::new() }
     }
 }
 

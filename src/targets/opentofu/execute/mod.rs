@@ -12,11 +12,10 @@ mod verify;
 
 use std::collections::BTreeMap;
 
-use countersign_core::document::canonical;
 use countersign_core::document::effect::Change;
 use countersign_core::document::ids::{Digest, ResourceId};
 use countersign_core::document::root_module::{CHECK, EXTERNAL, OUTPUT};
-use countersign_core::document::statement::ApprovalId;
+use countersign_core::document::statement::{ApprovalId, Fate};
 use countersign_plan::Plan;
 use serde_json::Value;
 
@@ -28,6 +27,7 @@ use crate::files;
 use crate::ledger::Ledger;
 use crate::observe;
 use crate::targets::opentofu::remaining::ChangeProgress;
+use crate::targets::values::digest;
 use tracker::ApplyTracker;
 
 pub use error::ModuleError;
@@ -74,12 +74,6 @@ fn initial_report(plan: &Plan) -> Report {
     Report::new(effective_changes(plan).map(|change| change.id.to_string()))
 }
 
-/// The digest of the object after the change, excluding values that are unknown until apply.
-fn digest(change: &Change) -> Option<Digest> {
-    let there = !change.after.is_null();
-    there.then(|| canonical::to_jcs(&change.after).ok()).flatten().map(|bytes| Digest::of(&bytes))
-}
-
 fn module_error(error: ModuleError) -> StopReason {
     StopReason::Stack(Box::new(error))
 }
@@ -109,7 +103,7 @@ impl ModuleExecutor<'_> {
             .collect();
         for (at, change) in effective_changes(self.plan).enumerate() {
             if progress.get(&change.id) == Some(&ChangeProgress::Done) {
-                report.mark_already_written(at, digest(change));
+                report.mark_already_written(at, digest(&change.after));
             }
         }
         if open.is_empty() {
@@ -122,7 +116,7 @@ impl ModuleExecutor<'_> {
         match ended {
             Ok(()) => {
                 for (at, change) in &open {
-                    report.mark_written(*at, digest(change));
+                    report.mark_written(*at, digest(&change.after));
                 }
                 verify::verify_state(self, &prepared, &open, report)?;
                 if let (Err(error), Some((at, _))) = (&copied, open.first()) {
@@ -148,11 +142,10 @@ impl ModuleExecutor<'_> {
         self.run.ensure_may_write()?;
         let ledger = |error| StopReason::Ledger(Box::new(error));
         let ids: Vec<String> = open.iter().map(|(_, change)| change.id.to_string()).collect();
-        let items = ids.iter().zip(open).map(|(id, (_, change))| {
-            let before =
-                canonical::to_jcs(&change.before).ok().filter(|_| !change.before.is_null());
-            (id.as_str(), before.map(|bytes| Digest::of(&bytes)), digest(change))
-        });
+        let items = ids
+            .iter()
+            .zip(open)
+            .map(|(id, (_, one))| (id.as_str(), digest(&one.before), digest(&one.after)));
         let recorded = self.run.ledger.begin_all(self.run.spent, items).map_err(ledger)?;
         let order = Order::apply(recorded).ok_or_else(|| module_error(ModuleError::NoPlanFile))?;
         let steps = open.iter().filter(|(_, change)| !is_state_only(change));
@@ -163,7 +156,7 @@ impl ModuleExecutor<'_> {
             send::apply(order, &Writer::new(&prepared.program), (file, lock), &mut |event| {
                 followed.on_event(event);
             });
-        followed.finish();
+        followed.flush_created();
         let ended = match sent {
             Ok(written) => {
                 for one in written {
@@ -191,7 +184,7 @@ impl ModuleExecutor<'_> {
     ) -> Result<(), StopReason> {
         for (at, change) in open {
             match followed.outcome(change) {
-                tracker::ChangeOutcome::Done => report.mark_written(*at, digest(change)),
+                tracker::ChangeOutcome::Done => report.mark_written(*at, digest(&change.after)),
                 tracker::ChangeOutcome::Untouched => {}
                 tracker::ChangeOutcome::Failed(why) => {
                     report.mark_failed(*at, None, self.target.vault.redact(&why));
@@ -253,13 +246,10 @@ impl ModuleExecutor<'_> {
             // These changes have no events. Any other error may have kept them out of the state.
             if failure.is_only_unsaved_state() {
                 for (at, change) in open.iter().filter(|(_, change)| is_state_only(change)) {
-                    report.mark_written(*at, digest(change));
+                    report.mark_written(*at, digest(&change.after));
                 }
             }
-            let all = open.iter().all(|(at, _)| {
-                report.fate(*at) == Some(countersign_core::document::statement::Fate::Written)
-            });
-            return match all {
+            return match open.iter().all(|(at, _)| report.fate(*at) == Some(Fate::Written)) {
                 true => verify::verify_state(self, prepared, open, report),
                 false => Err(module_error(ModuleError::Failed(failure))),
             };

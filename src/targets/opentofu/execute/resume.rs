@@ -11,15 +11,14 @@ use countersign_plan::check::opentofu::changed_code;
 use countersign_plan::manifest::object;
 
 use super::error::ModuleError;
-use super::{
-    ModuleExecutor, Objects, PreparedModule, digest, effective_changes, module_error, send,
-};
+use super::{ModuleExecutor, Objects, PreparedModule, effective_changes, module_error, send};
 use crate::apply::report::{Report, StopReason};
 use crate::ledger::{JournalLine, Ledger};
 use crate::observe;
 use crate::targets::opentofu::client::{Writer, import_blocks};
 use crate::targets::opentofu::preview::{self, ModuleTarget};
 use crate::targets::opentofu::remaining::{ChangeProgress, LiveModule, compare_with_approved};
+use crate::targets::values::digest;
 
 /// The progress of each approved change.
 type ProgressByChange = BTreeMap<ResourceId, ChangeProgress>;
@@ -121,7 +120,7 @@ pub(super) fn record_progress(plan: &Plan, progress: &ProgressByChange, report: 
     for (at, change) in effective_changes(plan).enumerate() {
         let because = match progress.get(&change.id) {
             Some(ChangeProgress::Done) => {
-                report.mark_written(at, digest(change));
+                report.mark_written(at, digest(&change.after));
                 continue;
             }
             Some(ChangeProgress::Pending) | None => continue,

@@ -9,7 +9,6 @@ use countersign_core::document::root_module::{address_of, resource};
 
 use super::ModuleExecutor;
 use super::PreparedModule;
-use crate::ledger::{Ledger, Spent};
 use crate::targets::opentofu::client::Event;
 use crate::targets::opentofu::remaining::DEPOSED;
 
@@ -31,9 +30,6 @@ pub(super) enum ChangeOutcome {
 
 /// The progress of a running apply.
 pub(super) struct ApplyTracker<'f> {
-    ledger: &'f Ledger,
-    spent: &'f Spent,
-    progress: &'f dyn Fn(&str),
     executor: &'f ModuleExecutor<'f>,
     /// The plan file, which is deleted once the program has read it.
     plan: Option<PathBuf>,
@@ -48,9 +44,6 @@ pub(super) struct ApplyTracker<'f> {
 impl<'f> ApplyTracker<'f> {
     pub(super) fn new(work: &'f ModuleExecutor<'f>, prepared: &PreparedModule, all: usize) -> Self {
         Self {
-            ledger: work.run.ledger,
-            spent: work.run.spent,
-            progress: work.run.progress,
             executor: work,
             plan: Some(prepared.plan.0.clone()),
             total_steps: all,
@@ -71,6 +64,7 @@ impl<'f> ApplyTracker<'f> {
             return;
         }
         let Some(hook) = event.hook else { return };
+        let progress = self.executor.run.progress;
         let key = (hook.resource.addr.clone(), hook.action.clone());
         match event.kind.as_str() {
             "apply_start" => {
@@ -79,15 +73,12 @@ impl<'f> ApplyTracker<'f> {
                     let _gone = std::fs::remove_file(plan);
                 }
                 let at = self.started.len() + 1;
-                (self.progress)(&format!(
-                    "{} {} ({at} of {})",
-                    hook.action, key.0, self.total_steps
-                ));
+                progress(&format!("{} {} ({at} of {})", hook.action, key.0, self.total_steps));
                 self.started.insert(key);
             }
             "apply_progress" => {
                 let time = hook.elapsed_seconds;
-                (self.progress)(&format!("{} {} for {time} s", hook.action, key.0));
+                progress(&format!("{} {} for {time} s", hook.action, key.0));
             }
             "apply_complete" => {
                 if let Some(id) = hook.id().filter(|_| hook.action == "create") {
@@ -107,19 +98,15 @@ impl<'f> ApplyTracker<'f> {
     }
 
     /// Writes the buffered IDs to the ledger. Interrupts the program if that fails.
-    fn flush_created(&mut self) {
+    pub(super) fn flush_created(&mut self) {
         if self.created.is_empty() {
             return;
         }
         let made = std::mem::take(&mut self.created);
-        if self.ledger.record_created(self.spent, &made).is_err() {
+        let run = self.executor.run;
+        if run.ledger.record_created(run.spent, &made).is_err() {
             self.executor.target.interrupted.store(true, Ordering::SeqCst);
         }
-    }
-
-    /// Flushes the remaining IDs after the program exits.
-    pub(super) fn finish(&mut self) {
-        self.flush_created();
     }
 
     /// Whether any action started.

@@ -15,6 +15,7 @@ use super::target::ModuleTarget;
 use crate::config::TargetPath;
 use crate::files::{self, ResolvedFile};
 use crate::git::{GitEnvironment, Repository, WorkTreeLocation};
+use crate::targets::values::join_path;
 
 /// How long git may take to list the files.
 const GIT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -37,10 +38,6 @@ pub(super) struct Checkout {
     remaining_bytes: u64,
     /// The files that the plan binds.
     pub(super) files: BTreeMap<String, ResolvedFile>,
-}
-
-pub(super) fn join_path(folder: &str, name: &str) -> String {
-    if folder.is_empty() { name.to_owned() } else { format!("{folder}/{name}") }
 }
 
 /// Whether a path belongs to a local state.

@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use crate::targets::values::{entries, items, str_field};
+
 /// The relevant parts of a module's configuration.
 #[derive(Debug, Default)]
 pub(super) struct Configuration {
@@ -25,9 +27,7 @@ impl Configuration {
     pub(super) fn from_plan_json(document: &Value) -> Self {
         let mut found = Self::default();
         let Some(root) = document.pointer("/configuration/root_module") else { return found };
-        for (name, variable) in
-            root.get("variables").and_then(Value::as_object).into_iter().flatten()
-        {
+        for (name, variable) in entries(root, "variables") {
             let is = |mark: &str| variable.get(mark) == Some(&Value::Bool(true));
             found.variables.insert(name.clone());
             if is("sensitive") {
@@ -42,22 +42,17 @@ impl Configuration {
     }
 
     fn add_module(&mut self, module: &Value, prefix: &str) {
-        for resource in module.get("resources").and_then(Value::as_array).into_iter().flatten() {
-            let text = |name: &str| resource.get(name).and_then(Value::as_str).unwrap_or_default();
+        for resource in items(module, "resources") {
+            let text = |name: &str| str_field(resource, name);
             let address = format!("{prefix}{}", text("address"));
-            if resource
-                .get("provisioners")
-                .and_then(Value::as_array)
-                .is_some_and(|all| !all.is_empty())
-            {
+            if items(resource, "provisioners").next().is_some() {
                 self.commands.insert(address.clone());
             }
             if text("mode") == "data" && text("type") == "external" {
                 self.external.insert(address);
             }
         }
-        let calls = module.get("module_calls").and_then(Value::as_object);
-        for (name, call) in calls.into_iter().flatten() {
+        for (name, call) in entries(module, "module_calls") {
             if let Some(inner) = call.get("module") {
                 self.add_module(inner, &format!("{prefix}module.{name}."));
             }

@@ -15,11 +15,12 @@ use super::inputs::InputReader;
 use super::mask::{ModuleMasker, ValueLocation};
 use super::observe::{ModuleObserver, SavedPlan};
 use super::prepare::Initialized;
-use super::projection::{self, Projection, str_field};
+use super::projection::{self, Projection};
 use super::schemas::{self, Attributes};
 use super::sources::LOCK_FILE;
 use super::{backend, document, identity, lock_file, modules};
 use crate::custody::vault;
+use crate::targets::values::{entries, join_path, member, str_field, to_text};
 
 impl ModuleObserver<'_> {
     pub(super) fn describe_module(
@@ -33,7 +34,7 @@ impl ModuleObserver<'_> {
         if let Some(pinned) = target.lineage.as_ref().filter(|pinned| *pinned != lineage) {
             return Err(Error::OtherState { found: lineage.clone(), pinned: pinned.clone() });
         }
-        let prior = document.get("prior_state").unwrap_or(&Value::Null);
+        let prior = member(document, "prior_state");
         if let Some((entry, found)) = identity::find_mismatch(&target.identity, prior) {
             let pinned = target.identity.get(&entry).cloned().unwrap_or_default();
             return Err(Error::OtherAccount { entry, found, pinned });
@@ -57,8 +58,7 @@ impl ModuleObserver<'_> {
             modules.insert(String::new(), ModuleSource { source, version: String::new(), digest });
         }
         // A Terragrunt unit can also get its lock file from its source.
-        let bound =
-            sources.checkout.files.get(&super::checkout::join_path(&sources.root, LOCK_FILE));
+        let bound = sources.checkout.files.get(&join_path(&sources.root, LOCK_FILE));
         let lock = bound
             .map(|file| file.bytes.clone())
             .or_else(|| work_dir.open_module_dir().ok()?.read(LOCK_FILE, 16 << 20).ok());
@@ -108,15 +108,11 @@ impl ModuleObserver<'_> {
         configuration: &Configuration,
         mask: &ModuleMasker,
     ) -> Result<BTreeMap<String, Value>, Error> {
-        let none = serde_json::Map::new();
-        let all = document.get("variables").and_then(Value::as_object).unwrap_or(&none);
         for (name, given) in &self.body.variables {
             if !configuration.variables.contains(name) {
                 return Err(self.operation_error(format!("the module declares no variable {name}")));
             }
-            let value = all.get(name).and_then(|one| one.get("value"));
-            let said =
-                value.map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned));
+            let said = member(member(document, "variables"), name).get("value").map(to_text);
             if let (Some(secret), Some(said)) = (self.resolve_secret(name, given)?, said)
                 && !configuration.ephemeral.contains(name)
                 && secret != said
@@ -127,16 +123,13 @@ impl ModuleObserver<'_> {
             }
         }
         let id = vault::module_id();
-        let shown = all.iter().filter(|(name, _)| !configuration.ephemeral.contains(*name));
+        let shown = entries(document, "variables")
+            .filter(|(name, _)| !configuration.ephemeral.contains(*name));
         shown
             .map(|(name, one)| {
-                let value = one.get("value").unwrap_or(&Value::Null);
+                let value = member(one, "value");
                 let mark = Value::Bool(self.hides_variable(name, configuration));
-                let place = ValueLocation {
-                    at: vault::variable_pointer(name),
-                    name: name.clone(),
-                    ..ValueLocation::root(&id)
-                };
+                let place = ValueLocation::variable(&id, name);
                 Ok((name.clone(), mask.mask_secrets(value, &mark, &place)?))
             })
             .collect()

@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 
 use countersign_core::document::ids::Pointer;
 use countersign_core::document::root_module::{OUTPUT, resource};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use super::configuration::Configuration;
 use super::error::ObserveError;
 use super::mask::{ModuleMasker, ValueLocation, merge_marks};
 use super::modules::redact_source;
-use super::projection::str_field;
 use crate::custody::vault;
 use crate::targets::opentofu::secret_names::contains_secret;
+use crate::targets::values::{entries, items, member, str_field};
 
 /// Fields without resource values, which are copied unchanged.
 const METADATA_FIELDS: [&str; 5] =
@@ -41,7 +41,6 @@ pub(super) fn mask_plan_json(
     mask: &ModuleMasker,
     hides_variable: impl Fn(&str) -> bool,
 ) -> Result<Value, ObserveError> {
-    let none = Value::Null;
     let mut out = Map::new();
     for name in METADATA_FIELDS {
         out.extend(document.get(name).map(|value| (name.to_owned(), value.clone())));
@@ -49,28 +48,18 @@ pub(super) fn mask_plan_json(
     let of = PlanJsonMasker { mask };
     let mut changes = Vec::new();
     let mut planned = BTreeMap::new();
-    for one in document.get("resource_changes").and_then(Value::as_array).into_iter().flatten() {
+    for one in items(document, "resource_changes") {
         let shown = of.resource(one)?;
         if shown.get("deposed").is_none() {
-            planned.insert(
-                str_field(one, "address").to_owned(),
-                shown.get("change").cloned().unwrap_or_default(),
-            );
+            planned.insert(str_field(one, "address").to_owned(), member(&shown, "change").clone());
         }
         changes.push(shown);
     }
     out.insert("resource_changes".to_owned(), changes.into());
     let mut outputs = Map::new();
-    for (name, one) in
-        document.get("output_changes").and_then(Value::as_object).into_iter().flatten()
-    {
+    for (name, one) in entries(document, "output_changes") {
         let id = resource(OUTPUT, &format!("output.{name}")).id();
-        let place = ValueLocation {
-            name: name.clone(),
-            at: Pointer::default().join("value"),
-            keep_nulls: true,
-            ..ValueLocation::root(&id)
-        };
+        let place = ValueLocation::output(&id, name).with_nulls();
         outputs.insert(name.clone(), of.change(one, &place)?);
     }
     let mut planned_outputs = document.pointer("/planned_values/outputs").cloned();
@@ -84,63 +73,47 @@ pub(super) fn mask_plan_json(
     }
     out.insert("output_changes".to_owned(), outputs.into());
     let mut variables = Map::new();
-    for (name, one) in document.get("variables").and_then(Value::as_object).into_iter().flatten() {
+    for (name, one) in entries(document, "variables") {
         if configuration.ephemeral.contains(name) {
             continue;
         }
         let id = vault::module_id();
         let mark = Value::Bool(hides_variable(name));
-        let place = ValueLocation {
-            name: name.clone(),
-            at: vault::variable_pointer(name),
-            keep_nulls: true,
-            ..ValueLocation::root(&id)
-        };
-        let value = mask.mask_secrets(one.get("value").unwrap_or(&none), &mark, &place)?;
-        variables.insert(name.clone(), Map::from_iter([("value".to_owned(), value)]).into());
+        let place = ValueLocation::variable(&id, name).with_nulls();
+        let value = mask.mask_secrets(member(one, "value"), &mark, &place)?;
+        variables.insert(name.clone(), json!({"value": value}));
     }
     out.insert("variables".to_owned(), variables.into());
     // `planned_values` has wrong sensitivity marks for replaced resources, so rebuild it.
-    let root = document.pointer("/planned_values/root_module").unwrap_or(&none);
+    let root = document.pointer("/planned_values/root_module").unwrap_or(&Value::Null);
     let later = map_resources(root, &mut |one| {
         let change = planned.get(str_field(one, "address"))?;
         let mut shown = one.as_object()?.clone();
-        shown.insert("values".to_owned(), change.get("after").cloned().unwrap_or_default());
-        shown.insert(
-            "sensitive_values".to_owned(),
-            change.get("after_sensitive").cloned().unwrap_or_default(),
-        );
+        shown.insert("values".to_owned(), member(change, "after").clone());
+        shown.insert("sensitive_values".to_owned(), member(change, "after_sensitive").clone());
         Some(Ok(shown.into()))
     })?;
     let mut later = Map::from_iter([("root_module".to_owned(), later)]);
     later.extend(planned_outputs.map(|outputs| ("outputs".to_owned(), outputs)));
     out.insert("planned_values".to_owned(), later.into());
-    let root = document.pointer("/prior_state/values/root_module").unwrap_or(&none);
+    let root = document.pointer("/prior_state/values/root_module").unwrap_or(&Value::Null);
     let read = map_resources(root, &mut |one| {
         (str_field(one, "mode") == "data").then(|| {
             let id = resource(str_field(one, "type"), str_field(one, "address")).id();
-            let place = ValueLocation { keep_nulls: true, ..ValueLocation::root(&id) };
-            let marks = one.get("sensitive_values").unwrap_or(&Value::Null);
-            let values =
-                mask.mask_secrets(one.get("values").unwrap_or(&Value::Null), marks, &place)?;
+            let place = ValueLocation::root(&id).with_nulls();
+            let marks = member(one, "sensitive_values");
+            let values = mask.mask_secrets(member(one, "values"), marks, &place)?;
             let mut shown = one.as_object().cloned().unwrap_or_default();
             shown.insert("values".to_owned(), values);
             Ok(shown.into())
         })
     })?;
-    let read = Map::from_iter([("root_module".to_owned(), read)]);
-    out.insert(
-        "prior_state".to_owned(),
-        Map::from_iter([("values".to_owned(), read.into())]).into(),
-    );
+    out.insert("prior_state".to_owned(), json!({"values": {"root_module": read}}));
     for name in ["configuration", "checks"] {
         if let Some(value) = document.get(name) {
             let id = vault::module_id();
-            let place = ValueLocation {
-                at: Pointer::default().join(name),
-                keep_nulls: true,
-                ..ValueLocation::root(&id)
-            };
+            let at = Pointer::default().join(name);
+            let place = ValueLocation { at, ..ValueLocation::root(&id).with_nulls() };
             out.insert(name.to_owned(), of.constants(value, &place)?);
         }
     }
@@ -156,15 +129,14 @@ impl PlanJsonMasker<'_> {
         let id = resource(str_field(one, "type"), str_field(one, "address")).id();
         let mut shown = one.as_object().cloned().unwrap_or_default();
         if let Some(change) = one.get("change") {
-            let place = ValueLocation { keep_nulls: true, ..ValueLocation::root(&id) };
+            let place = ValueLocation::root(&id).with_nulls();
             shown.insert("change".to_owned(), self.change(change, &place)?);
         }
         Ok(shown.into())
     }
 
     fn change(&self, change: &Value, place: &ValueLocation<'_>) -> Result<Value, ObserveError> {
-        let none = Value::Null;
-        let part = |name: &str| change.get(name).unwrap_or(&none);
+        let part = |name: &str| member(change, name);
         let marks = merge_marks(part("before_sensitive"), part("after_sensitive"));
         let mut shown = change.as_object().cloned().unwrap_or_default();
         for side in ["before", "after"] {
@@ -238,11 +210,11 @@ fn map_resources(
 ) -> Result<Value, ObserveError> {
     let mut out = Map::new();
     out.extend(module.get("address").map(|address| ("address".to_owned(), address.clone())));
-    let list = |name: &str| module.get(name).and_then(Value::as_array).into_iter().flatten();
-    let resources = list("resources").filter_map(&mut *each).collect::<Result<Vec<_>, _>>()?;
+    let resources =
+        items(module, "resources").filter_map(&mut *each).collect::<Result<Vec<_>, _>>()?;
     out.insert("resources".to_owned(), resources.into());
     let mut inner = Vec::new();
-    for module in list("child_modules") {
+    for module in items(module, "child_modules") {
         inner.push(map_resources(module, each)?);
     }
     if !inner.is_empty() {

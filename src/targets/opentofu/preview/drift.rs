@@ -5,15 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::effect::Step;
 use countersign_core::document::root_module::{CHECK, EXTERNAL, OUTPUT, address_of};
-use serde_json::Value;
 
-use super::projection::str_field;
 use super::target::ModuleTarget;
 use crate::applied::{
     AppliedModule, Drift, DriftKind, DriftedField, DriftedItem, FieldPath, MODULE_KEY, Record,
     State, differences,
 };
 use crate::observe::ObserveError;
+use crate::targets::values::{items, member, overlaps, str_field};
 
 pub(super) fn compare(target: &ModuleTarget<'_>, record: &Record) -> Result<Drift, ObserveError> {
     let mut drift = Drift::default();
@@ -46,15 +45,12 @@ pub(super) fn compare(target: &ModuleTarget<'_>, record: &Record) -> Result<Drif
             drift.unread.push(entry.describe_unknown("the module"));
         }
     }
-    let list =
-        |name: &str| prepared.document.get(name).and_then(Value::as_array).into_iter().flatten();
+    let list = |name: &str| items(&prepared.document, name);
     drift.compared =
         list("resource_changes").filter(|one| str_field(one, "mode") == "managed").count();
     let refreshed: BTreeMap<&str, Vec<FieldPath>> = list("resource_drift")
         .map(|one| {
-            let side = |name: &str| {
-                one.get("change").and_then(|change| change.get(name)).unwrap_or(&Value::Null)
-            };
+            let side = |name: &str| member(member(one, "change"), name);
             (str_field(one, "address"), differences(side("before"), side("after")))
         })
         .collect();
@@ -80,9 +76,7 @@ pub(super) fn compare(target: &ModuleTarget<'_>, record: &Record) -> Result<Drif
             item.fields = DriftedField::between(&change.after, &change.before);
             item.fields.retain(|field| {
                 let at = field.path.pointer(&change.before);
-                let is_unknown = at.is_some_and(|at| {
-                    change.unknown.iter().any(|one| at.is_within(one) || one.is_within(&at))
-                });
+                let is_unknown = at.is_some_and(|at| overlaps(&at, &change.unknown));
                 let is_outside =
                     outside.into_iter().flatten().any(|path| path.overlaps(&field.path));
                 !is_unknown && (is_same_code || is_outside)

@@ -213,43 +213,13 @@ impl ObserveError {
 
     /// The underlying program error, if any.
     pub(crate) fn program_error(&self) -> Option<&TofuError> {
-        match self {
-            Self::Failure(failure) => Some(failure),
-            Self::Refused(refused) => match &**refused {
-                ModuleRefusal::Unlocked(failure)
-                | ModuleRefusal::Blocked(failure)
-                | ModuleRefusal::MissingOutputs(failure)
-                | ModuleRefusal::Sandbox(failure) => Some(failure),
-                ModuleRefusal::NoSandbox
-                | ModuleRefusal::Outside(_)
-                | ModuleRefusal::Targeted
-                | ModuleRefusal::Deferred
-                | ModuleRefusal::Unstable { .. }
-                | ModuleRefusal::Bundled(_)
-                | ModuleRefusal::Remote(_)
-                | ModuleRefusal::UnknownAction(_)
-                | ModuleRefusal::NotAllowed(_)
-                | ModuleRefusal::IgnoredSetting { .. }
-                | ModuleRefusal::NoEncryption
-                | ModuleRefusal::NotCommitted(_)
-                | ModuleRefusal::TerragruntUnit(_)
-                | ModuleRefusal::StateInCache
-                | ModuleRefusal::ExtraArgument(_)
-                | ModuleRefusal::Format(_) => None,
-            },
-            Self::NoProgram(_)
-            | Self::NoModule(_)
-            | Self::NoFile(_)
-            | Self::NoOperation
-            | Self::Operation { .. }
-            | Self::File(_)
-            | Self::Git(_)
-            | Self::Vault(_)
-            | Self::InvalidOutput(_)
-            | Self::OtherAccount { .. }
-            | Self::OtherState { .. }
-            | Self::VariableChanged(_) => None,
+        use ModuleRefusal::{Blocked, MissingOutputs, Sandbox, Unlocked};
+        if let Self::Refused(refused) = self
+            && let Unlocked(why) | Blocked(why) | MissingOutputs(why) | Sandbox(why) = &**refused
+        {
+            return Some(why);
         }
+        if let Self::Failure(failure) = self { Some(failure) } else { None }
     }
 }
 
@@ -274,23 +244,13 @@ impl TargetError for ObserveError {
     }
 
     fn code(&self) -> Code {
-        match self {
-            Self::Refused(_) => Code::NotApplyable,
-            Self::Failure(failure) if failure.why == TofuErrorKind::StateLocked => Code::LockHeld,
-            Self::Failure(failure) if failure.why == TofuErrorKind::StalePlan => Code::PlanStale,
-            Self::Failure(_)
-            | Self::NoProgram(_)
-            | Self::NoModule(_)
-            | Self::NoFile(_)
-            | Self::NoOperation
-            | Self::Operation { .. }
-            | Self::File(_)
-            | Self::Git(_)
-            | Self::Vault(_)
-            | Self::InvalidOutput(_)
-            | Self::OtherAccount { .. }
-            | Self::OtherState { .. }
-            | Self::VariableChanged(_) => Code::Error,
+        if matches!(self, Self::Refused(_)) {
+            return Code::NotApplyable;
+        }
+        match self.program_error().map(|failure| failure.why) {
+            Some(TofuErrorKind::StateLocked) => Code::LockHeld,
+            Some(TofuErrorKind::StalePlan) => Code::PlanStale,
+            _ => Code::Error,
         }
     }
 
@@ -364,35 +324,25 @@ impl TargetError for ObserveError {
                     "use a version of the program that docs/opentofu.md lists"
                 }
             },
-            Self::Failure(failure) => match failure.why {
-                TofuErrorKind::StateLocked => {
-                    "wait until the other run has ended; if it crashed, release the lock with the program's `force-unlock ID`"
-                }
-                TofuErrorKind::Configuration if says("No value for required variable") => {
-                    "set it in `variables` or `variable-files` of the target, pass its `TF_VAR_` in `environment`, or use a Proposal"
-                }
-                TofuErrorKind::Configuration
-                    if says("no file exists at") || says("Unreadable module directory") =>
-                {
-                    "relative paths must stay in the repository; a sandbox gets ignored files only through `files` of the target"
-                }
-                TofuErrorKind::Configuration if failure.sandboxed => {
-                    "the sandbox has only the committed files, the network and the variables in the target's `environment`"
-                }
-                TofuErrorKind::Configuration if says("workspace") && says("does not exist") => {
-                    "create it first with the program's `workspace new NAME`"
-                }
-                TofuErrorKind::Configuration
-                | TofuErrorKind::UnlockedProvider
-                | TofuErrorKind::StalePlan
-                | TofuErrorKind::StateNotSaved
-                | TofuErrorKind::Blocked
-                | TofuErrorKind::Interrupted
-                | TofuErrorKind::Killed
-                | TofuErrorKind::Start
-                | TofuErrorKind::MissingOutputs
-                | TofuErrorKind::Sandbox => "",
-            },
+            Self::Failure(failure) if failure.why == TofuErrorKind::StateLocked => {
+                "wait until the other run has ended; if it crashed, release the lock with the program's `force-unlock ID`"
+            }
+            Self::Failure(failure) if failure.why != TofuErrorKind::Configuration => "",
+            Self::Failure(_) if says("No value for required variable") => {
+                "set it in `variables` or `variable-files` of the target, pass its `TF_VAR_` in `environment`, or use a Proposal"
+            }
+            Self::Failure(_)
+                if says("no file exists at") || says("Unreadable module directory") =>
+            {
+                "relative paths must stay in the repository; a sandbox gets ignored files only through `files` of the target"
+            }
+            Self::Failure(failure) if failure.sandboxed => {
+                "the sandbox has only the committed files, the network and the variables in the target's `environment`"
+            }
+            Self::Failure(_) if says("workspace") && says("does not exist") => {
+                "create it first with the program's `workspace new NAME`"
+            }
+            Self::Failure(_) => "",
             Self::OtherAccount { .. } => "use the credentials of the pinned account",
             Self::OtherState { .. } => {
                 "use the backend and workspace of the pinned state, or change `lineage`"

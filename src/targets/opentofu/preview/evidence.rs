@@ -10,6 +10,7 @@ use crate::config::OpentofuTarget;
 use crate::evidence::object::{list, text};
 use crate::evidence::{Fact, FactSet, Question, Source, Topic};
 use crate::targets::opentofu::secret_names::is_secret;
+use crate::targets::values::entries;
 
 /// A string attribute is shown only if its name ends in one of these words, as `instance_type` does.
 const SAFE_WORDS: [&str; 12] = [
@@ -95,7 +96,7 @@ fn safe_attributes(instance: &Value, target: &OpentofuTarget) -> Vec<String> {
             && !sensitive.contains(&name.as_str())
             && !is_secret(name, value, &target.not_secret)
     };
-    let attributes = instance.get("attributes").and_then(Value::as_object).into_iter().flatten();
+    let attributes = entries(instance, "attributes");
     attributes.filter(is_safe).map(|(name, value)| format!("{name} = {value}")).collect()
 }
 

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
+use crate::targets::values::to_text;
+
 /// Returns the first pinned entry whose value is different or missing, with the actual value.
 pub(super) fn find_mismatch(
     pinned: &BTreeMap<String, String>,
@@ -16,8 +18,7 @@ pub(super) fn find_mismatch(
             .iter()
             .find(|one| one.get("address").and_then(Value::as_str) == Some(address));
         let value = found.and_then(|one| one.get("values")?.get(attribute));
-        let said =
-            value.map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned));
+        let said = value.map(to_text);
         (said.as_ref() != Some(wanted)).then(|| (entry.clone(), said))
     })
 }

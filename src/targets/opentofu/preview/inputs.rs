@@ -7,17 +7,18 @@ use std::path::{Path, PathBuf};
 use countersign_core::document::ids::{Digest, Pointer};
 use serde_json::Value;
 
-use super::checkout::{is_state, join_path, relative_path};
+use super::checkout::{is_state, relative_path};
 use super::code::{is_configuration, is_output_attribute, is_path_attribute};
 use super::error::ObserveError;
 use super::modules::normalize_path;
-use super::projection::{resources, str_field};
+use super::projection::resources;
 use super::sources::{LOCK_FILE, Sources, is_documentation};
 use super::target::ModuleTarget;
 use super::tree_copy::for_each_file;
 use crate::custody::vault;
 use crate::files::{self, FileError};
 use crate::targets::opentofu::client::WorkDir;
+use crate::targets::values::{items, join_path, member, str_field};
 
 /// Longer values are no paths.
 const MAX_PATH_BYTES: usize = 1024;
@@ -48,8 +49,7 @@ impl NamedPaths {
             };
             is_path.then_some(path)
         };
-        for one in document.get("resource_changes").and_then(Value::as_array).into_iter().flatten()
-        {
+        for one in items(document, "resource_changes") {
             if one.pointer("/change/actions/0").is_some_and(|action| action == "no-op") {
                 continue;
             }
@@ -71,9 +71,9 @@ impl NamedPaths {
                 }
             });
         }
-        let prior = resources(document.get("prior_state").unwrap_or(&Value::Null));
+        let prior = resources(member(document, "prior_state"));
         for one in prior.into_iter().filter(|one| str_field(one, "mode") == "data") {
-            for_each_string("", one.get("values").unwrap_or(&Value::Null), &mut |name, text| {
+            for_each_string("", member(one, "values"), &mut |name, text| {
                 if is_path_attribute(name) && !is_output_attribute("", name) {
                     found.were_read.extend(to_path(name, text));
                 }

@@ -6,13 +6,13 @@ use countersign_core::document::operation::ModuleBody;
 use serde_json::Value;
 
 use super::backend;
-use super::checkout::join_path;
+
 use super::error::ObserveError;
 use super::observe::ModuleObserver;
 use super::prepare::Layout;
-use super::projection::str_field;
 use super::sources::LOCK_FILE;
 use super::target::ModuleTarget;
+use crate::targets::values::{join_path, str_field};
 
 /// What the files of a module say about the settings that it needs.
 #[derive(Debug)]

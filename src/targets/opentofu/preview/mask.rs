@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 
 use super::error::ObserveError;
 use crate::custody::known::KnownSecrets;
-use crate::custody::vault::{PlanMasker, Vault, VaultError};
+use crate::custody::vault::{self, PlanMasker, Vault, VaultError};
 use crate::secrets::values::is_distinctive;
 use crate::secrets::{Detector, Field, text};
 
@@ -77,6 +77,21 @@ impl<'p> ValueLocation<'p> {
     /// The top-level location in `id`.
     pub(crate) fn root(id: &'p ResourceId) -> Self {
         Self { id, at: Pointer::default(), name: String::new(), keep_nulls: false }
+    }
+
+    /// The value of the output `name`, whose id is `id`.
+    pub(super) fn output(id: &'p ResourceId, name: &str) -> Self {
+        Self { at: Pointer::default().join("value"), name: name.to_owned(), ..Self::root(id) }
+    }
+
+    /// The value of a variable of the module `id`.
+    pub(super) fn variable(id: &'p ResourceId, name: &str) -> Self {
+        Self { at: vault::variable_pointer(name), name: name.to_owned(), ..Self::root(id) }
+    }
+
+    /// The same location, with unset attributes kept.
+    pub(super) fn with_nulls(self) -> Self {
+        Self { keep_nulls: true, ..self }
     }
 }
 

@@ -14,7 +14,7 @@ pub(super) use super::error::ObserveError as Error;
 use super::inputs::NamedPaths;
 use super::mask::ModuleMasker;
 use super::prepare::{Initialized, Layout};
-use super::projection::{self, str_field};
+use super::projection;
 use super::secrets::{collect_secrets, redact_error};
 use super::sources::{LOCK_FILE, Sources};
 use super::target::{ModuleTarget, PreparedModule};
@@ -24,14 +24,14 @@ use crate::config::OpentofuTarget;
 use crate::files;
 use crate::targets::opentofu::client::{PlanOptions, Program, TofuError, WorkDir};
 use crate::targets::opentofu::secret_names::is_secret;
+use crate::targets::values::{has_masks, join_path, str_field};
 use countersign_core::document::effect::TargetIdentity;
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::document::operation::{Action, ModuleBody};
+use countersign_core::document::operation::{Action, ModuleBody, Operation};
 use countersign_core::document::proposal::Proposal;
-use countersign_core::document::root_module::RootModule;
 use countersign_plan::check::Observed;
 use countersign_plan::manifest::kustomization::is_within;
-use countersign_plan::objects::observed::{ObservedChange, RelatedObjects};
+use countersign_plan::objects::observed::RelatedObjects;
 
 /// `plantimestamp()` has one-second resolution, so two plans must be further apart than that.
 const REPLAN_DELAY: Duration = Duration::from_millis(1100);
@@ -43,16 +43,9 @@ pub(super) fn observe(
     proposal: Proposal,
     module_target: &ModuleTarget<'_>,
 ) -> Result<(Observed, PreparedModule), Error> {
-    let (operation, body) = match proposal.operations.as_slice() {
-        [one] => match &one.action {
-            Action::Module(body) => (one.id.clone(), body.clone()),
-            Action::Apply(_)
-            | Action::Patch(_)
-            | Action::Delete(_)
-            | Action::Stack(_)
-            | Action::Edit(_) => return Err(Error::NoOperation),
-        },
-        [] | [_, _, ..] => return Err(Error::NoOperation),
+    let [Operation { id, action: Action::Module(body), .. }] = proposal.operations.as_slice()
+    else {
+        return Err(Error::NoOperation);
     };
     for (name, value) in &module_target.target.variables {
         if body.variables.get(name) != Some(value) {
@@ -65,7 +58,7 @@ pub(super) fn observe(
     if body.refresh_only && !module_target.target.allows_refresh_only() {
         return Err(ModuleRefusal::NotAllowed("refresh-only").into());
     }
-    let run = ModuleObserver::new(module_target, operation, body)?;
+    let run = ModuleObserver::new(module_target, id.clone(), body.clone())?;
     let (initialized, planned) = run.plan()?;
     let (module, projection) = run.describe_module(&planned, &initialized)?;
     let Initialized { program, tree, work_dir, .. } = initialized;
@@ -75,7 +68,7 @@ pub(super) fn observe(
         workspace: module_target.target.workspace.clone(),
         lineage: planned.lineage.clone(),
     };
-    let masked = has_mask(&module, &projection.changes);
+    let masked = has_masks(&module, &projection.changes);
     let masking = if masked { module_target.vault.key_id().to_owned() } else { String::new() };
     let observed = Observed {
         proposal,
@@ -98,13 +91,6 @@ pub(super) fn observe(
         work_dir,
     };
     Ok((observed, prepared))
-}
-
-/// Whether anything is masked, so that the key matters.
-fn has_mask(module: &RootModule, changes: &[ObservedChange]) -> bool {
-    let held = |value: &Value| value.to_string().contains("hmac-sha256:");
-    serde_json::to_value(module).is_ok_and(|module| held(&module))
-        || changes.iter().any(|change| held(&change.before) || held(&change.after))
 }
 
 /// The context of one observation.
@@ -224,7 +210,7 @@ impl<'r> ModuleObserver<'r> {
         };
         let failed = |failure| self.command_error(failure, program, Some(&options.out));
         // A plan file that is applied must have the checksums, and so must an archive of the module.
-        let lock_file = super::checkout::join_path(&self.sources.root, LOCK_FILE);
+        let lock_file = join_path(&self.sources.root, LOCK_FILE);
         let warnings =
             match will_apply || self.sources.patterns().any(|one| one.matches(&lock_file)) {
                 true => program.plan(options),

@@ -24,6 +24,7 @@ use crate::targets::opentofu::client::{
     WorkDir, WorkDirOptions, cli_config, find_in_path, import_blocks,
 };
 use crate::targets::opentofu::secret_names::is_secret;
+use crate::targets::values::to_text;
 
 /// The size limit for a state file.
 const MAX_STATE_BYTES: u64 = 1 << 30;
@@ -339,7 +340,7 @@ impl ModuleObserver<'_> {
         for (name, value) in &self.body.variables {
             let value = match self.resolve_secret(name, value)? {
                 Some(secret) => secret,
-                None => value.as_str().map_or_else(|| value.to_string(), str::to_owned),
+                None => to_text(value),
             };
             set(&format!("TF_VAR_{name}"), OsStr::new(&value));
         }

@@ -20,6 +20,7 @@ use super::mask::{
 };
 use crate::config::OpentofuTarget;
 use crate::targets::opentofu::remaining::DEPOSED;
+use crate::targets::values::{entries, is_blank, items, member, str_field};
 
 /// The changes and dependents extracted from a JSON plan.
 #[derive(Debug, Default)]
@@ -32,8 +33,8 @@ pub(super) struct Projection {
 /// Returns all resources in a JSON state, including those of child modules.
 pub(super) fn resources(values: &Value) -> Vec<&Value> {
     fn collect_resources<'v>(module: &'v Value, found: &mut Vec<&'v Value>) {
-        found.extend(module.get("resources").and_then(Value::as_array).into_iter().flatten());
-        for inner in module.get("child_modules").and_then(Value::as_array).into_iter().flatten() {
+        found.extend(items(module, "resources"));
+        for inner in items(module, "child_modules") {
             collect_resources(inner, found);
         }
     }
@@ -42,10 +43,6 @@ pub(super) fn resources(values: &Value) -> Vec<&Value> {
         collect_resources(root, &mut found);
     }
     found
-}
-
-pub(super) fn str_field<'v>(value: &'v Value, name: &str) -> &'v str {
-    value.get(name).and_then(Value::as_str).unwrap_or_default()
 }
 
 /// Identifies an object. A deposed object shares its successor's address, so its key is appended.
@@ -73,15 +70,13 @@ pub(super) fn from_plan_json(
     }
     let mut found = Projection::default();
     let of = PlanJsonReader { operation, mask, target };
-    for one in document.get("resource_changes").and_then(Value::as_array).into_iter().flatten() {
+    for one in items(document, "resource_changes") {
         of.add_resource(one, &mut found)?;
     }
-    for (name, one) in
-        document.get("output_changes").and_then(Value::as_object).into_iter().flatten()
-    {
+    for (name, one) in entries(document, "output_changes") {
         of.add_output(name, one, &mut found)?;
     }
-    for one in document.get("checks").and_then(Value::as_array).into_iter().flatten() {
+    for one in items(document, "checks") {
         of.add_failed_check(one, &mut found)?;
     }
     for address in &configuration.external {
@@ -105,11 +100,11 @@ pub(super) fn from_plan_json(
 /// Warns of each changed resource that is not as the last apply left it. Only attributes are named,
 /// because their old values are not masked.
 fn note_outside_changes(document: &Value, changes: &mut [ObservedChange]) {
-    let drift = document.get("resource_drift").and_then(Value::as_array).into_iter().flatten();
+    let drift = items(document, "resource_drift");
     let drift: BTreeMap<ResourceId, &Value> =
         drift.map(|one| (resource_ref(one).id(), one)).collect();
     // A refresh turns null into empty values.
-    let is_unset = |value: &&Value| [Value::Null, json!(""), json!([]), json!({})].contains(value);
+    let is_unset = |value: &&Value| is_blank(value);
     for change in changes {
         let Some(one) = drift.get(&change.resource.id()) else { continue };
         let sides = ["/change/before", "/change/after"].map(|at| one.pointer(at)?.as_object());
@@ -165,11 +160,9 @@ impl PlanJsonReader<'_> {
     }
 
     fn add_resource(&self, one: &Value, found: &mut Projection) -> Result<(), ObserveError> {
-        let none = Value::Null;
-        let change = one.get("change").unwrap_or(&none);
-        let part = |name: &str| change.get(name).unwrap_or(&none);
-        let actions: Vec<&str> =
-            part("actions").as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+        let change = member(one, "change");
+        let part = |name: &str| member(change, name);
+        let actions: Vec<&str> = items(change, "actions").filter_map(Value::as_str).collect();
         let said = PlannedChange {
             provider: str_field(one, "provider_name").to_owned(),
             reason: str_field(one, "action_reason").to_owned(),
@@ -215,8 +208,7 @@ impl PlanJsonReader<'_> {
             remove(&mut after, ignored);
             unknown.retain(|at| !at.is_within(ignored));
         }
-        let paths = part("replace_paths").as_array().into_iter().flatten();
-        let paths: BTreeSet<Pointer> = paths.filter_map(pointer).collect();
+        let paths: BTreeSet<Pointer> = items(change, "replace_paths").filter_map(pointer).collect();
         let unmarked = no_longer_sensitive(change, &unknown);
         let seen = ObservedChange {
             unknown: unknown.into_iter().collect(),
@@ -233,10 +225,8 @@ impl PlanJsonReader<'_> {
         one: &Value,
         found: &mut Projection,
     ) -> Result<(), ObserveError> {
-        let none = Value::Null;
-        let part = |name: &str| one.get(name).unwrap_or(&none);
-        let actions: Vec<&str> =
-            part("actions").as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+        let part = |name: &str| member(one, name);
+        let actions: Vec<&str> = items(one, "actions").filter_map(Value::as_str).collect();
         if actions.is_empty() || actions == ["no-op"] {
             return Ok(());
         }
@@ -248,12 +238,7 @@ impl PlanJsonReader<'_> {
             if !is_there {
                 return Ok(Value::Null);
             }
-            let place = ValueLocation {
-                name: name.to_owned(),
-                at: Pointer::default().join("value"),
-                ..ValueLocation::root(&id)
-            };
-            let shown = self.mask.mask_secrets(value, &marks, &place)?;
+            let shown = self.mask.mask_secrets(value, &marks, &ValueLocation::output(&id, name))?;
             Ok(if shown.is_null() { json!({}) } else { json!({"value": shown}) })
         };
         let before = side(part("before"), actions != ["create"])?;
@@ -280,8 +265,7 @@ impl PlanJsonReader<'_> {
             one.pointer("/address/to_display").and_then(Value::as_str).unwrap_or_default();
         let reference = resource(CHECK, address);
         let id = reference.id();
-        let instances = one.get("instances").and_then(Value::as_array).into_iter().flatten();
-        let problems = instances.filter_map(|one| one.get("problems")?.as_array()).flatten();
+        let problems = items(one, "instances").flat_map(|one| items(one, "problems"));
         let problems: Vec<Value> = problems.filter_map(|one| one.get("message").cloned()).collect();
         let said = json!({"status": status, "problems": problems});
         let said = self.mask.mask_secrets(&said, &Value::Null, &ValueLocation::root(&id))?;
@@ -312,11 +296,7 @@ fn pointer(path: &Value) -> Option<Pointer> {
 fn no_longer_sensitive(change: &Value, unknown: &BTreeSet<Pointer>) -> Vec<Pointer> {
     let sides = ["before_sensitive", "after_sensitive"].map(|name| {
         let mut found = BTreeSet::new();
-        collect_marked_paths(
-            change.get(name).unwrap_or(&Value::Null),
-            &Pointer::default(),
-            &mut found,
-        );
+        collect_marked_paths(member(change, name), &Pointer::default(), &mut found);
         found
     });
     let [before, after] = sides;
@@ -345,10 +325,10 @@ fn dependents(document: &Value, found: &Projection) -> BTreeMap<ResourceId, BTre
     if changed.is_empty() {
         return dependents;
     }
-    let prior = document.get("prior_state").unwrap_or(&Value::Null);
+    let prior = member(document, "prior_state");
     for one in resources(prior).into_iter().filter(|one| str_field(one, "mode") == "managed") {
         let from = resource_ref(one).id();
-        let on = one.get("depends_on").and_then(Value::as_array).into_iter().flatten();
+        let on = items(one, "depends_on");
         for to in on.filter_map(Value::as_str).filter_map(|on| changed.get(on)).flatten() {
             dependents.entry((*to).clone()).or_default().insert(from.clone());
         }
@@ -362,11 +342,11 @@ pub(crate) fn objects_from_plan(
     mask: &ModuleMasker,
     approved: &[Change],
 ) -> Result<BTreeMap<ResourceId, Value>, ObserveError> {
-    let all = document.get("resource_changes").and_then(Value::as_array).into_iter().flatten();
+    let all = items(document, "resource_changes");
     let all = all.filter(|one| str_field(one, "mode") == "managed").filter_map(|one| {
         let change = one.get("change")?;
         let before = change.get("before").filter(|before| !before.is_null())?;
-        Some((resource_ref(one), before, change.get("before_sensitive").unwrap_or(&Value::Null)))
+        Some((resource_ref(one), before, member(change, "before_sensitive")))
     });
     mask_objects(all, mask, approved)
 }
@@ -379,7 +359,7 @@ pub(crate) fn objects_from_state(
 ) -> Result<BTreeMap<ResourceId, Value>, ObserveError> {
     let all = resources(document).into_iter().filter(|one| str_field(one, "mode") == "managed");
     let all = all.filter_map(|one| {
-        let marks = one.get("sensitive_values").unwrap_or(&Value::Null);
+        let marks = member(one, "sensitive_values");
         Some((resource_ref(one), one.get("values")?, marks))
     });
     mask_objects(all, mask, approved)
@@ -405,7 +385,7 @@ fn mask_objects<'v>(
 
 /// Objects that changed outside of the program since the last apply.
 pub(super) fn drifted_addresses(document: &Value) -> Vec<String> {
-    let all = document.get("resource_drift").and_then(Value::as_array).into_iter().flatten();
+    let all = items(document, "resource_drift");
     all.map(|one| str_field(one, "address").to_owned()).collect()
 }
 

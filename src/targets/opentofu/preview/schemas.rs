@@ -7,12 +7,13 @@ use countersign_core::document::ids::Digest;
 use serde_json::Value;
 
 use crate::files::{self, Mode};
+use crate::targets::values::entries;
 
 /// The attribute names of each resource type.
 pub(super) type Attributes = BTreeMap<String, BTreeSet<String>>;
 
 pub(super) fn attribute_names(schemas: &Value) -> Attributes {
-    let all = schemas.get("provider_schemas").and_then(Value::as_object).into_iter().flatten();
+    let all = entries(schemas, "provider_schemas");
     let types = all.filter_map(|(_, provider)| provider.get("resource_schemas")?.as_object());
     let names = |(kind, schema): (&String, &Value)| {
         let attributes = schema.pointer("/block/attributes").and_then(Value::as_object);

@@ -11,6 +11,7 @@ use super::projection;
 use crate::custody::vault::{self, Vault};
 use crate::targets::opentofu::client::TofuError;
 use crate::targets::opentofu::secret_names::is_secret;
+use crate::targets::values::{entries, items, member, to_text};
 
 /// Redacts secrets from a program error.
 pub(crate) fn redact_error(
@@ -37,16 +38,15 @@ pub(crate) fn redacted_outputs(
     let mut learned = collect_secrets(document, &Configuration::default(), plain);
     let all = document.pointer("/values/outputs").and_then(Value::as_object).into_iter().flatten();
     let all: Vec<_> = all.collect();
-    let none = Value::Null;
     for (name, one) in &all {
-        let mark = one.get("sensitive").unwrap_or(&none);
-        learned.add_value(one.get("value").unwrap_or(&none), mark, name);
+        let mark = member(one, "sensitive");
+        learned.add_value(member(one, "value"), mark, name);
     }
     // Called only to register the secrets with the vault.
     let _told = learned.into_masker(vault);
     let shown = |(name, one): (&String, &Value)| {
-        let value = one.get("value").unwrap_or(&none);
-        let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let value = member(one, "value");
+        let text = to_text(value);
         let secret =
             one.get("sensitive") == Some(&Value::Bool(true)) || is_secret(name, value, plain);
         let text = if secret { vault::HIDDEN.to_owned() } else { vault.redact(&text) };
@@ -62,17 +62,15 @@ pub(super) fn collect_secrets<'p>(
     plain: &'p BTreeSet<String>,
 ) -> SecretCollector<'p> {
     let mut learned = SecretCollector::new(plain);
-    let none = Value::Null;
-    for (name, one) in document.get("variables").and_then(Value::as_object).into_iter().flatten() {
+    for (name, one) in entries(document, "variables") {
         let mark = Value::Bool(configuration.sensitive.contains(name));
-        learned.add_value(one.get("value").unwrap_or(&none), &mark, name);
+        learned.add_value(member(one, "value"), &mark, name);
     }
-    let list = |name: &str| document.get(name).and_then(Value::as_array).into_iter().flatten();
-    let changes = list("resource_changes").chain(list("resource_drift"));
+    let changes = items(document, "resource_changes").chain(items(document, "resource_drift"));
     let changes = changes.filter_map(|one| one.get("change")).map(|change| (change, ""));
-    let outputs = document.get("output_changes").and_then(Value::as_object).into_iter().flatten();
+    let outputs = entries(document, "output_changes");
     for (change, name) in changes.chain(outputs.map(|(name, change)| (change, name.as_str()))) {
-        let part = |name: &str| change.get(name).unwrap_or(&none);
+        let part = |name: &str| member(change, name);
         for side in ["before", "after"] {
             for mark in ["before_sensitive", "after_sensitive"] {
                 learned.add_value(part(side), part(mark), name);
@@ -81,11 +79,13 @@ pub(super) fn collect_secrets<'p>(
     }
     let states = [document.get("prior_state"), Some(document)].into_iter().flatten();
     for one in states.flat_map(projection::resources) {
-        let mark = one.get("sensitive_values").unwrap_or(&none);
-        learned.add_value(one.get("values").unwrap_or(&none), mark, "");
+        let mark = member(one, "sensitive_values");
+        learned.add_value(member(one, "values"), mark, "");
     }
     if let Some(code) = document.get("configuration") {
-        for_each_constant(code, "", &mut |name, value| learned.add_value(value, &none, name));
+        for_each_constant(code, "", &mut |name, value| {
+            learned.add_value(value, &Value::Null, name)
+        });
     }
     learned
 }

@@ -6,13 +6,14 @@ use countersign_core::document::ids::Digest;
 use countersign_core::document::operation::Action;
 use countersign_plan::manifest::kustomization::{is_within, resolve, split};
 
-use super::checkout::{Checkout, is_state, join_path};
+use super::checkout::{Checkout, is_state};
 use super::code::{
     self, Code, Literal, PathPattern, References, TERRAGRUNT_FILE, is_automatic_variable_file,
     is_configuration,
 };
 use super::error::{ModuleRefusal, ObserveError};
 use super::target::ModuleTarget;
+use crate::targets::values::join_path;
 
 /// The dependency lock file, which holds the provider checksums.
 pub(super) const LOCK_FILE: &str = ".terraform.lock.hcl";

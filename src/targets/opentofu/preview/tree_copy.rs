@@ -10,10 +10,11 @@ use std::path::{Path, PathBuf};
 
 use countersign_plan::manifest::kustomization::{is_within, resolve, split};
 
-use super::checkout::{is_state, is_tool_data, join_path};
+use super::checkout::{is_state, is_tool_data};
 use super::error::{ModuleRefusal, ObserveError};
 use super::sources::Sources;
 use crate::files::{self, FileError};
+use crate::targets::values::join_path;
 
 /// A copy of the work tree.
 #[derive(Debug)]

@@ -119,9 +119,7 @@ impl<'a> Resolver<'a, '_, '_> {
         let text = match existing.as_slice() {
             [path] => self.files.read(path).inspect(|_| _ = self.consumed.insert(path.clone())),
             // The agent was about to read that file itself.
-            [] if self.args.agent.as_ref().is_some_and(|agent| agent.is_intercepted)
-                && self.exact_paths(typed).is_empty() =>
-            {
+            [] if self.args.is_intercepted() && self.exact_paths(typed).is_empty() => {
                 let bytes = files::read_path(&self.session.path(typed.as_ref()), 16 << 20).ok();
                 self.inputs
                     .extend(bytes.clone().map(|bytes| Source { name: typed.to_owned(), bytes }));
@@ -277,13 +275,9 @@ impl<'a> Resolver<'a, '_, '_> {
         if documents != before && documents != [json!({})] {
             let edited = match count {
                 0 => Some(documents.iter().fold(current, |text, one| text + &emit::document(one))),
-                _ => {
-                    editor::edit_values(&current, &documents, path.ends_with(".json"))
-                        .map_err(|error| {
-                            self.refuse(format!("{path}: {error}"), "give a diff of it")
-                        })?
-                        .text
-                }
+                _ => editor::edit_values(&current, &documents, path.ends_with(".json")).map_err(
+                    |error| self.refuse(format!("{path}: {error}"), "give a diff of it"),
+                )?,
             };
             self.note(&format!("the values are set in {path}; the release keeps its other values"));
             self.edit_file(&path, edited)?;

@@ -43,14 +43,14 @@ pub(super) fn read(
     let ([source], PlanSource::Input { set: None, .. }) = (sources, &args.source) else {
         return Ok(None);
     };
-    let read = match args.agent.as_ref().is_some_and(|agent| agent.is_intercepted) {
+    let read = match args.is_intercepted() {
         true => Answer::from_script(source).map(Some),
         false => Answer::read(source, &trusted.config.limits),
     };
     // A script or a template that manifests are built from names the edits to plan.
     if !matches!(read, Ok(None))
         && trusted.config.has_rendered_target()
-        && edits::inputs_are_in_work_tree(args, planning, session)
+        && edits::inputs_are_in_work_tree(planning, session)
     {
         let is_answer = [".md", ".txt", ".diff", ".patch", ".json"]
             .iter()

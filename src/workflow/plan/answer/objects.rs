@@ -36,6 +36,14 @@ pub(super) struct PendingObject {
     pub(super) line: u32,
 }
 
+impl PendingObject {
+    /// An object that no step has changed yet.
+    fn new(place: (Label, Label), found: FoundObject, line: u32) -> Self {
+        let (after, propagation) = (found.value.clone(), "Background");
+        Self { place, found, after, is_manifest: false, cues: None, propagation, line }
+    }
+}
+
 impl<'a> Resolver<'a, '_, '_> {
     pub(super) fn add_kubectl(
         &mut self,
@@ -112,7 +120,7 @@ impl<'a> Resolver<'a, '_, '_> {
         let mut found: Vec<_> =
             self.targets.iter().copied().filter(|one| has_objects(one.2)).collect();
         // The hook has compared the clusters themselves.
-        if !self.args.agent.as_ref().is_some_and(|agent| agent.is_intercepted) {
+        if !self.args.is_intercepted() {
             if cluster.kubeconfig.is_some() {
                 return Err(self.refuse(
                     "a command cannot choose the kubeconfig".to_owned(),
@@ -165,16 +173,7 @@ impl<'a> Resolver<'a, '_, '_> {
                 if !found.iter().any(|one| {
                     one.place == place && one.found.resource.id() == object.resource.id()
                 }) {
-                    let (place, after) = (place.clone(), object.value.clone());
-                    found.push(PendingObject {
-                        place,
-                        after,
-                        found: object,
-                        is_manifest: false,
-                        cues: None,
-                        propagation: "Background",
-                        line: self.line,
-                    });
+                    found.push(PendingObject::new(place.clone(), object, self.line));
                 }
             }
         }
@@ -407,13 +406,9 @@ impl<'a> Resolver<'a, '_, '_> {
                 let place = self.place_of_new(&resource, cluster)?;
                 let found = FoundObject { resource, value: Value::Null, file: None };
                 PendingObject {
-                    place,
-                    found,
-                    after: Value::Null,
                     is_manifest: true,
                     cues,
-                    propagation: "Background",
-                    line: self.line,
+                    ..PendingObject::new(place, found, self.line)
                 }
             }
         };

@@ -128,7 +128,7 @@ impl Resolver<'_, '_, '_> {
         );
         let edited =
             edited.map_err(|error| self.refuse(format!("{path}: {error}"), EDIT_SOURCES))?;
-        self.edit_file(&path, edited.text)?;
+        self.edit_file(&path, edited)?;
         self.update_kustomizations()
     }
 
@@ -157,7 +157,7 @@ impl Resolver<'_, '_, '_> {
         let current = self.files.read(&path).unwrap_or_default();
         let edited = editor::edit_values(&current, &[overlay], false)
             .map_err(|error| self.refuse(format!("{path}: {error}"), EDIT_SOURCES))?;
-        self.write_file(&path, edited.text)?;
+        self.write_file(&path, edited)?;
         self.session.note(&format!(
             "{} is built by Kustomize, so the change is made in {path}.",
             object::display_id(&resource.id())

@@ -15,14 +15,14 @@ impl Resolver<'_, '_, '_> {
             return inner.and_then(|inner| resolve("", inner.to_str()?)).into_iter().collect();
         }
         let from_top = typed.strip_prefix(&self.files.prefix).and_then(|inner| resolve("", inner));
-        let is_literal = self.args.agent.as_ref().is_some_and(|agent| agent.is_intercepted);
+        let is_literal = self.args.is_intercepted();
         let all = [resolve(&self.folder, typed), resolve("", typed), from_top];
         all.into_iter().take(if is_literal { 1 } else { 3 }).flatten().collect()
     }
 
     /// Whether `typed` can be the end of `path`. A shell takes no such liberty.
     pub(super) fn ends_with(&self, path: &str, typed: &str) -> bool {
-        !self.args.agent.as_ref().is_some_and(|agent| agent.is_intercepted)
+        !self.args.is_intercepted()
             && path
                 .strip_suffix(typed.trim_start_matches("./").trim_end_matches('/'))
                 .is_some_and(|rest| rest.ends_with('/'))

@@ -15,12 +15,13 @@ use countersign_plan::manifest::kustomization::is_within;
 use super::unread;
 use crate::config::Config;
 use crate::files::Scratch;
-use crate::git::{GitError, ObjectId, Repository};
-use crate::workflow::checkout::{self, request_error};
+use crate::git::{ObjectId, Repository};
 use crate::workflow::ledger::open::git_environment;
 use crate::workflow::plan::{PlanRequest, PlanSource, PlanningContext, edits, write};
-use crate::workflow::project_files::{GIT_TIMEOUT, ProjectFiles, io_error, unignored_files};
-use crate::workflow::{Session, WorkflowError, external_access, module_changes, target_reader};
+use crate::workflow::project_files::{GIT_TIMEOUT, ProjectFiles, unignored_files};
+use crate::workflow::{
+    Session, WorkflowError, checkout, external_access, module_changes, target_reader,
+};
 
 /// A copy with two commits: the work tree as it is, and the edits.
 struct PrivateCopy {
@@ -36,7 +37,6 @@ impl PrivateCopy {
         session: &mut Session<'_>,
     ) -> Result<Self, WorkflowError> {
         session.progress("copying the files");
-        let git_error = |error: GitError| request_error(&error.into());
         let (files, folder) =
             (ProjectFiles::list(config, session)?, checkout::temp_folder("copy", session)?);
         let plans = format!("{}plans", files.prefix);
@@ -46,17 +46,16 @@ impl PrivateCopy {
             .filter(|path| !is_within(path, &plans))
             .try_for_each(|path| copy(&files.top, path, &folder))?;
         let repository =
-            Repository::create_in(folder.path(), git_environment(GIT_TIMEOUT, session))
-                .map_err(git_error)?;
-        let base = repository.commit_everything().map_err(git_error)?;
+            Repository::create_in(folder.path(), git_environment(GIT_TIMEOUT, session))?;
+        let base = repository.commit_everything()?;
         let project = folder.path().join(&files.prefix).components().collect::<PathBuf>();
         write::write_edits(&project, edits)?;
-        repository.commit_everything().map_err(git_error)?;
+        repository.commit_everything()?;
         // What is copied from here on is no source of a build, however the project ignores it.
         let info = repository.common_folder().join("info");
         fs::create_dir_all(&info)
             .and_then(|()| fs::write(info.join("exclude"), "*\n"))
-            .map_err(io_error)?;
+            .map_err(WorkflowError::general)?;
         let targets = target_reader::selected(config, None, None);
         // The record of a cluster is completed from the plans that its receipts name.
         if targets.iter().any(|one| one.2.as_cluster().is_some()) {
@@ -103,15 +102,15 @@ fn copy(top: &Path, path: &str, to: &Scratch) -> Result<(), WorkflowError> {
     }
     if found.is_symlink() {
         return to
-            .symlink(path, &fs::read_link(&from).map_err(io_error)?.to_string_lossy())
-            .map_err(io_error);
+            .symlink(path, &fs::read_link(&from).map_err(WorkflowError::general)?.to_string_lossy())
+            .map_err(WorkflowError::general);
     }
     if found.is_file() {
         whole
             .parent()
             .map_or(Ok(()), fs::create_dir_all)
             .and_then(|()| fs::copy(&from, &whole))
-            .map_err(io_error)?;
+            .map_err(WorkflowError::general)?;
     }
     Ok(())
 }
@@ -191,7 +190,7 @@ fn plan_copy(
     session: &mut Session<'_>,
 ) -> Result<Plans, WorkflowError> {
     let (args, config) = (planning.args, &planning.trusted.config);
-    let mut found = edits::find(args, planning, session)?.with_branch(asked.name);
+    let mut found = edits::find(planning, session)?.with_branch(asked.name);
     found.taken = asked.taken;
     if let Some(text) = found.unbuilt.first() {
         let fault = WorkflowError::new(
@@ -206,7 +205,7 @@ fn plan_copy(
     unread::ensure_read(others.collect(), &found, planning, session)?;
     let mut plans = Vec::new();
     for target in &found.targets {
-        let Some((plan, notes, _)) = found.plan(target, args, planning, session)? else { continue };
+        let Some((plan, notes, _)) = found.plan(target, planning, session)? else { continue };
         planning.validate_edits(&plan)?;
         plans.push((plan, notes));
     }

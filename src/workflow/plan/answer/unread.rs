@@ -9,12 +9,10 @@ use countersign_plan::manifest::kustomization::{is_within, split};
 use countersign_plan::manifest::object::{is_kustomization_name, is_manifest_name};
 
 use crate::config::Target;
-use crate::workflow::checkout;
-use crate::workflow::connect::{self, ConnectOptions};
 use crate::workflow::plan::edits::EditsToPlan;
-use crate::workflow::plan::{PlanningContext, modules, observe_error};
+use crate::workflow::plan::{PlanningContext, modules};
 use crate::workflow::project_files::GIT_TIMEOUT;
-use crate::workflow::{Session, WorkflowError, module_changes};
+use crate::workflow::{Session, WorkflowError, checkout, connect, module_changes};
 
 /// Whether the sources of a target are known exactly without building or reading it.
 pub(super) fn has_exact_sources(target: &Target) -> bool {
@@ -57,14 +55,11 @@ pub(super) fn ensure_read(
     });
     for named in modules::targets(planning.args, config) {
         let proposal = modules::base_proposal(config, named)?;
-        let sides = (planning.project.as_path(), &planning.trusted);
-        let module = connect::open_target(&proposal, ConnectOptions::FILES_ONLY, sides, session)?;
+        let module = connect::open_files(&proposal, planning.sides(), session)?;
         for file in std::mem::take(&mut edits) {
             // The edits may have removed the call of the module that the file was in.
             let is_read = (file.after.is_none() && module_changes::is_code(&file.path))
-                || module
-                    .uses_any_file(&BTreeSet::from([from_top(file)]))
-                    .map_err(|error| observe_error(&error))?;
+                || module.uses_any_file(&BTreeSet::from([from_top(file)]))?;
             edits.extend((!is_read).then_some(file));
         }
     }

@@ -96,7 +96,7 @@ pub enum RootError {
     #[error("trust.json names no environment in its quorum")]
     NoEnvironment,
     /// Two entries for one environment and class.
-    #[error("the quorum of {environment} has two entries for class {}", name(*.class))]
+    #[error("the quorum of {environment} has two entries for class {class}")]
     EntryTwice {
         /// The environment.
         environment: Label,
@@ -105,7 +105,7 @@ pub enum RootError {
     },
     /// No entry covers the lowest classes.
     #[error(
-        "the quorum of {environment} begins at class {}; an entry for class none must cover what is below", name(*.least)
+        "the quorum of {environment} begins at class {least}; an entry for class none must cover what is below"
     )]
     Uncovered {
         /// The environment.
@@ -114,7 +114,7 @@ pub enum RootError {
         least: Class,
     },
     /// An entry that requires no approvals.
-    #[error("the quorum of {environment} from class {} asks for nobody", name(*.class))]
+    #[error("the quorum of {environment} from class {class} asks for nobody")]
     NobodyRequired {
         /// The environment.
         environment: Label,
@@ -122,7 +122,7 @@ pub enum RootError {
         class: Class,
     },
     /// A count of 0.
-    #[error("the quorum of {environment} from class {} asks for 0 of role {role}", name(*.class))]
+    #[error("the quorum of {environment} from class {class} asks for 0 of role {role}")]
     CountZero {
         /// The environment.
         environment: Label,
@@ -132,7 +132,7 @@ pub enum RootError {
         role: Label,
     },
     /// A role twice in one entry.
-    #[error("the quorum of {environment} from class {} names role {role} twice", name(*.class))]
+    #[error("the quorum of {environment} from class {class} names role {role} twice")]
     RoleTwice {
         /// The environment.
         environment: Label,
@@ -165,7 +165,7 @@ pub enum RootError {
     },
     /// There are enough people for each role, but not for all roles at once.
     #[error(
-        "the quorum of {environment} from class {} asks for {wanted} different people; only {found} can fill its roles", name(*.class)
+        "the quorum of {environment} from class {class} asks for {wanted} different people; only {found} can fill its roles"
     )]
     TooFewPeople {
         /// The environment.
@@ -179,8 +179,7 @@ pub enum RootError {
     },
     /// A higher class requires fewer approvals.
     #[error(
-        "the quorum of {environment} falls: class {} asks for {lower} of role {role}, class {} for {higher}",
-        name(*.below), name(*.class)
+        "the quorum of {environment} falls: class {below} asks for {lower} of role {role}, class {class} for {higher}"
     )]
     QuorumFalls {
         /// The environment.
@@ -198,7 +197,7 @@ pub enum RootError {
     },
     /// The requester may approve a higher class but not a lower one.
     #[error(
-        "the quorum of {environment} falls: the requester may approve class {} and not what is below it", name(*.class)
+        "the quorum of {environment} falls: the requester may approve class {class} and not what is below it"
     )]
     RequesterFalls {
         /// The environment.
@@ -231,12 +230,4 @@ pub enum RootError {
     /// A key that nobody has.
     #[error("no principal has the key {0}")]
     KeyUnknown(Fingerprint),
-}
-
-/// A class as it is spelled in documents.
-fn name(class: Class) -> String {
-    match serde_json::to_value(class) {
-        Ok(serde_json::Value::String(text)) => text,
-        Ok(_) | Err(_) => format!("{class:?}"),
-    }
 }

@@ -179,11 +179,6 @@ impl TrustRoot {
         self.revoked_approvals.iter()
     }
 
-    /// Revoked keys, sorted.
-    pub fn revoked_keys(&self) -> impl Iterator<Item = &Fingerprint> {
-        self.revoked_keys.iter()
-    }
-
     /// The environments that have a quorum, sorted.
     pub fn environments(&self) -> impl Iterator<Item = &Label> {
         self.quorum.keys()

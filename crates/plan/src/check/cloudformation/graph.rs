@@ -8,6 +8,7 @@ use countersign_core::document::ids::ResourceId;
 use countersign_core::document::stack::Stack;
 use serde_json::Value;
 
+use crate::objects::facts::edge_types::edge_label;
 use crate::objects::object_fields::text;
 use crate::template::TemplateResolver;
 use crate::template::diff;
@@ -127,10 +128,6 @@ impl Graph {
         };
         self.edges.iter().any(|edge| edge.to == *id && edge.before && custom(&edge.from.kind))
     }
-}
-
-fn edge_label(row: &str, part: &str) -> String {
-    if part.is_empty() { row.to_owned() } else { format!("{row}:{part}") }
 }
 
 /// Whether an output may define this export. The export name can include the stack name.

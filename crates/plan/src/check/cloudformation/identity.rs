@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::StackRuleContext;
 use crate::objects::class::rule_context::Findings;
-use crate::template::unpinned::{dynamic_references, unversioned_references};
+use crate::template::unpinned::{dynamic_references, strings_in, unversioned_references};
 
 /// Properties that set the role something runs as, or who may assume it.
 const ROLE_PROPERTIES: [&str; 8] = [
@@ -69,30 +69,14 @@ pub(super) fn check(context: &StackRuleContext<'_>, out: &mut Findings) {
         let says = "looks a value up without a version";
         out.flag(Flag::UnpinnedReference, "stack.reference", says);
     }
-    let mut known = BTreeSet::new();
-    for_each_string(before, &mut |text| known.extend(secret_references(text)));
-    let mut reads = false;
-    for_each_string(after, &mut |text| {
-        reads |= secret_references(text).iter().any(|secret| !known.contains(secret))
-    });
-    if reads {
+    if !secret_references(after).is_subset(&secret_references(before)) {
         out.flag(Flag::SecretAccess, "stack.secret", "reads a secret that it did not read before");
     }
 }
 
-/// The dynamic references to secrets in a string.
-fn secret_references(text: &str) -> Vec<String> {
+/// The dynamic references to secrets in a value.
+fn secret_references(value: &Value) -> BTreeSet<&str> {
     let secret =
         |name: &&str| name.starts_with("secretsmanager:") || name.starts_with("ssm-secure:");
-    dynamic_references(text).filter(secret).map(str::to_owned).collect()
-}
-
-/// Calls `each` for every string in a value.
-pub(super) fn for_each_string(value: &Value, each: &mut impl FnMut(&str)) {
-    match value {
-        Value::Null | Value::Bool(_) | Value::Number(_) => {}
-        Value::String(text) => each(text),
-        Value::Array(items) => items.iter().for_each(|item| for_each_string(item, each)),
-        Value::Object(map) => map.values().for_each(|inner| for_each_string(inner, each)),
-    }
+    strings_in(value).into_iter().flat_map(dynamic_references).filter(secret).collect()
 }

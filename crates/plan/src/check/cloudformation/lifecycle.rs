@@ -4,13 +4,16 @@
 //! Sources: AWS CloudFormation Template Reference, `DeletionPolicy` and `UpdateReplacePolicy` with
 //! their defaults; API Reference, `ResourceChange`.
 
-use countersign_core::document::effect::{Certainty, Class, Flag, Step};
+use countersign_core::document::effect::{Flag, Step};
 use countersign_core::document::ids::Pointer;
 use countersign_core::document::stack::{Export, Said};
 use serde_json::Value;
 
 use super::graph::may_define_export;
 use super::{Replacement, StackRuleContext};
+use crate::objects::class::aliases::{
+    ADDITIVE, CERTAIN, DATA_LOSS, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE, UNKNOWN,
+};
 use crate::objects::class::rule_context::Findings;
 use crate::objects::object_fields::text;
 use crate::risk::Evaluation;
@@ -48,19 +51,19 @@ pub(super) fn check(context: &StackRuleContext<'_>, declared: &Evaluation<'_>, o
     let action = context.reported.map_or("", |said| said.action.as_str());
     if is_nested(context) && context.stack.nested.contains_key(&context.case.resource.name) {
         // Its resources are listed as separate changes.
-        let class = if context.creates() { Class::Additive } else { Class::Mutating };
-        return out.add(class, Certainty::Certain, "stack.nested", "has its changes listed");
+        let class = if context.creates() { ADDITIVE } else { MUTATING };
+        return out.add(class, CERTAIN, "stack.nested", "has its changes listed");
     }
     if action == "Dynamic" {
         let says = "what it changes is known only while it is applied";
-        out.add(Class::DataLoss, Certainty::Unknown, "stack.dynamic", says);
+        out.add(DATA_LOSS, UNKNOWN, "stack.dynamic", says);
     }
     if context.creates() {
         let sure = match context.categories().contains(&DataRetention::Custom) {
-            true => Certainty::Unknown,
-            false => Certainty::Certain,
+            true => UNKNOWN,
+            false => CERTAIN,
         };
-        out.add(Class::Additive, sure, "stack.create", "");
+        out.add(ADDITIVE, sure, "stack.create", "");
     } else if context.deletes() {
         check_removal(context, out);
     } else if replaces != Replacement::No {
@@ -79,7 +82,7 @@ fn check_retention_policies(context: &StackRuleContext<'_>, out: &mut Findings) 
         if !context.deletes() && keeps(context.before()) && !keeps(context.after()) {
             let says = "loses the policy that keeps what it stores";
             out.flags(&[Flag::GuardRemoved]);
-            out.add_at(&at, Class::Mutating, Certainty::Certain, "stack.guard", says);
+            out.add_at(&at, MUTATING, CERTAIN, "stack.guard", says);
         }
     }
 }
@@ -87,16 +90,16 @@ fn check_retention_policies(context: &StackRuleContext<'_>, out: &mut Findings) 
 /// Classifies a change to the stack itself.
 fn check_stack(context: &StackRuleContext<'_>, out: &mut Findings) {
     let (class, rule, says) = match (context.creates(), context.deletes()) {
-        (true, _) => (Class::Additive, "stack.made", ""),
-        (_, true) => (Class::Mutating, "stack.deleted", "goes with everything that it lists"),
-        _ => (Class::Mutating, "stack.settings", ""),
+        (true, _) => (ADDITIVE, "stack.made", ""),
+        (_, true) => (MUTATING, "stack.deleted", "goes with everything that it lists"),
+        _ => (MUTATING, "stack.settings", ""),
     };
-    out.add(class, Certainty::Certain, rule, says);
+    out.add(class, CERTAIN, rule, says);
     let (before, after) = (context.before(), context.after());
     if !lost_exports(before, after, &context.case.resource.name, &context.stack.exports).is_empty()
     {
         let says = "takes an export away that other stacks import";
-        out.add(Class::Outage, Certainty::Possible, "stack.export", says);
+        out.add(OUTAGE, POSSIBLE, "stack.export", says);
     }
 }
 
@@ -156,165 +159,104 @@ fn remnant_for_policy(policy: &str, kind: &str) -> Remnant {
 }
 
 fn check_removal(context: &StackRuleContext<'_>, out: &mut Findings) {
-    let mut add = |class, sure, rule: &str, says| out.add(class, sure, rule, says);
-    let (sure, maybe, unknown) = (Certainty::Certain, Certainty::Possible, Certainty::Unknown);
     if is_deletion_protected(context.before()) {
-        let says = "is protected from deletion, and stays";
-        return add(Class::Mutating, sure, "stack.held", says);
+        return out.add(MUTATING, CERTAIN, "stack.held", "is protected from deletion, and stays");
     }
     match remnant_on_removal(context) {
         Remnant::All => {
             let says = "leaves the stack and stays, in nobody's care";
-            add(Class::Mutating, sure, "stack.retained", says);
+            out.add(MUTATING, CERTAIN, "stack.retained", says);
             return out.flags(&[Flag::Irreversible]);
         }
         Remnant::Snapshot => {
-            return add(Class::Outage, sure, "stack.snapshot", "goes, and leaves a snapshot");
+            return out.add(OUTAGE, CERTAIN, "stack.snapshot", "goes, and leaves a snapshot");
         }
         Remnant::Nothing => {}
     }
+    let (kind, before, id) = (context.kind(), context.before(), &context.case.id);
     for sort in context.categories() {
-        match sort {
-            DataRetention::Data => add(Class::DataLoss, sure, "stack.data", "loses what it stores"),
+        let (class, certainty, rule, says) = match sort {
+            DataRetention::Data => (DATA_LOSS, CERTAIN, "stack.data", "loses what it stores"),
             DataRetention::Guarded
-                if is_emptied_on_delete(context.kind(), context.before())
-                    || context.graph.is_used_by_custom_resource(&context.case.id) =>
+                if is_emptied_on_delete(kind, before)
+                    || context.graph.is_used_by_custom_resource(id) =>
             {
-                add(
-                    Class::DataLoss,
-                    sure,
-                    "stack.emptied",
-                    "is emptied, and goes with all it held",
-                );
+                (DATA_LOSS, CERTAIN, "stack.emptied", "is emptied, and goes with all it held")
             }
             DataRetention::Guarded => {
                 let says = "loses what it stores, unless the service refuses because it holds some";
-                add(Class::DataLoss, maybe, "stack.guarded", says);
+                (DATA_LOSS, POSSIBLE, "stack.guarded", says)
             }
             DataRetention::AttachedStorage => {
-                add(
-                    Class::DataLoss,
-                    maybe,
-                    "stack.storage",
-                    "loses the storage that is attached to it",
-                );
+                (DATA_LOSS, POSSIBLE, "stack.storage", "loses the storage that is attached to it")
             }
             DataRetention::Endpoint
-                if is_deleted_only_if_unused(
-                    context.case.rules,
-                    context.kind(),
-                    context.before(),
-                ) =>
+                if is_deleted_only_if_unused(context.case.rules, kind, before) =>
             {
-                let says = "goes only if nothing uses it";
-                add(Class::Mutating, sure, "stack.removed", says);
+                (MUTATING, CERTAIN, "stack.removed", "goes only if nothing uses it")
             }
             DataRetention::Endpoint => {
-                add(Class::Outage, sure, "stack.endpoint", "others cannot reach it any more")
+                (OUTAGE, CERTAIN, "stack.endpoint", "others cannot reach it any more")
             }
             DataRetention::Needed => {
-                add(Class::Outage, sure, "stack.needed", "others stop working without it");
+                (OUTAGE, CERTAIN, "stack.needed", "others stop working without it")
             }
-            DataRetention::Stateless => {
-                add(Class::Mutating, sure, "stack.removed", "");
-                if context.graph.is_imported(&context.case.id) {
-                    add(Class::Outage, maybe, "stack.imported", "other stacks import what it is");
-                }
-            }
+            DataRetention::Stateless => (MUTATING, CERTAIN, "stack.removed", ""),
             DataRetention::Custom => {
-                add(
-                    Class::DataLoss,
-                    unknown,
-                    "stack.custom",
-                    "its own code decides what goes with it",
-                );
+                (DATA_LOSS, UNKNOWN, "stack.custom", "its own code decides what goes with it")
             }
             DataRetention::Unknown => {
-                add(Class::DataLoss, unknown, "stack.unknown", "its type is not known")
+                (DATA_LOSS, UNKNOWN, "stack.unknown", "its type is not known")
             }
+        };
+        out.add(class, certainty, rule, says);
+        if sort == DataRetention::Stateless && context.graph.is_imported(id) {
+            out.add(OUTAGE, POSSIBLE, "stack.imported", "other stacks import what it is");
         }
     }
 }
 
 fn check_replacement(context: &StackRuleContext<'_>, replaces: Replacement, out: &mut Findings) {
-    let (maybe, unknown) = (Certainty::Possible, Certainty::Unknown);
     let sure = match (replaces, context.reported) {
-        (Replacement::Yes, Some(said)) if is_replacement_certain(said) => Certainty::Certain,
-        _ => maybe,
+        (Replacement::Yes, Some(said)) if is_replacement_certain(said) => CERTAIN,
+        _ => POSSIBLE,
     };
-    let left = remnant_on_replacement(context);
-    let mut add = |class, sure, rule: &str, says| out.add(class, sure, rule, says);
+    let is_lost = is_lost_on_replacement(context);
     for sort in context.categories() {
-        match (sort, left) {
-            (DataRetention::Data, Remnant::Nothing) => {
-                add(
-                    Class::DataLoss,
-                    sure,
-                    "stack.data",
-                    "is recreated, and empty; the old one is deleted",
-                );
+        let (class, certainty, rule, says) = match sort {
+            DataRetention::Data if is_lost => {
+                (DATA_LOSS, sure, "stack.data", "is recreated, and empty; the old one is deleted")
             }
-            (DataRetention::Data, Remnant::All | Remnant::Snapshot) => {
-                add(
-                    Class::Outage,
-                    sure,
-                    "stack.empty",
-                    "is recreated, and empty; what it stored stays aside",
-                );
-            }
-            (DataRetention::Guarded | DataRetention::AttachedStorage, Remnant::Nothing) => {
+            DataRetention::Guarded | DataRetention::AttachedStorage if is_lost => {
                 let says = "is recreated; what the old one stores can be lost";
-                add(Class::DataLoss, maybe, "stack.guarded", says);
+                (DATA_LOSS, POSSIBLE, "stack.guarded", says)
             }
-            (
-                DataRetention::Guarded | DataRetention::AttachedStorage,
-                Remnant::All | Remnant::Snapshot,
-            ) => {
-                add(
-                    Class::Outage,
-                    sure,
-                    "stack.empty",
-                    "is recreated, and empty; what it stored stays aside",
-                );
+            DataRetention::Data | DataRetention::Guarded | DataRetention::AttachedStorage => {
+                (OUTAGE, sure, "stack.empty", "is recreated, and empty; what it stored stays aside")
             }
-            (DataRetention::Endpoint, _) => {
-                add(
-                    Class::Outage,
-                    maybe,
-                    "stack.endpoint",
-                    "is recreated, under another name or address",
-                );
+            DataRetention::Endpoint => {
+                (OUTAGE, POSSIBLE, "stack.endpoint", "is recreated, under another name or address")
             }
-            (DataRetention::Needed | DataRetention::Stateless, _)
-                if is_revision(context.kind()) =>
-            {
-                add(Class::Mutating, sure, "stack.revision", "gets a new revision");
+            DataRetention::Needed | DataRetention::Stateless => match replaces {
+                _ if is_revision(context.kind()) => {
+                    (MUTATING, sure, "stack.revision", "gets a new revision")
+                }
+                Replacement::Yes => (DISRUPTIVE, sure, "stack.replaced", "is recreated"),
+                Replacement::Maybe | Replacement::No => {
+                    (MUTATING, POSSIBLE, "stack.replaced", "is recreated")
+                }
+            },
+            DataRetention::Custom => (
+                DATA_LOSS,
+                UNKNOWN,
+                "stack.custom",
+                "its own code decides what goes with the old one",
+            ),
+            DataRetention::Unknown => {
+                (DATA_LOSS, UNKNOWN, "stack.unknown", "is recreated; its type is not known")
             }
-            (DataRetention::Needed | DataRetention::Stateless, _)
-                if replaces == Replacement::Yes =>
-            {
-                add(Class::Disruptive, sure, "stack.replaced", "is recreated");
-            }
-            (DataRetention::Needed | DataRetention::Stateless, _) => {
-                add(Class::Mutating, maybe, "stack.replaced", "is recreated")
-            }
-            (DataRetention::Custom, _) => {
-                add(
-                    Class::DataLoss,
-                    unknown,
-                    "stack.custom",
-                    "its own code decides what goes with the old one",
-                );
-            }
-            (DataRetention::Unknown, _) => {
-                add(
-                    Class::DataLoss,
-                    unknown,
-                    "stack.unknown",
-                    "is recreated; its type is not known",
-                );
-            }
-        }
+        };
+        out.add(class, certainty, rule, says);
     }
 }
 

@@ -26,6 +26,7 @@ use serde_json::Value;
 use self::graph::Graph;
 use crate::check::{CheckInput, DescriptionPart, Undo};
 use crate::objects::assessment::{Assessment, ChangeView, Reason};
+use crate::objects::blast_radius;
 use crate::objects::class::field_diff::ChangedField;
 use crate::objects::class::rule_context::Findings;
 use crate::objects::observed::ObservedChange;
@@ -243,12 +244,10 @@ fn assess_changes(
     target: &TargetIdentity,
     stack: &Stack,
 ) -> (Facts, Vec<Assessment>) {
-    let account = match target {
-        TargetIdentity::Cloudformation { account, .. } => account.as_str(),
-        TargetIdentity::Directory { .. }
-        | TargetIdentity::Kubernetes { .. }
-        | TargetIdentity::Opentofu { .. }
-        | TargetIdentity::Source { .. } => "",
+    let account = if let TargetIdentity::Cloudformation { account, .. } = target {
+        account.as_str()
+    } else {
+        ""
     };
     let places = StackNode::all(target, stack);
     let homes: BTreeMap<&str, StackAnalysis<'_>> =
@@ -273,10 +272,7 @@ fn assess_changes(
         .collect();
     propagate_nested_classes(cases, &mut judgements);
     let edges: BTreeSet<_> = homes.values().flat_map(|home| &home.graph.edges).cloned().collect();
-    let worse = cases.iter().zip(&judgements).filter(|(_, one)| one.class >= Class::Disruptive);
-    let starts = worse
-        .map(|(case, _)| (case.id.clone(), crate::objects::blast_radius::deletes_object(case)))
-        .collect();
+    let starts = blast_radius::starting_points(cases, &judgements, Class::Disruptive);
     let ids: BTreeSet<&ResourceId> = cases.iter().map(|case| &case.id).collect();
     let reached = crate::objects::stack_walk::walk(&starts, &ids, &edges).edges;
     let between = edges.iter().filter(|edge| ids.contains(&edge.from) && ids.contains(&edge.to));

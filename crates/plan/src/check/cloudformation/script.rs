@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::identity::for_each_string;
+use crate::template::unpinned::strings_in;
 
 /// Programs and functions that download.
 const DOWNLOAD_COMMANDS: [&str; 13] = [
@@ -44,9 +44,7 @@ const INTERPRETERS: [&str; 17] = [
 
 /// Whether a script both downloads and runs code, even if the template splits it into pieces.
 pub(super) fn downloads_and_runs(value: &Value) -> bool {
-    let mut script = String::new();
-    for_each_string(value, &mut |text| script.push_str(text));
-    let script = script.to_ascii_lowercase();
+    let script = strings_in(value).concat().to_ascii_lowercase();
     let lines = script.lines().filter(|line| !line.trim_start().starts_with('#'));
     let code = lines.collect::<Vec<_>>().join("\n");
     DOWNLOAD_COMMANDS.iter().any(|word| code.contains(word)) && runs_code(&code)

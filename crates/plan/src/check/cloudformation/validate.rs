@@ -12,7 +12,6 @@ use serde_json::Value;
 
 use super::{Replacement, replacement};
 use crate::mask;
-use crate::objects::class::ObjectDiff;
 use crate::objects::observed::ObservedChange;
 use crate::objects::validate::{DeriveError, ValidatedChange, derive_steps, mismatch_error};
 use crate::risk::stack_types;
@@ -290,22 +289,19 @@ fn validate_reported<'s>(
         return refuse("`resource` is not a resource of this stack");
     }
     let (there, stays) = (!observed.before.is_null(), !observed.after.is_null());
-    let fits = match said.action.as_str() {
-        "Add" => !there && stays,
-        "Remove" => there && !stays,
-        "Modify" | "Dynamic" => there && stays,
+    let replaces = replacement(said, &observed.after);
+    let (fits, actions) = match said.action.as_str() {
+        "Add" => (!there && stays, vec![Step::Create]),
+        "Remove" => (there && !stays, vec![Step::Delete]),
+        "Modify" | "Dynamic" if replaces == Replacement::Yes => {
+            (there && stays, vec![Step::Delete, Step::Create])
+        }
+        "Modify" | "Dynamic" => (there && stays, vec![Step::Update]),
         _ => return refuse("its action is not supported"),
     };
     if !fits {
         return refuse("`before` and `after` do not match its action");
     }
-    let replaces = replacement(said, &observed.after);
-    let actions = match said.action.as_str() {
-        "Add" => vec![Step::Create],
-        "Remove" => vec![Step::Delete],
-        _ if replaces == Replacement::Yes => vec![Step::Delete, Step::Create],
-        _ => vec![Step::Update],
-    };
     let paths = said.details.iter().filter(|detail| detail.recreation != "Never");
     let paths = paths.filter(|detail| !detail.recreation.is_empty());
     let paths: BTreeSet<Pointer> = paths.map(|detail| detail.path.clone()).collect();
@@ -341,7 +337,8 @@ fn validate_reported<'s>(
     };
     check_preview_reason(operation, &preview)?;
     let replace_paths = paths.into_iter().collect();
-    Ok(ValidatedChange { preview, replace_paths, ..validated_change(operation, observed, actions) })
+    let plain = ValidatedChange::new(operation, observed, observed.difference().into(), actions);
+    Ok(ValidatedChange { preview, replace_paths, ..plain })
 }
 
 /// Validates a template difference that the change set omits.
@@ -371,7 +368,8 @@ fn validate_unreported<'s>(
         return Err(mismatch_error(operation, &message));
     }
     check_preview_reason(operation, &observed.preview)?;
-    let plain = validated_change(operation, observed, derive_steps(before, after, false));
+    let actions = derive_steps(before, after, false);
+    let plain = ValidatedChange::new(operation, observed, observed.difference().into(), actions);
     Ok(match after.is_null() && stack_types::is_deletion_protected(before) {
         true => ValidatedChange { preview: deletion_protected_preview(), ..plain },
         false => plain,
@@ -392,13 +390,4 @@ fn check_preview_reason(operation: &Operation, preview: &Preview) -> Result<(), 
         true => Ok(()),
         false => Err(mismatch_error(operation, "`preview` has a missing or unexpected reason")),
     }
-}
-
-fn validated_change<'s>(
-    operation: &Operation,
-    observed: &'s ObservedChange,
-    actions: Vec<Step>,
-) -> ValidatedChange<'s> {
-    let difference = ObjectDiff::between(&observed.resource, &observed.before, &observed.after);
-    ValidatedChange::new(operation, observed, difference.into(), actions)
 }

@@ -13,7 +13,6 @@ use super::validate as directory;
 use super::{EditedObject, edited_objects};
 use crate::check::WrittenFile;
 use crate::manifest::{object, parallel};
-use crate::objects::class::ObjectDiff;
 use crate::objects::observed::ObservedChange;
 use crate::objects::validate::{DeriveError, ValidatedChange, mismatch_error};
 
@@ -58,9 +57,7 @@ pub(super) fn validate<'s>(
     if found.len() != changes.len() || !found.iter().zip(changes).all(same) {
         return Err(mismatch_error(operation, "the changes are not those of the edited files"));
     }
-    let differences = parallel::map(changes, |seen| {
-        ObjectDiff::between(&seen.resource, &seen.before, &seen.after)
-    });
+    let differences = parallel::map(changes, ObservedChange::difference);
     let changes = changes.iter().zip(differences).zip(found).map(|((seen, difference), edited)| {
         let one = directory::from_difference(operation, seen, Arc::new(difference));
         ValidatedChange { files: edited.paths.into_iter().collect(), ..one }

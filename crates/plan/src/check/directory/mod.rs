@@ -9,15 +9,11 @@ mod signed_files;
 mod validate;
 
 use countersign_core::document::content::Content;
-use countersign_core::document::effect::Facts;
 use countersign_core::document::effect::TargetIdentity;
-use countersign_core::document::ids::ResourceId;
 
 use crate::check::{CheckInput, DescriptionPart, FileTexts, Undo, WrittenFile};
 use crate::manifest::object;
-use crate::objects::assessment::Assessment;
 use crate::objects::assessment::ChangeView;
-use crate::objects::class;
 use crate::objects::observed::ObservedChange;
 use crate::objects::validate::{DeriveError, ValidatedChange, validate_pairs};
 use crate::risk::RuleSet;
@@ -84,20 +80,6 @@ impl super::Check for Check {
             FileTexts::Edited(files) => Ok(edits::written_files(files, changes)),
         };
         written.map_err(|error| DeriveError::Files(Box::new(error)))
-    }
-
-    fn assess(
-        &self,
-        _: CheckInput<'_>,
-        cases: &[ChangeView<'_>],
-        facts: Facts,
-    ) -> (Facts, Vec<Assessment>) {
-        let assessments = class::classify(cases, &facts);
-        (facts, assessments)
-    }
-
-    fn order(&self, changes: &[ValidatedChange<'_>]) -> Result<Vec<Vec<ResourceId>>, DeriveError> {
-        ValidatedChange::waves_by_kind(changes)
     }
 
     fn describe(&self, target: &TargetIdentity) -> Vec<DescriptionPart> {

@@ -7,16 +7,11 @@ mod validate;
 use std::collections::BTreeMap;
 
 use countersign_core::document::content::Content;
-use countersign_core::document::effect::Facts;
 use countersign_core::document::effect::{Effect, TargetIdentity};
 use countersign_core::document::ids::Label;
-use countersign_core::document::ids::ResourceId;
 use countersign_core::document::operation::Operation;
 
 use crate::check::{CheckInput, DescriptionPart, Undo};
-use crate::objects::assessment::Assessment;
-use crate::objects::assessment::ChangeView;
-use crate::objects::class;
 use crate::objects::observed::ObservedChange;
 use crate::objects::validate::{DeriveError, ValidatedChange, validate_pairs};
 
@@ -79,20 +74,6 @@ impl super::Check for Check {
             Some(_) => Some(format!("namespace {name} was deleted and recreated after planning")),
         };
         planned.iter().filter_map(differs).collect()
-    }
-
-    fn assess(
-        &self,
-        _: CheckInput<'_>,
-        cases: &[ChangeView<'_>],
-        facts: Facts,
-    ) -> (Facts, Vec<Assessment>) {
-        let assessments = class::classify(cases, &facts);
-        (facts, assessments)
-    }
-
-    fn order(&self, changes: &[ValidatedChange<'_>]) -> Result<Vec<Vec<ResourceId>>, DeriveError> {
-        ValidatedChange::waves_by_kind(changes)
     }
 
     fn describe(&self, target: &TargetIdentity) -> Vec<DescriptionPart> {

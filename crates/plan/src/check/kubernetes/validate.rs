@@ -79,14 +79,11 @@ pub(super) fn validate_change<'s>(
         needs.push((*maker).clone());
     }
     let actions = derive_steps(&observed.before, &observed.after, replaces);
-    let propagation = match &operation.action {
-        Action::Delete(body) => Some(body.propagation),
+    let propagation = if let Action::Delete(body) = &operation.action {
+        Some(body.propagation)
+    } else {
         // The old object's dependents must be gone before the new one is created.
-        Action::Apply(_)
-        | Action::Patch(_)
-        | Action::Stack(_)
-        | Action::Module(_)
-        | Action::Edit(_) => actions.contains(&Step::Delete).then_some(Propagation::Foreground),
+        actions.contains(&Step::Delete).then_some(Propagation::Foreground)
     };
     Ok(ValidatedChange {
         replace_paths: observed.replace_paths.clone(),
@@ -158,15 +155,8 @@ fn check_unknown_fields(
     observed: &ObservedChange,
 ) -> Result<(), DeriveError> {
     for path in &observed.unknown {
-        let set = match &operation.action {
-            Action::Apply(body) => body.pointer(path.as_str()).is_some(),
-            Action::Patch(_)
-            | Action::Delete(_)
-            | Action::Stack(_)
-            | Action::Module(_)
-            | Action::Edit(_) => false,
-        };
-        if set || observed.after.pointer(path.as_str()).is_some() {
+        let sets = |object: &Value| object.pointer(path.as_str()).is_some();
+        if matches!(&operation.action, Action::Apply(body) if sets(body)) || sets(&observed.after) {
             let message = format!("{path} is set, but is also listed in `unknown`");
             return Err(mismatch_error(operation, &message));
         }

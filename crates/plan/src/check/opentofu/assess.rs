@@ -95,18 +95,12 @@ fn assess_change(change: &ChangeView<'_>, around: &ModuleRuleContext<'_>) -> Ass
         }
     }
     let least = match change.actions {
-        [] => (Class::None, Certainty::Certain),
         [Step::Create] if change.resource.kind != OUTPUT => (Class::Additive, Certainty::Certain),
         _ => (Class::None, Certainty::Certain),
     };
     let (class, certainty) = out.worst().filter(|(class, _)| *class > Class::None).unwrap_or(least);
-    let certainty = match change.preview.state {
-        PreviewState::Server => certainty,
-        PreviewState::Local
-        | PreviewState::Deferred
-        | PreviewState::Blocked
-        | PreviewState::Unpreviewable => Certainty::Unknown,
-    };
+    let certainty =
+        if change.preview.state == PreviewState::Server { certainty } else { Certainty::Unknown };
     out.into_assessment(class, certainty)
 }
 

@@ -41,12 +41,9 @@ pub(super) fn differences(planned: &Effect, now: &Effect) -> Vec<String> {
 }
 
 fn compare_lineage(then: &TargetIdentity, now: &TargetIdentity, found: &mut Vec<String>) {
-    let lineage = |target: &TargetIdentity| match target {
-        TargetIdentity::Opentofu { lineage, .. } => lineage.clone(),
-        TargetIdentity::Directory { .. }
-        | TargetIdentity::Kubernetes { .. }
-        | TargetIdentity::Cloudformation { .. }
-        | TargetIdentity::Source { .. } => String::new(),
+    let lineage = |target: &TargetIdentity| {
+        let TargetIdentity::Opentofu { lineage, .. } = target else { return String::new() };
+        lineage.clone()
     };
     match (lineage(then).as_str(), lineage(now).as_str()) {
         (was, is) if was == is => {}

@@ -9,7 +9,6 @@ use countersign_core::document::proposal::Proposal;
 use countersign_core::document::root_module::{PlannedChange, RootModule};
 
 use crate::mask;
-use crate::objects::class::ObjectDiff;
 use crate::objects::observed::ObservedChange;
 use crate::objects::validate::{DeriveError, ValidatedChange, mismatch_error};
 
@@ -79,8 +78,7 @@ fn validate_change<'s>(
     let masks =
         [&observed.before, &observed.after].into_iter().flat_map(|side| mask::pointers(side));
     let sensitive: BTreeSet<Pointer> = masks.filter_map(|at| at.parse().ok()).collect();
-    let difference = ObjectDiff::between(&observed.resource, &observed.before, &observed.after);
-    let plain = ValidatedChange::new(operation, observed, difference.into(), actions);
+    let plain = ValidatedChange::new(operation, observed, observed.difference().into(), actions);
     let replace_paths = observed.replace_paths.clone();
     Ok(ValidatedChange { sensitive: sensitive.into_iter().collect(), replace_paths, ..plain })
 }

@@ -11,7 +11,6 @@ use countersign_core::document::edited_file;
 use countersign_core::document::effect::{
     Certainty, Class, Facts, FileChange, Flag, TargetIdentity,
 };
-use countersign_core::document::ids::ResourceId;
 use countersign_core::document::ids::{Digest, Pointer};
 use countersign_core::document::root_module::MODULE_GROUP;
 use serde_json::Value;
@@ -19,7 +18,7 @@ use serde_json::Value;
 use crate::check::directory::from_difference;
 use crate::check::{CheckInput, DescriptionPart, FileTexts, WrittenFile};
 use crate::objects::assessment::{Assessment, ChangeView, Reason};
-use crate::objects::class::{self, ObjectDiff};
+use crate::objects::class;
 use crate::objects::observed::ObservedChange;
 use crate::objects::validate::{DeriveError, ValidatedChange, mismatch_error};
 use crate::risk::module_types::{StoredContent, stored_content};
@@ -54,13 +53,8 @@ impl super::Check for Check {
                 ));
             }
         }
-        let validate = |one: &'s ObservedChange| {
-            from_difference(
-                operation,
-                one,
-                Arc::new(ObjectDiff::between(&one.resource, &one.before, &one.after)),
-            )
-        };
+        let validate =
+            |one: &'s ObservedChange| from_difference(operation, one, Arc::new(one.difference()));
         Ok(changes.iter().map(validate).collect())
     }
 
@@ -105,10 +99,6 @@ impl super::Check for Check {
     ) -> Result<Vec<WrittenFile>, DeriveError> {
         let FileTexts::Edited(files) = files else { return Err(DeriveError::Target) };
         Ok(files.into_iter().map(|change| WrittenFile { change, ids: Vec::new() }).collect())
-    }
-
-    fn order(&self, changes: &[ValidatedChange<'_>]) -> Result<Vec<Vec<ResourceId>>, DeriveError> {
-        ValidatedChange::waves_by_kind(changes)
     }
 
     fn describe(&self, target: &TargetIdentity) -> Vec<DescriptionPart> {

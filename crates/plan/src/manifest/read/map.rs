@@ -119,15 +119,7 @@ impl OpenMap {
     /// Returns the value and its syntax node. Overridden members are left out, and their byte
     /// ranges are added to `dead`.
     pub(super) fn finish(self, flow: bool, dead: &mut Vec<Range<usize>>) -> (Value, NodeKind) {
-        let Self {
-            values,
-            mut members,
-            merges,
-            inherited: _,
-            overridden: replaced,
-            key: _,
-            as_scalar: _,
-        } = self;
+        let Self { values, mut members, merges, overridden: replaced, .. } = self;
         if !replaced.is_empty() {
             // The last entry for a key has the highest index.
             let from: HashMap<String, usize> = replaced.into_iter().collect();

@@ -237,13 +237,7 @@ impl<'a> RuleContext<'a> {
 
     /// Whether the preview came from a cluster and so includes server-generated fields.
     pub(crate) fn has_server_preview(&self) -> bool {
-        match self.case.preview.state {
-            PreviewState::Server => true,
-            PreviewState::Local
-            | PreviewState::Deferred
-            | PreviewState::Blocked
-            | PreviewState::Unpreviewable => false,
-        }
+        self.case.preview.state == PreviewState::Server
     }
 }
 
@@ -301,6 +295,12 @@ impl Findings {
     pub(crate) fn flag(&mut self, flag: Flag, rule: &str, says: &'static str) {
         self.flags.insert(flag);
         self.add(Class::None, Certainty::Certain, rule, says);
+    }
+
+    /// Adds the finding and the flag for a protection that is removed or loosened.
+    pub(crate) fn loosens(&mut self, rule: &str, says: &'static str) {
+        self.add(Class::Mutating, Certainty::Certain, rule, says);
+        self.flag(Flag::GuardRemoved, rule, says);
     }
 
     /// Sets the flags of a table row whose reason is recorded separately.

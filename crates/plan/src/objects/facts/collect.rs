@@ -15,8 +15,7 @@ use super::{
 use crate::objects::assessment::ChangeView;
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::object_fields::{
-    Workload, containers, controller, declared_pods, is_stateful, labels, list, number, template,
-    text,
+    Workload, containers, declared_pods, is_stateful, labels, list, number, template, text,
 };
 
 /// The fields of a ConfigMap or Secret that contain values.
@@ -89,7 +88,7 @@ pub(super) fn rule_edges(
             edges.extend(taken);
         }
         ("networking.k8s.io", "Ingress") | ("gateway.networking.k8s.io", _)
-            if !is_deleted(change) =>
+            if !change.after.is_null() =>
         {
             collect_references(graph, change, edge_types::BACKEND, changed, edges);
             collect_port_edges(graph, change, edges);
@@ -101,7 +100,7 @@ pub(super) fn rule_edges(
         ("admissionregistration.k8s.io", _)
         | ("apiregistration.k8s.io", "APIService")
         | ("apiextensions.k8s.io", "CustomResourceDefinition")
-            if !is_deleted(change) =>
+            if !change.after.is_null() =>
         {
             collect_references(graph, change, edge_types::CALLBACK, changed, edges);
         }
@@ -128,16 +127,9 @@ pub(super) fn rule_edges(
 
 /// The kind of a change, counting an update of an immutable field as a replacement.
 pub(super) fn effective_change_kind(change: &ChangeView<'_>) -> ChangeKind {
-    match ChangeKind::from_steps(change.actions) {
-        ChangeKind::Update if !change.difference.immutable_paths().is_empty() => {
-            ChangeKind::Replace
-        }
-        verb @ (ChangeKind::Create
-        | ChangeKind::Update
-        | ChangeKind::Delete
-        | ChangeKind::Replace
-        | ChangeKind::NoOp) => verb,
-    }
+    let verb = ChangeKind::from_steps(change.actions);
+    let replaces = verb == ChangeKind::Update && !change.difference.immutable_paths().is_empty();
+    if replaces { ChangeKind::Replace } else { verb }
 }
 
 /// Whether a key is removed from a ConfigMap or Secret.
@@ -164,10 +156,6 @@ fn affects_routing(change: &ChangeView<'_>) -> bool {
         (template.and_then(labels), ports, declared_pods(id, object) == 0)
     };
     of(change.before) != of(change.after)
-}
-
-fn is_deleted(change: &ChangeView<'_>) -> bool {
-    change.after.is_null()
 }
 
 fn collect_workload_edges(
@@ -310,9 +298,4 @@ fn declared_size(graph: &Graph<'_>, node: &Node<'_>) -> DeclaredFact {
         max,
         stateful: objects().any(|object| is_stateful(node.id, object)),
     }
-}
-
-/// Whether an object has a controller.
-pub(super) fn is_controlled(object: &Value) -> bool {
-    controller(object).is_some()
 }

@@ -111,15 +111,9 @@ pub(crate) const ALL: [&str; 46] = [
     BINDS,
 ];
 
-/// When the blast radius follows an edge to its dependent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum FollowOn {
-    /// On any change to the dependency.
-    Change,
-    /// Only when the dependency is deleted.
-    Deletion,
-    /// Never. Only classification rules use the edge.
-    Never,
+/// The `by` of an edge with this type and part.
+pub(crate) fn edge_label(row: &str, part: &str) -> String {
+    if part.is_empty() { row.to_owned() } else { format!("{row}:{part}") }
 }
 
 /// The type of an edge, without its `:part` suffix.
@@ -132,25 +126,14 @@ pub(crate) fn part(by: &str) -> &str {
     by.split_once(':').map_or("", |(_, part)| part)
 }
 
-/// When an edge of this type is followed.
-fn follow_on(by: &str) -> FollowOn {
-    match type_of(by) {
-        NAMESPACE | OWNER | API | RETENTION | RECLAIM | STORAGE_CLASS | DRIVER | SNAPSHOT
-        | SLICE | SCALES | PINNED => FollowOn::Deletion,
-        ADMITS_NAMESPACE | POLICY_NAMESPACE | CONTROLS | BACKEND_PORT | USES_LOST => {
-            FollowOn::Never
-        }
-        row if row.ends_with("-absent") => FollowOn::Never,
-        _ => FollowOn::Change,
-    }
-}
-
 /// Whether an edge is followed. `goes` is true if the dependency is deleted.
 pub(crate) fn is_followed(by: &str, goes: bool) -> bool {
-    match follow_on(by) {
-        FollowOn::Change => true,
-        FollowOn::Deletion => goes,
-        FollowOn::Never => false,
+    match type_of(by) {
+        NAMESPACE | OWNER | API | RETENTION | RECLAIM | STORAGE_CLASS | DRIVER | SNAPSHOT
+        | SLICE | SCALES | PINNED => goes,
+        // Only classification rules use these.
+        ADMITS_NAMESPACE | POLICY_NAMESPACE | CONTROLS | BACKEND_PORT | USES_LOST => false,
+        row => !row.ends_with("-absent"),
     }
 }
 

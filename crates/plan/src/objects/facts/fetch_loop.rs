@@ -59,16 +59,12 @@ pub fn fetch_related_in_folder(
         return (around, facts);
     };
     around.files = related.take_files();
-    let filled = match related.is_small() {
+    let Ok((mut around, facts)) = match related.is_small() {
         true => Ok((around, None)),
         false => fetch_until_complete(cases, around, Coverage::Tree, |lists| {
             let (objects, files) = (related.take_lists(lists), related.take_files());
             Ok::<_, Infallible>(RelatedObjects { objects, files, ..RelatedObjects::default() })
         }),
-    };
-    let (mut around, facts) = match filled {
-        Ok(filled) => filled,
-        Err(never) => match never {},
     };
     let facts = facts.unwrap_or_else(|| {
         around.objects.extend(related.take_remaining());

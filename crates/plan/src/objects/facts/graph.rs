@@ -14,6 +14,7 @@ use super::required_lists::Lists;
 use super::selections::ServiceGroups;
 use super::{Coverage, edge_types, implicit_dependents, selected_by};
 use crate::objects::assessment::ChangeView;
+use crate::objects::label_selector::{matches, required_label};
 use crate::objects::object_fields::{Workload, controller, id, labels, list, template, text};
 use crate::objects::observed::RelatedObjects;
 use crate::risk::RuleSet;
@@ -66,8 +67,8 @@ type Sides<'a> = (Option<&'a Value>, Option<&'a Value>, bool);
 /// A stored edge between two node indexes.
 #[derive(Clone, Copy)]
 pub(super) struct IndexedEdge<'a> {
-    pub(super) to: u32,
-    pub(super) from: u32,
+    pub(super) to: usize,
+    pub(super) from: usize,
     pub(super) edge_type: &'static str,
     pub(super) part: &'a str,
     /// For each side: whether the edge exists, and whether the dependency is optional.
@@ -77,17 +78,17 @@ pub(super) struct IndexedEdge<'a> {
 /// The changed and related objects with their dependencies on both sides.
 pub(super) struct Graph<'a> {
     pub(super) nodes: Vec<Node<'a>>,
-    pub(super) by_key: BTreeMap<ObjectKey<'a>, u32>,
-    by_namespace: BTreeMap<&'a str, Vec<u32>>,
+    pub(super) by_key: BTreeMap<ObjectKey<'a>, usize>,
+    by_namespace: BTreeMap<&'a str, Vec<usize>>,
     pod_labels: [ByLabel<'a>; 2],
-    by_uid: BTreeMap<&'a str, u32>,
+    by_uid: BTreeMap<&'a str, usize>,
     policies: selected_by::NetworkPolicyIndex<'a>,
     /// The workloads that Services select. These are not in `edges`.
     pub(super) groups: ServiceGroups<'a>,
     /// Sorted by the node that is depended on.
     edges: Vec<IndexedEdge<'a>>,
     /// Indexes into `edges`, sorted by dependent.
-    outgoing: Vec<u32>,
+    outgoing: Vec<usize>,
     pub(super) coverage: Coverage,
     pub(super) related: &'a RelatedObjects,
     pub(super) rules: &'a RuleSet,
@@ -160,7 +161,7 @@ impl<'a> Graph<'a> {
     }
 
     fn build_indexes(&mut self) {
-        for (place, node) in (0u32..).zip(&self.nodes) {
+        for (place, node) in self.nodes.iter().enumerate() {
             self.by_key.insert(key(node.id), place);
             self.policies.add(node, place);
             if !node.id.namespace.is_empty() {
@@ -220,10 +221,8 @@ impl<'a> Graph<'a> {
             }
             same
         });
-        let mut outward: Vec<u32> = (0u32..).take(ties.len()).collect();
-        let from = |place: &u32| {
-            ties.get(to_usize(*place)).map(|tie: &IndexedEdge<'a>| (tie.from, tie.to))
-        };
+        let mut outward: Vec<usize> = (0..ties.len()).collect();
+        let from = |place: &usize| ties.get(*place).map(|tie: &IndexedEdge<'a>| (tie.from, tie.to));
         outward.sort_by_key(from);
         self.edges = ties;
         self.outgoing = outward;
@@ -256,9 +255,21 @@ impl<'a> Graph<'a> {
     }
 
     /// Whether `owner` can own `object`. The garbage collector ignores owners in other namespaces.
-    fn may_own(&self, owner: u32, object: &ResourceId) -> bool {
-        let space = self.nodes.get(to_usize(owner)).map(|node| node.id.namespace.as_str());
+    fn may_own(&self, owner: usize, object: &ResourceId) -> bool {
+        let space = self.nodes.get(owner).map(|node| node.id.namespace.as_str());
         space.is_some_and(|space| space.is_empty() || space == object.namespace)
+    }
+
+    /// The workloads in a namespace whose pods match a label selector.
+    pub(super) fn selected_workloads(
+        &self,
+        namespace: &str,
+        selector: &Value,
+        side: Side,
+    ) -> Vec<(usize, &Node<'a>)> {
+        let mut found = self.candidate_workloads(namespace, required_label(selector), side);
+        found.retain(|(_, node)| node.pod_labels(side).is_some_and(|pods| matches(selector, pods)));
+        found
     }
 
     /// The workloads in a namespace, optionally only those whose pods have `label`.
@@ -267,25 +278,25 @@ impl<'a> Graph<'a> {
         namespace: &str,
         label: Option<(&str, &str)>,
         side: Side,
-    ) -> Vec<(u32, &'s Node<'a>, Side)> {
+    ) -> Vec<(usize, &'s Node<'a>)> {
         let [before, after] = &self.pod_labels;
         let index = match side {
             Side::Before => before,
             Side::After => after,
         };
         let places = match label {
-            Some((key, value)) => narrow_labels(index).get(&(namespace, key, value)),
-            None => narrow_names(&self.by_namespace).get(namespace),
+            Some((key, value)) => index.get(&(namespace, key, value)),
+            None => self.by_namespace.get(namespace),
         };
         let places = places.into_iter().flatten();
-        let node = |place: &u32| self.nodes.get(to_usize(*place)).map(|node| (*place, node, side));
-        places.filter_map(node).filter(|(_, node, _)| node.workload.is_some()).collect()
+        let node = |place: &usize| self.nodes.get(*place).map(|node| (*place, node));
+        places.filter_map(node).filter(|(_, node)| node.workload.is_some()).collect()
     }
 
     /// Every node in a namespace.
     pub(super) fn in_namespace<'s>(&'s self, name: &str) -> impl Iterator<Item = &'s Node<'a>> {
-        let places = narrow_names(&self.by_namespace).get(name).into_iter().flatten();
-        places.filter_map(|place| self.nodes.get(to_usize(*place)))
+        let places = self.by_namespace.get(name).into_iter().flatten();
+        places.filter_map(|place| self.nodes.get(*place))
     }
 
     /// Every node of a kind.
@@ -293,29 +304,29 @@ impl<'a> Graph<'a> {
         &'s self,
         group: &'s str,
         kind: &'s str,
-    ) -> impl Iterator<Item = (u32, &'s Node<'a>)> {
-        let all = narrow(&self.by_key).range((group, kind, "", "")..);
+    ) -> impl Iterator<Item = (usize, &'s Node<'a>)> {
+        let all = self.by_key.range((group, kind, "", "")..);
         all.take_while(move |((g, k, _, _), _)| (*g, *k) == (group, kind))
-            .filter_map(|(_, place)| self.nodes.get(to_usize(*place)).map(|node| (*place, node)))
+            .filter_map(|(_, place)| self.nodes.get(*place).map(|node| (*place, node)))
     }
 
-    pub(super) fn find(&self, key: ObjectKey<'_>) -> Option<u32> {
-        narrow(&self.by_key).get(&key).copied()
+    pub(super) fn find(&self, key: ObjectKey<'_>) -> Option<usize> {
+        self.by_key.get(&key).copied()
     }
 
     pub(super) fn node(&self, id: &ResourceId) -> Option<&Node<'a>> {
-        self.nodes.get(to_usize(self.find(key(id))?))
+        self.nodes.get(self.find(key(id))?)
     }
 
     pub(super) fn by_uid(&self, uid: &str) -> Option<&Node<'a>> {
         let place = self.by_uid.get(uid)?;
-        self.nodes.get(to_usize(*place))
+        self.nodes.get(*place)
     }
 
     /// The NetworkPolicies that may start or stop selecting a workload when its pod labels change.
     pub(super) fn policies_by_labels(&self, node: &Node<'a>) -> Vec<&Node<'a>> {
         let places = self.policies.candidates_for(node);
-        places.into_iter().filter_map(|place| self.nodes.get(to_usize(place))).collect()
+        places.into_iter().filter_map(|place| self.nodes.get(place)).collect()
     }
 
     /// The edges from all dependents of an object. `goes` is true if the object is deleted.
@@ -354,10 +365,10 @@ impl<'a> Graph<'a> {
     /// The stored edges of the given types that start at an object.
     pub(super) fn dependencies(&self, from: &ResourceId, rows: &[&str]) -> Vec<Edge> {
         let Some(place) = self.find(key(from)) else { return Vec::new() };
-        if let Some(node) = self.nodes.get(to_usize(place)) {
+        if let Some(node) = self.nodes.get(place) {
             self.request_dependencies(node, rows);
         }
-        let tie = |index: &u32| self.edges.get(to_usize(*index));
+        let tie = |index: &usize| self.edges.get(*index);
         let start =
             self.outgoing.partition_point(|index| tie(index).is_some_and(|tie| tie.from < place));
         let ties = self.outgoing.iter().skip(start).map_while(tie);
@@ -366,8 +377,8 @@ impl<'a> Graph<'a> {
     }
 
     fn edge(&self, tie: &IndexedEdge<'a>) -> Option<Edge> {
-        let from = self.nodes.get(to_usize(tie.from))?;
-        let to = self.nodes.get(to_usize(tie.to))?;
+        let from = self.nodes.get(tie.from)?;
+        let to = self.nodes.get(tie.to)?;
         if from.owned {
             return None;
         }
@@ -375,7 +386,7 @@ impl<'a> Graph<'a> {
         Some(Edge {
             from: from.id.clone(),
             to: to.id.clone(),
-            by: edge_label(tie.edge_type, tie.part),
+            by: edge_types::edge_label(tie.edge_type, tie.part),
             optional: if after.0 { after.1 } else { before.1 },
             before: before.0,
             after: after.0,
@@ -383,31 +394,8 @@ impl<'a> Graph<'a> {
     }
 }
 
-pub(super) fn edge_label(row: &str, part: &str) -> String {
-    if part.is_empty() { row.to_owned() } else { format!("{row}:{part}") }
-}
-
-/// Indexes fit in 32 bits because the size of the input is limited.
-pub(super) fn to_usize(place: u32) -> usize {
-    usize::try_from(place).unwrap_or(usize::MAX)
-}
-
-// These functions shorten the lifetime of a map's keys, to allow lookups with short-lived keys.
-pub(super) fn narrow<'s, 'a: 's>(
-    map: &'s BTreeMap<ObjectKey<'a>, u32>,
-) -> &'s BTreeMap<ObjectKey<'s>, u32> {
-    map
-}
-fn narrow_names<'s, 'a: 's>(
-    map: &'s BTreeMap<&'a str, Vec<u32>>,
-) -> &'s BTreeMap<&'s str, Vec<u32>> {
-    map
-}
 /// Workload indexes by namespace, pod label key and label value.
-type ByLabel<'a> = BTreeMap<(&'a str, &'a str, &'a str), Vec<u32>>;
-fn narrow_labels<'s, 'a: 's>(map: &'s ByLabel<'a>) -> &'s ByLabel<'s> {
-    map
-}
+type ByLabel<'a> = BTreeMap<(&'a str, &'a str, &'a str), Vec<usize>>;
 
 /// An ID that represents every object of a kind.
 pub(super) fn wildcard_id(group: &str, kind: &str, namespace: &str) -> ResourceId {

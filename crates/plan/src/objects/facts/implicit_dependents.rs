@@ -8,12 +8,13 @@ use countersign_core::document::effect::Edge;
 use countersign_core::document::ids::ResourceId;
 use serde_json::{Map, Value};
 
-use super::graph::{Graph, Node, Side, edge_label, wildcard_id};
+use super::declared_links::edge;
+use super::graph::{Graph, Node, Side, wildcard_id};
 use super::{edge_types, required_lists};
 use crate::manifest::object::is_builtin;
-use crate::objects::label_selector::{matches, required_label};
+use crate::objects::label_selector::matches;
 use crate::objects::object_fields::{
-    annotation, is_true_at, labels, list, members, template, text,
+    annotation, is_true_at, labels, list, members, strings, template, text,
 };
 
 /// Collects the dependents of one node on both sides, for the wanted edge types.
@@ -28,7 +29,7 @@ impl DependentCollector<'_> {
         if from == self.to || !(self.wants)(row) {
             return;
         }
-        let sides = self.edges.entry((from.clone(), edge_label(row, ""))).or_default();
+        let sides = self.edges.entry((from.clone(), row.to_owned())).or_default();
         let [before, after] = sides;
         match side {
             Side::Before => *before = true,
@@ -39,12 +40,9 @@ impl DependentCollector<'_> {
     fn into_edges(self) -> impl Iterator<Item = Edge> {
         let to = self.to.clone();
         self.edges.into_iter().map(move |((from, by), [before, after])| Edge {
-            from,
-            to: to.clone(),
-            by,
-            optional: false,
             before,
             after,
+            ..edge(&from, &to, &by)
         })
     }
 }
@@ -105,26 +103,18 @@ fn collect_for_side(
         ("storage.k8s.io", "StorageClass")
             if annotation(object, "storageclass.kubernetes.io/is-default-class") == "true" =>
         {
-            collect_default_class_users(
-                graph,
-                ("", "PersistentVolumeClaim"),
-                "/spec/storageClassName",
-                edge_types::STORAGE_CLASS,
-                side,
-                found,
-            );
+            for claim in without_class(graph, required_lists::PVC, "/spec/storageClassName", side) {
+                found.add(claim, edge_types::STORAGE_CLASS, side);
+            }
         }
         ("networking.k8s.io", "IngressClass")
             if annotation(object, "ingressclass.kubernetes.io/is-default-class") == "true" =>
         {
-            collect_default_class_users(
-                graph,
-                ("networking.k8s.io", "Ingress"),
-                "/spec/ingressClassName",
-                edge_types::CLASS,
-                side,
-                found,
-            );
+            for ingress in
+                without_class(graph, required_lists::INGRESS, "/spec/ingressClassName", side)
+            {
+                found.add(ingress, edge_types::CLASS, side);
+            }
         }
         ("apiextensions.k8s.io", "CustomResourceDefinition")
         | ("apiextensions.crossplane.io", "CompositeResourceDefinition") => {
@@ -160,20 +150,17 @@ fn collect_for_side(
     }
 }
 
-fn collect_default_class_users(
-    graph: &Graph<'_>,
+/// The objects of a kind that use the default class, because they name none at `at`.
+fn without_class<'a>(
+    graph: &Graph<'a>,
     (group, kind): (&str, &str),
     at: &str,
-    row: &str,
     side: Side,
-    found: &mut DependentCollector<'_>,
-) {
-    for (_, other) in graph.of_kind(group, kind) {
-        // An empty name means no class, not the default class.
-        if other.on(side).is_some_and(|object| object.pointer(at).is_none()) {
-            found.add(other.id, row, side);
-        }
-    }
+) -> Vec<&'a ResourceId> {
+    // An empty name means no class, not the default class.
+    let names_none = |node: &&Node<'a>| node.on(side).is_some_and(|one| one.pointer(at).is_none());
+    let nodes = graph.of_kind(group, kind).map(|(_, node)| node);
+    nodes.filter(names_none).map(|node| node.id).collect()
 }
 
 /// Whether a quota or limit range applies to an object.
@@ -208,11 +195,8 @@ fn policy_workloads<'g>(
     let own = object.pointer("/spec/podSelector").unwrap_or(&everything);
     let mut take = |namespace: &str, selector: &Value, row| {
         graph.request(|lists| required_lists::workloads(lists, namespace));
-        for (_, other, _) in graph.candidate_workloads(namespace, required_label(selector), side) {
-            if other.pod_labels(side).is_some_and(|pods| matches(selector, pods)) {
-                found.push((other.id, row));
-            }
-        }
+        let selected = graph.selected_workloads(namespace, selector, side);
+        found.extend(selected.into_iter().map(|(_, other)| (other.id, row)));
     };
     take(&policy.namespace, own, edge_types::POLICY);
     for peer in peers(object).filter(|_| with_peers) {
@@ -259,8 +243,8 @@ fn admission_targets(graph: &Graph<'_>, object: &Value) -> BTreeSet<ResourceId> 
     let bound = list(object, "/spec/matchResources/resourceRules").iter();
     let mut kinds = BTreeSet::new();
     for rule in hooks.chain(constraint).chain(bound) {
-        for group in list(rule, "/apiGroups").iter().filter_map(Value::as_str) {
-            for resource in list(rule, "/resources").iter().filter_map(Value::as_str) {
+        for group in strings(rule, "/apiGroups") {
+            for resource in strings(rule, "/resources") {
                 let plural = resource.split('/').next().unwrap_or_default();
                 kinds.insert(wildcard_id(group, &kind_of(graph, group, plural), ""));
             }

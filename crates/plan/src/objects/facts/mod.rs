@@ -18,7 +18,7 @@ mod outage_dependents;
 pub mod topology;
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use countersign_core::document::effect::{Class, Edge, Facts};
 use countersign_core::document::ids::ResourceId;
@@ -108,10 +108,7 @@ fn with_dependents(
 ) -> Facts {
     let changed = changed_ids(cases);
     let assessments = class::classify(cases, &rules.clone().into_facts(graph));
-    let at_least = |class| -> BTreeMap<ResourceId, bool> {
-        let worse = cases.iter().zip(&assessments).filter(|(_, one)| one.class >= class);
-        worse.map(|(case, _)| (case.id.clone(), blast_radius::deletes_object(case))).collect()
-    };
+    let at_least = |class| blast_radius::starting_points(cases, &assessments, class);
     let starts = at_least(if follow == Follow::All { Class::None } else { Class::Disruptive });
     let RuleFacts { facts, mut edges, mut needed } = rules;
     let outage = outage_dependents::walk(graph, &at_least(Class::Outage), &changed, &mut needed);

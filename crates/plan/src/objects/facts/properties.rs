@@ -17,7 +17,7 @@ use crate::manifest::object::is_builtin;
 use crate::objects::assessment::ChangeView;
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::object_fields::{
-    claim_templates, declared_pods, group_of, id, list, ordinals, text,
+    claim_templates, controller, declared_pods, group_of, id, list, ordinals, text,
 };
 
 /// The maximum number of StatefulSet ordinals to check. Further claims count as unread.
@@ -268,7 +268,7 @@ fn content_fact(graph: &Graph<'_>, namespace: &str) -> ContentFact {
     }
     for node in graph.in_namespace(namespace) {
         let Some(object) = node.before else { continue };
-        let controlled = collect::is_controlled(object);
+        let controlled = controller(object).is_some();
         let case = match (node.id.group.as_str(), node.id.kind.as_str()) {
             ("", "PersistentVolumeClaim") => {
                 let fact = volume_fact(graph, node.id);

@@ -38,18 +38,11 @@ pub(crate) fn key(id: &ResourceId) -> ObjectKey<'_> {
 
 impl<'a> LinkCollector<'a> {
     fn add_local(&mut self, row: &'static str, group: &'a str, kind: &'a str, name: &'a str) {
-        self.add(row, group, kind, self.own.2, name);
+        self.add(row, (group, kind, self.own.2, name));
     }
 
-    fn add(
-        &mut self,
-        row: &'static str,
-        group: &'a str,
-        kind: &'a str,
-        namespace: &'a str,
-        name: &'a str,
-    ) {
-        self.push(self.own, (group, kind, namespace, name), row, "", false);
+    fn add(&mut self, row: &'static str, to: ObjectKey<'a>) {
+        self.push(self.own, to, row, "", false);
     }
 
     fn push(
@@ -94,7 +87,7 @@ pub(crate) fn extract<'a>(id: &'a ResourceId, object: &'a Value) -> Vec<Link<'a>
         ("", "PersistentVolumeClaim") => add_claim_links(&mut links, object),
         ("", "PersistentVolume") => add_volume_links(&mut links, object),
         ("storage.k8s.io", "VolumeAttachment") => {
-            links.add(edge_types::DRIVER, group, "CSIDriver", "", text(object, "/spec/attacher"));
+            links.add(edge_types::DRIVER, (group, "CSIDriver", "", text(object, "/spec/attacher")));
         }
         ("snapshot.storage.k8s.io", "VolumeSnapshot") => {
             let source = |name| text(object, name);
@@ -107,7 +100,7 @@ pub(crate) fn extract<'a>(id: &'a ResourceId, object: &'a Value) -> Vec<Link<'a>
             for name in
                 ["/spec/source/volumeSnapshotContentName", "/status/boundVolumeSnapshotContentName"]
             {
-                links.add(edge_types::SNAPSHOT, group, "VolumeSnapshotContent", "", source(name));
+                links.add(edge_types::SNAPSHOT, (group, "VolumeSnapshotContent", "", source(name)));
             }
         }
         ("snapshot.storage.k8s.io", "VolumeSnapshotContent") => {
@@ -167,7 +160,7 @@ pub(crate) fn extract<'a>(id: &'a ResourceId, object: &'a Value) -> Vec<Link<'a>
             "ValidatingAdmissionPolicyBinding" | "MutatingAdmissionPolicyBinding",
         ) => {
             let policy = kind.strip_suffix("Binding").unwrap_or(kind);
-            links.add(edge_types::BINDS, group, policy, "", text(object, "/spec/policyName"));
+            links.add(edge_types::BINDS, (group, policy, "", text(object, "/spec/policyName")));
         }
         _ => {}
     }
@@ -262,10 +255,10 @@ fn add_pod_links<'a>(links: &mut LinkCollector<'a>, template: &'a Value, reloads
     let account = account.iter().map(|at| text(template, at)).find(|name| !name.is_empty());
     links.add_local(edge_types::ACCOUNT, "", "ServiceAccount", account.unwrap_or("default"));
     let priority = text(template, "/spec/priorityClassName");
-    links.add(edge_types::PRIORITY, "scheduling.k8s.io", "PriorityClass", "", priority);
+    links.add(edge_types::PRIORITY, ("scheduling.k8s.io", "PriorityClass", "", priority));
     let runtime = text(template, "/spec/runtimeClassName");
-    links.add(edge_types::RUNTIME, "node.k8s.io", "RuntimeClass", "", runtime);
-    links.add(edge_types::NODE, "", "Node", "", text(template, "/spec/nodeName"));
+    links.add(edge_types::RUNTIME, ("node.k8s.io", "RuntimeClass", "", runtime));
+    links.add(edge_types::NODE, ("", "Node", "", text(template, "/spec/nodeName")));
     for claim in list(template, "/spec/resourceClaims") {
         for (kind, name) in [
             ("ResourceClaim", "/resourceClaimName"),
@@ -277,12 +270,12 @@ fn add_pod_links<'a>(links: &mut LinkCollector<'a>, template: &'a Value, reloads
 }
 
 fn add_claim_links<'a>(links: &mut LinkCollector<'a>, object: &'a Value) {
-    links.add(edge_types::VOLUME, "", "PersistentVolume", "", text(object, "/spec/volumeName"));
+    links.add(edge_types::VOLUME, ("", "PersistentVolume", "", text(object, "/spec/volumeName")));
     for (kind, name) in [
         ("StorageClass", "/spec/storageClassName"),
         ("VolumeAttributesClass", "/spec/volumeAttributesClassName"),
     ] {
-        links.add(edge_types::STORAGE_CLASS, "storage.k8s.io", kind, "", text(object, name));
+        links.add(edge_types::STORAGE_CLASS, ("storage.k8s.io", kind, "", text(object, name)));
     }
 }
 
@@ -296,14 +289,11 @@ fn add_volume_links<'a>(links: &mut LinkCollector<'a>, object: &'a Value) {
     );
     links.push(claim, own, edge_types::VOLUME, "", false);
     if text(object, "/spec/persistentVolumeReclaimPolicy") == "Delete" {
-        links.push(own, claim, edge_types::RECLAIM, "", false);
+        links.add(edge_types::RECLAIM, claim);
     }
     links.add(
         edge_types::DRIVER,
-        "storage.k8s.io",
-        "CSIDriver",
-        "",
-        text(object, "/spec/csi/driver"),
+        ("storage.k8s.io", "CSIDriver", "", text(object, "/spec/csi/driver")),
     );
     for term in list(object, "/spec/nodeAffinity/required/nodeSelectorTerms") {
         for wanted in list(term, "/matchExpressions") {
@@ -312,10 +302,7 @@ fn add_volume_links<'a>(links: &mut LinkCollector<'a>, object: &'a Value) {
                 for node in list(wanted, "/values") {
                     links.add(
                         edge_types::PINNED,
-                        "",
-                        "Node",
-                        "",
-                        node.as_str().unwrap_or_default(),
+                        ("", "Node", "", node.as_str().unwrap_or_default()),
                     );
                 }
             }
@@ -344,7 +331,7 @@ fn add_ingress_links<'a>(links: &mut LinkCollector<'a>, object: &'a Value) {
     let backends = paths.filter_map(|path| path.get("backend"));
     for backend in backends.chain(object.pointer("/spec/defaultBackend")) {
         let to = ("", "Service", links.own.2, text(backend, "/service/name"));
-        links.push(links.own, to, edge_types::BACKEND, "", false);
+        links.add(edge_types::BACKEND, to);
         let port = text(backend, "/service/port/name");
         if !port.is_empty() {
             links.push(links.own, to, edge_types::BACKEND_PORT, port, false);
@@ -354,21 +341,18 @@ fn add_ingress_links<'a>(links: &mut LinkCollector<'a>, object: &'a Value) {
         links.add_local(edge_types::TLS, "", "Secret", text(tls, "/secretName"));
     }
     let class = text(object, "/spec/ingressClassName");
-    links.add(edge_types::CLASS, "networking.k8s.io", "IngressClass", "", class);
+    links.add(edge_types::CLASS, ("networking.k8s.io", "IngressClass", "", class));
 }
 
 fn add_gateway_links<'a>(links: &mut LinkCollector<'a>, object: &'a Value) {
     let own = links.own;
-    links.add(edge_types::CLASS, own.0, "GatewayClass", "", text(object, "/spec/gatewayClassName"));
+    links.add(
+        edge_types::CLASS,
+        (own.0, "GatewayClass", "", text(object, "/spec/gatewayClassName")),
+    );
     for listener in list(object, "/spec/listeners") {
         for reference in list(listener, "/tls/certificateRefs") {
-            links.push(
-                own,
-                resolve_reference(reference, "", "Secret", own.2),
-                edge_types::TLS,
-                "",
-                false,
-            );
+            links.add(edge_types::TLS, resolve_reference(reference, "", "Secret", own.2));
         }
     }
 }
@@ -376,25 +360,13 @@ fn add_gateway_links<'a>(links: &mut LinkCollector<'a>, object: &'a Value) {
 fn add_route_links<'a>(links: &mut LinkCollector<'a>, object: &'a Value) {
     let own = links.own;
     for parent in list(object, "/spec/parentRefs") {
-        links.push(
-            own,
-            resolve_reference(parent, own.0, "Gateway", own.2),
-            edge_types::PARENT,
-            "",
-            false,
-        );
+        links.add(edge_types::PARENT, resolve_reference(parent, own.0, "Gateway", own.2));
     }
     for rule in list(object, "/spec/rules") {
         let filters = list(rule, "/filters").iter();
         let mirrors = filters.filter_map(|filter| filter.pointer("/requestMirror/backendRef"));
         for backend in list(rule, "/backendRefs").iter().chain(mirrors) {
-            links.push(
-                own,
-                resolve_reference(backend, "", "Service", own.2),
-                edge_types::BACKEND,
-                "",
-                false,
-            );
+            links.add(edge_types::BACKEND, resolve_reference(backend, "", "Service", own.2));
         }
     }
 }
@@ -420,12 +392,12 @@ fn add_autoscaler_links<'a>(links: &mut LinkCollector<'a>, object: &'a Value, at
     let kind = target.get("kind").and_then(Value::as_str).unwrap_or("Deployment");
     let workload = (group_of(version.unwrap_or("apps/v1")), kind, own.2, text(target, "/name"));
     links.push(workload, own, edge_types::SCALED, "", false);
-    links.push(own, workload, edge_types::SCALES, "", false);
+    links.add(edge_types::SCALES, workload);
 }
 
 fn add_callback_link<'a>(links: &mut LinkCollector<'a>, service: Option<&'a Value>) {
     if let Some(service) = service {
         let (namespace, name) = (text(service, "/namespace"), text(service, "/name"));
-        links.add(edge_types::CALLBACK, "", "Service", namespace, name);
+        links.add(edge_types::CALLBACK, ("", "Service", namespace, name));
     }
 }

@@ -44,17 +44,6 @@ const WORKLOADS: [GroupKind; 8] = [
     POD,
 ];
 
-/// Workload kinds that a Service can route to.
-const SERVING: [GroupKind; 7] = [
-    ("apps", "Deployment"),
-    STATEFUL_SET,
-    ("apps", "DaemonSet"),
-    ("apps", "ReplicaSet"),
-    ("", "ReplicationController"),
-    ("batch", "Job"),
-    POD,
-];
-
 /// Workload kinds that a reloader can restart when their configuration changes.
 const RELOADED: [GroupKind; 4] =
     [("apps", "Deployment"), STATEFUL_SET, ("apps", "DaemonSet"), ("batch", "CronJob")];
@@ -145,11 +134,6 @@ pub(super) fn namespaces(lists: &mut Lists) {
 /// Every workload in a namespace.
 pub(super) fn workloads(lists: &mut Lists, namespace: &str) {
     add_kinds(lists, &WORKLOADS, namespace);
-}
-
-/// Pods in a namespace.
-pub(super) fn bare_pods(lists: &mut Lists, namespace: &str) {
-    add_kind(lists, POD, namespace);
 }
 
 /// Every CustomResourceDefinition.
@@ -289,7 +273,7 @@ pub(super) fn dependents(node: &Node<'_>, row: &str, lists: &mut Lists) {
         {
             add_kind(lists, PVC, ns);
         }
-        edge_types::ADOPTS if adopts(node) => bare_pods(lists, ns),
+        edge_types::ADOPTS if adopts(node) => add_kind(lists, POD, ns),
         edge_types::CONTROLS if is(POD) => {
             for owner in objects().filter_map(controller) {
                 let group = group_of(text(owner, "/apiVersion"));
@@ -310,7 +294,12 @@ pub(super) fn dependencies(node: &Node<'_>, row: &str, lists: &mut Lists) {
     let ns = node.id.namespace.as_str();
     let of = (node.id.group.as_str(), node.id.kind.as_str());
     match row {
-        edge_types::SELECTS | edge_types::PORT if of == SERVICE => add_kinds(lists, &SERVING, ns),
+        edge_types::SELECTS | edge_types::PORT if of == SERVICE => {
+            // A Service can route to every other kind.
+            for kind in WORKLOADS.into_iter().filter(|kind| *kind != ("batch", "CronJob")) {
+                add_kind(lists, kind, ns);
+            }
+        }
         edge_types::BUDGET if node.workload.is_some() => add_kind(lists, BUDGET, ns),
         edge_types::SCALED if Workload::is_workload(node.id) => scalers(lists, ns),
         edge_types::VOLUME if of == PVC => volumes(lists),

@@ -7,6 +7,7 @@ use countersign_core::document::effect::Edge;
 use countersign_core::document::ids::ResourceId;
 use serde_json::{Map, Value};
 
+use super::declared_links::edge;
 use super::graph::{Graph, Node, Side};
 use super::implicit_dependents::{namespace_labels, peers};
 use super::{edge_types, required_lists};
@@ -20,31 +21,23 @@ pub(super) fn selection_changes(graph: &Graph<'_>, from: &ResourceId) -> Vec<Edg
     if node.workload.is_some() {
         graph.request(required_lists::policies);
         for policy in graph.policies_by_labels(node) {
-            edges.extend(edges_if_changed(
-                policy,
-                |object, side| {
-                    let pods = node.pod_labels(side)?;
-                    policy_edge_type(policy.id, object, node, graph, side, pods)
-                },
-                from,
-            ));
+            edges.extend(edges_if_changed(from, policy, |object, side| {
+                let pods = node.pod_labels(side)?;
+                policy_edge_type(policy.id, object, node, graph, side, pods)
+            }));
         }
     }
     if (from.group.as_str(), from.kind.as_str()) == ("", "Namespace") {
         graph.request(required_lists::namespace_selectors);
         for (_, policy) in graph.of_kind("networking.k8s.io", "NetworkPolicy") {
-            edges.extend(edges_if_changed(
-                policy,
-                |object, side| {
-                    let own = namespace_labels(from, node.on(side)?);
-                    let taken = peers(object).filter_map(|peer| peer.get("namespaceSelector"));
-                    taken
-                        .into_iter()
-                        .any(|s| matches(s, own.as_ref()))
-                        .then_some(edge_types::POLICY_NAMESPACE)
-                },
-                from,
-            ));
+            edges.extend(edges_if_changed(from, policy, |object, side| {
+                let own = namespace_labels(from, node.on(side)?);
+                let taken = peers(object).filter_map(|peer| peer.get("namespaceSelector"));
+                taken
+                    .into_iter()
+                    .any(|s| matches(s, own.as_ref()))
+                    .then_some(edge_types::POLICY_NAMESPACE)
+            }));
         }
         for kind in [
             "ValidatingWebhookConfiguration",
@@ -53,20 +46,16 @@ pub(super) fn selection_changes(graph: &Graph<'_>, from: &ResourceId) -> Vec<Edg
             "MutatingAdmissionPolicyBinding",
         ] {
             for (_, hook) in graph.of_kind("admissionregistration.k8s.io", kind) {
-                edges.extend(edges_if_changed(
-                    hook,
-                    |object, side| {
-                        let own = namespace_labels(from, node.on(side)?);
-                        let hooks = list(object, "/webhooks").iter();
-                        let selectors = hooks.map(|hook| hook.get("namespaceSelector"));
-                        let bound = kind
-                            .ends_with("Binding")
-                            .then(|| object.pointer("/spec/matchResources/namespaceSelector"));
-                        let takes = |s: Option<&Value>| s.is_none_or(|s| matches(s, own.as_ref()));
-                        selectors.chain(bound).any(takes).then_some(edge_types::ADMITS_NAMESPACE)
-                    },
-                    from,
-                ));
+                edges.extend(edges_if_changed(from, hook, |object, side| {
+                    let own = namespace_labels(from, node.on(side)?);
+                    let hooks = list(object, "/webhooks").iter();
+                    let selectors = hooks.map(|hook| hook.get("namespaceSelector"));
+                    let bound = kind
+                        .ends_with("Binding")
+                        .then(|| object.pointer("/spec/matchResources/namespaceSelector"));
+                    let takes = |s: Option<&Value>| s.is_none_or(|s| matches(s, own.as_ref()));
+                    selectors.chain(bound).any(takes).then_some(edge_types::ADMITS_NAMESPACE)
+                }));
             }
         }
     }
@@ -75,9 +64,9 @@ pub(super) fn selection_changes(graph: &Graph<'_>, from: &ResourceId) -> Vec<Edg
 
 /// Returns edges to `holder` if the edge type that `hold` returns differs between the sides.
 fn edges_if_changed(
+    from: &ResourceId,
     holder: &Node<'_>,
     hold: impl Fn(&Value, Side) -> Option<&'static str>,
-    from: &ResourceId,
 ) -> Vec<Edge> {
     let [before, after] = Side::BOTH.map(|side| holder.on(side).and_then(|o| hold(o, side)));
     if before == after {
@@ -86,12 +75,9 @@ fn edges_if_changed(
     let rows: BTreeSet<_> = before.into_iter().chain(after).collect();
     rows.into_iter()
         .map(|row| Edge {
-            from: from.clone(),
-            to: holder.id.clone(),
-            by: row.to_owned(),
-            optional: false,
             before: before == Some(row),
             after: after == Some(row),
+            ..edge(from, holder.id, row)
         })
         .collect()
 }
@@ -130,12 +116,12 @@ fn policy_edge_type(
 /// pods are left out. An empty namespace means any namespace.
 #[derive(Default)]
 pub(super) struct NetworkPolicyIndex<'a> {
-    by_label: BTreeMap<(&'a str, &'a str, &'a str), Vec<u32>>,
-    others: BTreeMap<&'a str, Vec<u32>>,
+    by_label: BTreeMap<(&'a str, &'a str, &'a str), Vec<usize>>,
+    others: BTreeMap<&'a str, Vec<usize>>,
 }
 
 impl<'a> NetworkPolicyIndex<'a> {
-    pub(super) fn add(&mut self, node: &Node<'a>, place: u32) {
+    pub(super) fn add(&mut self, node: &Node<'a>, place: usize) {
         let id = node.id;
         if (id.group.as_str(), id.kind.as_str()) != ("networking.k8s.io", "NetworkPolicy") {
             return;
@@ -161,7 +147,7 @@ impl<'a> NetworkPolicyIndex<'a> {
     }
 
     /// The indexes of policies that may select a workload by its current or planned labels.
-    pub(super) fn candidates_for(&self, node: &Node<'a>) -> BTreeSet<u32> {
+    pub(super) fn candidates_for(&self, node: &Node<'a>) -> BTreeSet<usize> {
         let mut found = BTreeSet::new();
         for space in ["", node.id.namespace.as_str()] {
             found.extend(self.others.get(space).into_iter().flatten());

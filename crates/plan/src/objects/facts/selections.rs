@@ -8,7 +8,7 @@ use countersign_core::document::ids::ResourceId;
 use serde_json::Value;
 
 use super::edge_types;
-use super::graph::{Graph, Side, edge_label, to_usize};
+use super::graph::{Graph, Side};
 use super::references::key;
 use crate::objects::label_selector::{map_matches, map_required_label};
 use crate::objects::object_fields::{declared_pods, list, template, text};
@@ -22,33 +22,33 @@ type SelectorSpec<'a> = [Option<(&'a Value, Vec<&'a str>)>; 2];
 /// Equivalent Services and the workloads that they select.
 pub(super) struct ServiceGroup<'a> {
     /// Sorted.
-    services: Vec<u32>,
+    services: Vec<usize>,
     /// The sides that match, by workload and named port (empty for the workload itself).
-    selects: BTreeMap<(u32, &'a str), [bool; 2]>,
+    selects: BTreeMap<(usize, &'a str), [bool; 2]>,
 }
 
 /// All groups of a graph, indexed by Service and by workload.
 #[derive(Default)]
 pub(super) struct ServiceGroups<'a> {
     all: Vec<ServiceGroup<'a>>,
-    by_service: BTreeMap<u32, usize>,
-    by_workload: BTreeMap<u32, Vec<usize>>,
+    by_service: BTreeMap<usize, usize>,
+    by_workload: BTreeMap<usize, Vec<usize>>,
 }
 
 /// The selections that a plan's facts must include.
 #[derive(Clone, Default)]
 pub(super) struct RequiredSelections {
     /// Services for which all selected workloads are needed.
-    services: BTreeSet<u32>,
+    services: BTreeSet<usize>,
     /// Workloads that a Service starts or stops selecting.
-    moved: BTreeSet<u32>,
+    moved: BTreeSet<usize>,
     /// For each group, the workloads and Services that the blast radius walk visited.
-    walked: BTreeMap<usize, (BTreeSet<u32>, BTreeSet<u32>)>,
+    walked: BTreeMap<usize, (BTreeSet<usize>, BTreeSet<usize>)>,
 }
 
 impl<'a> ServiceGroups<'a> {
     pub(super) fn new(graph: &Graph<'a>) -> Self {
-        let mut alike: BTreeMap<String, (SelectorSpec<'a>, &'a str, Vec<u32>)> = BTreeMap::new();
+        let mut alike: BTreeMap<String, (SelectorSpec<'a>, &'a str, Vec<usize>)> = BTreeMap::new();
         for (place, node) in graph.of_kind("", "Service").filter(|(_, node)| !node.owned) {
             let sides = Side::BOTH.map(|side| {
                 let object = node.on(side)?;
@@ -71,7 +71,8 @@ impl<'a> ServiceGroups<'a> {
             }
             let own = groups.all.len();
             groups.by_service.extend(services.iter().map(|service| (*service, own)));
-            let workloads: BTreeSet<u32> = selects.keys().map(|(workload, _)| *workload).collect();
+            let workloads: BTreeSet<usize> =
+                selects.keys().map(|(workload, _)| *workload).collect();
             for workload in workloads {
                 groups.by_workload.entry(workload).or_default().push(own);
             }
@@ -85,11 +86,11 @@ fn match_workloads<'a>(
     graph: &Graph<'a>,
     namespace: &str,
     sides: &SelectorSpec<'a>,
-) -> BTreeMap<(u32, &'a str), [bool; 2]> {
-    let mut found: BTreeMap<(u32, &'a str), [bool; 2]> = BTreeMap::new();
+) -> BTreeMap<(usize, &'a str), [bool; 2]> {
+    let mut found: BTreeMap<(usize, &'a str), [bool; 2]> = BTreeMap::new();
     for (index, (side, alike)) in Side::BOTH.into_iter().zip(sides).enumerate() {
         let Some((selector, ports)) = alike else { continue };
-        for (place, other, _) in
+        for (place, other) in
             graph.candidate_workloads(namespace, map_required_label(selector), side)
         {
             let (Some(pods), Some(target)) = (other.pod_labels(side), other.on(side)) else {
@@ -120,8 +121,10 @@ fn declares_port(id: &ResourceId, object: &Value, port: &str) -> bool {
     })
 }
 
-fn edge_type_for(part: &str) -> &'static str {
-    if part.is_empty() { edge_types::SELECTS } else { edge_types::PORT }
+/// The `by` of the edge to a workload, or to its named port `part`.
+fn selection_label(part: &str) -> String {
+    let row = if part.is_empty() { edge_types::SELECTS } else { edge_types::PORT };
+    edge_types::edge_label(row, part)
 }
 
 impl<'a> Graph<'a> {
@@ -156,7 +159,7 @@ impl<'a> Graph<'a> {
         if let Some(group) = moved {
             needed.moved.insert(place);
             // The severity depends on which other workloads these Services still select.
-            let service = group.services.first().and_then(|place| self.nodes.get(to_usize(*place)));
+            let service = group.services.first().and_then(|place| self.nodes.get(*place));
             if let Some(service) = service {
                 self.request_dependencies(service, &[edge_types::SELECTS, edge_types::PORT]);
             }
@@ -192,8 +195,8 @@ impl<'a> Graph<'a> {
         }
     }
 
-    fn id(&self, place: u32) -> Option<ResourceId> {
-        self.nodes.get(to_usize(place)).map(|node| node.id.clone())
+    fn id(&self, place: usize) -> Option<ResourceId> {
+        self.nodes.get(place).map(|node| node.id.clone())
     }
 
     /// Adds small groups to `edges` and returns large ones as selections, limited to `needed`.
@@ -205,11 +208,12 @@ impl<'a> Graph<'a> {
         let mut selections = Vec::new();
         for (index, group) in self.groups.all.iter().enumerate() {
             let parts = group.required_subsets(needed, needed.walked.get(&index));
-            let services: BTreeSet<u32> =
+            let services: BTreeSet<usize> =
                 parts.iter().flat_map(|part| part.services.iter().copied()).collect();
-            let selects: BTreeSet<(u32, &str)> =
+            let selects: BTreeSet<(usize, &str)> =
                 parts.iter().flat_map(|part| part.selects.iter().copied()).collect();
-            let workloads: BTreeSet<u32> = selects.iter().map(|(workload, _)| *workload).collect();
+            let workloads: BTreeSet<usize> =
+                selects.iter().map(|(workload, _)| *workload).collect();
             if services.len().min(workloads.len()) < GROUPING_THRESHOLD {
                 for GroupSubset { services, selects } in &parts {
                     for service in services {
@@ -223,12 +227,7 @@ impl<'a> Graph<'a> {
             let selects = selects.into_iter().filter_map(|(workload, part)| {
                 let [before, after] = group.sides(workload, part)?;
                 let workload = self.id(workload)?;
-                Some(Selected {
-                    workload,
-                    by: edge_label(edge_type_for(part), part),
-                    before,
-                    after,
-                })
+                Some(Selected { workload, by: selection_label(part), before, after })
             });
             let mut selects: Vec<Selected> = selects.collect();
             selects.sort();
@@ -242,46 +241,39 @@ impl<'a> Graph<'a> {
     fn edge_of(
         &self,
         group: &ServiceGroup<'_>,
-        service: u32,
-        (workload, part): (u32, &str),
+        service: usize,
+        (workload, part): (usize, &str),
     ) -> Option<Edge> {
         let [before, after] = group.sides(workload, part)?;
         let (from, to) = (self.id(service)?, self.id(workload)?);
-        Some(Edge {
-            from,
-            to,
-            by: edge_label(edge_type_for(part), part),
-            optional: false,
-            before,
-            after,
-        })
+        Some(Edge { from, to, by: selection_label(part), optional: false, before, after })
     }
 }
 
 /// A subset of a group, in which each Service is linked to every entry of `selects`.
 struct GroupSubset<'g> {
-    services: Vec<u32>,
-    selects: Vec<(u32, &'g str)>,
+    services: Vec<usize>,
+    selects: Vec<(usize, &'g str)>,
 }
 
 impl ServiceGroup<'_> {
     /// The sides on which a workload, or one of its named ports, is selected.
-    fn sides(&self, workload: u32, part: &str) -> Option<[bool; 2]> {
+    fn sides(&self, workload: usize, part: &str) -> Option<[bool; 2]> {
         self.selects.get(&(workload, part)).copied()
     }
 
     fn required_subsets(
         &self,
         needed: &RequiredSelections,
-        walked: Option<&(BTreeSet<u32>, BTreeSet<u32>)>,
+        walked: Option<&(BTreeSet<usize>, BTreeSet<usize>)>,
     ) -> Vec<GroupSubset<'_>> {
-        let chosen = |keep: &dyn Fn(u32, &str, [bool; 2]) -> bool| -> Vec<(u32, &str)> {
+        let chosen = |keep: &dyn Fn(usize, &str, [bool; 2]) -> bool| -> Vec<(usize, &str)> {
             let all = self.selects.iter();
             all.filter(|((at, part), on)| keep(*at, part, **on)).map(|(to, _)| *to).collect()
         };
         let mut parts = Vec::new();
         let whole = self.services.iter().copied().filter(|at| needed.services.contains(at));
-        let whole: Vec<u32> = whole.collect();
+        let whole: Vec<usize> = whole.collect();
         if !whole.is_empty() {
             parts.push(GroupSubset { services: whole, selects: chosen(&|_, _, _| true) });
         }

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::edge_types;
-use super::graph::{Graph, IndexedEdge, Node, Side, narrow, to_usize};
+use super::graph::{Graph, IndexedEdge, Node, Side};
 use super::references::{ObjectKey, key};
-use crate::objects::label_selector::{map_matches, matches, required_label};
+use crate::objects::label_selector::{map_matches, matches};
 use crate::objects::object_fields::{
     claim_templates, controller, group_of, labels, list, ordinals, text,
 };
@@ -30,12 +30,8 @@ impl<'a> Graph<'a> {
                 if selector.is_null() {
                     return;
                 }
-                for (place, other, _) in
-                    self.candidate_workloads(&node.id.namespace, required_label(selector), side)
-                {
-                    if other.pod_labels(side).is_some_and(|pods| matches(selector, pods)) {
-                        push(place, own, edge_types::BUDGET, "");
-                    }
+                for (place, _) in self.selected_workloads(&node.id.namespace, selector, side) {
+                    push(place, own, edge_types::BUDGET, "");
                 }
             }
             ("rbac.authorization.k8s.io", "ClusterRole") => {
@@ -63,12 +59,12 @@ impl<'a> Graph<'a> {
     }
 
     /// The controller of a pod, if its selector matches the pod.
-    fn matching_controller(&self, node: &Node<'a>, pod: &'a Value, side: Side) -> Option<u32> {
+    fn matching_controller(&self, node: &Node<'a>, pod: &'a Value, side: Side) -> Option<usize> {
         let owner = controller(pod)?;
         let group = group_of(text(owner, "/apiVersion"));
         let (kind, name) = (text(owner, "/kind"), text(owner, "/name"));
         let place = self.find((group, kind, &node.id.namespace, name))?;
-        let selector = self.nodes.get(to_usize(place))?.on(side)?.pointer("/spec/selector")?;
+        let selector = self.nodes.get(place)?.on(side)?.pointer("/spec/selector")?;
         matches(selector, labels(pod)).then_some(place)
     }
 
@@ -77,9 +73,9 @@ impl<'a> Graph<'a> {
         &self,
         node: &Node<'a>,
         object: &'a Value,
-        own: u32,
+        own: usize,
         side: Side,
-        push: &mut dyn FnMut(u32, u32, &'static str, &'a str),
+        push: &mut dyn FnMut(usize, usize, &'static str, &'a str),
     ) {
         let Some(selector) = object.pointer("/spec/selector") else { return };
         let plain = node.id.kind == "ReplicationController";
@@ -152,9 +148,9 @@ impl<'a> Graph<'a> {
     }
 
     /// Claims in a namespace that are named `<stem>-<ordinal>`.
-    fn claims_of(&self, namespace: &str, stem: &str) -> Vec<(u32, i64)> {
+    fn claims_of(&self, namespace: &str, stem: &str) -> Vec<(usize, i64)> {
         let from: ObjectKey<'_> = ("", "PersistentVolumeClaim", namespace, stem);
-        let all = narrow(&self.by_key).range(from..);
+        let all = self.by_key.range(from..);
         all.take_while(|((group, kind, ns, name), _)| {
             (*group, *kind, *ns) == (from.0, from.1, from.2) && name.starts_with(stem)
         })

@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 
 use super::embedded::{self, Format};
 use super::list_items::{self, ItemPair};
+use crate::risk::pattern::items;
 
 /// How deep documents inside strings are followed.
 const MAX_EMBEDDING: usize = 3;
@@ -101,9 +102,9 @@ impl Place {
             _ if before == after => {}
             (Some(Value::Object(old)), Some(Value::Object(new))) => self.maps(old, new, found),
             (Some(old), Some(new)) if self.in_policy && (old.is_array() || new.is_array()) => {
-                match as_list(old).iter().chain(as_list(new)).any(Value::is_object) {
-                    true => self.lists(as_list(old), as_list(new), found),
-                    false => self.sets(as_list(old), as_list(new), found),
+                match items(old).iter().chain(items(new)).any(Value::is_object) {
+                    true => self.lists(items(old), items(new), found),
+                    false => self.sets(items(old), items(new), found),
                 }
             }
             (Some(Value::Array(old)), Some(Value::Array(new))) => self.lists(old, new, found),
@@ -202,17 +203,13 @@ impl Place {
     }
 }
 
-fn as_list(value: &Value) -> &[Value] {
-    value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice)
-}
-
 fn is_statements(value: &Value) -> bool {
-    as_list(value).iter().all(|statement| statement.get("Effect").is_some())
+    items(value).iter().all(|statement| statement.get("Effect").is_some())
 }
 
 /// `Allow`, `pods,secrets`, `22`.
 fn describe_item(item: &Value) -> Option<String> {
     let about = DESCRIBING_MEMBERS.iter().find_map(|name| item.get(name))?;
-    let words: Option<Vec<String>> = as_list(about).iter().map(list_items::key_text).collect();
+    let words: Option<Vec<String>> = items(about).iter().map(list_items::key_text).collect();
     words.filter(|words| (1..=4).contains(&words.len())).map(|words| words.join(","))
 }

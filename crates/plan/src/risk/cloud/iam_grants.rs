@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use serde_json::{Map, Value};
 
-use crate::risk::pattern::fold;
+use crate::risk::pattern::{fold, items, to_text};
 
 /// The limit on grants compared individually. A larger policy is treated as allowing everything.
 const MAX_GRANTS: usize = 20_000;
@@ -80,8 +80,8 @@ impl Grants {
     fn add_policies(&mut self, value: &Value) {
         let document = parse_policy(value);
         if let Some(document) = &document {
-            let statements = document.get("Statement").map(as_list).unwrap_or_default();
-            statements.into_iter().for_each(|statement| self.add_statement(statement));
+            let statements = document.get("Statement").map(items).unwrap_or_default();
+            statements.iter().for_each(|statement| self.add_statement(statement));
             return;
         }
         for item in value.as_array().into_iter().flatten() {
@@ -89,7 +89,7 @@ impl Grants {
         }
         for (name, inner) in value.as_object().into_iter().flatten() {
             if MANAGED_POLICY_FIELDS.contains(&fold(name).as_str()) && !inner.is_null() {
-                self.managed.extend(as_list(inner).into_iter().map(to_text));
+                self.managed.extend(items(inner).iter().map(|name| to_text(name).into_owned()));
             } else {
                 self.add_policies(inner);
             }
@@ -201,11 +201,11 @@ impl Grant {
             return false;
         };
         let operators = ["stringequals", "stringlike", "arnequals", "arnlike"];
-        let is_own = |value: &&Value| {
+        let is_own = |value: &Value| {
             let text = to_text(value);
             let account = match text.strip_prefix("arn:") {
                 Some(rest) => rest.split(':').nth(3).unwrap_or_default(),
-                None => text.as_str(),
+                None => &*text,
             };
             let other = account.len() == 12
                 && account.bytes().all(|c| c.is_ascii_digit())
@@ -216,7 +216,7 @@ impl Grant {
             operators.contains(&operator.to_lowercase().as_str())
                 && keys.as_object().into_iter().flatten().any(|(key, values)| {
                     RESTRICTING_KEYS.contains(&key.to_lowercase().as_str())
-                        && as_list(values).iter().all(is_own)
+                        && items(values).iter().all(is_own)
                 })
         })
     }
@@ -325,7 +325,7 @@ pub(super) fn is_escalating_policy(name: &str) -> bool {
 /// Parses a policy document given as an object or as a JSON string.
 pub(super) fn parse_policy(value: &Value) -> Option<Cow<'_, Value>> {
     let is = |value: &Value| {
-        let statements = value.get("Statement").map(as_list).unwrap_or_default();
+        let statements = value.get("Statement").map(items).unwrap_or_default();
         statements.iter().any(|statement| statement.get("Effect").is_some())
     };
     if is(value) {
@@ -335,15 +335,10 @@ pub(super) fn parse_policy(value: &Value) -> Option<Cow<'_, Value>> {
     serde_json::from_str(text).ok().filter(is).map(Cow::Owned)
 }
 
-/// The items of a list. Any other value is treated as a list of one.
-fn as_list(value: &Value) -> Vec<&Value> {
-    value.as_array().map_or_else(|| vec![value], |items| items.iter().collect())
-}
-
 /// The values of a statement's element. Actions are in lowercase, and principals are `TYPE:NAME`.
 fn element_values(statement: &Value, element: &str) -> Vec<String> {
     let Some(value) = statement.get(element) else { return Vec::new() };
-    let texts = |value| as_list(value).into_iter().map(to_text);
+    let texts = |value| items(value).iter().map(|item| to_text(item).into_owned());
     match (element.trim_start_matches("Not"), value) {
         ("Principal", Value::Object(kinds)) if is_principal_map(kinds) => kinds
             .iter()
@@ -359,10 +354,6 @@ fn element_values(statement: &Value, element: &str) -> Vec<String> {
 fn is_principal_map(map: &Map<String, Value>) -> bool {
     let kinds = ["AWS", "Service", "Federated", "CanonicalUser"];
     map.keys().all(|kind| kinds.contains(&kind.as_str()))
-}
-
-fn to_text(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
 /// Whether a pattern with `*` and `?` matches everything that `text`, itself possibly a pattern,

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::risk::RuleSet;
 use crate::risk::format::Category;
-use crate::risk::stack_types::tables::{PROPERTIES, lists_property};
+use crate::risk::stack_types::tables::PROPERTIES;
 
 /// What deleting a resource puts at risk. A type can have several; the most severe wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,8 +89,8 @@ pub(crate) fn is_updated_in_place(said: &Said, after: &Value) -> bool {
     }
     let mut open =
         said.details.iter().filter(|detail| !["", "Never"].contains(&&*detail.recreation));
-    let in_place =
-        |property: &str| lists_property(&PROPERTIES.in_place, &said.resource.kind, property);
+    let listed = PROPERTIES.in_place.get(&said.resource.kind).map_or(&[][..], Vec::as_slice);
+    let in_place = |property: &str| listed.iter().any(|name| name == property || name == "*");
     said.details.iter().any(|detail| detail.recreation == "Conditionally")
         && open.all(|detail| {
             detail.recreation == "Conditionally"

@@ -5,15 +5,13 @@ use std::sync::LazyLock;
 
 use serde::Deserialize;
 
-/// Properties by type.
-pub(crate) type NameTable = BTreeMap<String, Vec<String>>;
-
 /// The contents of `properties.toml`, which documents each table.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct PropertyTables {
     pub(crate) replaces: Vec<ReplacementRule>,
-    pub(crate) in_place: NameTable,
+    /// Properties by type.
+    pub(crate) in_place: BTreeMap<String, Vec<String>>,
 }
 
 /// A property whose change replaces the data store, unless the update policy enables `unless`.
@@ -28,8 +26,3 @@ pub(crate) struct ReplacementRule {
 
 pub(crate) static PROPERTIES: LazyLock<PropertyTables> =
     LazyLock::new(|| toml::from_str(include_str!("properties.toml")).unwrap_or_default());
-
-/// Whether a table lists a property for a type.
-pub(crate) fn lists_property(table: &NameTable, kind: &str, property: &str) -> bool {
-    table.get(kind).is_some_and(|names| names.iter().any(|name| name == property || name == "*"))
-}

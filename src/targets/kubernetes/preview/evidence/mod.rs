@@ -74,18 +74,16 @@ impl ClusterSnapshot {
 ///
 /// # Errors
 /// [`ObserveError`] if the cluster is unreachable. Anything forbidden is reported as missing.
-pub fn gather(
+pub(super) fn gather(
     question: &Question,
     target: &KubernetesTarget,
     connection: &ClusterConnection,
 ) -> Result<FactSet, ObserveError> {
-    let observer = Observer::connect(target, connection)?;
-    let cluster = observer.cluster().clone();
-    let (question, target) = (question.clone(), target.clone());
-    let found = cluster.run(async move {
+    let question = question.clone();
+    Observer::connect(target, connection)?.run(|observer| async move {
         let mut gathered = FactSet::default();
         let cluster = observer.cluster();
-        let lists = read_snapshot(&target, cluster, &mut gathered).await;
+        let lists = read_snapshot(observer.target(), cluster, &mut gathered).await;
         let lists = lists.map_err(|failure| observer.redact_error(failure))?;
         pods::add_facts(&lists, &question, &mut gathered);
         workloads::add_facts(&lists, &question, &mut gathered);
@@ -96,8 +94,7 @@ pub fn gather(
         logs::add_facts(&lists, &question, cluster, &mut gathered).await;
         objects::add_facts(lists, &question, &mut gathered);
         Ok(gathered)
-    });
-    found.ok_or(ObserveError::Internal)?
+    })
 }
 
 fn is_namespaced_custom(kind: &Kind) -> bool {

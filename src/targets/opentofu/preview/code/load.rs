@@ -8,13 +8,14 @@ use hcl_edit::expr::{Expression, FuncCall};
 use hcl_edit::structure::Body;
 use hcl_edit::visit::{self, Visit};
 
-use super::super::checkout::{Checkout, join_path};
+use super::super::checkout::Checkout;
 use super::super::error::ObserveError;
 use super::evaluate::Select;
 use super::parse::{json_expression, parse};
 use super::pattern::{ANY, PathPattern, TOP, is_known, to_path};
 use super::{Code, Content, Module, Role, attribute, label};
 use crate::config::OpentofuTarget;
+use crate::targets::values::join_path;
 
 /// The file that makes a folder a Terragrunt unit.
 pub(crate) const TERRAGRUNT_FILE: &str = "terragrunt.hcl";

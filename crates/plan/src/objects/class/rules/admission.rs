@@ -6,11 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_core::document::effect::{Flag, Known};
 use serde_json::Value;
 
-use crate::objects::class::aliases::{ADDITIVE, CERTAIN, MUTATING, OUTAGE, POSSIBLE, UNKNOWN};
+use crate::objects::class::aliases::{ADDITIVE, CERTAIN, OUTAGE, POSSIBLE, UNKNOWN};
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::edge_types;
-use crate::objects::object_fields::{id, list, text};
+use crate::objects::object_fields::{id, list, strings, text};
 
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     match (context.group(), context.kind()) {
@@ -56,17 +56,12 @@ fn check_webhooks(context: &RuleContext<'_>, out: &mut Findings) {
         }
         check_fail_closed(context, old, hook, out);
         if old.is_some_and(|old| is_loosened(old, hook)) {
-            report_loosened(out);
+            out.loosens("webhook.loosened", "less is checked by it");
         }
     }
     if before.keys().any(|name| !after.contains_key(name)) {
-        report_loosened(out);
+        out.loosens("webhook.loosened", "less is checked by it");
     }
-}
-
-fn report_loosened(out: &mut Findings) {
-    out.add(MUTATING, CERTAIN, "webhook.loosened", "less is checked by it");
-    out.flag(Flag::GuardRemoved, "webhook.loosened", "less is checked by it");
 }
 
 /// A webhook that fails closed can block every write that it matches.
@@ -120,19 +115,15 @@ fn is_loosened(old: &Value, new: &Value) -> bool {
 }
 
 /// Expands a webhook's rules into (group, version, resource, operation, scope) tuples.
-fn expand_rules(hook: &Value) -> BTreeSet<[String; 5]> {
+fn expand_rules(hook: &Value) -> BTreeSet<[&str; 5]> {
     let mut found = BTreeSet::new();
-    let texts = |rule: &Value, at: &str| -> Vec<String> {
-        list(rule, at).iter().filter_map(Value::as_str).map(str::to_owned).collect()
-    };
     for rule in list(hook, "/rules") {
-        let scope = text(rule, "/scope").to_owned();
-        for group in texts(rule, "/apiGroups") {
-            for version in texts(rule, "/apiVersions") {
-                for resource in texts(rule, "/resources") {
-                    for verb in texts(rule, "/operations") {
-                        let (group, version) = (group.clone(), version.clone());
-                        found.insert([group, version, resource.clone(), verb, scope.clone()]);
+        let scope = text(rule, "/scope");
+        for group in strings(rule, "/apiGroups") {
+            for version in strings(rule, "/apiVersions") {
+                for resource in strings(rule, "/resources") {
+                    for verb in strings(rule, "/operations") {
+                        found.insert([group, version, resource, verb, scope]);
                     }
                 }
             }

@@ -3,10 +3,9 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::effect::Flag;
 use serde_json::Value;
 
-use crate::objects::class::aliases::{CERTAIN, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE};
+use crate::objects::class::aliases::{CERTAIN, DISRUPTIVE, OUTAGE, POSSIBLE};
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::object_fields::{list, members, text};
@@ -121,8 +120,7 @@ impl LimitChanges {
             out.add(OUTAGE, POSSIBLE, rule, says);
         }
         if self.looser {
-            out.add(MUTATING, CERTAIN, rule, "bounds less than before");
-            out.flag(Flag::GuardRemoved, rule, "bounds less than before");
+            out.loosens(rule, "bounds less than before");
         }
     }
 }
@@ -166,8 +164,6 @@ fn check_disruption_budget(context: &RuleContext<'_>, out: &mut Findings) {
         bounds.compare(context.before().pointer(at), context.after().pointer(at), upper);
     }
     if bounds.looser || context.differs("/spec/selector") {
-        let says = "eviction is held back less";
-        out.add(MUTATING, CERTAIN, "budget.looser", says);
-        out.flag(Flag::GuardRemoved, "budget.looser", says);
+        out.loosens("budget.looser", "eviction is held back less");
     }
 }

@@ -18,22 +18,16 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
         return;
     }
     match context.verb {
-        ChangeKind::Delete | ChangeKind::Replace => match context.instances() {
-            Known::Yes => {
-                out.add(DATA_LOSS, CERTAIN, "crd.instances", "all objects of its kind are deleted")
-            }
-            Known::Unread => {
-                out.add(
-                    DATA_LOSS,
-                    UNKNOWN,
-                    "crd.instances",
-                    "objects of its kind are deleted, if there are any",
-                );
-            }
-            Known::No => {
-                out.add(MUTATING, CERTAIN, "crd.instances", "there is no object of its kind")
-            }
-        },
+        ChangeKind::Delete | ChangeKind::Replace => {
+            let (class, certainty, says) = match context.instances() {
+                Known::Yes => (DATA_LOSS, CERTAIN, "all objects of its kind are deleted"),
+                Known::Unread => {
+                    (DATA_LOSS, UNKNOWN, "objects of its kind are deleted, if there are any")
+                }
+                Known::No => (MUTATING, CERTAIN, "there is no object of its kind"),
+            };
+            out.add(class, certainty, "crd.instances", says);
+        }
         ChangeKind::Update => {
             check_versions(context, out);
             check_version_compatibility(context, out);
@@ -50,15 +44,11 @@ fn versions_by_name(object: &Value) -> BTreeMap<&str, &Value> {
 fn check_versions(context: &RuleContext<'_>, out: &mut Findings) {
     let (before, after) = (versions_by_name(context.before()), versions_by_name(context.after()));
     for (name, old) in &before {
-        let Some(new) = after.get(name) else {
-            if is_true_at(old, "/served") {
-                out.add(OUTAGE, CERTAIN, "crd.unserved", "a version is no longer served");
-            }
-            continue;
-        };
-        if is_true_at(old, "/served") && !is_true_at(new, "/served") {
+        let new = after.get(name);
+        if is_true_at(old, "/served") && !new.is_some_and(|new| is_true_at(new, "/served")) {
             out.add(OUTAGE, CERTAIN, "crd.unserved", "a version is no longer served");
         }
+        let Some(new) = new else { continue };
         let status = |version: &Value| version.pointer("/subresources/status").is_some();
         if status(old) != status(new) {
             out.add(
@@ -83,6 +73,7 @@ fn check_versions(context: &RuleContext<'_>, out: &mut Findings) {
 }
 
 /// The field paths of a schema. `open` has the paths that preserve unknown fields.
+#[derive(Default)]
 struct SchemaFields {
     known: BTreeSet<String>,
     open: BTreeSet<String>,
@@ -91,8 +82,7 @@ struct SchemaFields {
 
 impl SchemaFields {
     fn from_version(version: &Value) -> Self {
-        let mut fields =
-            Self { known: BTreeSet::new(), open: BTreeSet::new(), defaults: BTreeSet::new() };
+        let mut fields = Self::default();
         if let Some(schema) = version.pointer("/schema/openAPIV3Schema") {
             fields.walk("", schema);
         } else {

@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::objects::class::aliases::{CERTAIN, DISRUPTIVE, MUTATING, POSSIBLE, UNKNOWN};
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext};
-use crate::objects::object_fields::{is_true_at, label, list, text};
+use crate::objects::object_fields::{controller, label, list, text};
 
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     if is_system(context) {
@@ -16,8 +16,7 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     }
     check_owners(context, out);
     if context.verb == ChangeKind::Update && !removed_finalizers(context).is_empty() {
-        out.add(MUTATING, CERTAIN, "finalizers.removed", "skips a cleanup");
-        out.flag(Flag::GuardRemoved, "finalizers.removed", "skips a cleanup");
+        out.loosens("finalizers.removed", "skips a cleanup");
     }
 }
 
@@ -51,18 +50,13 @@ fn check_owners(context: &RuleContext<'_>, out: &mut Findings) {
             out.add(MUTATING, certainty, "owner.gained", "goes when its owner goes");
         }
     }
-    let controlled = |object| {
-        list(object, "/metadata/ownerReferences")
-            .iter()
-            .find(|owner| is_true_at(owner, "/controller"))
-    };
     if context.verb == ChangeKind::Update && context.differs("/metadata/ownerReferences") {
         out.flag(Flag::Owner, "owner.changed", "");
         if added_owners(context).is_empty() {
             out.add(MUTATING, CERTAIN, "owner.changed", "");
         }
-        let after = controlled(context.after()).map(|owner| text(owner, "/uid"));
-        if controlled(context.before()).is_some_and(|owner| Some(text(owner, "/uid")) != after) {
+        let after = controller(context.after()).map(|owner| text(owner, "/uid"));
+        if controller(context.before()).is_some_and(|owner| Some(text(owner, "/uid")) != after) {
             out.add(DISRUPTIVE, POSSIBLE, "owner.lost", "its controller starts a substitute");
         }
     }

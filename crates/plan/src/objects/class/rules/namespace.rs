@@ -72,8 +72,7 @@ fn check_pod_security(context: &RuleContext<'_>, out: &mut Findings) {
     if new > old {
         out.add(OUTAGE, POSSIBLE, rule, "pods that start from now on may be refused");
     } else if new < old {
-        out.add(MUTATING, CERTAIN, rule, "pods with more rights are let in");
-        out.flag(Flag::GuardRemoved, rule, "pods with more rights are let in");
+        out.loosens(rule, "pods with more rights are let in");
     } else if differs("enforce-version") && new > 0 {
         out.add(OUTAGE, POSSIBLE, rule, "pods that start from now on may be refused");
         out.flag(Flag::GuardRemoved, rule, "pods with more rights may be let in");

@@ -84,8 +84,9 @@ fn check_routes(context: &RuleContext<'_>, pointers: &[&str], out: &mut Findings
 fn check_backends(context: &RuleContext<'_>, out: &mut Findings) {
     let moved = match context.verb {
         ChangeKind::Update => context.touches("/spec/**"),
-        ChangeKind::Create | ChangeKind::Replace => true,
-        ChangeKind::Delete | ChangeKind::NoOp => false,
+        ChangeKind::Replace => true,
+        // A new route without a backend breaks no existing traffic.
+        ChangeKind::Create | ChangeKind::Delete | ChangeKind::NoOp => false,
     };
     if !moved {
         return;
@@ -96,10 +97,6 @@ fn check_backends(context: &RuleContext<'_>, out: &mut Findings) {
             .filter(|link| matches!(link.edge_type, edge_types::BACKEND | edge_types::BACKEND_PORT))
             .map(|link| (id(link.to.0, link.to.1, link.to.2, link.to.3), link.part))
             .collect();
-    // A new route without a backend breaks no existing traffic.
-    if context.verb == ChangeKind::Create {
-        return;
-    }
     let rule = "traffic.backend";
     for (service, port) in &wanted {
         match context.exists_after(edge_types::BACKEND, service) {

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::objects::object_fields::list;
+use crate::objects::object_fields::strings;
 
 /// A rule that expands to more permissions than this is assumed to allow escalation.
 const MAX_TUPLES: usize = 20_000;
@@ -17,7 +17,7 @@ pub(super) struct AddedPermissions {
 }
 
 fn strings_at<'a>(rule: &'a Value, pointer: &str) -> Vec<&'a str> {
-    list(rule, pointer).iter().filter_map(Value::as_str).collect()
+    strings(rule, pointer).collect()
 }
 
 /// What `after` allows beyond `before`; both are lists of rules.

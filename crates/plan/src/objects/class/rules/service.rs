@@ -197,9 +197,8 @@ fn check_selection_changes(context: &RuleContext<'_>, out: &mut Findings) {
     }
     for edge in context.outgoing(edge_types::POLICY) {
         if edge.before && !edge.after {
-            out.add(MUTATING, CERTAIN, "policy.lost", "leaves a NetworkPolicy");
+            out.loosens("policy.lost", "leaves a NetworkPolicy");
             out.flag(Flag::Exposure, "policy.lost", "leaves a NetworkPolicy");
-            out.flag(Flag::GuardRemoved, "policy.lost", "leaves a NetworkPolicy");
         } else if edge.after && !edge.before {
             out.add(OUTAGE, POSSIBLE, "policy.gained", "comes under a NetworkPolicy");
         }
@@ -217,7 +216,6 @@ fn check_selection_changes(context: &RuleContext<'_>, out: &mut Findings) {
         }
     }
     if context.outgoing(edge_types::BUDGET).any(|edge| edge.before && !edge.after) {
-        out.add(MUTATING, CERTAIN, "budget.lost", "leaves its PodDisruptionBudget");
-        out.flag(Flag::GuardRemoved, "budget.lost", "leaves its PodDisruptionBudget");
+        out.loosens("budget.lost", "leaves its PodDisruptionBudget");
     }
 }
