@@ -388,6 +388,10 @@ fn quotas_scalers_priorities_and_nodes() {
         "M!",
         "guard-removed",
     );
+    let small = shop().with(json!({"apiVersion": "v1", "kind": "ResourceQuota",
+        "metadata": {"name": "q", "namespace": "shop"}, "spec": {"hard": {"cpu": "500000u"}}}));
+    let raised = small.update(name, "/spec/hard/cpu", json!("4000000u"));
+    table.row("80 raised in millionths", &raised, "M!", "guard-removed");
     table.row("80 delete", &live().delete(name), "M!", "guard-removed");
     table.row("80 create", &shop().create(quota.clone()), "O~", ".");
     let scaler = "autoscaling/HorizontalPodAutoscaler/shop/worker";

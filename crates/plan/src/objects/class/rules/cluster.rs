@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
+use crate::manifest::subset::quantity_in_nanos;
 use crate::objects::class::aliases::{CERTAIN, DISRUPTIVE, OUTAGE, POSSIBLE};
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext};
@@ -41,41 +42,6 @@ fn check_taints(context: &RuleContext<'_>, out: &mut Findings) {
     }
 }
 
-/// Parses a quantity into thousandths, rounded down.
-fn quantity_in_millis(value: &Value) -> Option<i128> {
-    let text = match value {
-        Value::String(text) => text.clone(),
-        Value::Number(number) => number.to_string(),
-        Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_) => return None,
-    };
-    let split =
-        text.find(|c: char| !matches!(c, '0'..='9' | '.' | '-' | '+')).unwrap_or(text.len());
-    let (number, suffix) = text.split_at_checked(split)?;
-    let thousandths: i128 = match suffix {
-        "n" | "u" => 0,
-        "m" => 1,
-        "" => 1_000,
-        "k" => 1_000_i128.pow(2),
-        "M" => 1_000_i128.pow(3),
-        "G" => 1_000_i128.pow(4),
-        "T" => 1_000_i128.pow(5),
-        "P" => 1_000_i128.pow(6),
-        "E" => 1_000_i128.pow(7),
-        "Ki" => 1_000 * 1_024,
-        "Mi" => 1_000 * 1_024_i128.pow(2),
-        "Gi" => 1_000 * 1_024_i128.pow(3),
-        "Ti" => 1_000 * 1_024_i128.pow(4),
-        "Pi" => 1_000 * 1_024_i128.pow(5),
-        "Ei" => 1_000 * 1_024_i128.pow(6),
-        _ => return None,
-    };
-    let (whole, part) = number.split_once('.').unwrap_or((number, ""));
-    let part = part.get(..part.len().min(9))?;
-    let scale = 10_i128.pow(u32::try_from(part.len()).ok()?);
-    let digits: i128 = format!("{whole}{part}").parse().ok()?;
-    Some(digits.checked_mul(thousandths)?.div_euclid(scale))
-}
-
 /// Compares the new limit with the old one. Returns `None` if they are not comparable.
 fn compare_limits(before: &Value, after: &Value) -> Option<Ordering> {
     match (before, after) {
@@ -83,7 +49,7 @@ fn compare_limits(before: &Value, after: &Value) -> Option<Ordering> {
             let percent = |text: &str| text.trim_end_matches('%').parse::<i64>().ok();
             Some(percent(b)?.cmp(&percent(a)?))
         }
-        _ => Some(quantity_in_millis(after)?.cmp(&quantity_in_millis(before)?)),
+        _ => Some(quantity_in_nanos(after)?.cmp(&quantity_in_nanos(before)?)),
     }
 }
 
