@@ -6,6 +6,8 @@ use countersign_core::document::effect::{Class, Step};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::operation::Consent;
+use countersign_core::trust::envelope::Envelope;
+use countersign_core::trust::sign::Sign as _;
 
 use super::{FLAGS, Shop};
 use crate::support::git::git;
@@ -33,6 +35,19 @@ fn an_edit_is_planned_byte_for_byte_and_named_after_its_branch() {
     assert!(said.out.starts_with("No change"), "{}", said.out);
     let said = shop.plan(&["--base", "main", "--locked"]);
     assert!(said.err.contains("is up to date"), "{}", said.err);
+}
+
+#[test]
+fn the_planner_names_the_commit_also_if_references_are_packed() {
+    let shop = Shop::new();
+    shop.git(&["pack-refs", "--all"]);
+    shop.edit();
+    shop.plan(&[]);
+    let sealed = shop.read(&format!("plans/{NAME}/planner.intoto.json"));
+    let key = shop.project.machine_key("planner");
+    let signed = Envelope::parse(sealed.as_bytes()).unwrap().verify(&[key.public()]).unwrap();
+    let statement: serde_json::Value = serde_json::from_slice(signed.payload()).unwrap();
+    assert_eq!(statement["predicate"]["commit"], shop.git(&["rev-parse", "HEAD"]));
 }
 
 #[test]

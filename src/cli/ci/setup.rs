@@ -167,7 +167,7 @@ impl Remote {
             WorkflowError::from_error(Code::Error, &error)
                 .hint("run this in a clone whose remote `origin` is the repository on the forge")
         };
-        let environment = git_environment(GIT_TIMEOUT, &mut session.workflow());
+        let environment = git_environment(GIT_TIMEOUT, &session.workflow());
         let tree = WorkTree::discover(&session.directory, &environment).map_err(fault)?;
         let (repository, listed) = (tree.repository(), RemoteBranches::list(&tree).map_err(fault)?);
         let address = repository.address(&listed.remote).map_err(|error| fault(error.into()))?;

@@ -34,7 +34,7 @@ fn committed_roots(
     folder: &Path,
     session: &mut Session<'_, '_>,
 ) -> Result<Vec<TrustRoot>, GitError> {
-    let surroundings = git_environment(GIT_TIMEOUT, &mut session.workflow());
+    let surroundings = git_environment(GIT_TIMEOUT, &session.workflow());
     let within = match WorkTreeLocation::discover(folder, &surroundings) {
         Ok(Some(within)) => within,
         // Without Git, there cannot have been a merge.

@@ -180,7 +180,7 @@ pub(crate) fn repository(
 }
 
 /// How git is run for this session.
-pub(crate) fn git_environment(timeout: Duration, session: &mut Session<'_>) -> GitEnvironment {
+pub(crate) fn git_environment(timeout: Duration, session: &Session<'_>) -> GitEnvironment {
     let interrupted = Arc::clone(&session.interrupted);
     GitEnvironment {
         program: "git".into(),

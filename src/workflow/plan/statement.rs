@@ -1,5 +1,7 @@
 //! The planner's signed statement about a plan: who made it, when, and from what.
 
+use std::path::Path;
+
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::plan::PlanDocument;
@@ -7,9 +9,12 @@ use countersign_core::document::statement::{GENERATOR, PlannerPredicate, Stateme
 use countersign_core::trust::envelope;
 use countersign_plan::Plan;
 
-use super::{PlanRequest, PlanningContext, write};
+use super::{PlanRequest, PlanningContext};
 use crate::files;
 use crate::gate::{self, Trusted};
+use crate::git::Repository;
+use crate::workflow::checkout::LOCAL_TIMEOUT;
+use crate::workflow::ledger::open::git_environment;
 use crate::workflow::{Session, WorkflowError};
 
 impl PlanningContext<'_> {
@@ -34,7 +39,7 @@ impl PlanningContext<'_> {
                     .map(|(_, one)| one.to_string())
                     .unwrap_or_default(),
                 input_digest: input,
-                commit: write::head_commit(project),
+                commit: head_commit(project, session).unwrap_or_default(),
                 request_author: args
                     .request_author
                     .clone()
@@ -44,6 +49,12 @@ impl PlanningContext<'_> {
         let bytes = statement.to_bytes().map_err(WorkflowError::general)?;
         envelope::seal(&bytes, &planner.signer).map_err(WorkflowError::general)
     }
+}
+
+/// The commit that is checked out, if the project is in a repository. Informational only.
+fn head_commit(project: &Path, session: &Session<'_>) -> Option<String> {
+    let repository = Repository::open(project, git_environment(LOCAL_TIMEOUT, session)).ok()?;
+    Some(repository.head().ok()??.to_string())
 }
 
 /// Identifies this program and the manifest renderer, if one was used.

@@ -271,21 +271,3 @@ fn subfolder(folder: &Folder, name: &str) -> Result<Option<Folder>, files::FileE
         None => Ok(None),
     }
 }
-
-/// Reads the HEAD commit from the files in `.git`, if possible. Informational only.
-pub(crate) fn head_commit(project: &Path) -> String {
-    let read = |folder: &Path, name: &str| -> Option<String> {
-        let bytes = files::read_path(&folder.join(name), 4096).ok()?;
-        Some(String::from_utf8(bytes).ok()?.trim().to_owned())
-    };
-    let git = project.ancestors().map(|folder| folder.join(".git")).find(|git| git.is_dir());
-    let found = git.and_then(|git| {
-        let head = read(&git, "HEAD")?;
-        match head.strip_prefix("ref: ") {
-            Some(name) => read(&git, name),
-            None => Some(head),
-        }
-    });
-    let hex = |text: &String| text.len() >= 40 && text.bytes().all(|c| c.is_ascii_hexdigit());
-    found.filter(hex).unwrap_or_default()
-}
