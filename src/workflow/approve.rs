@@ -29,6 +29,7 @@ use crate::gate::approval::ApprovalError;
 use crate::gate::{OfflineChecks, Refusal, Trusted};
 use crate::review;
 
+pub(crate) use confirm::show_signing_key;
 #[cfg(feature = "web")]
 pub(crate) use confirm::{Question, questions};
 pub use push::PushedBranch;

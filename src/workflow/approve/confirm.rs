@@ -100,7 +100,7 @@ pub(super) fn show_plan(
 }
 
 /// Shows the signing key, which may have been selected automatically.
-pub(super) fn show_signing_key(person: &Person, session: &mut Session<'_>) {
+pub(crate) fn show_signing_key(person: &Person, session: &mut Session<'_>) {
     let Person { principal, fingerprint, place, signer: _ } = person;
     session.note(&format!("Signing as {principal} with key {fingerprint} ({place})."));
     // Root on a remote machine can make a forwarded agent sign anything, and also controls what

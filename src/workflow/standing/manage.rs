@@ -14,7 +14,7 @@ use crate::gate::standing::{
     Terms,
 };
 use crate::review::{self, Untrusted};
-use crate::workflow::approve::signature_files;
+use crate::workflow::approve::{show_signing_key, signature_files};
 use crate::workflow::keys::{self, Person};
 use crate::workflow::{Session, WorkflowError};
 
@@ -189,10 +189,7 @@ fn confirm(
     digest: Option<Digest>,
     session: &mut Session<'_>,
 ) -> Result<(), WorkflowError> {
-    session.note(&format!(
-        "Signing as {} with key {} ({}).",
-        person.principal, person.fingerprint, person.place
-    ));
+    show_signing_key(person, session);
     let is_confirmed = match digest {
         Some(digest) => digest == standing.digest,
         None => {
