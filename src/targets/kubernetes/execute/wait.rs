@@ -153,6 +153,11 @@ impl ReadinessPoller<'_, '_, '_> {
         }
     }
 
+    fn members_in_flight(&self, group: &Group) -> Vec<usize> {
+        let waiting = self.awaited.iter().filter(|(_, one)| one.next.is_none());
+        waiting.map(|(at, _)| *at).filter(|at| self.group(*at).as_ref() == Some(group)).collect()
+    }
+
     /// Returns the readiness of each object that a response covers.
     fn on_response(&mut self, at: usize, told: Response) -> Vec<(usize, Readiness)> {
         let waited = self.since.elapsed();
@@ -160,11 +165,7 @@ impl ReadinessPoller<'_, '_, '_> {
             Response::Get(found) => vec![(at, self.task_readiness(at, found.as_ref(), waited))],
             Response::List(found) => {
                 let Some(group) = self.listed.remove(&at) else { return Vec::new() };
-                let looked = self.awaited.iter().filter(|(_, one)| one.next.is_none());
-                let members: Vec<usize> = looked
-                    .map(|(at, _)| *at)
-                    .filter(|at| self.group(*at).as_ref() == Some(&group))
-                    .collect();
+                let members = self.members_in_flight(&group);
                 match found {
                     Ok(objects) => self.list_readiness(&members, objects, waited),
                     Err(failure) if failure.reason() == Some(&StatusReason::Forbidden) => {
@@ -184,8 +185,10 @@ impl ReadinessPoller<'_, '_, '_> {
                 }
             }
             Response::DryRun(_) | Response::Write(_) | Response::Aborted => {
-                self.listed.remove(&at);
-                vec![(at, Readiness::Waiting("it could not be looked at".to_owned()))]
+                let group = self.listed.remove(&at);
+                let members = group.map_or(vec![at], |group| self.members_in_flight(&group));
+                let said = Readiness::Waiting("it could not be looked at".to_owned());
+                members.into_iter().map(|at| (at, said.clone())).collect()
             }
         }
     }
