@@ -103,10 +103,13 @@ fn build_info() -> String {
     let features = [
         ("kubernetes", cfg!(feature = "kubernetes")),
         ("cloudformation", cfg!(feature = "cloudformation")),
+        ("opentofu", cfg!(feature = "opentofu")),
         ("ledger-kubernetes", cfg!(feature = "ledger-kubernetes")),
         ("ledger-object-store", cfg!(feature = "ledger-object-store")),
+        ("download", cfg!(feature = "download")),
         ("mcp", cfg!(feature = "mcp")),
         ("model", cfg!(feature = "model")),
+        ("web", cfg!(feature = "web")),
     ];
     let built: Vec<&str> = features.iter().filter(|(_, on)| *on).map(|(name, _)| *name).collect();
     let system = rustix::system::uname();

@@ -11,9 +11,9 @@ use regorus::{Engine, Value};
 use super::functions;
 use super::rego_version;
 
-/// Name of the engine, part of the policy digest.
+/// Name of the engine, which receipts record.
 pub const ENGINE_NAME: &str = "regorus";
-/// Version of the engine, part of the policy digest; its semantics change between versions.
+/// Version of the engine, which receipts record; its semantics change between versions.
 pub const ENGINE_VERSION: &str = "0.14.1";
 
 /// Creates an engine with no policies and a time limit.
