@@ -8,7 +8,7 @@ use countersign_core::document::ids::Label;
 use countersign_plan::manifest::{object, secret_values};
 
 use super::error::RequestError;
-use super::owner::owners;
+use super::owner::{Owner, owners, retain_in_scope};
 use super::rules::is_only_rule;
 use crate::config::Config;
 use crate::files::line_endings::crlf_to_lf;
@@ -114,7 +114,7 @@ impl WorkTree {
     }
 
     /// The edits since a commit, by target. If several targets share a folder, a file goes to the
-    /// first one that `wanted` accepts.
+    /// first one that has its objects in scope and that `wanted` accepts.
     ///
     /// # Errors
     /// [`RequestError`].
@@ -126,6 +126,7 @@ impl WorkTree {
     ) -> Result<Edits, RequestError> {
         let beneath = Some(self.prefix.trim_end_matches('/')).filter(|path| !path.is_empty());
         let root = files::open_folder(&self.project)?;
+        let is_wanted = |one: &Owner<'_>| wanted(one.environment, one.name);
         let (mut found, mut strays) = (Vec::new(), Vec::new());
         for difference in self.repository.work_tree_changes(base, beneath)? {
             let Some(path) = difference.path.strip_prefix(&self.prefix) else { continue };
@@ -141,10 +142,9 @@ impl WorkTree {
             if owners.is_empty() && is_stray(path) {
                 strays.push(path.to_owned());
             }
-            let owner = owners.into_iter().find(|one| wanted(one.environment, one.name));
-            if let Some(owner) = owner {
+            if owners.iter().any(is_wanted) {
                 ensure_content_change(path, &difference)?;
-                found.push((path.to_owned(), difference, owner));
+                found.push((path.to_owned(), difference, owners));
             }
         }
         let before = |one: &Difference| one.before.as_ref().and_then(|entry| entry.id.clone());
@@ -153,7 +153,7 @@ impl WorkTree {
         let mut blobs = self.repository.blobs(&ids, saturating_u64(most))?.into_iter();
         let converts = self.converts_line_endings()?;
         let mut targets: BTreeMap<(Label, Label), Vec<FileChange>> = BTreeMap::new();
-        for (path, difference, owner) in found {
+        for (path, difference, mut owners) in found {
             let text = |bytes: Vec<u8>| {
                 String::from_utf8(bytes).map_err(|_| RequestError::NotUtf8(path.clone()))
             };
@@ -178,8 +178,11 @@ impl WorkTree {
             let masked = secret_values::mask_edit(before.as_deref(), after.as_deref());
             let (before, after) =
                 masked.map_err(|source| RequestError::Secrets { path: path.clone(), source })?;
+            let edit = FileChange { path, before, after };
+            retain_in_scope(&mut owners, config, &edit);
+            let Some(owner) = owners.into_iter().find(is_wanted) else { continue };
             let of = (owner.environment.clone(), owner.name.clone());
-            targets.entry(of).or_default().push(FileChange { path: owner.path, before, after });
+            targets.entry(of).or_default().push(FileChange { path: owner.path, ..edit });
         }
         let edits = |((environment, target), mut files): (_, Vec<FileChange>)| {
             files.sort_by(|a, b| a.path.cmp(&b.path));

@@ -1,6 +1,9 @@
 //! Finds the targets that a project file belongs to.
 
+use countersign_core::document::edited_file;
+use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::Label;
+use countersign_plan::check::directory::edited_objects;
 
 use crate::config::{Config, TargetPath};
 
@@ -36,6 +39,23 @@ pub fn owners<'c>(config: &'c Config, path: &str) -> Vec<Owner<'c>> {
     let first = found.iter().map(|(rank, _)| *rank).max();
     found.retain(|(rank, _)| Some(*rank) == first);
     found.into_iter().map(|(_, owner)| owner).collect()
+}
+
+/// Of folders that share a file, keeps those whose scope has every object of the edit. If there is
+/// none, all stay, and planning names the object.
+pub(super) fn retain_in_scope(owners: &mut Vec<Owner<'_>>, config: &Config, edit: &FileChange) {
+    if owners.len() < 2 {
+        return;
+    }
+    let objects = edited_objects(std::slice::from_ref(edit), &Clone::clone).unwrap_or_default();
+    let in_scope = |owner: &Owner<'_>| {
+        let target = config.target(owner.environment, owner.name).ok()?.as_directory()?;
+        let mut ids = objects.iter().map(|one| one.resource.id());
+        Some(ids.all(|id| edited_file::is_plain(&id) || target.covers(&id)))
+    };
+    if owners.iter().any(|owner| in_scope(owner) == Some(true)) {
+        owners.retain(|owner| in_scope(owner) != Some(false));
+    }
 }
 
 fn is_unreserved(path: &str) -> bool {

@@ -3,8 +3,9 @@
 use serde_json::json;
 
 use super::helm::map;
-use super::{commit, document, plan, ship};
+use super::{approve, commit, document, plan, ship};
 use crate::cli::kube_project::KubeProject;
+use crate::support::git::git;
 
 #[test]
 fn annotations_and_flags_set_the_options_of_operations() {
@@ -34,4 +35,23 @@ fn annotations_and_flags_set_the_options_of_operations() {
     assert_eq!(deletion["body"]["propagation"], "Foreground");
     shop.write("shop/cluster/a.yaml", map("a", "countersign/force: 'yes'", ""));
     plan(shop, "third", &[]).exits(1).says(&["countersign/force must be `allowed` or `refused`"]);
+}
+
+#[test]
+fn a_request_is_covered_by_the_plan_with_its_objects_and_no_other() {
+    let project = KubeProject::new();
+    let (shop, folder) = (&project.shop, project.shop.path("shop"));
+    project.configure("source = \"cluster\"\n");
+    commit(shop);
+    git(&folder, &["worktree", "add", "-q", "--detach", "../trusted"]);
+    git(&folder, &["switch", "-qc", "first"]);
+    shop.write("shop/cluster/a.yaml", map("a", "", "size: small"));
+    plan(shop, "first", &["--base", "main"]).exits(0);
+    approve(shop, "first");
+    commit(shop);
+    let verify = || shop.run(&["verify", "--request", "--trusted", "../trusted"]);
+    verify().exits(0);
+    shop.write("shop/cluster/a.yaml", map("a", "", "size: large"));
+    commit(shop);
+    verify().exits(13).says(&["it differs from plan first"]);
 }

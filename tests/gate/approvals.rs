@@ -44,6 +44,17 @@ fn one_approval_too_few_is_below_quorum() {
 }
 
 #[test]
+fn a_policy_can_ask_for_more_approvals() {
+    let project = Project::new();
+    let rule = r#"require_approval contains {"role": "approver", "count": 3, "msg": "three"}"#;
+    std::fs::write(project.file("policies/more.rego"), format!("package more\n{rule}\n")).unwrap();
+    let project = project.with_plan(crate::support::project::SMALL).with_approvals();
+    project.assert_apply_refused(Code::ApprovalRequired, "2 of 3 required approvals");
+    project.approve("carol");
+    project.apply().assert_code(Code::Ok);
+}
+
+#[test]
 fn an_approval_that_is_not_for_this_plan_these_policies_or_this_time_does_not_count() {
     let cases: [(&str, Spoil); 12] = [
         ("under other policies", |a| a.policy_digest = Digest::of(b"other")),

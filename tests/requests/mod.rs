@@ -4,6 +4,7 @@ mod applied;
 mod audit;
 mod authors;
 mod checked;
+mod coverage;
 mod edited;
 mod emergencies;
 mod exceptions;
