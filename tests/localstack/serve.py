@@ -16,6 +16,14 @@ import time
 import urllib.request
 
 READY_WITHIN = 120  # seconds
+# LocalStack has no setting for where S3 keeps objects. Its own choice is one folder in /tmp, which
+# belongs to the first user who ran it, and which nobody cleans.
+PROGRAM = """
+import os, runpy
+from localstack.services.s3 import provider
+provider.DEFAULT_S3_TMP_DIR = os.path.abspath("s3")
+runpy.run_module("localstack.runtime.main", run_name="__main__")
+"""
 
 
 def free_port():
@@ -45,7 +53,7 @@ def start(port, folder, services):
     }
     log = open(os.path.join(folder, "log.txt"), "wb")
     return subprocess.Popen(
-        [sys.executable, "-m", "localstack.runtime.main"],
+        [sys.executable, "-c", PROGRAM],
         cwd=folder, env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
         start_new_session=True,
     )
