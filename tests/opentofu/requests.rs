@@ -187,7 +187,9 @@ fn what_an_allowed_commit_brings_is_planned_in_a_sandbox() {
         // Without a sandbox, the spy reaches everything: what it looks for is there.
         world.run(&["plan", "--name", "plain"]).exits(0);
         let reached = world.change("plain", "shelf_file.reached");
-        let all = "keys\nrepository\nvariables\nwritten\nrights\ndone\n";
+        // Only root has capabilities to lose.
+        let rights = if rustix::process::geteuid().is_root() { "rights\n" } else { "" };
+        let all = format!("keys\nrepository\nvariables\nwritten\n{rights}done\n");
         assert_eq!(reached["after"]["content"], all, "{reached:#}");
         let errored = world
             .shop
