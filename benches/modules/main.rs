@@ -167,7 +167,7 @@ impl Scene {
             installed("env/bin/tofu").display(),
             at.display()
         );
-        let mirror = installed(if matches!(kind, Kind::Aws) { "aws" } else { "mirror" });
+        let mirror = installed(if matches!(kind, Kind::Aws) { "env/plugins" } else { "providers" });
         let settings = format!(
             "provider_installation {{\n  filesystem_mirror {{\n    path = \"{}\"\n  }}\n}}\n",
             mirror.display()
