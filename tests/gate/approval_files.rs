@@ -1,7 +1,7 @@
 //! What is said about a single approval file, by the gate and for the audit.
 
-use countersign::gate::ApprovalFile;
 use countersign::gate::approval::{ApprovalError, authenticate, read_for_audit};
+use countersign::gate::{ApprovalFile, VerifyInputs, verify_offline};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::{Decision, Statement};
 use countersign_core::trust::envelope::seal;
@@ -40,13 +40,19 @@ fn a_forged_signature_is_not_reported_as_a_key_that_is_missing() {
 }
 
 #[test]
-fn a_copy_of_an_approval_is_spent_once() {
+fn a_copy_of_an_approval_is_no_further_approval() {
     let project = Project::approved();
     let copied = project.attestations().approvals.remove(0);
     project.write_approval_file("copy.intoto.json", &copied.bytes);
-    project.apply().assert_code(Code::Ok);
-    let attempts = project.ledger().attempts(project.digest()).unwrap();
-    assert_eq!(attempts.iter().map(|one| one.approvals.len()).collect::<Vec<_>>(), [2]);
+    let checks = verify_offline(VerifyInputs {
+        plan: &std::fs::read(project.plan_file("plan.json")).unwrap(),
+        attestations: &project.attestations(),
+        trusted: &project.trusted(),
+        ledger: None,
+        worker: env!("CARGO_BIN_EXE_countersign").as_ref(),
+        now: now(),
+    });
+    assert_eq!(checks.unwrap().approvals().len(), 2);
 }
 
 #[test]
