@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use countersign_core::document::exit_code::Code;
+use countersign_core::document::json::to_text;
 use serde_json::{Map, Value};
 use tracing_subscriber::Layer as _;
 use tracing_subscriber::filter::{LevelFilter, Targets};
@@ -72,7 +73,7 @@ fn mask_record(line: &[u8], masker: &Masker) -> Masked {
         return masker.mask_text(&String::from_utf8_lossy(line));
     };
     for value in record.values_mut().filter(|value| !value.is_number() && !value.is_boolean()) {
-        let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let text = to_text(value);
         *value = masker.mask_text(&text).as_str().into();
     }
     masker.mask_rendered(&format!("{}\n", masker.mask_value(&record.into())))

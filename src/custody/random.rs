@@ -17,3 +17,11 @@ pub fn bytes<const N: usize>() -> Result<Zeroizing<[u8; N]>, RandomError> {
     getrandom::fill(bytes.as_mut_slice()).map_err(|error| RandomError(error.to_string()))?;
     Ok(bytes)
 }
+
+/// `N` random bytes as hexadecimal digits.
+///
+/// # Errors
+/// [`RandomError`].
+pub fn hex<const N: usize>() -> Result<String, RandomError> {
+    Ok(bytes::<N>()?.iter().map(|byte| format!("{byte:02x}")).collect())
+}

@@ -1,7 +1,7 @@
 //! Describes Kubernetes objects using only fields that hold no secrets.
 
-use countersign_core::document::json::members;
 pub use countersign_core::document::json::{list, text};
+use countersign_core::document::json::{members, to_text};
 use countersign_plan::manifest::subset::quantity_in_nanos;
 use serde_json::{Value, json};
 
@@ -52,11 +52,8 @@ pub fn quantity(value: &Value, at: &str) -> Option<i128> {
 
 /// Formats a map as `cpu=250m memory=512Mi`, or `none` if it is empty.
 pub fn format_pairs(value: &Value, at: &str) -> String {
-    let texts: Vec<String> = members(value, at)
-        .map(|(name, value)| {
-            format!("{name}={}", value.as_str().map_or_else(|| value.to_string(), str::to_owned))
-        })
-        .collect();
+    let texts: Vec<String> =
+        members(value, at).map(|(name, value)| format!("{name}={}", to_text(value))).collect();
     if texts.is_empty() { "none".to_owned() } else { texts.join(" ") }
 }
 

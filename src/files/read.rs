@@ -253,6 +253,18 @@ impl Folder {
         }
     }
 
+    /// Reads the file at a path below this folder; `None` if it or its folder does not exist.
+    ///
+    /// # Errors
+    /// [`FileError`] for anything else.
+    pub fn read_below(&self, path: &str, limit: u64) -> Result<Option<Vec<u8>>, FileError> {
+        let (above, name) = path.rsplit_once('/').unwrap_or(("", path));
+        match self.folder(above).and_then(|folder| folder.read_if_exists(name, limit)) {
+            Err(error) if error.is_absent() => Ok(None),
+            found => found,
+        }
+    }
+
     /// Every entry, sorted by name. Anything but plain files and folders, and a name that is not
     /// UTF-8, is an error.
     ///

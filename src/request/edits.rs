@@ -11,8 +11,8 @@ use super::error::RequestError;
 use super::owner::{Owner, owners, retain_in_scope};
 use super::rules::is_only_rule;
 use crate::config::Config;
+use crate::files;
 use crate::files::line_endings::crlf_to_lf;
-use crate::files::{self, FileError, Folder};
 use crate::git::{
     AutoCrlf, Difference, Entry, EntryKind, GitEnvironment, ObjectId, Repository, WorkTreeLocation,
 };
@@ -164,7 +164,7 @@ impl WorkTree {
                     Some(text(blob.ok_or_else(|| RequestError::NoBase(id.to_string()))?)?)
                 }
             };
-            let live = read_if_exists(&root, &path, saturating_u64(most))?;
+            let live = root.read_below(&path, saturating_u64(most))?;
             let mut after = live.map(text).transpose()?;
             let has_cr = before.as_ref().is_some_and(|text| text.contains('\r'));
             if converts && !has_cr {
@@ -203,18 +203,6 @@ fn is_stray(path: &str) -> bool {
 
 fn saturating_u64(limit: usize) -> u64 {
     u64::try_from(limit).unwrap_or(u64::MAX)
-}
-
-pub(super) fn read_if_exists(
-    root: &Folder,
-    path: &str,
-    limit: u64,
-) -> Result<Option<Vec<u8>>, FileError> {
-    let (above, name) = path.rsplit_once('/').unwrap_or(("", path));
-    match root.folder(above).and_then(|folder| folder.read_if_exists(name, limit)) {
-        Err(error) if error.is_absent() => Ok(None),
-        read => read,
-    }
 }
 
 /// Refuses changes that involve symlinks, submodules or file modes.

@@ -1,7 +1,7 @@
 //! Commits plan folders with their signatures and pushes them to their branch. The rest of the work
 //! tree and the index is left untouched.
 
-use super::edits::{WorkTree, read_if_exists};
+use super::edits::WorkTree;
 use super::error::RequestError;
 use super::protected::is_protected;
 use crate::files;
@@ -96,7 +96,7 @@ pub fn publish(
         let folder = format!("{}plans/{name}", tree.prefix());
         for difference in repository.work_tree_changes(&to.parent, Some(&folder))? {
             let path = difference.path;
-            edits.push(match read_if_exists(&top, &path, MAX_FILE_SIZE)? {
+            edits.push(match top.read_below(&path, MAX_FILE_SIZE)? {
                 Some(bytes) => Edit::Put { path, bytes, executable: false },
                 None => Edit::Remove { path },
             });

@@ -2,6 +2,7 @@
 
 use countersign_core::document::canonical;
 use countersign_core::document::ids::{Digest, Pointer};
+pub use countersign_core::document::json::to_text;
 use countersign_plan::mask::PREFIX;
 use countersign_plan::objects::observed::ObservedChange;
 use serde::Serialize;
@@ -28,11 +29,6 @@ pub fn entries<'v>(
     name: &str,
 ) -> impl Iterator<Item = (&'v String, &'v Value)> + use<'v> {
     member(value, name).as_object().into_iter().flatten()
-}
-
-/// A string without quotes, and any other value as JSON.
-pub fn to_text(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
 /// Whether a value is null or empty, such as `caBundle: ""` before a controller fills it in.

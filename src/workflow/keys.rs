@@ -351,6 +351,5 @@ fn find_public_key(
 
 /// `N` random bytes as hexadecimal digits.
 pub(crate) fn random_hex<const N: usize>() -> Result<String, WorkflowError> {
-    let bytes = random::bytes::<N>().map_err(WorkflowError::general)?;
-    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
+    random::hex::<N>().map_err(WorkflowError::general)
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use countersign_core::document::canonical;
-use countersign_core::document::json::{list, members, text};
+use countersign_core::document::json::{list, members, text, to_text};
 use countersign_core::document::proposal::Intent;
 use countersign_plan::manifest::diagnostic::Problem;
 use serde_json::Value;
@@ -135,12 +135,12 @@ fn commands(plan: &Value) -> Result<Vec<Invocation>, String> {
         members(release, "/values")
             .for_each(|(name, value)| flatten(name.replace('.', "\\."), value, &mut leaves));
         words.extend(leaves.into_iter().map(|(path, value)| format!("--set-json={path}={value}")));
-        let plain = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        words
-            .extend(list(release, "/set_values").iter().map(|one| format!("--set={}", plain(one))));
+        words.extend(
+            list(release, "/set_values").iter().map(|one| format!("--set={}", to_text(one))),
+        );
         words.extend(
             members(release, "/set_values")
-                .map(|(name, value)| format!("--set={name}={}", plain(value))),
+                .map(|(name, value)| format!("--set={name}={}", to_text(value))),
         );
         found.extend(invoke(words, release, None)?);
     }

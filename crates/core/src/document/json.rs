@@ -43,3 +43,8 @@ pub fn members<'a>(
 pub fn strings<'a>(value: &'a Value, pointer: &str) -> impl Iterator<Item = &'a str> + use<'a> {
     list(value, pointer).iter().filter_map(Value::as_str)
 }
+
+/// A string without quotes, and any other value as JSON.
+pub fn to_text(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}

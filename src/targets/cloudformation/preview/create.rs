@@ -107,11 +107,8 @@ impl StackObserver<'_> {
             let uploaded = service.preview().upload(bucket, &template);
             url = uploaded.map_err(|failure| reach.request_error(failure))?;
         }
-        let name = match random::bytes::<16>() {
-            Ok(bytes) => {
-                let digits: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-                format!("{PREFIX}{digits}")
-            }
+        let name = match random::hex::<16>() {
+            Ok(digits) => format!("{PREFIX}{digits}"),
             Err(error) => return self.refuse(error_chain::to_line(&error)),
         };
         let express = express_disables_rollback(desired);

@@ -11,7 +11,6 @@ use crate::apply::report::StopReason;
 use crate::files::{FileError, Folder, Mode};
 use crate::ledger::{Recorded, Written};
 use crate::secrets::manifest_files::{self, max_file_size};
-use crate::targets::directory::preview::read_file;
 
 /// Why a file was not written as planned.
 #[derive(Debug, Error)]
@@ -69,7 +68,7 @@ impl LiveFile {
 
 /// Reads the current state of a change's file.
 pub(super) fn read_live(root: &Folder, change: &FileChange) -> LiveFile {
-    match read_file(root, &change.path, max_file_size(change)) {
+    match root.read_below(&change.path, max_file_size(change)) {
         Ok(Some(bytes)) => {
             LiveFile::Present(Digest::of(&manifest_files::as_planned(change, &bytes)))
         }

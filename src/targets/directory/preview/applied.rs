@@ -8,7 +8,7 @@ use countersign_plan::check::directory::edited_objects;
 use countersign_plan::manifest::object::display_id;
 use countersign_plan::manifest::secret_values::SecretError;
 
-use super::{Directory, read_file};
+use super::Directory;
 use crate::applied::{Drift, DriftKind, DriftedField, DriftedItem, Record, State};
 use crate::custody::masked::Masker;
 use crate::files;
@@ -24,7 +24,7 @@ pub(super) fn compare(folder: &Directory<'_>, record: &Record) -> Result<Drift, 
         let (key, entry) = entry?;
         let path = format!("{}{key}", folder.target.path.prefix());
         drift.compared += 1;
-        let live = match read_file(&project, &path, limit) {
+        let live = match project.read_below(&path, limit) {
             Ok(live) => live,
             Err(error) => {
                 drift.unread.push(error_chain::to_line(&error));

@@ -3,11 +3,10 @@
 use std::path::Path;
 
 use countersign_core::document::effect::FileChange;
-use countersign_plan::manifest::kustomization::split;
 
 use super::ObserveError;
 use crate::config::DirectoryTarget;
-use crate::files::{self, FileError, Folder};
+use crate::files::{self, FileError};
 use crate::secrets::manifest_files;
 
 /// The paths of files that do not have their old contents. With `written`, the new contents are
@@ -30,7 +29,7 @@ pub fn drifted_files(
     };
     let mut found = Vec::new();
     for file in planned {
-        let live = match read_file(&root, &file.path, manifest_files::max_file_size(file)) {
+        let live = match root.read_below(&file.path, manifest_files::max_file_size(file)) {
             Ok(live) => live,
             Err(FileError::TooLarge { .. }) => {
                 found.push(file.path.clone());
@@ -43,17 +42,4 @@ pub fn drifted_files(
         }
     }
     Ok(found)
-}
-
-/// Reads a file below `root`; `None` if it or its folder does not exist.
-pub(crate) fn read_file(
-    root: &Folder,
-    path: &str,
-    limit: u64,
-) -> Result<Option<Vec<u8>>, FileError> {
-    let (above, name) = split(path);
-    match root.folder(above).and_then(|folder| folder.read_if_exists(name, limit)) {
-        Err(error) if error.is_absent() => Ok(None),
-        found => found,
-    }
 }

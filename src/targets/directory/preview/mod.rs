@@ -48,7 +48,6 @@ use word_search::WordMatcher;
 
 pub use connection::Directory;
 pub use drift::drifted_files;
-pub(crate) use drift::read_file;
 pub use error::ObserveError;
 pub use inventory::{InventoryObject, KustomizeFolder, ManifestInventory, scan_project};
 pub use observe_edits::observe_edits;

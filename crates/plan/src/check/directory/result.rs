@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::json_patch::{self, PatchBudget};
 use crate::manifest::limits::{MAX_BODY_DEPTH, depth};
 use crate::manifest::object::{self, ObjectError};
+use crate::mask::{self, SECRET_DATA_FIELDS};
 
 /// Returns the object after an operation, given its value before (null if absent). `default` is the
 /// default namespace. All operations of one plan share a budget.
@@ -62,9 +63,9 @@ pub fn evaluate_action(
         );
     }
     // Nothing resolves a reference to a secret in a file.
-    let values = ["data", "stringData"].into_iter().filter_map(|key| after.get(key)?.as_object());
+    let values = SECRET_DATA_FIELDS.into_iter().filter_map(|key| after.get(key)?.as_object());
     let has_reference = after.get("kind").is_some_and(|kind| kind == "Secret")
-        && values.flatten().any(|(_, value)| crate::mask::reference(value).is_some());
+        && values.flatten().any(|(_, value)| mask::reference(value).is_some());
     if has_reference || object::holds_secret_values(&after) {
         return Err(
             "a Secret with values is not allowed in a plan or a tree of manifests".to_owned()
