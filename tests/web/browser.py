@@ -1,36 +1,33 @@
-"""Drives the page in a real Chromium: browser.py WHAT ADDRESS FOLDER."""
+"""Drives the page in a real Firefox: browser.py WHAT ADDRESS FOLDER."""
 
+import functools
 import json
 import pathlib
-import shutil
 import sys
 import time
 
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import sync_playwright
 
-# A machine without a way out makes Chromium ask for its makers' servers again and again.
-QUIET = ["--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync"]
+from firefox import firefox
+
 WIDTHS = [320, 375, 768, 1280, 2560]
+# For a screenshot Playwright adds the style `body {}`. The page refuses it, and names its digest.
+SCREENSHOT_STYLE = "sha256-YjaKGiklmzC6wjXA513HAMmzus8VE61XCOT+SmwNZWA="
 
 
-def chromium():
-    for name in ["chromium", "chromium-browser", "google-chrome"]:
-        if found := shutil.which(name):
-            return found
-    sys.exit("no Chromium on PATH: install Debian's package `chromium`")
-
-
-def visit(browser, address, **settings):
+def visit(browser, address):
     """A page of a browser that was let in, and everything that went wrong in it."""
-    page = browser.new_context(**settings).new_page()
+    page = browser.new_context(viewport={"width": 1180, "height": 760}).new_page()
     page.wrong = []
     page.on("pageerror", lambda error: page.wrong.append(str(error)))
-    refused = lambda text: "status of 422" in text  # a form that the server refused
-    page.on("console", lambda said: said.type == "error" and not refused(said.text) and page.wrong.append(said.text))
+    page.on("console", lambda said: said.type == "error" and page.wrong.append(said.text))
+    failed = lambda answer: answer.status >= 400 and answer.status != 422  # a form that the server refused
+    page.on("response", lambda answer: failed(answer) and page.wrong.append(f"{answer.status} {answer.url}"))
     page.goto(address)
     # The first page waits until every plan was examined.
     page.wait_for_selector("#plans", timeout=120_000)
+    page.set_default_timeout(30_000)
     return page
 
 
@@ -77,10 +74,10 @@ def mouse(page, folder):
     picture("history")
 
 
-def reach(page, text):
+def reach(page, text, key="Tab"):
     """Tabs to what has this text, or this name."""
     for _ in range(80):
-        page.keyboard.press("Tab")
+        page.keyboard.press(key)
         found = page.evaluate(
             "() => { const at = document.activeElement; if (at === document.body) return ''; const label = at.labels && at.labels[0];"
             " return [at.textContent, at.id, at.name, label ? label.textContent : ''].join(' ') }"
@@ -100,9 +97,9 @@ def keyboard(page, _):
     was = page.evaluate("() => document.activeElement.parentElement.open")
     page.keyboard.press("Enter")
     assert page.evaluate("() => document.activeElement.parentElement.open") != was
-    page.keyboard.press("Control+Home")
-    page.evaluate("() => document.activeElement.blur()")
-    press("Approve…")
+    # Backwards: past the end of the page, the focus goes to the browser's own controls.
+    reach(page, "Approve…", "Shift+Tab")
+    page.keyboard.press("Enter")
     page.wait_for_selector("input[name=answer]")
     reach(page, "first 8 digits")
     page.keyboard.type(start)
@@ -118,43 +115,38 @@ def keyboard(page, _):
     page.wait_for_selector("text=Show the receipt")
 
 
-def everywhere(page, folder):
-    """Every page in light and dark, narrow and wide: nothing is cut off, and axe-core has nothing to say."""
-    browser, root = page.context.browser, page.url
-    state = page.context.storage_state()
+def everywhere(page, folder, scheme):
+    """Every page, narrow and wide: nothing is cut off, and axe-core has nothing to say."""
+    assert page.evaluate(f"() => matchMedia('(prefers-color-scheme: {scheme})').matches")
+    root = page.url
     plans = page.eval_on_selector_all(".plans h2 a", "all => all.map(one => one.href)")
     decide = [f"{plans[0]}/approve", f"{plans[0]}/reject"]
     axe = Axe()
-    for scheme in ["light", "dark"]:
-        for width in WIDTHS:
-            size = {"width": width, "height": 900}
-            context = browser.new_context(viewport=size, color_scheme=scheme, storage_state=state)
-            here = context.new_page()
-            here.on("pageerror", lambda error: page.wrong.append(str(error)))
-            for address in [root, *plans, *decide, f"{root}history"]:
-                here.goto(address)
-                assert here.title() != "owned", "a plan ran a script"
-                name = f"{scheme}-{width}-{address.rstrip('/').split('/')[-1]}"
-                here.screenshot(path=folder / f"{name}.png")
-                wide = here.evaluate("() => document.documentElement.scrollWidth")
-                assert wide <= width, f"{name} is {wide} pixels wide"
-                overflowing = here.eval_on_selector_all(
-                    ".node", "all => all.filter(one => one.getBBox().width > one.querySelector('rect').getBBox().width)"
-                )
-                assert not overflowing, f"{name}: a label is wider than its box"
-                cut = here.eval_on_selector_all(".graph svg", "all => all.some(one => one.getBoundingClientRect().right > innerWidth)")
-                assert not cut, f"{name}: the graph does not fit"
-                if width == 375 and here.locator(".graph").count():
-                    drawn = here.locator(".graph svg:visible .node").first.bounding_box()["width"]
-                    assert drawn >= 200, f"{name}: the graph is shrunk"
-                if width == 1280 and address in plans:
-                    first = here.locator("details.change > summary").first.bounding_box()
-                    assert first["y"] + first["height"] <= 720, f"{name}: the first change is below the first screen"
-                if width in (320, 1280):
-                    found = axe.run(here).response["violations"]
-                    told = [(one["id"], one["nodes"][0]["html"][:200], one["nodes"][0]["failureSummary"]) for one in found]
-                    assert not told, f"{name}: {json.dumps(told, indent=1)}"
-            context.close()
+    for width in WIDTHS:
+        page.set_viewport_size({"width": width, "height": 900})
+        for address in [root, *plans, *decide, f"{root}history"]:
+            page.goto(address)
+            assert page.title() != "owned", "a plan ran a script"
+            name = f"{scheme}-{width}-{address.rstrip('/').split('/')[-1]}"
+            page.screenshot(path=folder / f"{name}.png")
+            wide = page.evaluate("() => document.documentElement.scrollWidth")
+            assert wide <= width, f"{name} is {wide} pixels wide"
+            overflowing = page.eval_on_selector_all(
+                ".node", "all => all.filter(one => one.getBBox().width > one.querySelector('rect').getBBox().width)"
+            )
+            assert not overflowing, f"{name}: a label is wider than its box"
+            cut = page.eval_on_selector_all(".graph svg", "all => all.some(one => one.getBoundingClientRect().right > innerWidth)")
+            assert not cut, f"{name}: the graph does not fit"
+            if width == 375 and page.locator(".graph").count():
+                drawn = page.locator(".graph svg:visible .node").first.bounding_box()["width"]
+                assert drawn >= 200, f"{name}: the graph is shrunk"
+            if width == 1280 and address in plans:
+                first = page.locator("details.change > summary").first.bounding_box()
+                assert first["y"] + first["height"] <= 720, f"{name}: the first change is below the first screen"
+            if width in (320, 1280):
+                found = axe.run(page).response["violations"]
+                told = [(one["id"], one["nodes"][0]["html"][:200], one["nodes"][0]["failureSummary"]) for one in found]
+                assert not told, f"{name}: {json.dumps(told, indent=1)}"
 
 
 def large(page, folder):
@@ -200,13 +192,18 @@ def large(page, folder):
 
 def main():
     what, address, folder = sys.argv[1:]
-    with sync_playwright() as tools:
-        browser = tools.chromium.launch(executable_path=chromium(), args=QUIET)
-        page = visit(browser, address, viewport={"width": 1180, "height": 760})
-        page.set_default_timeout(30_000)
-        {"mouse": mouse, "keyboard": keyboard, "everywhere": everywhere, "large": large}[what](page, pathlib.Path(folder))
-        assert not page.wrong, page.wrong
-        browser.close()
+    parts = {
+        "mouse": mouse,
+        "keyboard": keyboard,
+        "light": functools.partial(everywhere, scheme="light"),
+        "dark": functools.partial(everywhere, scheme="dark"),
+        "large": large,
+    }
+    with sync_playwright() as playwright, firefox(playwright, "dark" if what == "dark" else "light") as browser:
+        page = visit(browser, address)
+        parts[what](page, pathlib.Path(folder))
+        wrong = [text for text in page.wrong if SCREENSHOT_STYLE not in text]
+        assert not wrong, wrong
 
 
 main()

@@ -1,4 +1,4 @@
-//! The page in real Chromium: mouse and keyboard workflows, all widths, light and dark themes, and
+//! The page in real Firefox: mouse and keyboard workflows, all widths, light and dark themes, and
 //! axe-core checks.
 
 use std::path::Path;
@@ -13,7 +13,7 @@ use crate::support::trust::{python, run};
 pub(super) fn browse(what: &str, shop: &Shop, more: &[&str], pictures: &Path) -> String {
     let web = Web::closed(shop, more);
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/web/browser.py");
-    run(Command::new(python()).arg(script).arg(what).arg(&web.address).arg(pictures))
+    run(Command::new(python()).arg("-B").arg(script).arg(what).arg(&web.address).arg(pictures))
 }
 
 fn with_plans() -> Shop {
@@ -65,5 +65,7 @@ fn every_page_is_whole_and_accessible_at_every_width() {
     let shop = hostile::planned();
     let file = fixtures().join("proposals/drop-db.yaml");
     shop.run(&["plan", "-f", file.to_str().unwrap(), "--requested-by", "alice"]).exits(0);
-    browse("everywhere", &shop, &[], &shop.path("."));
+    for scheme in ["light", "dark"] {
+        browse(scheme, &shop, &[], &shop.path("."));
+    }
 }
