@@ -1,4 +1,5 @@
-//! The one integration-test binary: heavy dependencies link once.
+//! The tests of `cargo test`. They need nothing but Git, OpenSSH and a shell, and are quick.
+//! All others are listed in `system.rs`.
 #![allow(missing_docs, reason = "a test's name is its documentation")]
 #![allow(
     clippy::unwrap_used,
@@ -9,13 +10,8 @@
     reason = "a test stops at the first surprise"
 )]
 
-mod answers;
-mod applied;
 mod apply;
-mod ask;
-mod concurrent_changes;
 mod cli;
-mod cluster;
 mod config;
 mod custody;
 mod docs;
@@ -24,32 +20,30 @@ mod files;
 mod fuzz;
 mod gate;
 mod git;
-mod gitops;
 mod intake;
 mod layering;
 mod layouts;
-mod ledger;
 mod manifest;
-mod mcp;
-mod misuse;
 mod observe;
-mod opentofu;
-mod packaging;
-mod pipelines;
 mod plan;
 mod plans;
 mod policy;
-mod readme;
 mod releases;
-mod remote;
-mod rendered;
-mod requests;
 mod review;
-mod secrets;
-mod setup;
-mod risk;
-mod stacks;
-mod support;
+mod test_targets;
 mod trust;
-mod web;
+mod whole_way;
 mod workflow;
+
+/// The helpers that start no server.
+#[allow(dead_code, reason = "shared with system.rs")]
+mod support {
+    pub(crate) mod apply;
+    pub(crate) mod crash;
+    pub(crate) mod git;
+    pub(crate) mod project;
+    pub(crate) mod proposal;
+    pub(crate) mod secret;
+    pub(crate) mod ssh_agent;
+    pub(crate) mod trust;
+}

@@ -2,7 +2,7 @@
 //! scratch folder. Compares the output with the page; what differs from run to run (digests, ids, keys,
 //! times, the scratch folder) is compared by shape.
 //!
-//! After a change of what is printed: `COUNTERSIGN_README=write cargo test --test main readme`.
+//! After a change of what is printed: `COUNTERSIGN_README=write tests/run readme`.
 
 mod picture;
 

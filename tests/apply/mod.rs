@@ -2,6 +2,5 @@
 
 mod crash;
 mod directory;
-mod kubernetes;
 mod concurrent_edits;
 mod sandbox;

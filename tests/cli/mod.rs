@@ -1,34 +1,26 @@
 //! Runs the binary in isolated environments and checks its output and exit codes.
+//! The files that need servers or other programs are listed in `tests/system.rs`.
 
 mod bounds;
-mod cluster;
 mod codes;
 mod demo;
 mod filter;
+mod filter_examples;
 mod folder_secrets;
 mod help;
 mod join;
 mod json;
-pub(crate) mod kube_project;
 mod line_endings;
-mod network;
-mod interop;
 mod ledgers;
 mod manifests;
 mod output;
-mod pager;
 mod pipeline;
 mod refusals;
-mod rights;
 mod schema;
 mod secrets;
-mod shared_ledgers;
-mod sets;
+#[allow(dead_code, reason = "shared with system.rs")]
 pub(crate) mod shop;
 mod signals;
 mod symlinks;
-mod targets;
-mod terminal;
-mod undo;
 mod untrusted;
 mod end_to_end;

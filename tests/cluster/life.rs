@@ -196,7 +196,8 @@ fn a_child_finds_the_cluster_of_its_parent() {
     let uid = cluster().uid();
     let own = tempfile::tempdir().unwrap();
     std::fs::write(own.path().join("uid"), &uid).unwrap();
-    let status = child("cluster::life::child_uses_the_cluster", own.path()).status().unwrap();
+    let mut child = child("cluster::life::child_uses_the_cluster", own.path());
+    let status = child.envs(crate::support::cluster::child_env()).status().unwrap();
     assert!(status.success(), "{status}");
 }
 

@@ -1,7 +1,7 @@
 //! Tests of `manifest`.
 
 mod any_text;
-mod as_kubectl;
+mod any_value;
 mod edit;
 mod identity;
 mod minimal_edits;

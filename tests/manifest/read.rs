@@ -1,10 +1,10 @@
 //! What is read, what is refused and where, and that what is emitted reads back.
 
-use std::process::Command;
-
 use countersign_plan::manifest::{Limits, emit, read};
 use proptest::prelude::*;
 use serde_json::{Value, json};
+
+use super::any_value::object;
 
 fn values(text: &str) -> Vec<Value> {
     let documents = read::documents(text, &Limits::default()).unwrap();
@@ -138,61 +138,6 @@ fn every_file_of_the_shop_reads_as_another_reader_reads_it() {
     assert!(seen > 30);
 }
 
-fn any_value() -> impl Strategy<Value = Value> {
-    let leaf = prop_oneof![
-        Just(Value::Null),
-        any::<bool>().prop_map(Value::from),
-        (-9_007_199_254_740_991_i64..=9_007_199_254_740_991).prop_map(Value::from),
-        (-1.0e6..1.0e6_f64).prop_filter("integral", |f| f.fract() != 0.0).prop_map(Value::from),
-        prop::sample::select(vec![
-            "no",
-            "0755",
-            "1e3",
-            "",
-            " x",
-            "a: b",
-            "a #b",
-            "- a",
-            "x\n",
-            "x\n\n",
-            "\nx",
-            "a\nb",
-            "\t",
-            "'",
-            "\"",
-            "é",
-            "\u{85}",
-            "\u{2028}",
-            "=",
-            "<<",
-            "#",
-            "a:",
-            "|",
-            "2001-01-01",
-            "...",
-            "---",
-            "\u{feff}x",
-            "?",
-            "a\n b \n"
-        ])
-        .prop_map(Value::from),
-        "\\PC*".prop_map(Value::from),
-        "[ -~\n]*".prop_map(Value::from),
-    ];
-    leaf.prop_recursive(4, 40, 6, |inner| {
-        prop_oneof![
-            prop::collection::vec(inner.clone(), 0..5).prop_map(Value::from),
-            prop::collection::btree_map("[a-zA-Z0-9 .:#/-]*", inner, 0..5)
-                .prop_map(|map| Value::Object(map.into_iter().collect())),
-        ]
-    })
-}
-
-fn object() -> impl Strategy<Value = Value> {
-    prop::collection::btree_map("[a-z]{1,4}", any_value(), 1..5)
-        .prop_map(|map| Value::Object(map.into_iter().collect()))
-}
-
 proptest! {
     #[test]
     fn what_is_emitted_reads_back(value in object()) {
@@ -202,31 +147,6 @@ proptest! {
         prop_assert_eq!(values(&flow), std::slice::from_ref(&value), "{}", flow);
         let strict = read::parse_strict(&text, &Limits::default()).into_result().unwrap();
         prop_assert_eq!(&strict[0].value, &value);
-    }
-}
-
-/// YAML 1.1 as PyYAML reads it, in one process for many values.
-#[test]
-fn what_is_emitted_reads_the_same_under_yaml_1_1() {
-    let python = crate::support::trust::python();
-    let mut runner = proptest::test_runner::TestRunner::deterministic();
-    let values: Vec<Value> = (0..300)
-        .map(|_| proptest::strategy::ValueTree::current(&object().new_tree(&mut runner).unwrap()))
-        .collect();
-    let texts: Vec<String> = values.iter().map(emit::document).collect();
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("texts.json"), serde_json::to_vec(&texts).unwrap()).unwrap();
-    let script = "import json,sys,yaml\nprint(json.dumps([yaml.safe_load(t) for t in json.load(open(sys.argv[1]))]))";
-    let output = Command::new(python)
-        .arg("-c")
-        .arg(script)
-        .arg(folder.path().join("texts.json"))
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let theirs: Vec<Value> = serde_json::from_slice(&output.stdout).unwrap();
-    for ((value, text), theirs) in values.iter().zip(&texts).zip(&theirs) {
-        assert_eq!(value, theirs, "{text}");
     }
 }
 

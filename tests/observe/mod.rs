@@ -2,7 +2,6 @@
 
 mod kind_scope;
 mod items;
-mod kubernetes;
 mod patches;
 mod evaluation;
 mod tree;

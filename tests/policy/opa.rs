@@ -10,7 +10,7 @@ use countersign_policy::verdict::Verdict;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::verdict_of;
+use super::harness::verdict_of;
 
 /// How often each expression of the table is asked, with other values.
 const TIMES: usize = 4;

@@ -16,8 +16,6 @@ pub(crate) fn child(test: &str, folder: &Path) -> Command {
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(["--exact", test, "--ignored", "--nocapture", "--test-threads=1"]);
     command.env(FOLDER, folder).stdout(Stdio::null());
-    command.envs(super::localstack::child_env());
-    command.envs(super::cluster::child_env());
     command
 }
 

@@ -1,20 +1,16 @@
-//! Envelopes that must be refused, each for its own reason, and checks by another library.
-
-use std::process::Command;
+//! Envelopes that must be refused, each for its own reason.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use countersign_core::document::canonical;
-use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::{Decision, PAYLOAD_TYPE, Statement};
+use countersign_core::document::statement::{PAYLOAD_TYPE, Statement};
 use countersign_core::trust::Verified;
 use countersign_core::trust::envelope::{Envelope, EnvelopeError, MAX_BYTES, SealError, seal};
 use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::sign::{Sign, SignError};
 use serde_json::{Value, json};
 
-use super::quorum::approval;
-use crate::support::trust::{public, python, run, secret};
+use crate::support::trust::{public, secret};
 
 const PAYLOAD: &[u8] = b"{\"says\":\"the very bytes?>>\"}";
 
@@ -275,28 +271,4 @@ fn nothing_is_sealed_with_a_signature_that_does_not_verify() {
 fn nothing_is_sealed_that_would_be_too_large_to_open() {
     let payload = vec![b' '; MAX_BYTES / 4 * 3];
     assert!(matches!(seal(&payload, &secret(1)), Err(SealError::TooLarge)));
-}
-
-#[test]
-fn securesystemslib_accepts_what_is_sealed_and_not_what_is_changed() {
-    let folder = tempfile::tempdir().unwrap();
-    let statement = Statement {
-        plan: Digest::of(b"plan"),
-        predicate: approval("alice", Decision::Approve, 1, 1),
-    };
-    let sealed = seal(&statement.to_bytes().unwrap(), &secret(1)).unwrap();
-    let (file, key) = (folder.path().join("a.intoto.json"), folder.path().join("a.pub"));
-    std::fs::write(&file, &sealed).unwrap();
-    std::fs::write(&key, public(1).to_openssh()).unwrap();
-    let check = || {
-        let mut command = Command::new(python());
-        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/interop/check.py");
-        command.arg(script).arg("dsse").arg(&file).arg(&key);
-        command
-    };
-    let said = run(&mut check());
-    assert_eq!(said.trim(), format!("dsse urn:countersign:approval:v1 {}", Digest::of(b"plan")));
-    let text = String::from_utf8(sealed).unwrap().replacen("payload\":\"eyJ", "payload\":\"eyK", 1);
-    std::fs::write(&file, text).unwrap();
-    assert!(!check().output().unwrap().status.success());
 }

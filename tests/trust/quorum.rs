@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::support::trust::{entry, label, load, machine, person, public, root};
 
 /// A statement of `principal`, made `minute` minutes after noon.
-pub(crate) fn approval(principal: &str, decision: Decision, id: u8, minute: i64) -> Approval {
+fn approval(principal: &str, decision: Decision, id: u8, minute: i64) -> Approval {
     let noon: countersign_core::instant::Instant = "2026-01-01T12:00:00Z".parse().unwrap();
     Approval {
         decision,

@@ -88,7 +88,9 @@ fn an_apply_killed_at_any_request_is_resumed_by_another_process() {
         prepared(&stage, &plan, &format!("https://{}", proxy.address()));
         proxy.add(Rule::each(fault).filter(writes).starting_at(number).times(1));
         let mark = stage.cluster.mark();
-        killed_at(child(CHILD, stage.folder.path()), &proxy, fault);
+        let mut applier = child(CHILD, stage.folder.path());
+        applier.envs(crate::support::cluster::child_env());
+        killed_at(applier, &proxy, fault);
         let before = landed(&stage, mark);
         // Whatever was under way has its effect by now, or never.
         let ended = stage.resume(&plan);

@@ -159,6 +159,7 @@ fn no_variable_of_the_process_moves_the_ledger() {
     let elsewhere = format!("http://{}", trap.address());
     let mut command = child("ledger::object::location::child_makes_a_ledger", folder.path());
     command.env("COUNTERSIGN_TEST_BUCKET", &bucket.url);
+    command.envs(crate::support::localstack::child_env());
     for variable in [
         "http_proxy",
         "HTTP_PROXY",
