@@ -8,6 +8,7 @@ use countersign_core::document::effect::Renderer;
 use countersign_plan::manifest::kustomization::split;
 use serde_json::{Value, json};
 
+use super::RenderError;
 use super::application::{Application, Kind};
 use super::context::Context;
 use super::engine::{Engine, in_parallel};
@@ -21,7 +22,6 @@ use super::value::Fields;
 use super::{argocd, flux};
 use crate::config::{DirectoryTarget, HelmOptions, TargetPath};
 use crate::git::ObjectId;
-use crate::render::RenderError;
 
 const MAX_APPLICATIONS: usize = 50_000;
 const MAX_DEPTH: usize = 64;
@@ -69,6 +69,8 @@ pub struct Deployment {
     pub(super) nodes: Vec<Node>,
     /// The name of each known cluster, by its server.
     pub(super) cluster_names: BTreeMap<String, String>,
+    /// The files that it was built from.
+    pub(super) tree: Arc<Tree>,
 }
 
 impl Engine {
@@ -94,14 +96,18 @@ impl Engine {
                 nodes.iter_mut().for_each(|node| self.bind_gaps(node, local));
                 let clusters = argocd::clusters::declared(&context, "").into_iter();
                 let cluster_names = clusters.map(|one| (one.server, one.name)).collect();
-                return Ok(Arc::new(Deployment { nodes, cluster_names }));
+                return Ok(Arc::new(Deployment { nodes, cluster_names, tree: Arc::clone(local) }));
             }
         }
         let mut root = Node { output: None, ..context.build(&context.root()) };
         root.inputs.record(local, "");
         root.inputs.gaps.insert(Failure::new("its applications generate each other without end"));
         self.bind_gaps(&mut root, local);
-        Ok(Arc::new(Deployment { nodes: vec![root], cluster_names: BTreeMap::new() }))
+        Ok(Arc::new(Deployment {
+            nodes: vec![root],
+            cluster_names: BTreeMap::new(),
+            tree: Arc::clone(local),
+        }))
     }
 }
 

@@ -6,10 +6,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use countersign_core::document::effect::Renderer;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use super::RenderError;
 use super::cache::{Cache, Memo};
 use super::discover::Deployment;
 use super::download::Downloads;
@@ -18,13 +20,13 @@ use super::helm::Chart;
 use super::inputs::Inputs;
 use super::kustomize::Overlay;
 use super::output::Output;
+use super::program::{Invocation, Runner, Tool, executable_identity};
 use super::tree::{Blob, Files, Tree};
 use super::value::{digest, parse, start};
 use crate::clock::Deadline;
 use crate::config::Gitops;
 use crate::files::Scratch;
 use crate::git::{ObjectId, Repository};
-use crate::render::{RenderError, Runner, Tool, executable_identity};
 
 /// Without a terminal, each message is a line in a log.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
@@ -95,9 +97,14 @@ impl Engine {
         })
     }
 
-    /// The settings that it was started with.
-    pub fn settings(&self) -> &Gitops {
-        &self.setup.settings
+    /// Whether it was started with these settings and this limit.
+    pub(crate) fn has_settings(&self, settings: &Gitops, max_bytes: u64) -> bool {
+        self.setup.settings == *settings && self.setup.max_bytes == max_bytes
+    }
+
+    /// The names and versions of a renderer's programs, for display.
+    pub(crate) fn version(&self, renderer: Renderer) -> Result<String, RenderError> {
+        runner(&self.setup).version(renderer, self.cache.temp_folder()?.path())
     }
 
     /// The name of the cache entry for one result of a build.
@@ -141,7 +148,7 @@ impl Engine {
         }
         match self.fault.lock().unwrap_or_else(PoisonError::into_inner).clone() {
             Some(fault) => Err(RenderError::Shared(fault)),
-            None => result.map_err(|failure| RenderError::Discovery(failure.reason)),
+            None => result.map_err(|failure| RenderError::Sources(failure.reason)),
         }
     }
 
@@ -168,7 +175,7 @@ impl Engine {
     }
 
     /// Creates a private folder that has only these files.
-    pub(super) fn copy(&self, files: &Files) -> Built<Scratch> {
+    fn copy(&self, files: &Files) -> Built<Scratch> {
         self.load(files.values())?;
         let folder = self.cache.temp_folder().map_err(|error| self.abort(error))?;
         for (path, blob) in files {
@@ -177,21 +184,24 @@ impl Engine {
         Ok(folder)
     }
 
-    /// Runs a renderer in a folder, with `zone` as its time zone.
-    pub(super) fn run(
+    /// Runs a program with `zone` as its time zone, and returns what it prints.
+    pub(super) fn invoke(
         &self,
-        tool: Tool,
-        arguments: &[String],
-        folder: &Scratch,
+        invocation: &Invocation,
         zone: &str,
-    ) -> Built<Vec<u8>> {
-        let arguments = arguments.iter().map(OsString::from).collect();
-        runner(&self.setup).build(tool, arguments, folder.path(), zone).map_err(|error| {
-            match matches!(error, RenderError::NoProgram(_) | RenderError::Program(..)) {
-                true => self.abort(error),
-                false => Failure::new(format!("{} cannot build it", tool.name())).because(error),
-            }
-        })
+    ) -> Result<Vec<u8>, RenderError> {
+        let folder = self.conclude(self.copy(&invocation.files))?;
+        let arguments = invocation.arguments.iter().map(OsString::from).collect();
+        runner(&self.setup).build(invocation.tool, arguments, folder.path(), zone)
+    }
+
+    /// What the error of a run means for the application that needed it.
+    pub(super) fn failure_of(&self, tool: Tool, error: RenderError) -> Failure {
+        match error {
+            RenderError::NoProgram(_) | RenderError::Program(..) => self.abort(error),
+            RenderError::Sources(reason) => Failure::new(reason),
+            _ => Failure::new(format!("{} cannot build it", tool.name())).because(error),
+        }
     }
 }
 

@@ -7,6 +7,7 @@ use countersign_core::document::effect::Renderer;
 use countersign_plan::manifest::kustomization::{is_within, split};
 use countersign_plan::manifest::object;
 
+use super::RenderError;
 use super::application::Kind;
 use super::cache::Memo;
 use super::discover::{Deployment, EntryPoint};
@@ -20,7 +21,6 @@ use super::unknown::declares_applications;
 use super::value::Fields;
 use crate::config::{HelmOptions, TargetPath};
 use crate::git::ObjectId;
-use crate::render::RenderError;
 
 /// An entry point, with the result of building it without downloads.
 #[derive(Debug)]

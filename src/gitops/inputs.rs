@@ -14,6 +14,10 @@ pub(super) struct Inputs {
     pub(super) paths: BTreeSet<String>,
     /// The folders of its kustomizations. A build that failed may need any file in them.
     pub(super) nearby: BTreeSet<String>,
+    /// The folders in `paths` that are charts which do not use `.Files`.
+    pub(super) charts_without_files: BTreeSet<String>,
+    /// Whether references could not be followed, so that they may lead to any file.
+    pub(super) lost_track: bool,
     /// What was downloaded, by address.
     pub(super) downloads: BTreeMap<String, Download>,
     /// Digests of values from other objects, by their names.
@@ -43,6 +47,8 @@ impl Inputs {
         let Self {
             paths,
             nearby,
+            charts_without_files,
+            lost_track,
             downloads,
             values,
             conditional,
@@ -53,6 +59,8 @@ impl Inputs {
         } = other.clone();
         self.paths.extend(paths);
         self.nearby.extend(nearby);
+        self.charts_without_files.extend(charts_without_files);
+        self.lost_track |= lost_track;
         self.downloads.extend(downloads);
         self.values.extend(values);
         self.conditional.extend(conditional);

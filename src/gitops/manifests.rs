@@ -6,17 +6,25 @@ use countersign_plan::OBJECTS_LISTED;
 use countersign_plan::manifest::emit;
 use serde_json::{Value, json};
 
+use super::RenderError;
 use super::application::Kind;
 use super::discover::{Deployment, Node};
 use super::engine::{Engine, in_parallel};
 use super::failure::Built;
-use super::output::Scopes;
+use super::output::{Scopes, is_cluster_secret};
 use super::placement::{Placed, path_of, unique_name};
 use super::prune::why_left_behind;
+use super::reads::Reads;
 use super::reinstall::uninstalled;
 use super::value::{Fields, digest, merge, parse};
 use crate::config::{Config, DirectoryTarget};
-use crate::render::{Manifests, RenderError};
+
+/// What a target deploys.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Manifests {
+    /// The text of each object by file path, one object per file.
+    pub files: BTreeMap<String, String>,
+}
 
 /// The clusters of an entry point that belong to a target, by name or server.
 #[derive(Clone, Debug)]
@@ -77,12 +85,31 @@ impl Deployment {
         ids
     }
 
-    /// The paths that any application reads. Applications of other clusters count, because they
-    /// decide what this one gets.
-    fn sources(&self) -> BTreeSet<String> {
-        let paths: BTreeSet<&String> =
-            self.nodes.iter().flat_map(|one| &one.inputs.paths).collect();
-        paths.into_iter().cloned().collect()
+    /// The paths that any application reads, whichever cluster it deploys to.
+    pub fn all_reads(&self) -> Reads {
+        let mut reads = Reads::default();
+        reads.extend(self.nodes.iter().flat_map(|node| &node.inputs.paths).cloned());
+        reads
+    }
+
+    /// The paths that decide what some clusters get: those of their applications, and of the
+    /// applications that deploy these or their settings.
+    pub fn reads(&self, wanted: &Destinations) -> Reads {
+        let mut open = self.select(wanted);
+        let mut seen: BTreeSet<*const Node> =
+            open.iter().copied().map(std::ptr::from_ref).collect();
+        let mut others: Vec<&Node> =
+            self.nodes.iter().filter(|node| !seen.contains(&std::ptr::from_ref(*node))).collect();
+        let mut reads = Reads::default();
+        while let Some(node) = open.pop() {
+            reads.add(&node.inputs, &self.tree);
+            let parent = node.application.parent.and_then(|position| self.nodes.get(position));
+            let providers = others.extract_if(.., |other| other.provides_for(node));
+            open.extend(
+                providers.chain(parent).filter(|one| seen.insert(std::ptr::from_ref(*one))),
+            );
+        }
+        reads
     }
 }
 
@@ -91,6 +118,25 @@ impl Node {
         !self.inputs.gaps.is_empty()
             && self.application.destination.is_empty()
             && (self.application.kind == Kind::ApplicationSet || self.inputs.paths.contains(""))
+    }
+
+    /// Whether it deploys a source, values or a cluster's Secret that `user` is built with.
+    fn provides_for(&self, user: &Self) -> bool {
+        let Some(output) = self.output.as_ref() else { return false };
+        if self.application.destination != user.application.home {
+            return false;
+        }
+        if user.application.kind == Kind::ApplicationSet {
+            return output.controls.iter().any(is_cluster_secret);
+        }
+        let settings = output.settings.iter().map(|names| names.each_ref().map(String::as_str));
+        settings.chain(output.controls.iter().map(Fields::identity)).any(
+            |[kind, namespace, name]| {
+                let default = self.application.default_namespace();
+                let namespace = if namespace.is_empty() { default } else { namespace };
+                user.inputs.values.contains_key(&format!("{kind} {namespace}/{name}"))
+            },
+        )
     }
 
     /// Differs if its files may.
@@ -137,7 +183,7 @@ impl Node {
 }
 
 /// An object that exists only in plans.
-fn record(kind: &str, about: &str, fields: &Value) -> Placed {
+pub(super) fn record(kind: &str, about: &str, fields: &Value) -> Placed {
     let name = unique_name(&about.to_lowercase().replace([' ', '/'], "."));
     let mut value =
         json!({"apiVersion": "countersign.invalid/v1", "kind": kind, "metadata": {"name": name}});
@@ -169,7 +215,7 @@ impl Engine {
     ) -> Result<Manifests, RenderError> {
         let nodes = deployment.select(wanted);
         let layout = self.conclude(self.lay_out(&nodes, &scopes(&nodes)))?;
-        Ok(Manifests { files: texts(layout), sources: deployment.sources() })
+        Ok(Manifests { files: texts(layout) })
     }
 
     /// Compares what a target deploys at two commits.
@@ -183,8 +229,7 @@ impl Engine {
         wanted: &Destinations,
     ) -> Result<Comparison, RenderError> {
         let mut found = Comparison::default();
-        (found.before.sources, found.after.sources) = (before.sources(), after.sources());
-        if found.before.sources.is_empty() && found.after.sources.is_empty() {
+        if before.nodes.iter().chain(&after.nodes).all(|node| node.inputs.paths.is_empty()) {
             found.notes.insert("An entry point has no manifests; check its `path`.".to_owned());
         }
         let (old, new) = (before.select(wanted), after.select(wanted));

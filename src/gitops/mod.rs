@@ -1,8 +1,9 @@
-//! Builds what Flux or Argo CD deploys, starting at a cluster's entry point.
+//! The build engine: runs Kustomize and Helm on the files of a Git tree.
 //!
-//! `discover` follows the applications, `flux` and `argocd` translate each into runs of `kustomize`
-//! and `helm`, and `manifests` turns the results into the files of a target. Only `download` uses
-//! the network. A build is named by the digest of its inputs, so it runs once.
+//! `folder` builds one kustomization or chart. For Flux and Argo CD, `discover` follows the
+//! applications from a cluster's entry point, `flux` and `argocd` translate each into runs of
+//! `kustomize` and `helm`, and `manifests` turns the results into the files of a target. Only
+//! `download` uses the network. A build is named by the digest of its inputs, so it runs once.
 
 mod application;
 mod argocd;
@@ -12,8 +13,10 @@ mod discover;
 mod download;
 mod engine;
 mod entry_points;
+mod error;
 mod failure;
 mod flux;
+mod folder;
 mod helm;
 mod inputs;
 mod kustomize;
@@ -21,7 +24,9 @@ mod manifests;
 mod output;
 mod pattern;
 mod placement;
+mod program;
 mod prune;
+mod reads;
 mod reinstall;
 mod tree;
 mod unknown;
@@ -30,4 +35,9 @@ mod value;
 pub use discover::{Deployment, EntryPoint};
 pub use engine::{Engine, Setup};
 pub use entry_points::{ProposedEntryPoint, Survey};
-pub use manifests::{Comparison, Destinations};
+pub use error::RenderError;
+pub use folder::BUILD_INPUTS_FILE;
+pub(crate) use folder::{FolderJob, FolderSources, has_varying_value};
+pub use manifests::{Comparison, Destinations, Manifests};
+pub(crate) use output::parse_output;
+pub use reads::Reads;

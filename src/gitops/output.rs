@@ -3,17 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use countersign_plan::manifest::diagnostic::Problem;
 use countersign_plan::manifest::{Limits, object, read, text};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::RenderError;
 use super::application::Kind;
 use super::engine::Engine;
 use super::failure::{Built, Failure};
 use super::flux::generated;
 use super::tree::Blob;
 use super::value::{Fields, digest};
-use crate::render::RenderError;
 
 /// Whether each custom kind, as `Kind.group`, is cluster-scoped.
 pub(super) type Scopes = BTreeMap<String, bool>;
@@ -114,6 +115,17 @@ pub(super) fn to_file(objects: &[Object]) -> Blob {
     let document =
         |one: &Object| format!("---\n{}", countersign_plan::manifest::emit::document(&one.value));
     Blob::new(objects.iter().map(document).collect::<String>())
+}
+
+/// The output of a program as text, and its documents.
+pub(crate) fn parse_output(output: &[u8]) -> Result<(&str, Vec<read::Document>), RenderError> {
+    let text = text::utf8(output).map_err(RenderError::Manifests)?;
+    let limits = Limits { max_bytes: output.len(), ..Limits::default() };
+    let documents = read::documents(text, &limits).map_err(|problems| {
+        let first = problems.into_iter().next();
+        RenderError::Manifests(first.unwrap_or_else(|| Problem::new("not YAML")))
+    })?;
+    Ok((text, documents))
 }
 
 /// Parses the documents of `name`, and the items of its lists.

@@ -52,13 +52,19 @@ fn set_identity(value: &mut Value, default: &str, scopes: &Scopes) {
     } else if metadata.text("namespace").is_empty() {
         metadata.put("namespace", default);
     }
+    name_generated(value);
+}
+
+/// Names an object whose name the cluster generates.
+pub(super) fn name_generated(value: &mut Value) {
+    let metadata = value.slot("metadata");
     if metadata.text("name").is_empty() {
         metadata.put("name", format!("{}{}", metadata.text("generateName"), unknown("suffix")));
     }
 }
 
 /// Empties the values of a Secret. Its digest shows when one changes.
-fn hide_secret_values(value: &mut Value) {
+pub(super) fn hide_secret_values(value: &mut Value) {
     if !object::holds_secret_values(value) {
         return;
     }
@@ -73,7 +79,7 @@ fn hide_secret_values(value: &mut Value) {
 }
 
 /// A plan cannot hold integers beyond 2^53, which the schemas of some CRDs have as limits.
-fn quote_large_integers(value: &mut Value) {
+pub(super) fn quote_large_integers(value: &mut Value) {
     const MAX_SAFE: f64 = 9_007_199_254_740_991.0;
     match value {
         Value::Number(number) if number.as_f64().is_none_or(|number| number.abs() > MAX_SAFE) => {

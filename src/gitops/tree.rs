@@ -182,9 +182,14 @@ impl Tree {
             let Some((link, rest)) = special else { return Ok(real) };
             inputs.record(self, link);
             let Some(to) = self.links.get(link).and_then(Blob::loaded) else {
-                return Err(Failure::new(format!("{link} is a submodule")));
+                // A kustomization in there may refer to files out here.
+                inputs.lost_track |= self.is_local;
+                let failure = Failure::new(format!("{link} is a submodule"));
+                return Err(failure.because("commit a copy of its files instead"));
             };
-            real = join(&locate(split(link).0, &String::from_utf8_lossy(to))?, relative(rest, ""));
+            let to = locate(split(link).0, &String::from_utf8_lossy(to))
+                .map_err(|failure| failure.because(format!("the symlink {link} leads there")))?;
+            real = join(&to, relative(rest, ""));
         }
         Err(Failure::new(format!("the symlinks in {path} form a cycle")))
     }

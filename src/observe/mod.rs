@@ -32,6 +32,9 @@ pub use state_links::StateLinks;
 /// An observation that has been started. Call it to get the result.
 pub type PendingObservation<'a> = Box<dyn FnOnce(Proposal) -> Result<Observed, ObserveError> + 'a>;
 
+/// How a language model writes a Proposal for Kubernetes objects.
+pub const PROPOSAL_GUIDE: &str = include_str!("proposal_guide.txt");
+
 /// The connection to one target: reads it, and previews operations on it. Never writes.
 pub trait Preview: fmt::Debug {
     /// Checks that this is the pinned target, without reading its objects.
@@ -156,7 +159,7 @@ pub trait Preview: fmt::Debug {
 
     /// Instructions for a language model on writing a Proposal for this target, with an example.
     fn proposal_guide(&self) -> &'static str {
-        include_str!("proposal_guide.txt")
+        PROPOSAL_GUIDE
     }
 
     /// Notes to show with a plan. They are not part of it because they can change at any time.

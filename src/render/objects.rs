@@ -5,22 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_core::document::operation::ResourceRef;
 use countersign_plan::manifest::diagnostic::Problem;
 use countersign_plan::manifest::kustomization::first_document;
-use countersign_plan::manifest::{Limits, object, read, text};
+use countersign_plan::manifest::{Limits, object, read};
 use serde_json::Value;
 
 use super::RenderError;
-
-/// The output as text, and its documents.
-pub(super) fn parse(output: &[u8]) -> Result<(&str, Vec<read::Document>), RenderError> {
-    let text = text::utf8(output).map_err(RenderError::Manifests)?;
-    let first = |problems: Vec<Problem>| {
-        problems.into_iter().next().unwrap_or_else(|| Problem::new("not YAML"))
-    };
-    let limits = Limits { max_bytes: output.len(), ..Limits::default() };
-    let documents = read::documents(text, &limits)
-        .map_err(|problems| RenderError::Manifests(first(problems)))?;
-    Ok((text, documents))
-}
+use crate::gitops::parse_output;
 
 /// The name of the object that starts in `line`.
 pub(super) fn resource_of(object: &Value, line: u32) -> Result<ResourceRef, RenderError> {
@@ -32,7 +21,7 @@ pub(super) fn resource_of(object: &Value, line: u32) -> Result<ResourceRef, Rend
 
 /// Returns the text of each object by file path. The result is deterministic.
 pub(super) fn split(output: &[u8]) -> Result<BTreeMap<String, String>, RenderError> {
-    let (text, documents) = parse(output)?;
+    let (text, documents) = parse_output(output)?;
     let mut files = BTreeMap::new();
     let mut seen = BTreeSet::new();
     for document in documents {

@@ -7,11 +7,12 @@ use countersign_core::document::effect::Effect;
 use countersign_core::document::ids::Label;
 use countersign_core::document::proposal::Proposal;
 
-use super::{external_access, module_changes, rendered, secrets};
+use super::{builds, external_access, module_changes, secrets};
 use crate::apply::Execute;
 use crate::config::Target;
 use crate::custody::vault::Vault;
 use crate::gate::Trusted;
+use crate::git::ObjectId;
 #[cfg(feature = "kube-client")]
 use crate::remote::kubernetes::ClusterConfig;
 use crate::targets::connect::{self, Context};
@@ -32,6 +33,8 @@ pub(crate) struct ConnectOptions<'p> {
     pub(crate) abandons: bool,
     /// Whether only project files are read, so that no secrets are needed.
     pub(crate) files_only: bool,
+    /// The commit or tree that a folder with `render` is built from. Default: the work tree.
+    pub(crate) tree: Option<&'p ObjectId>,
 }
 
 /// Opens a connection to the target of a proposal.
@@ -66,10 +69,9 @@ pub(crate) fn open_target<'a>(
     }
     if let Some(directory) = target.and_then(Target::as_directory)
         && directory.render.is_some()
-        && let Some(built) = rendered::targets(config)
-            .find(|one| (one.environment, one.name) == (&proposal.environment, &proposal.target))
     {
-        let built = rendered::render_work_tree(built, config, session)?.folder;
+        let (environment, name) = (&proposal.environment, &proposal.target);
+        let built = builds::build_target(config, environment, name, purpose.tree, session)?;
         let (limits, executes) = (&config.limits, purpose.executes);
         return Ok(Box::new(RenderedDirectory { built, target: directory, limits, executes }));
     }

@@ -9,15 +9,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::ids::{Digest, Label};
+use countersign_core::document::ids::Digest;
 use countersign_core::instant::Instant;
 
 use super::WorkflowError;
-use super::rendered::RenderOutput;
 use crate::config;
 use crate::custody::state_dir::{StateDir, StateError};
 use crate::gate::Trusted;
 use crate::ledger::{Ledger, TargetKey};
+use crate::render::Builds;
 
 /// The environment variable that overrides the state folder.
 const STATE_VARIABLE: &str = "COUNTERSIGN_STATE";
@@ -52,10 +52,8 @@ pub(crate) struct ContextCache {
     ledgers: Vec<CachedLedger>,
     /// The cached result of confirming the settings that run programs or contact addresses.
     pub(super) external_access: Option<Result<(), WorkflowError>>,
-    /// Manifests rendered from the work tree, by environment and target.
-    pub(super) built: BTreeMap<(Label, Label), RenderOutput>,
-    /// The builds and downloads that the targets of Flux and Argo CD share.
-    pub(super) gitops: Option<Arc<crate::gitops::Engine>>,
+    /// The builds of each project: the real one, and private copies of it.
+    pub(super) builds: BTreeMap<PathBuf, Arc<Builds>>,
     /// If the project is a private copy, the real one, whose clone has the remote of a ledger.
     pub(super) copied_from: Option<PathBuf>,
     /// If an agent that may have edited the work tree asks, whether its edits of modules may run.

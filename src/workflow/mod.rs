@@ -27,6 +27,7 @@ pub(crate) mod external_access;
 pub(crate) mod open_requests;
 pub(crate) mod order;
 pub(crate) mod gitops;
+pub(crate) mod builds;
 pub(crate) mod past;
 pub(crate) mod plan;
 pub(crate) mod plan_folder;

@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use countersign_core::document::effect::{FileChange, Renderer};
 use countersign_core::document::json::list;
-use countersign_plan::manifest::kustomization::{first_document, is_within, resolve, split};
+use countersign_plan::manifest::kustomization::{
+    first_document, is_within, patches, resolve, resources, split,
+};
 use countersign_plan::manifest::object::{KUSTOMIZATION_NAMES, is_kustomization_name};
 use ignore::WalkBuilder;
 use serde_json::Value;
@@ -15,7 +17,6 @@ use serde_json::Value;
 use super::{Session, WorkflowError, checkout};
 use crate::config::{Config, Target, TargetPath};
 use crate::files;
-use crate::render::kustomization_entries;
 use crate::request::{WorkTree, is_git_or_ci_config};
 
 pub(super) const GIT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -302,6 +303,26 @@ impl<'c> ProjectFiles<'c> {
     }
 }
 
+/// Everything a Kustomization may load. Any entry can be a URL. Source: Kustomize,
+/// `api/types/kustomization.go` and `api/internal/loader/fileloader.go`.
+fn kustomization_entries(value: &Value) -> Vec<String> {
+    let mut found: Vec<String> =
+        resources(value).chain(patches(value)).map(str::to_owned).collect();
+    let text = |value: &Value| value.as_str().map(str::to_owned);
+    found.extend(value.pointer("/openapi/path").and_then(text));
+    for generator in ["/configMapGenerator", "/secretGenerator"] {
+        for one in list(value, generator) {
+            for file in list(one, "/files").iter().filter_map(Value::as_str) {
+                // `KEY=FILE` stores the file under another key.
+                found.push(file.split_once('=').map_or(file, |(_, path)| path).to_owned());
+            }
+            found.extend(list(one, "/envs").iter().filter_map(text));
+            found.extend(one.get("env").and_then(text));
+        }
+    }
+    found
+}
+
 /// Every string in a value.
 pub(super) fn strings(value: &Value) -> Vec<&str> {
     match value {
@@ -309,5 +330,24 @@ pub(super) fn strings(value: &Value) -> Vec<&str> {
         Value::Array(items) => items.iter().flat_map(strings).collect(),
         Value::Object(members) => members.values().flat_map(strings).collect(),
         Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_generator_files_have_a_key() {
+        let kustomization = json!({
+            "resources": ["https://host/repo?ref=base", "env=prod/x.yaml"],
+            "configMapGenerator": [{"files": ["key=a.txt"], "envs": ["env=prod/b.env"]}],
+        });
+        assert_eq!(
+            kustomization_entries(&kustomization),
+            ["https://host/repo?ref=base", "env=prod/x.yaml", "a.txt", "env=prod/b.env"]
+        );
     }
 }

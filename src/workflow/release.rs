@@ -1,22 +1,25 @@
 //! Renders the chart of a Helm release in a cluster, for planning it and for checking its plan.
 
+use std::sync::Arc;
+
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::proposal::Proposal;
 use countersign_core::document::tracking::{Release, ReleaseAction};
 
+use super::builds::{build_error, builds};
 use super::rendered::{self, RenderedTarget};
-use super::{Session, WorkflowError, checkout};
+use super::{Session, WorkflowError};
 use crate::config::Config;
 use crate::git::ObjectId;
-use crate::render::{Chart, RenderError, Snapshot};
+use crate::render::{Builds, Chart, RenderError};
 use crate::request::{WorkTree, is_release_of};
 
 /// The files of a chart: the new ones, or the old ones if a change removes it.
 pub(super) struct ChartSource<'c> {
     target: RenderedTarget<'c>,
-    tree: &'c WorkTree,
     config: &'c Config,
-    files: Snapshot<'c>,
+    builds: Arc<Builds>,
+    tree: ObjectId,
     /// The name of the release.
     pub(super) name: String,
     /// Whether the change removes the chart.
@@ -27,8 +30,10 @@ impl<'c> ChartSource<'c> {
     /// `None` if the target is no release, or neither side has its chart.
     pub(super) fn open(
         proposal: &Proposal,
-        (tree, before, after): (&'c WorkTree, &ObjectId, &ObjectId),
+        before: &ObjectId,
+        after: &ObjectId,
         config: &'c Config,
+        session: &mut Session<'_>,
     ) -> Result<Option<Self>, WorkflowError> {
         let is_own = |one: &RenderedTarget<'_>| {
             (one.environment, one.name) == (&proposal.environment, &proposal.target)
@@ -38,44 +43,26 @@ impl<'c> ChartSource<'c> {
         else {
             return Ok(None);
         };
-        let job = rendered::job_of(target, tree, config);
-        for (side, is_removed) in [(after, false), (before, true)] {
-            let files = rendered::snapshot(tree, side, config)?;
-            if job.exists_in(&files) {
-                let name = job.release_name().to_owned();
-                return Ok(Some(Self { target, tree, config, files, name, is_removed }));
+        let builds = builds(config, session)?;
+        let name = target.rendering.helm.release.clone().unwrap_or_else(|| target.name.to_string());
+        for (tree, is_removed) in [(after, false), (before, true)] {
+            let has_chart = builds.has_sources(config, target.environment, target.name, tree);
+            if has_chart.map_err(|error| build_error(target.name, &error))? {
+                let tree = tree.clone();
+                return Ok(Some(Self { target, config, builds, tree, name, is_removed }));
             }
         }
         Ok(None)
     }
 
     /// Renders it once.
-    pub(super) fn render(
-        &self,
-        release: &Release,
-        session: &mut Session<'_>,
-    ) -> Result<Chart, WorkflowError> {
-        self.try_render(release, session)?
+    pub(super) fn render(&self, release: &Release) -> Result<Chart, WorkflowError> {
+        self.try_render(release).map_err(|error| build_error(self.target.name, &error))
     }
 
-    /// The inner error is the fault of the chart, or of the facts of the release.
-    fn try_render(
-        &self,
-        release: &Release,
-        session: &mut Session<'_>,
-    ) -> Result<Result<Chart, WorkflowError>, WorkflowError> {
-        let scratch = checkout::temp_folder("render", session)?;
-        rendered::with_builder(
-            self.target,
-            self.tree,
-            self.config,
-            session,
-            |builder| match builder.job.run_release(release, &self.files, &scratch, &builder.runner)
-            {
-                Err(error) if !error.is_in_sources() => Err(builder.render_error(&error)),
-                built => Ok(built.map_err(|error| builder.render_error(&error))),
-            },
-        )
+    fn try_render(&self, release: &Release) -> Result<Chart, RenderError> {
+        let RenderedTarget { environment, name, .. } = self.target;
+        self.builds.build_release(self.config, environment, name, &self.tree, release)
     }
 
     /// Refuses a chart that does not come out as `first` again.
@@ -83,16 +70,9 @@ impl<'c> ChartSource<'c> {
         &self,
         first: &Chart,
         release: &Release,
-        session: &mut Session<'_>,
     ) -> Result<(), WorkflowError> {
-        let (first, again) = (first.files(), self.render(release, session)?.files());
-        let Some(path) =
-            first.keys().chain(again.keys()).find(|path| first.get(*path) != again.get(*path))
-        else {
-            return Ok(());
-        };
-        let error = RenderError::Nondeterministic(path.clone());
-        Err(WorkflowError::from_error(Code::Error, &error).hint(error.hint()))
+        let compared = first.ensure_same(&self.render(release)?);
+        compared.map_err(|error| WorkflowError::from_error(Code::Error, &error).hint(error.hint()))
     }
 }
 
@@ -104,7 +84,10 @@ pub(super) fn is_current(
     session: &mut Session<'_>,
 ) -> Result<bool, WorkflowError> {
     let Some(release) = &proposal.tracking.release else { return Ok(false) };
-    let Some(source) = ChartSource::open(proposal, commits, config)? else { return Ok(false) };
+    let (_, before, after) = commits;
+    let Some(source) = ChartSource::open(proposal, before, after, config, session)? else {
+        return Ok(false);
+    };
     let is_own = release.name == source.name
         && source
             .target
@@ -112,8 +95,13 @@ pub(super) fn is_current(
             .namespace
             .is_none_or(|namespace| *namespace == release.namespace)
         && source.is_removed == (release.action == ReleaseAction::Uninstall);
-    Ok(is_own
-        && source
-            .try_render(release, session)?
-            .is_ok_and(|chart| is_release_of(proposal, &chart, &config.limits)))
+    if !is_own {
+        return Ok(false);
+    }
+    match source.try_render(release) {
+        Ok(chart) => Ok(is_release_of(proposal, &chart, &config.limits)),
+        // The chart is at fault, or the facts that the plan states.
+        Err(error) if error.is_in_sources() => Ok(false),
+        Err(error) => Err(build_error(source.target.name, &error)),
+    }
 }

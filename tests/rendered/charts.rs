@@ -1,5 +1,7 @@
 //! Helm charts.
 
+use countersign_core::document::exit_code::Code;
+
 use super::shop;
 use crate::requests::Shop;
 
@@ -78,11 +80,35 @@ fn a_chart_is_built_with_the_values_of_files_and_of_an_application() {
 }
 
 #[test]
-fn a_value_that_is_made_up_each_time_has_an_unknown_effect() {
-    let random = TEMPLATE.replace("{{ .Release.Name }}", "{{ randAlphaNum 20 }}");
-    let shop = with(&random);
+fn a_chart_with_a_generated_password_is_planned_and_passes_the_check() {
+    let secret = "---\napiVersion: v1\nkind: Secret\nmetadata: {name: login}\n\
+        data: {password: {{ randAlphaNum 20 | b64enc }} }\n";
+    let shop = with(&format!("{TEMPLATE}{secret}"));
     shop.project.edit("values/prod.yaml", "large", "huge");
-    super::assert_effect_unknown(&shop, "shop/configmap-web.yaml comes out differently each time");
+    shop.project.run_ok(&["plan", "--trusted", ".", "--requested-by", "erin"]);
+    let changes = shop.opened("feature-more-flags").effect.changes;
+    let settings = changes.iter().find(|change| change.resource.kind == "ConfigMap").unwrap();
+    assert_eq!(settings.after["data"]["size"], "huge");
+    crate::gitops::requests::approve(&shop);
+}
+
+#[test]
+fn an_edit_behind_a_condition_of_the_cluster_needs_an_approved_plan() {
+    let hidden = "{{ if .Release.IsUpgrade }}\n---\napiVersion: v1\nkind: ConfigMap\n\
+        metadata: {name: old}\n{{ end }}\n";
+    let shop = with(&format!("{TEMPLATE}{hidden}"));
+    shop.project.edit("charts/shop/templates/all.yaml", "name: old", "name: new");
+    shop.commit("Hidden");
+    shop.verify().assert_message(Code::ApprovalRequired, "BuildInputs");
+    shop.project.run_ok(&["plan", "--trusted", ".", "--base", "main", "--requested-by", "erin"]);
+    crate::gitops::requests::approve(&shop);
+}
+
+#[test]
+fn a_chart_whose_objects_are_made_up_each_time_has_an_unknown_effect() {
+    let shop = with(&TEMPLATE.replace("  release:", "  a{{ randAlpha 20 }}:"));
+    shop.project.edit("values/prod.yaml", "large", "huge");
+    super::assert_effect_unknown(&shop, "ConfigMap web comes out differently each time");
 }
 
 #[test]
@@ -92,5 +118,8 @@ fn a_chart_that_lacks_its_dependencies_is_not_completed_from_elsewhere() {
         "dependencies: [{name: db, version: 1.0.0, repository: \"https://charts.example.org\"}]\n";
     let chart = shop.read("charts/shop/Chart.yaml");
     shop.write("charts/shop/Chart.yaml", &format!("{chart}{more}"));
-    super::assert_effect_unknown(&shop, "directory: db");
+    super::assert_effect_unknown(
+        &shop,
+        "https://charts.example.org db 1.0.0 is not an allowed source",
+    );
 }

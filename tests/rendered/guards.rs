@@ -16,19 +16,19 @@ fn nothing_from_outside_of_the_repository_is_built() {
     let shop = shop(PROD, &FILES);
     std::fs::write(shop.project.root().join("secret.yaml"), WEB).unwrap();
     for (entry, because) in [
-        ("resources: [https://example.org/web.yaml]", "nothing is downloaded"),
-        ("resources: [github.com/example/web//deploy?ref=v1]", "nothing is downloaded"),
-        ("resources: [git@example.org:web.git]", "nothing is downloaded"),
-        ("resources: [/etc]", "nothing is downloaded"),
-        ("resources: [../../../secret.yaml]", "nothing is downloaded"),
-        ("resources: [../../nowhere]", "which the repository does not have"),
-        ("patches: [{path: \"https://example.org/patch.yaml\"}]", "nothing is downloaded"),
-        ("openapi: {path: \"http://example.org/schema\"}", "nothing is downloaded"),
+        ("resources: [https://example.org/web.yaml]", "is not an allowed source"),
+        ("resources: [github.com/example/web//deploy?ref=v1]", "is not an allowed source"),
+        ("resources: [git@example.org:web.git]", "is not an allowed source"),
+        ("resources: [/etc]", "is outside the repository"),
+        ("resources: [../../../secret.yaml]", "is outside the repository"),
+        ("resources: [../../nowhere]", "nowhere does not exist"),
+        ("patches: [{path: \"https://example.org/patch.yaml\"}]", "is not an allowed source"),
+        ("openapi: {path: \"http://example.org/schema\"}", "is not an allowed source"),
         (
             "configMapGenerator: [{name: a, files: [\"a=https://example.org/a\"]}]",
-            "nothing is downloaded",
+            "is not an allowed source",
         ),
-        ("helmCharts: [{name: a, repo: \"https://charts.example.org\"}]", "kubectl failed"),
+        ("helmCharts: [{name: a, repo: \"https://charts.example.org\"}]", "not an allowed source"),
         ("nonsense: 1", "kubectl failed"),
     ] {
         let text =
@@ -41,16 +41,22 @@ fn nothing_from_outside_of_the_repository_is_built() {
     shop.write("base/kustomization.yaml", "resources: [web.yaml, link.yaml]\n");
     shop.commit("A link that leaves");
     shop.write("overlays/prod/kustomization.yaml", &OVERLAY.replace('3', "4"));
-    assert_effect_unknown(&shop, "base/link.yaml is a symlink that leaves the repository");
+    assert_effect_unknown(&shop, "outside the repository (the symlink base/link.yaml leads there)");
 }
 
 #[test]
-fn a_file_from_outside_of_its_folder_is_refused_as_kustomize_refuses_it() {
-    let files = [&FILES[..], &[("shared/web.yaml", WEB)]].concat();
+fn a_file_from_outside_of_its_folder_is_built_as_flux_builds_it() {
+    let shared = WEB.replace("web:1", "web:2");
+    let files = [&FILES[..], &[("shared/web.yaml", shared.as_str())]].concat();
     let shop = shop(PROD, &files);
     std::fs::remove_file(shop.project.file("base/web.yaml")).unwrap();
     std::os::unix::fs::symlink("../shared/web.yaml", shop.project.file("base/web.yaml")).unwrap();
-    assert_effect_unknown(&shop, "is not in or below");
+    plan(&shop).assert_code(Code::Ok);
+    let changes = shop.opened("feature-more-flags").effect.changes;
+    assert_eq!(
+        changes[0].after["spec"]["template"]["spec"]["containers"][0]["image"],
+        "example.org/web:2"
+    );
 }
 
 #[test]
@@ -61,8 +67,8 @@ fn a_generator_that_needs_a_plugin_has_an_unknown_effect() {
     let old = "patchesStrategicMerge: []\n";
     let text = format!("{OVERLAY}\ngenerators: [secrets.yaml]\n{old}");
     shop.write("overlays/prod/kustomization.yaml", &text);
-    assert_effect_unknown(&shop, "kubectl failed: loading generator plugins");
-    assert_effect_unknown(&shop, "plugins such as ksops are disabled");
+    assert_effect_unknown(&shop, "it needs the Kustomize plugin ksops");
+    assert_effect_unknown(&shop, "plugins such as ksops are never run");
 }
 
 /// A shop where `kubectl` is this script.
@@ -92,7 +98,7 @@ fn a_program_that_is_missing_fails_or_never_stops_printing_is_named() {
 
 #[test]
 fn a_program_sees_no_variable_and_no_home_of_the_user() {
-    let shop = with_script("env > \"$HOME/../../../seen\"; echo 'no' >&2; exit 1");
+    let shop = with_script("env > \"$HOME/../../../../seen\"; echo 'no' >&2; exit 1");
     assert_effect_unknown(&shop, "kubectl failed: no");
     let seen = std::fs::read_to_string(shop.project.root().join("seen")).unwrap();
     let home = shop.project.root().join("home").display().to_string();
@@ -110,7 +116,7 @@ fn reading_a_plan_builds_nothing_and_a_request_cannot_ask_for_it() {
         .assert_message(Code::Error, "target shop is built by Kustomize from base");
     shop.git(&["checkout", "--quiet", "countersign.toml"]);
     plan(&shop).assert_code(Code::Ok);
-    let marked = with_script("touch \"$HOME/../../../ran\"; exit 1");
+    let marked = with_script("touch \"$HOME/../../../../ran\"; exit 1");
     for entry in ["plans", "base"] {
         let (from, to) = (shop.project.file(entry), marked.project.file(""));
         let copied = std::process::Command::new("cp").arg("-r").arg(from).arg(to).status();

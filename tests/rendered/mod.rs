@@ -1,5 +1,6 @@
 //! Targets rendered by Kustomize or Helm. Approvals cover the rendered output.
 
+mod builds;
 mod charts;
 mod clusters;
 mod gate;

@@ -19,7 +19,7 @@ fn an_unknown_effect_needs_an_acknowledgement_and_the_highest_quorum() {
         11,
         "+resources: [b.yaml, 'http://127.0.0.1:9/two.yaml']",
     );
-    team.says("cs review plans/two-overlay", 0, "downloaded");
+    team.says("cs review plans/two-overlay", 0, "is not an allowed source");
     team.says("approve bob data-loss,outage", 1, "--acknowledge effect-unknown");
     team.says("approve bob; check", 11, "1 of 2");
     team.says("approve alice; check; land", 0, "Applied plans/two-overlay");

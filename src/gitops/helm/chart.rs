@@ -1,10 +1,11 @@
 //! Assembles a chart with its dependencies, as `helm dependency build` does.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use countersign_plan::manifest::kustomization::split;
 use ignore::gitignore::GitignoreBuilder;
+use regex::bytes::Regex;
 use serde_json::Value;
 
 use crate::gitops::download::{archive, version};
@@ -18,6 +19,22 @@ use crate::gitops::value::{Fields, digest, normalize, parse, plain};
 /// The maximum nesting of dependencies.
 const MAX_DEPTH: usize = 6;
 
+/// Matches `.Files`, by which a template can read any file of its chart.
+static FILES: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r#"(?-u)[."`]Files\b"#).ok());
+
+/// What Helm itself reads in the folder of a chart. Source: Helm, `pkg/chart/v2/loader/load.go`.
+const HELM_READS: [&str; 9] = [
+    "Chart.yaml",
+    "Chart.lock",
+    "values.yaml",
+    "values.schema.json",
+    "requirements.yaml",
+    "requirements.lock",
+    "templates",
+    "charts",
+    "crds",
+];
+
 /// A chart that Helm can render offline.
 #[derive(Debug)]
 pub(in crate::gitops) struct Chart {
@@ -30,12 +47,34 @@ impl Chart {
         Arc::new(Self { digest: digest(&files), files })
     }
 
+    pub(in crate::gitops) fn digest(&self) -> &str {
+        &self.digest
+    }
+
+    /// The same chart without the files that only `.Files` could read.
+    pub(in crate::gitops) fn without_unused_files(&self) -> Arc<Self> {
+        let mut files = self.files.clone();
+        files.retain(|path, _| is_read_by_helm(path));
+        Self::new(files)
+    }
+
     /// The same chart with other content in one file.
     pub(in crate::gitops) fn with_file(&self, name: &str, content: &Value) -> Arc<Self> {
         let mut files = self.files.clone();
         files.insert(name.to_owned(), Blob::new(content.to_string()));
         Self::new(files)
     }
+}
+
+fn is_read_by_helm(path: &str) -> bool {
+    HELM_READS.contains(&path.split('/').next().unwrap_or(path))
+}
+
+/// Whether a path in a chart is a values file that only counts for the releases that name it.
+pub(in crate::gitops) fn is_side_values_file(path: &str) -> bool {
+    (path.ends_with(".yaml") || path.ends_with(".yml"))
+        && !split(path).1.starts_with('.')
+        && !is_read_by_helm(path)
 }
 
 fn nest(files: &mut Files, folder: &str, inner: &Files) {
@@ -51,10 +90,37 @@ impl Engine {
     ) -> Built<Arc<Chart>> {
         let traced = self.charts.get_or(&format!("{} {}", place.tree.id, place.folder), || {
             let mut own = Inputs::default();
-            Arc::new((self.assemble(place, 0, &mut own).map(Chart::new), own))
+            let chart = self.assemble(place, 0, &mut own).map(Chart::new);
+            if let Ok(chart) = &chart
+                && place.tree.is_local
+                && place.tree.is_folder(place.folder)
+                && self.uses_files(chart) == Ok(false)
+            {
+                own.charts_without_files.insert(place.folder.to_owned());
+            }
+            Arc::new((chart, own))
         });
         inputs.extend(&traced.1);
         traced.0.clone()
+    }
+
+    /// A subchart counts too, because a library's templates get the files of its parent.
+    fn uses_files(&self, chart: &Chart) -> Built<bool> {
+        self.cached(&self.entry(&chart.digest, "reads-files"), || {
+            let used = chart.files.iter().filter(|(path, _)| is_read_by_helm(path));
+            let used = used.filter(|(path, _)| !path.ends_with("README.md"));
+            self.mention_files(used.map(|(_, blob)| blob))
+        })
+    }
+
+    /// Whether any of these texts has `.Files`.
+    pub(in crate::gitops) fn mention_files<'b>(
+        &self,
+        texts: impl Iterator<Item = &'b Blob> + Clone,
+    ) -> Built<bool> {
+        self.load(texts.clone())?;
+        let Some(pattern) = FILES.as_ref() else { return Ok(true) };
+        Ok(texts.map(Blob::loaded).any(|text| text.is_none_or(|text| pattern.is_match(text))))
     }
 
     /// Parses one file of a chart; null if it is absent.

@@ -1,28 +1,28 @@
 //! Renders a release with `helm template`.
 
 mod chart;
+pub(super) mod probe;
 mod varying;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use serde::Serialize;
 use serde_json::Value;
 
-pub(super) use chart::Chart;
+pub(super) use chart::{Chart, is_side_values_file};
+pub(super) use varying::{Variation, mask_value};
 
 use super::engine::Engine;
 use super::failure::Built;
 use super::inputs::Inputs;
 use super::output::{Output, parse_documents};
+use super::program::{Invocation, Tool};
 use super::tree::{Blob, Files};
 use super::value::{Fields, start, unknown};
 use crate::config::HelmOptions;
-use crate::render::Tool;
-use varying::Variation;
 
-/// Two time zones that never have the same date.
-const ZONES: [&str; 2] = ["Etc/GMT+12", "Etc/GMT-14"];
+/// Starts the name of the unknown value in a field that differs between runs.
+pub(super) const VARIES: &str = "varies-";
 
 /// Everything besides the chart that decides what Helm renders.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -39,6 +39,12 @@ pub(super) struct Release {
     pub(super) api_versions: Vec<String>,
     pub(super) skip_crds: bool,
     pub(super) skip_hooks: bool,
+    // Plans hold digests of this struct, so the fields below are left out unless they are set.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_upgrade: bool,
+    /// Whether the values must match the chart's schema. Placeholders in them would not.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) checks_schema: bool,
 }
 
 impl Release {
@@ -64,6 +70,15 @@ impl Release {
         self
     }
 
+    /// The run of `helm template`. With `checks_schema`, the schemas must be loaded.
+    pub(super) fn invocation(&self, chart: &Chart) -> Invocation {
+        let is_usable = |schema: &Blob| self.checks_schema && !refers_to_url(schema);
+        let kept = chart.files.iter().filter(|(path, blob)| !is_schema(path) || is_usable(blob));
+        let mut files = kept.map(|(path, blob)| (format!("chart/{path}"), blob.clone())).collect();
+        let arguments = self.arguments(&mut files);
+        Invocation { tool: Tool::Helm, arguments, files }
+    }
+
     /// The arguments of `helm template`. Adds the files that they name.
     fn arguments(&self, files: &mut Files) -> Vec<String> {
         let mut add = |blob: &Blob| {
@@ -82,19 +97,27 @@ impl Release {
         all.extend(self.api_versions.iter().map(|one| format!("--api-versions={one}")));
         all.extend((!self.skip_crds).then(|| "--include-crds".to_owned()));
         all.extend(self.skip_hooks.then(|| "--no-hooks".to_owned()));
+        all.extend(self.is_upgrade.then(|| "--is-upgrade".to_owned()));
         all.extend(["--", &self.name, "./chart"].map(str::to_owned));
         all
     }
 }
 
 /// Whether a file is the schema of a chart or a subchart.
-fn is_schema(path: &str) -> bool {
+pub(super) fn is_schema(path: &str) -> bool {
     let inner = path.strip_prefix("charts/").and_then(|rest| rest.split_once('/'));
     inner.map_or(path == "values.schema.json", |(_, path)| is_schema(path))
 }
 
+/// Whether Helm would download a part of a schema.
+fn refers_to_url(schema: &Blob) -> bool {
+    let text = String::from_utf8_lossy(schema.loaded().unwrap_or_default());
+    let mut references = text.split("\"$ref\"").skip(1);
+    references.any(|rest| rest.split('"').nth(1).is_some_and(|to| to.contains(':')))
+}
+
 /// `--skip-tests` would also drop a hook that runs at other events, too.
-fn is_test(object: &Value) -> bool {
+pub(super) fn is_test(object: &Value) -> bool {
     let mut events = object.annotation("helm.sh/hook").split(',');
     events.all(|event| matches!(event.trim(), "test" | "test-success"))
         && object.annotation("argocd.argoproj.io/hook").is_empty()
@@ -115,40 +138,34 @@ impl Engine {
         Ok(output)
     }
 
-    fn asks_cluster(&self, chart: &Chart) -> Built<bool> {
+    /// Whether a cluster may get other objects than a build here gives.
+    pub(super) fn asks_cluster(&self, chart: &Chart) -> Built<bool> {
         self.cached(&self.entry(&chart.digest, "asks"), || {
             self.load(chart.files.values())?;
             Ok(chart.files.values().filter_map(Blob::loaded).any(varying::asks_cluster))
         })
     }
 
-    /// A chart that may use randomness or the time is rendered twice.
+    /// What the output of a run may depend on, besides its inputs.
+    pub(super) fn variation(&self, invocation: &Invocation) -> Built<Variation> {
+        self.load(invocation.files.values())?;
+        let texts = invocation.files.values().filter_map(Blob::loaded);
+        Ok(Variation::of(texts.chain(invocation.arguments.iter().map(String::as_bytes))))
+    }
+
     fn template(&self, chart: &Chart, release: &Release) -> Built<Arc<Output>> {
         self.step(&("helm", &chart.digest, release), |key| {
-            // A schema may refer to URLs, and would reject placeholders.
-            let files = chart.files.iter().filter(|(path, _)| !is_schema(path));
-            let mut files: Files =
-                files.map(|(path, blob)| (format!("chart/{path}"), blob.clone())).collect();
-            let arguments = release.arguments(&mut files);
-            let folder = self.copy(&files)?;
-            let render = |zone| {
-                let printed = self.run(Tool::Helm, &arguments, &folder, zone)?;
+            let invocation = release.invocation(chart);
+            let (first, second) = self.variation(&invocation)?.render(|zone| {
+                let printed = self.invoke(&invocation, zone);
+                let printed = printed.map_err(|error| self.failure_of(Tool::Helm, error))?;
                 let mut objects = parse_documents("the output of Helm", &printed)?;
                 objects.retain(|one| !is_test(&one.value));
                 Built::Ok(objects)
-            };
-            let texts = files.values().filter_map(Blob::loaded);
-            let variation = Variation::of(texts.chain(arguments.iter().map(String::as_bytes)));
-            if variation == Variation::None {
-                return render("UTC");
-            }
-            let [west, east] = ZONES;
-            let first = render(west)?;
-            if variation == Variation::Time {
-                std::thread::sleep(Duration::from_secs(1));
-            }
+            })?;
+            let Some(second) = second else { return Ok(first) };
             // The placeholder changes with the inputs, so that it cannot hide an edit.
-            varying::mask(first, &render(east)?, &unknown(&format!("varies-{}", start(key, 32))))
+            varying::mask(first, &second, &unknown(&format!("{VARIES}{}", start(key, 32))))
         })
     }
 }

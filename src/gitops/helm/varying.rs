@@ -1,6 +1,7 @@
 //! Finds the fields that differ between two builds of the same chart.
 
 use std::sync::LazyLock;
+use std::time::Duration;
 
 use regex::bytes::Regex;
 use serde_json::Value;
@@ -8,9 +9,12 @@ use serde_json::Value;
 use crate::gitops::failure::{Built, Failure};
 use crate::gitops::output::Object;
 
+/// Two time zones that never have the same date.
+const ZONES: [&str; 2] = ["Etc/GMT+12", "Etc/GMT-14"];
+
 /// What the output of a chart may depend on, besides its inputs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Variation {
+pub(in crate::gitops) enum Variation {
     None,
     Random,
     Time,
@@ -35,6 +39,22 @@ pub(super) fn asks_cluster(text: &[u8]) -> bool {
 }
 
 impl Variation {
+    /// Calls `render` with a time zone, and a second time if the result may differ.
+    pub(in crate::gitops) fn render<T, E>(
+        self,
+        render: impl Fn(&str) -> Result<T, E>,
+    ) -> Result<(T, Option<T>), E> {
+        if self == Self::None {
+            return Ok((render("UTC")?, None));
+        }
+        let [west, east] = ZONES;
+        let first = render(west)?;
+        if self == Self::Time {
+            std::thread::sleep(Duration::from_secs(1));
+        }
+        Ok((first, Some(render(east)?)))
+    }
+
     pub(super) fn of<'t>(texts: impl Iterator<Item = &'t [u8]> + Clone) -> Self {
         let any = |pattern: &Option<Regex>| {
             pattern.as_ref().is_none_or(|pattern| texts.clone().any(|text| pattern.is_match(text)))
@@ -64,8 +84,8 @@ pub(super) fn mask(
     }
 }
 
-/// Returns whether only scalars differ.
-fn mask_value(first: &mut Value, second: &Value, placeholder: &str) -> bool {
+/// Puts `placeholder` into every scalar that differs. Returns whether nothing else does.
+pub(in crate::gitops) fn mask_value(first: &mut Value, second: &Value, placeholder: &str) -> bool {
     match (first, second) {
         (Value::Object(a), Value::Object(b)) => {
             a.keys().eq(b.keys())

@@ -6,9 +6,10 @@
 //! fails the build, and cannot go unrecorded.
 
 mod charts;
+mod names;
 mod references;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use countersign_plan::manifest::kustomization::{patches, resolve, resources, split};
@@ -19,9 +20,9 @@ use super::engine::Engine;
 use super::failure::{Built, Failure};
 use super::inputs::Inputs;
 use super::output::{Output, parse_documents};
+use super::program::{Invocation, Tool};
 use super::tree::{Files, Tree, join};
-use super::value::{Fields, items_mut};
-use crate::render::Tool;
+use super::value::{Fields, digest, items_mut};
 use references::Rewriter;
 
 /// The maximum nesting of kustomizations.
@@ -33,7 +34,14 @@ pub(super) struct Overlay {
     /// Contains the digest of its files, and so of its bases.
     name: String,
     files: Files,
-    bases: Vec<Arc<Overlay>>,
+    /// Each with the entry that named it.
+    bases: Vec<(String, Arc<Overlay>)>,
+    /// The folder that it was made from.
+    folder: String,
+    /// The entry that named each of the files.
+    entries: BTreeMap<String, String>,
+    /// Whether the paths of files may get into the objects.
+    has_build_metadata: bool,
 }
 
 /// A folder of a source.
@@ -44,11 +52,22 @@ pub(super) struct Place<'p> {
 }
 
 impl Overlay {
+    /// Differs whenever the output may.
+    pub(super) fn digest(&self) -> String {
+        digest(&(&self.name, self.has_build_metadata.then(|| self.origins())))
+    }
+
+    pub(super) fn invocation(&self, tool: Tool) -> Invocation {
+        let mut files = Files::new();
+        self.collect(&mut BTreeSet::new(), &mut files);
+        Invocation { tool, arguments: vec![format!("./{}", self.name)], files }
+    }
+
     fn collect<'o>(&'o self, seen: &mut BTreeSet<&'o str>, files: &mut Files) {
         if seen.insert(&self.name) {
             files
                 .extend(self.files.iter().map(|(path, one)| (join(&self.name, path), one.clone())));
-            self.bases.iter().for_each(|base| base.collect(seen, files));
+            self.bases.iter().for_each(|(_, base)| base.collect(seen, files));
         }
     }
 }
@@ -58,7 +77,21 @@ impl Engine {
     pub(super) fn kustomization(&self, place: Place<'_>, inputs: &mut Inputs) -> Built<Value> {
         let Place { tree, folder } = place;
         let path = tree.kustomization(folder).unwrap_or_else(|| join(folder, "kustomization.yaml"));
-        self.document(tree, &path, inputs).inspect_err(|_| inputs.record(tree, folder))
+        self.document(tree, &path, inputs).inspect_err(|_| {
+            inputs.record(tree, folder);
+            // Kustomize may be able to read what is not valid here.
+            inputs.lost_track |= tree.is_local && tree.contains(&path);
+        })
+    }
+
+    /// Makes `kustomization` self-contained, as if it were the file in that folder.
+    pub(super) fn rewrite(
+        &self,
+        place: Place<'_>,
+        kustomization: Value,
+        inputs: &mut Inputs,
+    ) -> Overlay {
+        Rewriter::new(self, place, &[], inputs).rewrite(kustomization)
     }
 
     /// Builds `kustomization` as if it were the file in that folder.
@@ -68,16 +101,16 @@ impl Engine {
         kustomization: Value,
         inputs: &mut Inputs,
     ) -> Built<Arc<Output>> {
-        let overlay = Rewriter::new(self, place, &[], inputs).rewrite(kustomization);
+        let overlay = self.rewrite(place, kustomization, inputs);
         self.build_overlay(&overlay).inspect_err(|_| inputs.widen())
     }
 
     fn build_overlay(&self, overlay: &Overlay) -> Built<Arc<Output>> {
         self.step(&("kustomize", &overlay.name), |_| {
-            let mut files = Files::new();
-            overlay.collect(&mut BTreeSet::new(), &mut files);
-            let (arguments, folder) = ([format!("./{}", overlay.name)], self.copy(&files)?);
-            let printed = self.run(Tool::StandaloneKustomize, &arguments, &folder, "UTC")?;
+            let tool = Tool::StandaloneKustomize;
+            let printed = self
+                .invoke(&overlay.invocation(tool), "UTC")
+                .map_err(|error| self.failure_of(tool, overlay.restore_names(error)))?;
             parse_documents("the output of Kustomize", &printed)
         })
     }

@@ -1,6 +1,7 @@
 //! Replaces each reference of a kustomization with a copy. An entry that cannot be found or needs
 //! a plugin is left out, as a gap. Source: Kustomize, `api/types/kustomization.go`.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use countersign_plan::manifest::emit;
@@ -38,7 +39,8 @@ pub(super) struct Rewriter<'r> {
     pub(super) inputs: &'r mut Inputs,
     above: &'r [String],
     files: Files,
-    bases: Vec<Arc<Overlay>>,
+    entries: BTreeMap<String, String>,
+    bases: Vec<(String, Arc<Overlay>)>,
     /// The files with the output of charts.
     inflated: Vec<String>,
 }
@@ -50,8 +52,8 @@ impl<'r> Rewriter<'r> {
         above: &'r [String],
         inputs: &'r mut Inputs,
     ) -> Self {
-        let (files, bases, inflated) = Default::default();
-        Self { engine, place, inputs, above, files, bases, inflated }
+        let (files, entries, bases, inflated) = Default::default();
+        Self { engine, place, inputs, above, files, entries, bases, inflated }
     }
 
     pub(super) fn rewrite(mut self, written: Value) -> Overlay {
@@ -98,7 +100,14 @@ impl<'r> Rewriter<'r> {
         self.files.insert("kustomization.yaml".to_owned(), Blob::new(value.to_string()));
         let label = start(&normalize(split(self.place.folder).1), 40);
         let name = format!("{label}_{}", digest(&self.files));
-        Overlay { name, files: self.files, bases: self.bases }
+        Overlay {
+            name,
+            files: self.files,
+            bases: self.bases,
+            folder: self.place.folder.to_owned(),
+            entries: self.entries,
+            has_build_metadata: value.has("buildMetadata"),
+        }
     }
 
     /// A patch may be for an object that was left out. With a `target`, it need not match any.
@@ -142,6 +151,7 @@ impl<'r> Rewriter<'r> {
     fn add(&mut self, entry: &str, blob: Blob) -> String {
         let name = format!("{}-{}", self.files.len(), start(&normalize(split(entry).1), 80));
         self.files.insert(name.clone(), blob);
+        self.entries.insert(name.clone(), entry.to_owned());
         name
     }
 
@@ -191,7 +201,7 @@ impl<'r> Rewriter<'r> {
     fn path(&mut self, item: &mut Value) -> Built<()> {
         let Some(entry) = item.as_str().filter(|entry| !entry.is_empty()) else { return Ok(()) };
         *item = Value::from(match self.base(entry)? {
-            Some(base) => self.add_base(base),
+            Some(base) => self.add_base(entry, base),
             None => self.file(entry).map(|blob| self.add(entry, blob))?,
         });
         Ok(())
@@ -206,9 +216,9 @@ impl<'r> Rewriter<'r> {
         Ok(())
     }
 
-    fn add_base(&mut self, base: Arc<Overlay>) -> String {
+    fn add_base(&mut self, entry: &str, base: Arc<Overlay>) -> String {
         let path = format!("../{}", base.name);
-        self.bases.push(base);
+        self.bases.push((entry.to_owned(), base));
         path
     }
 
@@ -267,7 +277,9 @@ impl<'r> Rewriter<'r> {
     fn skip_plugin(&mut self, mut plugin: Value) {
         let Place { tree, folder } = self.place;
         let reason = format!("it needs the Kustomize plugin {}", plugin.text("kind"));
-        self.inputs.gaps.insert(Failure::new(reason));
+        let why =
+            "plugins such as ksops are never run; move what needs one out of this kustomization";
+        self.inputs.gaps.insert(Failure::new(reason).because(why));
         self.inputs.record(tree, folder);
         let words = strings_mut(&mut plugin).into_iter().flat_map(|text| text.split_whitespace());
         for path in words.filter_map(|word| locate(folder, word).ok()) {

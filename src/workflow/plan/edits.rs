@@ -33,6 +33,8 @@ pub(crate) struct EditsToPlan {
     pub(crate) sources: Vec<FileChange>,
     /// The files and folders that builds of Flux and Argo CD read, from the repository root.
     pub(super) gitops_inputs: BTreeSet<String>,
+    /// The work tree that targets were built from, if any is built.
+    built_tree: Option<ObjectId>,
     /// Edited manifests that belong to no target.
     pub(crate) strays: Vec<String>,
     /// The branch name as a label; `None` with a detached HEAD.
@@ -68,7 +70,12 @@ pub(crate) fn find(
     }
     let mut gitops_inputs = BTreeSet::new();
     let found = (&mut targets, &mut strays, &mut gitops_inputs);
-    let (sources, unbuilt) = add_rendered_changes(&tree, &base, context, found, session)?;
+    let (mut sources, mut unbuilt, mut built_tree) = Default::default();
+    if rendered::targets(config).next().is_some() {
+        let change = SourceChange::from_edits(&tree, &base, config, session)?;
+        (sources, unbuilt) = add_rendered_changes(&tree, &change, context, found, session)?;
+        built_tree = Some(change.after);
+    }
     let branch = tree.branch()?;
     let taken = taken_names(&tree, args.base.as_deref())?;
     Ok(EditsToPlan {
@@ -76,6 +83,7 @@ pub(crate) fn find(
         unbuilt,
         sources,
         gitops_inputs,
+        built_tree,
         strays,
         name: branch.as_deref().and_then(branch_label),
         taken,
@@ -113,16 +121,12 @@ fn is_selected(args: &PlanRequest, environment: &Label, target: &Label) -> bool 
 /// the edits to those sources, and the changes that cannot be built.
 fn add_rendered_changes(
     tree: &WorkTree,
-    base: &ObjectId,
+    change: &SourceChange<'_>,
     context: &PlanningContext<'_>,
     (found, strays, gitops): (&mut Vec<TargetEdits>, &mut Vec<String>, &mut BTreeSet<String>),
     session: &mut Session<'_>,
 ) -> Result<(Vec<FileChange>, Vec<TextChange>), WorkflowError> {
     let (args, config) = (context.args, &context.trusted.config);
-    if rendered::targets(config).next().is_none() {
-        return Ok(Default::default());
-    }
-    let change = SourceChange::from_edits(tree, base, config, session)?;
     let mut unbuilt = Vec::new();
     let mut used: Vec<String> = Vec::new();
     let named: Vec<PathBuf> = args.source.files().iter().map(|typed| session.path(typed)).collect();
@@ -149,7 +153,6 @@ fn add_rendered_changes(
         let may_change =
             !files.is_empty() || (target.is_release(config) && sides.unbuilt.is_none());
         if may_change && (named.is_empty() || named.iter().any(meets)) {
-            sides.cache(target, (tree, config), session)?;
             let (environment, target) = (target.environment.clone(), target.name.clone());
             found.push(TargetEdits { environment, target, files });
         }
@@ -207,8 +210,8 @@ impl EditsToPlan {
         };
         let mut proposal = edit_proposal(names, files, replace).map_err(WorkflowError::general)?;
         proposal.intent = args.intent.clone();
-        let target =
-            connect::open_target(&proposal, ConnectOptions::default(), context.sides(), session)?;
+        let purpose = ConnectOptions { tree: self.built_tree.as_ref(), ..Default::default() };
+        let target = connect::open_target(&proposal, purpose, context.sides(), session)?;
         let plan = context.observe_edits(proposal, files.clone(), &*target)?;
         let notes = match folder.render {
             None => kustomize::check(files, folder, context)?,

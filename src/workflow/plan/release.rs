@@ -43,7 +43,7 @@ impl PlanningContext<'_> {
         let base = tree.base(self.args.base.as_deref())?;
         let (header, files) = (names.proposal(Vec::new()), rendered::work_tree(&tree, session)?);
         let Some(source) =
-            ChartSource::open(&header, (&tree, &base, &files), &self.trusted.config)?
+            ChartSource::open(&header, &base, &files, &self.trusted.config, session)?
         else {
             return Ok(None);
         };
@@ -161,7 +161,7 @@ impl PlanningContext<'_> {
             skipped_crds: BTreeSet::new(),
             kept: BTreeSet::new(),
         };
-        let (guess, mut chart) = (release.clone(), source.render(&release, session)?);
+        let (guess, mut chart) = (release.clone(), source.render(&release)?);
         add_scopes(&chart, &mut capabilities);
         let place = |resource| capabilities.place(resource, namespace.as_str());
         let named = |objects: &[Value]| {
@@ -204,9 +204,9 @@ impl PlanningContext<'_> {
             release.api_versions.extend(chart.crds.iter().flat_map(served_apis));
         }
         if (release.action, &release.api_versions) != (guess.action, &guess.api_versions) {
-            chart = source.render(&release, session)?;
+            chart = source.render(&release)?;
         }
-        source.ensure_repeatable(&chart, &release, session)?;
+        source.ensure_repeatable(&chart, &release)?;
         if source.is_removed && members.live.is_empty() {
             chart.hooks.clear();
         }

@@ -59,9 +59,9 @@ fn head_commit(project: &Path, session: &Session<'_>) -> Option<String> {
 
 /// Identifies this program and the manifest renderer, if one was used.
 fn generator(plan: &PlanDocument, session: &Session<'_>) -> String {
-    let key = (plan.proposal.environment.clone(), plan.proposal.target.clone());
-    let built =
-        session.with_cache(|known| known.built.get(&key).map(|built| built.program.clone()));
+    let (environment, target) = (&plan.proposal.environment, &plan.proposal.target);
+    let builds: Vec<_> = session.with_cache(|known| known.builds.values().cloned().collect());
+    let built = builds.iter().find_map(|builds| builds.programs(environment, target));
     built.map_or_else(|| GENERATOR.to_owned(), |program| format!("{GENERATOR}, {program}"))
 }
 

@@ -10,21 +10,34 @@ use countersign_plan::manifest::secret_values::SecretError;
 
 use super::Directory;
 use crate::applied::{Drift, DriftKind, DriftedField, DriftedItem, Record, State};
+use crate::config::DirectoryTarget;
 use crate::custody::masked::Masker;
-use crate::files;
 use crate::files::line_endings::crlf_to_lf;
+use crate::files::{self, FileError};
 use crate::observe::ObserveError;
 use crate::secrets::manifest_files;
 
 pub(super) fn compare(folder: &Directory<'_>, record: &Record) -> Result<Drift, ObserveError> {
     let project = files::open_folder(folder.project).map_err(super::ObserveError::from)?;
     let limit = u64::try_from(folder.limits.max_tree_bytes).unwrap_or(u64::MAX);
+    let prefix = folder.target.path.prefix();
+    compare_files(&folder.target, record, |key| {
+        project.read_below(&format!("{prefix}{key}"), limit)
+    })
+}
+
+/// `read` gives the contents at a path under the target's folder; `None` if there is no such file.
+pub(super) fn compare_files(
+    target: &DirectoryTarget,
+    record: &Record,
+    read: impl Fn(&str) -> Result<Option<Vec<u8>>, FileError>,
+) -> Result<Drift, ObserveError> {
     let mut drift = Drift::default();
     for entry in record.entries() {
         let (key, entry) = entry?;
-        let path = format!("{}{key}", folder.target.path.prefix());
+        let path = format!("{}{key}", target.path.prefix());
         drift.compared += 1;
-        let live = match project.read_below(&path, limit) {
+        let live = match read(key) {
             Ok(live) => live,
             Err(error) => {
                 drift.unread.push(error_chain::to_line(&error));

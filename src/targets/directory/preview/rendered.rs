@@ -1,7 +1,6 @@
-//! Manifests rendered by Kustomize or Helm into a scratch folder, one object per file. They are
-//! never written to, because the deployment tool renders the sources again.
+//! Manifests that Kustomize or Helm have built, one object per file. They exist only in memory, and
+//! are never changed, because the deployment tool builds the sources again.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
 use countersign_core::document::effect::{FileChange, Renderer};
@@ -10,18 +9,20 @@ use countersign_core::error_chain;
 use countersign_plan::check::Observed;
 use thiserror::Error;
 
-use super::{Directory, drifted_files};
+use super::evidence::{gather, inventory};
+use super::{Tree, applied, observe_edits};
 use crate::applied::Drift;
 use crate::config::{DirectoryTarget, Limits};
 use crate::evidence::{FactSet, Inventory, ObjectQuery, Question};
-use crate::files::Scratch;
-use crate::observe::{DriftInput, ObserveError, Preview, TargetError};
+use crate::observe::{DriftInput, ObserveError, PROPOSAL_GUIDE, Preview, TargetError};
+use crate::render::{BUILD_INPUTS_FILE, Manifests};
+use crate::secrets::manifest_files;
 
 /// A directory target whose manifests are rendered from sources.
 #[derive(Debug)]
 pub struct RenderedDirectory<'a> {
-    /// The rendered output, at the same relative path as the sources have in the project.
-    pub built: Arc<Scratch>,
+    /// The rendered output.
+    pub built: Arc<Manifests>,
     /// The target, from the trusted configuration.
     pub target: &'a DirectoryTarget,
     /// Limits on reading.
@@ -65,21 +66,21 @@ impl TargetError for RenderedDirectoryError {
 }
 
 impl RenderedDirectory<'_> {
-    /// The rendered output as an ordinary directory target.
-    pub fn directory(&self) -> Directory<'_> {
-        let Self { built, target, limits, executes: _ } = self;
-        Directory { project: built.path(), target: Cow::Borrowed(target), limits }
+    /// Whether a built file has its planned new contents.
+    pub fn is_merged(&self, file: &FileChange) -> bool {
+        let merged = FileChange { before: file.after.clone(), ..file.clone() };
+        self.is_expected(&merged, false)
     }
 
-    /// The first file that does not have its planned new contents.
-    ///
-    /// # Errors
-    /// [`ObserveError`].
-    pub fn first_mismatch(&self, files: &[FileChange]) -> Result<Option<String>, ObserveError> {
-        let merged = |file: &FileChange| FileChange { before: file.after.clone(), ..file.clone() };
-        let merged: Vec<FileChange> = files.iter().map(merged).collect();
-        let found = drifted_files(self.built.path(), self.target, (&merged, false))?;
-        Ok(found.into_iter().next())
+    /// Whether a built file has its old contents or, with `may_be_changed`, its new ones.
+    pub fn is_expected(&self, file: &FileChange, may_be_changed: bool) -> bool {
+        let built = self.built.files.get(&file.path).map(String::as_bytes);
+        manifest_files::is_expected(file, built, may_be_changed)
+    }
+
+    /// The built files as they were before `edits`.
+    fn tree_without(&self, edits: &[FileChange]) -> Result<Tree, ObserveError> {
+        Ok(Tree::from_built(&self.built.files, self.target, self.limits, edits)?)
     }
 }
 
@@ -99,11 +100,12 @@ impl Preview for RenderedDirectory<'_> {
         edits: Vec<FileChange>,
     ) -> Result<Observed, ObserveError> {
         if self.executes
-            && let Some(path) = self.first_mismatch(&edits)?
+            && let Some(file) = edits.iter().find(|file| !self.is_merged(file))
         {
-            return Err(RenderedDirectoryError::NotMerged(path).into());
+            return Err(RenderedDirectoryError::NotMerged(file.path.clone()).into());
         }
-        self.directory().observe_edits(proposal, edits)
+        let tree = self.tree_without(&edits)?;
+        Ok(observe_edits(proposal, edits, self.target, tree)?)
     }
 
     fn unexpected_files(
@@ -111,25 +113,31 @@ impl Preview for RenderedDirectory<'_> {
         files: &[FileChange],
         may_be_changed: bool,
     ) -> Result<Vec<String>, ObserveError> {
-        self.directory().unexpected_files(files, may_be_changed)
+        let unexpected = files.iter().filter(|file| !self.is_expected(file, may_be_changed));
+        Ok(unexpected.map(|file| file.path.clone()).collect())
     }
 
     fn drift(&self, input: DriftInput<'_>) -> Result<Drift, ObserveError> {
-        self.directory().drift(input)
+        let read =
+            |path: &str| Ok(self.built.files.get(path).map(|text| text.clone().into_bytes()));
+        let mut drift = applied::compare_files(self.target, input.record, read)?;
+        // A plan has this record only if no object changes, so later plans leave it behind.
+        drift.items.retain(|item| item.key != BUILD_INPUTS_FILE);
+        Ok(drift)
     }
 
     fn evidence(&self, question: &Question) -> Result<FactSet, ObserveError> {
-        self.directory().evidence(question)
+        Ok(gather(question, self.tree_without(&[])?, self.target))
     }
 
     fn objects(&self, query: &ObjectQuery) -> Result<Inventory, ObserveError> {
-        self.directory().objects(query)
+        Ok(inventory(query, self.tree_without(&[])?, self.target))
     }
 
     fn proposal_guide(&self) -> &'static str {
         match self.target.render {
             // Operations become patches in the overlay.
-            Some(Renderer::Kustomize) => self.directory().proposal_guide(),
+            Some(Renderer::Kustomize) => PROPOSAL_GUIDE,
             _ => "The objects are built from files, so a Proposal cannot change them.\n",
         }
     }

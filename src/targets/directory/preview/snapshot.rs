@@ -73,6 +73,18 @@ impl Snapshot {
         Ok(snapshot)
     }
 
+    /// Takes built files, by path.
+    pub(super) fn from_built(
+        files: &BTreeMap<String, String>,
+        limits: &Limits,
+    ) -> Result<Self, ObserveError> {
+        if files.values().map(String::len).sum::<usize>() > limits.max_tree_bytes {
+            return Err(ObserveError::TooLarge { most: limits.max_tree_bytes });
+        }
+        let manifests = files.iter().map(|(path, text)| (path.clone(), text.clone().into_bytes()));
+        Ok(Self { manifests: manifests.collect(), ..Self::default() })
+    }
+
     /// Resets edited files to their old contents, regardless of their current ones.
     pub(super) fn revert_edits(mut self, edits: &[FileChange], target: &DirectoryTarget) -> Self {
         for FileChange { path, before, .. } in edits {

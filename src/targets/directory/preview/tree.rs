@@ -98,6 +98,17 @@ impl Tree {
         Ok(Self::from_snapshot(snapshot, target, limits))
     }
 
+    /// Takes built files, and resets those in `edits` to their old contents.
+    pub(super) fn from_built(
+        files: &BTreeMap<String, String>,
+        target: &DirectoryTarget,
+        limits: &Limits,
+        edits: &[FileChange],
+    ) -> Result<Self, ObserveError> {
+        let snapshot = Snapshot::from_built(files, limits)?.revert_edits(edits, target);
+        Ok(Self::from_snapshot(snapshot, target, limits))
+    }
+
     fn from_snapshot(snapshot: Snapshot, target: &DirectoryTarget, limits: &Limits) -> Self {
         let Snapshot { manifests, kustomizations, skipped: closed } = snapshot;
         let bytes = manifests.values().fold(0, |sum: usize, one| sum.saturating_add(one.len()));

@@ -159,8 +159,8 @@ pub(super) fn plan<'p>(
     keep_mirrors(&mut inner.trusted.config, &project);
     let plans = plan_copy(asked, &inner, &mut Session::new(&context, session.user()))?;
     // The planner's statement names the renderer.
-    let built = context.with_cache(|known| std::mem::take(&mut known.built));
-    session.with_cache(|known| known.built = built);
+    let builds = context.with_cache(|known| std::mem::take(&mut known.builds));
+    session.with_cache(|known| known.builds.extend(builds));
     let PlanningContext { root, mut trusted, planner, .. } = inner;
     trusted.config = config;
     Ok((

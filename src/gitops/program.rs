@@ -8,6 +8,7 @@ use countersign_core::document::effect::Renderer;
 use serde_json::Value;
 
 use super::RenderError;
+use super::tree::Files;
 use crate::subprocess::{self, Limits, RunError};
 
 /// The time limit for one run.
@@ -25,7 +26,7 @@ struct Program {
 
 /// A program that builds manifests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Tool {
+pub(super) enum Tool {
     /// `kubectl kustomize`, or else `kustomize build`.
     Kustomize,
     /// `kustomize build`, which starts faster, or else `kubectl kustomize`.
@@ -36,34 +37,38 @@ pub enum Tool {
 
 impl Tool {
     /// The display name.
-    pub fn name(self) -> &'static str {
+    pub(super) fn name(self) -> &'static str {
         if self == Self::Helm { "Helm" } else { "Kustomize" }
     }
 }
 
+/// One run of a program, in a private folder that has only these files.
+pub(super) struct Invocation {
+    pub(super) tool: Tool,
+    pub(super) arguments: Vec<String>,
+    pub(super) files: Files,
+}
+
 /// A text that changes when an executable is replaced.
-pub fn executable_identity(path: &Path) -> Option<String> {
+pub(super) fn executable_identity(path: &Path) -> Option<String> {
     let file = path.metadata().ok()?;
     Some(format!("{:?} {} {:?}", path.canonicalize().ok()?, file.len(), file.modified().ok()?))
 }
 
 /// Runs renderers.
 #[derive(Clone, Copy)]
-pub struct Runner<'a> {
+pub(super) struct Runner<'a> {
     /// The user's environment. Only `PATH` is used.
-    pub environment: &'a [(OsString, OsString)],
+    pub(super) environment: &'a [(OsString, OsString)],
     /// The limit on a program's output.
-    pub max_output_bytes: u64,
+    pub(super) max_output_bytes: u64,
     /// Whether the run was interrupted.
-    pub interrupted: &'a (dyn Fn() -> bool + Sync),
+    pub(super) interrupted: &'a (dyn Fn() -> bool + Sync),
 }
 
 impl Runner<'_> {
     /// Runs a tool's build command in `root`, with `zone` as its time zone.
-    ///
-    /// # Errors
-    /// [`RenderError`].
-    pub fn build(
+    pub(super) fn build(
         &self,
         tool: Tool,
         mut arguments: Vec<OsString>,
@@ -81,15 +86,12 @@ impl Runner<'_> {
     }
 
     /// Identifies a tool's executable; `None` if it is not installed.
-    pub fn identity(&self, tool: Tool) -> Option<String> {
+    pub(super) fn identity(&self, tool: Tool) -> Option<String> {
         executable_identity(&self.find_program(tool).ok()?.path)
     }
 
     /// Returns the name and version of a renderer's program, for display.
-    ///
-    /// # Errors
-    /// [`RenderError`].
-    pub fn version(&self, renderer: Renderer, root: &Path) -> Result<String, RenderError> {
+    pub(super) fn version(&self, renderer: Renderer, root: &Path) -> Result<String, RenderError> {
         match renderer {
             Renderer::Kustomize => self.tool_version(Tool::Kustomize, root),
             Renderer::Helm => self.tool_version(Tool::Helm, root),

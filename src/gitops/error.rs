@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use countersign_core::document::ids::Label;
 use countersign_plan::manifest::diagnostic::Problem;
 use thiserror::Error;
 
@@ -18,34 +19,12 @@ pub enum RenderError {
     /// The source files cannot be copied to the scratch folder.
     #[error("cannot copy the source files")]
     File(#[from] FileError),
-    /// The folder has no `kustomization.yaml` or `Chart.yaml`.
-    #[error("{0} has no {1}")]
-    NoBuildFile(String, &'static str),
-    /// A reference to something outside the repository.
-    #[error("{file} refers to {entry}, and nothing is downloaded")]
-    Remote {
-        /// The file that contains the reference.
-        file: String,
-        /// The reference as written.
-        entry: String,
-    },
-    /// A reference to a path that does not exist.
-    #[error("{file} refers to {entry}, which the repository does not have")]
-    Missing {
-        /// The file that contains the reference.
-        file: String,
-        /// The reference as written.
-        entry: String,
-    },
-    /// A symlink that is broken, cyclic or points outside the repository.
-    #[error("{0} is a symlink that leaves the repository, or leads nowhere")]
-    Link(String),
-    /// A source is a Git submodule.
-    #[error("{0} is a submodule, whose files are in another repository")]
-    Submodule(String),
-    /// A configured `values` entry does not exist.
-    #[error("`values` names {0}, which contains no values")]
-    Values(String),
+    /// The configuration has no such target with `render`.
+    #[error("target {0} is not built from sources")]
+    NotBuilt(Label),
+    /// Something that a kustomization or chart refers to is not available. Untrusted text.
+    #[error("{0}")]
+    Sources(String),
     /// The program is not installed.
     #[error("{0} is not installed")]
     NoProgram(&'static str),
@@ -89,45 +68,51 @@ pub enum RenderError {
     /// An entry of the cache cannot be read.
     #[error("{} is damaged", .0.display())]
     Cache(PathBuf),
-    /// The applications of an entry point cannot be followed.
-    #[error("the applications cannot be followed: {0}")]
-    Discovery(String),
     /// An error that several builds ran into.
     #[error(transparent)]
     Shared(Arc<Self>),
 }
 
 impl RenderError {
+    /// Whether the files are at fault, so that the build fails on every machine.
+    pub fn is_in_sources(&self) -> bool {
+        match self {
+            Self::Sources(_)
+            | Self::Failed { .. }
+            | Self::Manifests(_)
+            | Self::DuplicateObject(_)
+            | Self::Nondeterministic(_)
+            | Self::Unsupported { .. } => true,
+            Self::Git(_)
+            | Self::File(_)
+            | Self::NotBuilt(_)
+            | Self::NoProgram(_)
+            | Self::Program(..)
+            | Self::Timeout(..)
+            | Self::OutputTooLarge(..)
+            | Self::Interrupted
+            | Self::Cache(_) => false,
+            Self::Shared(error) => error.is_in_sources(),
+        }
+    }
+
     /// What to do next; empty if the message is enough.
     pub fn hint(&self) -> &'static str {
         match self {
-            Self::Remote { .. } => {
-                "copy it into the repository, and refer to the copy; or use `countersign init --gitops`"
-            }
-            Self::Missing { .. } | Self::Link(_) => "commit it, or remove the entry",
-            Self::NoBuildFile(..) => {
-                "`path` or `source` of the target names the folder that is built"
-            }
             Self::NoProgram(_) => "install it, or put it on the PATH",
-            Self::Failed { said, .. } if said.contains("plugins disabled") => {
-                "plugins such as ksops are disabled; move files that need one to a folder outside the target"
-            }
-            Self::Failed { .. } => {
-                "run it by hand in that folder; a chart needs its dependencies in `charts/`"
-            }
+            Self::Failed { .. } => "run it by hand in that folder",
             Self::Nondeterministic(_) => {
-                "set fixed values instead of generating them (passwords, certificates, timestamps); for a test of a chart, set `helm.skip-tests`"
+                "set fixed values instead of generating them (passwords, certificates, timestamps)"
             }
-            Self::Submodule(_) => "commit a copy of its files instead",
             Self::OutputTooLarge(..) => {
                 "split the target, or raise `limits.max-tree-bytes` on the trusted side"
             }
-            Self::Values(_) => "name a file of the project, or FILE#/POINTER",
             Self::Unsupported { hint, .. } => hint,
             Self::Cache(_) => "delete it",
             Self::Shared(error) => error.hint(),
             Self::Git(_)
-            | Self::Discovery(_)
+            | Self::NotBuilt(_)
+            | Self::Sources(_)
             | Self::File(_)
             | Self::Program(..)
             | Self::Timeout(..)

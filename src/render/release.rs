@@ -10,7 +10,8 @@ use countersign_plan::mask::{self, SECRET_DATA_FIELDS};
 use serde_json::{Value, json};
 
 use super::RenderError;
-use super::objects::{ascii_json, parse, resource_of};
+use super::objects::{ascii_json, resource_of};
+use crate::gitops::parse_output;
 
 /// The events of a release. Helm ignores a hook that names any other.
 const EVENTS: &str = "pre-install post-install pre-upgrade post-upgrade pre-delete post-delete pre-rollback post-rollback test test-success";
@@ -42,7 +43,7 @@ pub struct ChartHook {
 }
 
 /// The entries of `[secrets]` that take the place of a chart's values, by `Secret/NAMESPACE/NAME#POINTER`.
-pub type SecretPlaces = BTreeMap<String, Label>;
+pub(super) type SecretPlaces = BTreeMap<String, Label>;
 
 /// The text of an annotation.
 pub fn annotation<'v>(object: &'v Value, name: &str) -> Option<&'v str> {
@@ -64,7 +65,7 @@ impl Chart {
         wanted: &dyn Fn(&str) -> bool,
         (namespace, secrets): (&str, &SecretPlaces),
     ) -> Result<Self, RenderError> {
-        let (text, documents) = parse(output)?;
+        let (text, documents) = parse_output(output)?;
         let (mut chart, mut sources) = (Self::default(), source_comments(text).peekable());
         let (mut is_crd, mut has_templates) = (false, false);
         for document in documents {
@@ -112,6 +113,18 @@ impl Chart {
         chart.crds.retain(|crd| seen.insert(ResourceRef::from_object(crd).map(|one| one.id())));
         chart.hooks.sort_by_cached_key(ChartHook::position);
         Ok(chart)
+    }
+
+    /// Compares this with another rendering of the same files.
+    ///
+    /// # Errors
+    /// [`RenderError::Nondeterministic`] if they differ.
+    pub fn ensure_same(&self, again: &Self) -> Result<(), RenderError> {
+        let (first, again) = (self.files(), again.files());
+        match first.keys().chain(again.keys()).find(|path| first.get(*path) != again.get(*path)) {
+            Some(path) => Err(RenderError::Nondeterministic(path.clone())),
+            None => Ok(()),
+        }
     }
 
     /// The text of each object by a path of its own.

@@ -1,0 +1,51 @@
+//! Finds out whether a chart depends on what `helm template` cannot know: `lookup` and
+//! `.Release.Revision`. Many charts have them in branches that are not taken, so a copy in which they
+//! fail is rendered.
+
+use std::sync::LazyLock;
+
+use regex::Regex;
+
+use crate::gitops::RenderError;
+use crate::gitops::tree::{Blob, Files};
+
+/// Starts the message with which the copy fails.
+const MARK: &str = "countersign-probe:";
+
+static LOOKUP: LazyLock<Option<Regex>> =
+    LazyLock::new(|| Regex::new(r#"([\s({|])lookup\s+(["$.(`])"#).ok());
+static REVISION: LazyLock<Option<Regex>> =
+    LazyLock::new(|| Regex::new(r"[$\w.]*\.Release\.Revision\b").ok());
+
+/// Turns loaded files into that copy. Returns false if the chart has neither.
+pub(in crate::gitops) fn make_lookups_fail(files: &mut Files) -> bool {
+    let Some((lookup, revision)) = LOOKUP.as_ref().zip(REVISION.as_ref()) else { return false };
+    let mut is_changed = false;
+    for (_, blob) in files.iter_mut().filter(|(path, _)| !path.ends_with("NOTES.txt")) {
+        let text = blob.loaded().and_then(|bytes| str::from_utf8(bytes).ok());
+        let Some(text) = text.filter(|text| text.contains("{{")) else { continue };
+        let failing = lookup.replace_all(text, format!("${{1}}list (fail `{MARK}lookup`) $2"));
+        let failing = revision.replace_all(&failing, format!("(fail `{MARK}.Release.Revision`)"));
+        if failing != text {
+            *blob = Blob::new(failing.into_owned());
+            is_changed = true;
+        }
+    }
+    is_changed
+}
+
+/// Interprets the failure of the copy.
+pub(in crate::gitops) fn explain(error: RenderError) -> Result<(), RenderError> {
+    let RenderError::Failed { said, .. } = &error else { return Err(error) };
+    // Otherwise the replacement only broke some text.
+    let Some((before, after)) = said.rsplit_once(MARK) else { return Ok(()) };
+    let name = if after.starts_with("lookup") { "lookup" } else { ".Release.Revision" };
+    let place = before
+        .split(['(', ')', ' '])
+        .find(|word| word.contains("templates/"))
+        .unwrap_or("a template");
+    Err(RenderError::Unsupported {
+        what: format!("`{name}` ({})", place.split(':').next().unwrap_or(place)),
+        hint: "set values with which the chart does without it; or set `helm.offline = true`, with which `lookup` finds nothing and the revision is 1",
+    })
+}
