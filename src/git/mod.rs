@@ -89,6 +89,13 @@ impl Repository {
         Self { environment: surroundings, ..self.clone() }
     }
 
+    /// The same repository, with another time limit for each run.
+    #[must_use]
+    pub fn with_timeout(mut self, timeout: std::time::Duration) -> Self {
+        self.environment.timeout = timeout;
+        self
+    }
+
     /// The Git common directory, which all work trees share.
     pub fn common_folder(&self) -> &Path {
         &self.common
@@ -170,6 +177,17 @@ impl Repository {
         }
         // Some versions repeat `--end-of-options`.
         answer.into_text()?.lines().last().unwrap_or_default().parse().map(Some)
+    }
+
+    /// The commit of the first of these refs that exists, with one run of git.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn resolve_first(&self, names: &[&'static str]) -> Result<Option<ObjectId>, GitError> {
+        let lines: String = names.iter().map(|name| format!("{name}^{{commit}}\n")).collect();
+        let call = GitCommand::new("git cat-file", &["cat-file", "--batch-check=%(objectname)"]);
+        let answer = self.run(call.stdin(lines.into()))?.into_text()?;
+        answer.lines().find(|line| !line.ends_with(" missing")).map(str::parse).transpose()
     }
 
     fn run(&self, call: GitCommand) -> Result<GitOutput, GitError> {

@@ -38,7 +38,7 @@ pub struct Edits {
 }
 
 /// The Git checkout that contains a project.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct WorkTree {
     repository: Repository,
     project: PathBuf,
@@ -58,6 +58,12 @@ impl WorkTree {
             within.ok_or_else(|| RequestError::NoCheckout(project.to_owned()))?;
         let repository = Repository::open(&top, environment.clone())?;
         Ok(Self { repository, project: project.to_owned(), top, prefix })
+    }
+
+    /// The same checkout, with another time limit for each run of Git.
+    #[must_use]
+    pub fn with_timeout(self, timeout: std::time::Duration) -> Self {
+        Self { repository: self.repository.with_timeout(timeout), ..self }
     }
 
     /// Its repository.

@@ -112,7 +112,7 @@ fn plan_blobs(
 /// # Errors
 /// [`RequestError`].
 pub fn protected_tip(tree: &WorkTree) -> Result<Option<ObjectId>, RequestError> {
-    first_commit(tree, &[&REMOTE_REFS[..], &LOCAL_REFS].concat())
+    Ok(tree.repository().resolve_first(&[&REMOTE_REFS[..], &LOCAL_REFS].concat())?)
 }
 
 /// The tip of the remote's protected branch, as last fetched.
@@ -120,11 +120,5 @@ pub fn protected_tip(tree: &WorkTree) -> Result<Option<ObjectId>, RequestError> 
 /// # Errors
 /// [`RequestError`].
 pub fn protected_remote_tip(tree: &WorkTree) -> Result<Option<ObjectId>, RequestError> {
-    first_commit(tree, &REMOTE_REFS)
-}
-
-fn first_commit(tree: &WorkTree, names: &[&str]) -> Result<Option<ObjectId>, RequestError> {
-    let mut found =
-        names.iter().filter_map(|name| tree.repository().resolve_revision(name).transpose());
-    Ok(found.next().transpose()?)
+    Ok(tree.repository().resolve_first(&REMOTE_REFS)?)
 }

@@ -14,17 +14,21 @@ use crate::workflow::{Session, WorkflowError};
 /// How long each Git command may take that reads only the checkout.
 pub(crate) const LOCAL_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Opens the checkout, with a timeout for each Git command.
+/// Opens the checkout, with a timeout for each Git command. It is located once per command.
 ///
 /// # Errors
 /// The project is not in a checkout, or Git fails.
-pub(crate) fn open(
-    timeout: Duration,
-    session: &mut Session<'_>,
-) -> Result<WorkTree, WorkflowError> {
+pub(crate) fn open(timeout: Duration, session: &Session<'_>) -> Result<WorkTree, WorkflowError> {
     let project = session.project()?;
-    let surroundings = git_environment(timeout, session);
-    WorkTree::discover(&project, &surroundings).map_err(WorkflowError::from)
+    if let Some(tree) = session.with_cache(|known| known.checkouts.get(&project).cloned()) {
+        return Ok(tree.with_timeout(timeout));
+    }
+    let tree = WorkTree::discover(&project, &git_environment(timeout, session))?;
+    // A shallow clone stops being one when its history is fetched.
+    if !tree.repository().is_shallow() {
+        session.with_cache(|known| known.checkouts.insert(project, tree.clone()));
+    }
+    Ok(tree)
 }
 
 /// Extracts a commit's configuration, trust root and policies into a temporary folder.

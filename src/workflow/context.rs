@@ -18,6 +18,7 @@ use crate::custody::state_dir::{StateDir, StateError};
 use crate::gate::Trusted;
 use crate::ledger::{Ledger, TargetKey};
 use crate::render::Builds;
+use crate::request::WorkTree;
 
 /// The environment variable that overrides the state folder.
 const STATE_VARIABLE: &str = "COUNTERSIGN_STATE";
@@ -52,6 +53,8 @@ pub(crate) struct ContextCache {
     ledgers: Vec<CachedLedger>,
     /// The cached result of confirming the settings that run programs or contact addresses.
     pub(super) external_access: Option<Result<(), WorkflowError>>,
+    /// The Git checkout of each project.
+    pub(super) checkouts: BTreeMap<PathBuf, WorkTree>,
     /// The builds of each project: the real one, and private copies of it.
     pub(super) builds: BTreeMap<PathBuf, Arc<Builds>>,
     /// If the project is a private copy, the real one, whose clone has the remote of a ledger.

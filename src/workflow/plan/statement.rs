@@ -1,7 +1,5 @@
 //! The planner's signed statement about a plan: who made it, when, and from what.
 
-use std::path::Path;
-
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::plan::PlanDocument;
@@ -12,10 +10,7 @@ use countersign_plan::Plan;
 use super::{PlanRequest, PlanningContext};
 use crate::files;
 use crate::gate::{self, Trusted};
-use crate::git::Repository;
-use crate::workflow::checkout::LOCAL_TIMEOUT;
-use crate::workflow::ledger::open::git_environment;
-use crate::workflow::{Session, WorkflowError};
+use crate::workflow::{Session, WorkflowError, checkout};
 
 impl PlanningContext<'_> {
     /// The statement in its envelope. `input` is the digest of what was planned.
@@ -25,7 +20,7 @@ impl PlanningContext<'_> {
         input: Digest,
         session: &Session<'_>,
     ) -> Result<Vec<u8>, WorkflowError> {
-        let Self { args, project, trusted, planner, .. } = self;
+        let Self { args, trusted, planner, .. } = self;
         let statement = Statement {
             plan: plan.digest(),
             predicate: PlannerPredicate {
@@ -39,7 +34,7 @@ impl PlanningContext<'_> {
                     .map(|(_, one)| one.to_string())
                     .unwrap_or_default(),
                 input_digest: input,
-                commit: head_commit(project, session).unwrap_or_default(),
+                commit: head_commit(session).unwrap_or_default(),
                 request_author: args
                     .request_author
                     .clone()
@@ -52,9 +47,9 @@ impl PlanningContext<'_> {
 }
 
 /// The commit that is checked out, if the project is in a repository. Informational only.
-fn head_commit(project: &Path, session: &Session<'_>) -> Option<String> {
-    let repository = Repository::open(project, git_environment(LOCAL_TIMEOUT, session)).ok()?;
-    Some(repository.head().ok()??.to_string())
+fn head_commit(session: &Session<'_>) -> Option<String> {
+    let tree = checkout::open(checkout::LOCAL_TIMEOUT, session).ok()?;
+    Some(tree.repository().head().ok()??.to_string())
 }
 
 /// Identifies this program and the manifest renderer, if one was used.
