@@ -13,7 +13,7 @@ use countersign_plan::Plan;
 use countersign_plan::manifest::diagnostic::Problem;
 use countersign_policy::bundle::{Bundle, summarize_problems};
 use countersign_policy::protocol::{Request, Task, WorkerResponse, build_request};
-use countersign_policy::test::TestReport;
+use countersign_policy::test::{TestReport, TestResult};
 use countersign_policy::verdict::Verdict;
 use countersign_policy::{builtin, worker};
 use rustix::process::Signal;
@@ -182,8 +182,7 @@ pub fn evaluate_bytes(
     }
 }
 
-/// Runs a bundle's tests in a worker started from `program`. The built-in tests run only if there
-/// is no other bundle, because another bundle may override the thresholds that they assume.
+/// Runs a bundle's tests in a worker started from `program`.
 ///
 /// # Errors
 /// [`PolicyError`], including when there are no tests.
@@ -192,6 +191,13 @@ pub fn run_tests(
     bundle: &Bundle,
     limits: WorkerLimits,
 ) -> Result<TestReport, PolicyError> {
+    let tests = run_test_request(program, bundle, &test_request(bundle), limits)?;
+    if tests.is_empty() { Err(PolicyError::NoTests) } else { Ok(TestReport { tests }) }
+}
+
+/// The request to run a bundle's tests. The built-in tests run only if there is no other bundle,
+/// because another bundle may override the thresholds that they assume.
+pub(super) fn test_request(bundle: &Bundle) -> Request {
     let mut request = build_request(bundle, Task::Test);
     let only_builtin = bundle.files().iter().all(|file| file.bundle == builtin::NAME);
     for set in &mut request.sets {
@@ -199,12 +205,22 @@ pub fn run_tests(
             module.run = only_builtin || !module.builtin;
         }
     }
-    match run_worker(program, &request, &[], limits)? {
+    request
+}
+
+/// Runs the Rego tests of `request`, and the tests of the bundle's risk rules.
+pub(super) fn run_test_request(
+    program: &Path,
+    bundle: &Bundle,
+    request: &Request,
+    limits: WorkerLimits,
+) -> Result<Vec<TestResult>, PolicyError> {
+    match run_worker(program, request, &[], limits)? {
         WorkerResponse::Tested(mut tests) => {
             tests.extend(
                 countersign_policy::risk_rules::run_tests(bundle).map_err(PolicyError::Refused)?,
             );
-            if tests.is_empty() { Err(PolicyError::NoTests) } else { Ok(TestReport { tests }) }
+            Ok(tests)
         }
         WorkerResponse::Refused(problems) => Err(PolicyError::Refused(problems)),
         WorkerResponse::Judged(_) => Err(PolicyError::Mismatch),

@@ -20,6 +20,7 @@ use super::{
 use crate::files::line_endings::crlf_to_lf;
 use crate::gate::{Author, OfflineChecks, Refusal, Route, Trusted};
 use crate::git::{GitError, ObjectId};
+use crate::policy::check::check_changed_policies;
 use crate::request::{
     CompareWith, Coverage, OfferedPlan, PullRequestChanges, UncoveredFile, WorkTree, account,
     editors,
@@ -161,7 +162,12 @@ pub(crate) fn check(
                 Ok(brought) => trust_rollback_error(
                     &brought.root,
                     (trusted.root.version(), trusted.root.digest()),
-                ),
+                )
+                .or_else(|| {
+                    let checked =
+                        check_changed_policies(&session.program, &trusted.bundle, &brought.bundle);
+                    checked.err().map(WorkflowError::from)
+                }),
             }
         }
         Some(_) | None => None,

@@ -99,6 +99,56 @@ fn an_expired_root_and_a_policy_that_denies_everything_can_be_replaced() {
 }
 
 #[test]
+fn policies_that_do_not_compile_or_fail_their_tests_are_refused_although_approved() {
+    let team = Team::new("", &[]);
+    for (edit, reason) in [
+        ("echo 'deny contains msg if {' >> policies/replicas.rego", "policies/replicas.rego:"),
+        ("echo 'deny contains 1 if time.now_ns() > 0' >> policies/replicas.rego", "time.now_ns"),
+        (
+            "git rm -q policies/*_test.rego; echo 'deny contains a if { a = b; b = a }' >> policies/replicas.rego",
+            "policies/replicas.rego:",
+        ),
+        ("sed -i s/50/1000/ policies/replicas.rego", "test_a_slip_of_the_finger_is_denied fails"),
+        (
+            "sed -i s/500/5/ policies/replicas_test.rego",
+            "test_a_slip_of_the_finger_is_denied fails",
+        ),
+    ] {
+        team.says(&format!("branch one; {edit}; cs plan; approve bob; check"), 1, reason);
+        team.says("cs -q doctor", 1, "problem the policies compile, and their tests pass");
+    }
+    team.ok("branch one; git rm -q policies/*_test.rego; cs plan; approve bob; check");
+}
+
+#[test]
+fn broken_policies_stop_neither_their_repair_nor_the_removal_of_a_person() {
+    let team = Team::new("", &[("policies/broken.rego", "package broken {")]);
+    team.ok("cs trust remove carol; cs plan; approve bob; check; land");
+    team.ok("branch two; git rm -q policies/broken.rego; cs plan; approve bob; check; land");
+    team.says(&format!("branch three; {EDIT}; land"), 0, "Applied plans/three");
+}
+
+#[test]
+fn tests_that_only_conftest_can_run_do_not_stop_its_rules() {
+    let team = Team::new("", &[]);
+    team.write(
+        "conftest/a.rego",
+        "package main\n\ndeny contains \"no\" if input.kind == \"Pod\"\n",
+    );
+    team.write(
+        "conftest/a_test.rego",
+        "package main\n\ntest_pod if deny with input as parse_config(\"yaml\", \"kind: Pod\")\n",
+    );
+    team.ok(r#"sed -i 's/^bundles = .*/bundles = ["policies", {path = "conftest", input = "object"}]/' countersign.toml
+        cs plan; approve bob; check"#);
+    team.says(
+        "echo 'deny contains {' >> conftest/a.rego; save; cs plan --base main; approve bob; check",
+        1,
+        "conftest/a.rego:",
+    );
+}
+
+#[test]
 fn a_project_without_the_key_gets_a_notice() {
     let team = Team::new("", &[]);
     team.ok("sed -i /approve-rule-changes/d countersign.toml; merge; branch two; cs trust remove bob; check");

@@ -68,6 +68,10 @@ fn run_set(set: &RuleSet, limit: Duration) -> Result<Vec<TestResult>, Vec<Proble
     let catalogue = lint::check(&mut engine, set, &merged)?;
     unread_data::check(&set.data, &set.modules)?;
     engine::add_data(&mut engine, &merged)?;
+    // The engine orders the statements of all rules at its first query, and may find that it cannot.
+    engine
+        .eval_query("true".to_owned(), false)
+        .map_err(|error| vec![engine::to_diagnostic(error)])?;
     let mut results = Vec::new();
     for TestCase { name, file, line, invalid_reason: unfit, todo } in catalogue.tests {
         let outcome = match (todo, unfit) {

@@ -84,8 +84,8 @@ impl Findings {
 
 pub(super) fn run(session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     let mut findings = Findings::default();
-    if let Some(trusted) =
-        findings.attempt("configuration, trust.json and policies load", session.trusted(false))
+    if let Some(trusted) = findings
+        .attempt("configuration, trust.json and policies can be read", session.trusted(false))
     {
         project::check(&trusted, &mut findings, &mut session.workflow());
         pipeline::check(&trusted, &mut findings, &mut session.workflow());

@@ -5,6 +5,7 @@ use countersign_core::document::effect::Class;
 use super::Findings;
 use crate::config::Ledger;
 use crate::gate::Trusted;
+use crate::policy::check::check_policies;
 use crate::workflow::ledger::selection::LedgerSelection;
 use crate::workflow::{Session, keys, validity};
 
@@ -13,6 +14,8 @@ const WEEKEND_HOURS: u32 = 64;
 
 pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Session<'_>) {
     let Trusted { config, root, .. } = trusted;
+    let policies = check_policies(&session.program, &trusted.bundle);
+    findings.attempt("the policies compile, and their tests pass", policies.map_err(Into::into));
     let (now, renew) = (session.now(), "run `countersign trust renew`, and merge that");
     match root.is_expired(now) {
         true => findings.require(false, "trust.json has not expired", renew),
