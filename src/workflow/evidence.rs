@@ -1,6 +1,6 @@
 //! Gathers facts about a target, masks them and trims them to a budget. Nothing is sent anywhere.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use countersign_core::document::exit_code::Code;
@@ -11,7 +11,7 @@ use super::log::log;
 use super::plan::modules::NamedTarget;
 use super::project_files::{ProjectFiles, ignored_paths};
 use super::source_files::masked_source;
-use super::target_reader::{TargetReader, has_objects, selected};
+use super::target_reader::{TargetReader, has_objects, select, selected};
 use super::{Session, WorkflowError, masker};
 use crate::config::TargetPath;
 use crate::custody::masked::Masker;
@@ -142,13 +142,13 @@ fn select_targets(
     request: &EvidenceRequest,
     trusted: &Trusted,
 ) -> Result<(Label, Vec<Label>), WorkflowError> {
-    let environments = trusted.config.environments.iter();
-    let fits = |target: &&Label| request.target.as_ref().is_none_or(|named| named == *target);
-    let fitting: Vec<(&Label, Vec<Label>)> = environments
-        .filter(|(name, _)| request.env.as_ref().is_none_or(|named| named == *name))
-        .map(|(name, one)| (name, one.targets.keys().filter(fits).cloned().collect()))
-        .filter(|(_, targets): &(_, Vec<Label>)| !targets.is_empty())
-        .collect();
+    let mut by_environment = BTreeMap::<&Label, Vec<Label>>::new();
+    for (environment, target, _) in
+        select(&trusted.config, request.env.as_ref(), request.target.as_ref())?
+    {
+        by_environment.entry(environment).or_default().push(target.clone());
+    }
+    let fitting = Vec::from_iter(by_environment);
     match fitting.as_slice() {
         [(environment, targets)] if targets.len() <= MAX_TARGETS => {
             Ok(((*environment).clone(), targets.clone()))
@@ -158,10 +158,6 @@ fn select_targets(
             let names: Vec<&str> = targets.iter().take(MAX_TARGETS).map(Label::as_str).collect();
             let fault = WorkflowError::new(Code::Error, message);
             Err(fault.hint(format!("name one with `--target`: {} ...", names.join(", "))))
-        }
-        [] => {
-            let fault = WorkflowError::new(Code::Error, "countersign.toml has no such target");
-            Err(fault.hint("`--env` and `--target` name one of its targets"))
         }
         many => {
             let names: Vec<&str> = many.iter().map(|(name, _)| name.as_str()).collect();

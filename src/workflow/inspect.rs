@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::plan::modules::NamedTarget;
 use super::project_files::{ProjectFiles, ignored_paths};
 use super::source_files::masked_source;
-use super::target_reader::{TargetReader, display, has_objects, selected};
+use super::target_reader::{TargetReader, display, has_objects, select};
 use super::{Session, WorkflowError};
 use crate::config::{Config, Target};
 use crate::custody::masked::Masker;
@@ -75,13 +75,7 @@ pub(crate) fn inspect<T>(
     work: impl FnOnce(&mut Inspector<'_>, &mut Session<'_>) -> Result<T, WorkflowError>,
 ) -> Result<T, WorkflowError> {
     let (project, trusted) = (session.project()?, session.trusted(false)?);
-    let targets = selected(&trusted.config, lookup.env.as_ref(), lookup.target.as_ref());
-    if targets.is_empty() {
-        let known: Vec<String> =
-            selected(&trusted.config, None, None).into_iter().map(display).collect();
-        return Err(WorkflowError::new(Code::Error, "countersign.toml has no such target")
-            .hint(format!("it has {}", known.join(", "))));
-    }
+    let targets = select(&trusted.config, lookup.env.as_ref(), lookup.target.as_ref())?;
     let (reader, ignored) = (TargetReader::new(&project, &trusted), ignored_paths(session)?);
     work(
         &mut Inspector {

@@ -36,8 +36,9 @@ pub use self::request::{AgentRequest, PlanRequest, PlanSource, SetRequest, Stack
 use self::schema::ProposalInput;
 use super::connect::{self, ConnectOptions};
 use super::keys::{self, Machine};
-use super::target_reader::selected;
+use super::target_reader::{ensure_known_environment, select, selected};
 use super::{Event, Session, WorkflowError};
+use crate::config::Config;
 use crate::files::{self, Folder};
 use crate::gate::{self, Trusted};
 use crate::observe;
@@ -196,6 +197,17 @@ pub fn plan(args: &PlanRequest, session: &mut Session<'_>) -> Result<PlanOutcome
     Ok(done)
 }
 
+/// Fails if `--env` or `--target` names nothing, which would otherwise look like no change.
+fn ensure_known_names(args: &PlanRequest, config: &Config) -> Result<(), WorkflowError> {
+    // Rule changes are planned under a name that is no target of the configuration.
+    let target = args.target.as_ref().filter(|name| name.as_str() != RULES_TARGET);
+    match (&args.env, target) {
+        (env, Some(_)) => select(config, env.as_ref(), target).map(drop),
+        (Some(env), None) => ensure_known_environment(config, env),
+        (None, None) => Ok(()),
+    }
+}
+
 /// The message for when nothing was edited since `base`.
 pub fn no_edits_message(base: Option<&str>) -> String {
     let since = base.unwrap_or("the last commit");
@@ -219,6 +231,7 @@ impl<'a> PlanningContext<'a> {
     fn open(args: &'a PlanRequest, session: &mut Session<'_>) -> Result<Self, WorkflowError> {
         let project = session.project()?;
         let trusted = session.trusted(false)?;
+        ensure_known_names(args, &trusted.config)?;
         if let Some(requester) = &args.requested_by {
             statement::ensure_known_requester(requester, &trusted)?;
         }

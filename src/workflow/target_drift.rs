@@ -15,7 +15,7 @@ use super::connect::{self, ConnectOptions};
 use super::history::History;
 use super::plan::modules::{NamedTarget, base_proposal};
 use super::plan::restore;
-use super::target_reader::{display, metadata, selected};
+use super::target_reader::{metadata, select};
 use super::{Session, WorkflowError, checkout, masker, masking_key};
 use crate::applied::{Drift, MODULE_KEY, Record, State};
 use crate::config::{Config, DirectoryTarget};
@@ -60,7 +60,7 @@ pub fn drift(
     let (project, trusted) = (session.project()?, session.trusted(false)?);
     let masker = masker::build(&trusted, session)?;
     let mut reports = Vec::new();
-    for named in select(args, &trusted.config)? {
+    for named in select(&trusted.config, args.env.as_ref(), args.target.as_ref())? {
         session.progress(&format!("comparing {}/{}", named.0, named.1));
         let mut report = TargetReport::new(named);
         if let Err(error) = examine(named, args, (&project, &trusted), &mut report, session) {
@@ -72,19 +72,6 @@ pub fn drift(
         reports.push(report.finish(&masker));
     }
     Ok(reports)
-}
-
-fn select<'c>(
-    args: &DriftRequest,
-    config: &'c Config,
-) -> Result<Vec<NamedTarget<'c>>, WorkflowError> {
-    let found = selected(config, args.env.as_ref(), args.target.as_ref());
-    if !found.is_empty() {
-        return Ok(found);
-    }
-    let names: Vec<_> = selected(config, None, None).into_iter().map(display).collect();
-    Err(WorkflowError::new(Code::Error, "countersign.toml has no such target")
-        .hint(format!("its targets are: {}", names.join(", "))))
 }
 
 fn examine(

@@ -1,16 +1,18 @@
 //! Reads targets without a plan, connecting to each at most once.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
+use countersign_plan::manifest::nearest::nearest;
 
 use super::connect::{self, ConnectOptions};
 use super::plan::modules::NamedTarget;
 use super::{Session, WorkflowError};
 use crate::apply::Execute;
-use crate::config::{Config, Target};
+use crate::config::{Config, Target, join_names};
 use crate::evidence::{Inventory, ObjectQuery};
 use crate::gate::Trusted;
 use crate::request::ProposalMetadata;
@@ -27,6 +29,47 @@ pub(super) fn selected<'c>(
         inner.targets.iter().map(move |(name, one)| (environment, name, one))
     });
     all.filter(|(_, name, _)| target.is_none_or(|wanted| wanted == *name)).collect()
+}
+
+/// The targets that match `--env` and `--target`, of which there must be one. A misspelled name
+/// must not look like a target without changes.
+pub(super) fn select<'c>(
+    config: &'c Config,
+    env: Option<&Label>,
+    target: Option<&Label>,
+) -> Result<Vec<NamedTarget<'c>>, WorkflowError> {
+    let matching = selected(config, env, target);
+    if !matching.is_empty() {
+        return Ok(matching);
+    }
+    if let Some(env) = env {
+        ensure_known_environment(config, env)?;
+    }
+    let place = env.map_or("countersign.toml".to_owned(), |env| format!("environment {env}"));
+    let Some(target) = target else {
+        return Err(WorkflowError::new(Code::Error, format!("{place} has no target"))
+            .hint("`countersign init --help` lists the options that print the lines of one"));
+    };
+    let known = selected(config, env, None).into_iter().map(|(_, name, _)| name).collect();
+    Err(unknown_name_error(&format!("{place} has no target"), target, &known))
+}
+
+/// Fails if the configuration has no such environment.
+pub(super) fn ensure_known_environment(config: &Config, env: &Label) -> Result<(), WorkflowError> {
+    if config.environments.contains_key(env) {
+        return Ok(());
+    }
+    let known = config.environments.keys().collect();
+    Err(unknown_name_error("countersign.toml has no environment", env, &known))
+}
+
+fn unknown_name_error(lack: &str, name: &Label, known: &BTreeSet<&Label>) -> WorkflowError {
+    let message = format!("{lack} {name}; it has {}", join_names(known.iter()));
+    let hint = match nearest(name.as_str(), known.iter().map(|known| known.as_str())) {
+        Some(similar) => format!("did you mean {similar}?"),
+        None => "name one of those; a new one counts once it is on the protected branch".to_owned(),
+    };
+    WorkflowError::new(Code::Error, message).hint(hint)
 }
 
 /// Whether a target consists of Kubernetes objects.

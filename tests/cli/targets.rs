@@ -93,3 +93,24 @@ fn overlays_of_a_base_outside_of_the_project_are_targets() {
     let told = shop.told();
     assert!(told.contains("write a manifest of what is to change into proposal.yaml"), "{told}");
 }
+
+#[test]
+fn an_unknown_environment_or_target_is_an_error_in_every_command() {
+    let shop = project(&[("manifests/web.yaml", BASE)]);
+    shop.write("shop/same.yaml", BASE);
+    let commands: [&[&str]; 6] = [
+        &["plan", "--detailed-exitcode"],
+        &["plan", "-f", "same.yaml", "--name", "same"],
+        &["drift"],
+        &["evidence"],
+        &["log"],
+        &["ledger", "show"],
+    ];
+    for command in commands {
+        let run = shop.run(&[command, &["--env", "production"]].concat());
+        run.exits(1).says(&["has no environment production; it has prod"]);
+        let run = shop.run(&[command, &["--target", "manifest"]].concat());
+        run.exits(1).says(&["has no target manifest; it has manifests"]);
+    }
+    shop.run(&["plan", "--env", "production"]).says(&["did you mean prod?"]);
+}

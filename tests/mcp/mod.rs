@@ -171,6 +171,23 @@ fn an_edited_file_is_a_proposal() {
 }
 
 #[test]
+fn every_tool_that_takes_a_target_refuses_an_unknown_one() {
+    let project = Project::new();
+    let mut client = Client::of(&project);
+    let listed = client.ask("tools/list", &json!({}));
+    let tools = listed["result"]["tools"].as_array().unwrap().iter();
+    let with_target: Vec<_> =
+        tools.filter(|tool| tool["inputSchema"]["properties"].get("target").is_some()).collect();
+    assert!(with_target.iter().any(|tool| tool["name"] == "plan_propose"));
+    for tool in with_target {
+        let name = tool["name"].as_str().unwrap();
+        client.refuses(name, &json!({"environment": "typo"}), "has no environment typo");
+        client.refuses(name, &json!({"target": "typo"}), "has no target typo");
+    }
+    client.leaves();
+}
+
+#[test]
 fn the_tools_are_these_and_none_of_them_approves() {
     let mut client = Client::of(&Project::new());
     let listed = client.ask("tools/list", &json!({}));
