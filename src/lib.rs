@@ -17,6 +17,7 @@ pub mod custody;
 pub mod remote;
 pub mod editor;
 pub mod schema;
+pub mod modules;
 pub mod gitops;
 pub mod render;
 pub mod intake;

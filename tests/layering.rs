@@ -12,7 +12,7 @@ pub(crate) const LAYERS: [(&str, &str); 3] = [
     ("crates/plan/src", "mask manifest template risk objects check plan"),
     (
         "src",
-        "clock subprocess files git secrets config custody remote editor schema gitops render intake
+        "clock subprocess files git secrets config custody remote editor schema modules gitops render intake
         evidence applied observe policy ledger gate apply review workflow_error
         targets targets::init targets::*::client targets::*::preview targets::*::execute
         targets::connect targets::*::init targets::*::init_gitops targets::*::commit

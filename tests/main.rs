@@ -24,6 +24,7 @@ mod intake;
 mod layering;
 mod layouts;
 mod manifest;
+mod module_inputs;
 mod observe;
 mod plan;
 mod plans;

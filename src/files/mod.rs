@@ -118,6 +118,11 @@ fn unsupported_file_type(kind: &FileType) -> Option<&'static str> {
     }
 }
 
+/// The path of `name` in a folder. The empty folder is the root.
+pub fn join_path(folder: &str, name: &str) -> String {
+    if folder.is_empty() { name.to_owned() } else { format!("{folder}/{name}") }
+}
+
 /// Whether a path is `.git` or inside it. Ignores case, as some file systems do.
 pub fn is_git_internal(path: &Path) -> bool {
     path.components().any(|part| part.as_os_str().eq_ignore_ascii_case(".git"))

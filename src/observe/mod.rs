@@ -6,7 +6,6 @@ mod build;
 mod drift;
 mod error;
 mod recheck;
-mod state_links;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -21,13 +20,13 @@ use countersign_plan::objects::observed::{RelatedObjects, ResourceList};
 use crate::applied::Drift;
 use crate::evidence::{FactSet, Inventory, ObjectQuery, Question};
 
+pub use crate::modules::StateLinks;
 pub use applied::{Capabilities, DriftInput, LiveObjects, reference_to};
 pub use build::{PlanError, plan, plan_from_observed};
 pub use drift::{differences, newly_unreadable};
 pub use error::{ObserveError, TargetError};
 pub(crate) use error::{UnreachableError, ok_or_combine};
 pub use recheck::{RiskIncrease, RiskMonitor, risk_increase_for};
-pub use state_links::StateLinks;
 
 /// An observation that has been started. Call it to get the result.
 pub type PendingObservation<'a> = Box<dyn FnOnce(Proposal) -> Result<Observed, ObserveError> + 'a>;

@@ -8,6 +8,8 @@ use countersign_plan::objects::observed::ObservedChange;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+pub use crate::files::join_path;
+
 /// A member of an object; null if there is none.
 pub fn member<'v>(value: &'v Value, name: &str) -> &'v Value {
     value.get(name).unwrap_or(&Value::Null)
@@ -63,9 +65,4 @@ pub fn list_some<T>(all: &[T], most: usize, describe: impl Fn(&T) -> String) -> 
         words.push(format!("{rest} more"));
     }
     words.join(", ")
-}
-
-/// The path of `name` in a folder. The empty folder is the root.
-pub fn join_path(folder: &str, name: &str) -> String {
-    if folder.is_empty() { name.to_owned() } else { format!("{folder}/{name}") }
 }

@@ -6,7 +6,6 @@ use std::path::Path;
 use countersign_core::document::effect::SourceScope;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::root_module;
-use countersign_core::error_chain;
 use countersign_plan::manifest::kustomization::{resolve, split};
 use regex::bytes::Regex;
 
@@ -16,8 +15,8 @@ use super::{PlanRequest, Session, WorkflowError, checkout, connect};
 use crate::config::{Config, Target, TargetPath};
 use crate::files;
 use crate::gate::Trusted;
-use crate::git::{Difference, ObjectId};
-use crate::observe::{ObserveError, Preview};
+use crate::git::{Difference, GitError, ObjectId};
+use crate::modules::{ChangedInputs, is_code};
 use crate::request::{ModuleChange, PullRequestChanges, RequestError, TextChange, WorkTree};
 
 /// Adds each root module whose inputs a pull request changes.
@@ -31,16 +30,18 @@ pub(crate) fn add_pull_request_changes(
     if targets.is_empty() {
         return Ok(());
     }
-    // Modules are read from the checkout, which is evidence only where it equals the merge.
+    // Plans are compared with the checkout, which is evidence only where it equals the merge.
     let checkout = super::rendered::work_tree(tree, session)?;
-    let mut outdated = tree.repository().differences(merged, &checkout)?;
+    let mut outdated = tree.repository().differences(&checkout, merged)?;
     let changed: BTreeSet<&String> = request.differences.iter().map(|one| &one.path).collect();
-    outdated.retain(|one| one.before.is_some() || changed.contains(&one.path));
+    outdated.retain(|one| one.after.is_some() || changed.contains(&one.path));
+    let config = &trusted.config;
     for named in targets {
-        let (mut read, mut obstacle) =
-            changed_inputs(named, tree, &request.differences, trusted, session)?;
-        if !changed_inputs(named, tree, &outdated, trusted, session)?.0.is_empty() {
-            read = sources(tree, &request.differences, &trusted.config);
+        let ChangedInputs { mut read, mut obstacle, .. } =
+            changed_inputs(named.2, tree, base, merged, &request.differences, config)?;
+        if !read.is_empty()
+            && !changed_inputs(named.2, tree, &checkout, merged, &outdated, config)?.read.is_empty()
+        {
             obstacle = Some(
                 "its files differ between this checkout and the merge: merge the base branch first"
                     .to_owned(),
@@ -75,58 +76,34 @@ pub(super) fn ensure_committed(
     let tree = checkout::open(GIT_TIMEOUT, session)?;
     let (repository, now) = (tree.repository(), super::rendered::work_tree(&tree, session)?);
     let head = tree.base(None)?;
-    let mut edited = repository.differences(&head, &now)?;
-    let ignored = repository.ignored_paths()?;
-    let code = ignored.into_iter().filter(|path| is_code(path));
-    edited.extend(code.map(|path| Difference { path, before: None, after: None }));
-    match changed_inputs(named, &tree, &edited, trusted, session)?.0.first() {
-        Some(file) => refuse(format!("{} is not as it was committed", file.path)),
+    let differences = repository.differences(&head, &now)?;
+    let mut edited: Vec<String> = differences.into_iter().map(|one| one.path).collect();
+    edited.extend(repository.ignored_paths()?.into_iter().filter(|path| is_code(path)));
+    edited.retain(|path| tree.is_source(path, &trusted.config));
+    // What would run is in the work tree, where ignored code counts too.
+    let (project, proposal) = (session.project()?, modules::base_proposal(&trusted.config, named)?);
+    let module = connect::open_files(&proposal, (&project, trusted), session)?;
+    let may_be_read =
+        |path: &&String| module.uses_any_file(&BTreeSet::from([(*path).clone()])).unwrap_or(true);
+    match edited.iter().find(may_be_read) {
+        Some(path) => refuse(format!("{path} is not as it was committed")),
         None => Ok(()),
     }
 }
 
-fn sources(tree: &WorkTree, differences: &[Difference], config: &Config) -> Vec<Difference> {
-    differences.iter().filter(|one| tree.is_source(&one.path, config)).cloned().collect()
-}
-
-/// The differences that a module could read, and why it cannot be planned, if that is known.
+/// The differences that a module could read, leaving out rules and plans.
 pub(crate) fn changed_inputs(
-    named: NamedTarget<'_>,
+    target: &Target,
     tree: &WorkTree,
+    before: &ObjectId,
+    after: &ObjectId,
     differences: &[Difference],
-    trusted: &Trusted,
-    session: &mut Session<'_>,
-) -> Result<(Vec<Difference>, Option<String>), WorkflowError> {
-    let (project, mut all) = (session.project()?, sources(tree, differences, &trusted.config));
-    if is_deleted(named.2, &project) {
-        let folder = folder(tree, named.2);
-        // A submodule or a symlink can stand in place of the folder, or above it.
-        all.retain(|one| {
-            one.path.starts_with(&folder) || folder.starts_with(&format!("{}/", one.path))
-        });
-        return Ok((all, Some("its module is deleted".to_owned())));
-    }
-    let proposal = modules::base_proposal(&trusted.config, named)?;
-    let target = connect::open_files(&proposal, (&project, trusted), session)?;
-    Ok(match used(&*target, &all) {
-        Ok(read) => (read, None),
-        Err(error) => {
-            (all, Some(format!("its module cannot be read: {}", error_chain::to_line(&error))))
-        }
-    })
-}
-
-/// Finds the used files by bisection, since most modules use none of them.
-fn used(target: &dyn Preview, files: &[Difference]) -> Result<Vec<Difference>, ObserveError> {
-    if files.is_empty()
-        || !target.uses_any_file(&files.iter().map(|one| one.path.clone()).collect())?
-    {
-        return Ok(Vec::new());
-    }
-    match files.split_at(files.len() / 2) {
-        ([], one) => Ok(one.to_vec()),
-        (first, second) => Ok([used(target, first)?, used(target, second)?].concat()),
-    }
+    config: &Config,
+) -> Result<ChangedInputs, GitError> {
+    let mut sources = differences.to_vec();
+    sources.retain(|one| tree.is_source(&one.path, config));
+    let (repository, prefix, limits) = (tree.repository(), tree.prefix(), &config.limits);
+    crate::modules::changed_inputs(repository, prefix, target, limits, before, after, &sources)
 }
 
 pub(super) fn folder(tree: &WorkTree, target: &Target) -> String {
@@ -137,13 +114,7 @@ pub(super) fn folder(tree: &WorkTree, target: &Target) -> String {
     )
 }
 
-pub(super) fn is_code(path: &str) -> bool {
-    [".tf", ".tofu", "terragrunt.hcl"]
-        .iter()
-        .any(|end| path.trim_end_matches(".json").ends_with(end))
-}
-
-/// Whether a module's folder is gone, or has no code any more.
+/// Whether a module's folder in the work tree is gone, or has no code any more.
 pub(crate) fn is_deleted(target: &Target, project: &Path) -> bool {
     match std::fs::read_dir(project.join(target.source_folder().map_or(".", TargetPath::as_str))) {
         Ok(mut entries) => entries

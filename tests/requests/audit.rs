@@ -171,6 +171,18 @@ fn built_targets_are_built_unless_a_receipt_vouches_for_them() {
 }
 
 #[test]
+fn a_new_input_of_a_module_is_uncovered_like_an_edited_one() {
+    let module =
+        "resource \"terraform_data\" \"users\" {\n  input = fileset(path.module, \"users/*\")\n}\n";
+    let office = Office::new(MODULE, &[("infra/main.tf", module), ("infra/users/ann", "")], "");
+    office.ok(&format!(
+        "touch infra/users/bea; cs plan --base main; approve bob; land
+        {DIRECT}touch infra/users/eve; direct; touch infra/other; direct"
+    ));
+    assert_eq!(office.kinds(""), "approved uncovered outside");
+}
+
+#[test]
 fn a_receipt_hides_no_change_that_was_pushed_with_its_plan() {
     let overlay = |name: &str| {
         format!(

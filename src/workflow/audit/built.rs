@@ -8,13 +8,13 @@ use std::ops::RangeInclusive;
 use countersign_core::document::effect::SourceScope;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::plan::PlanDocument;
-use countersign_plan::manifest::kustomization::split;
 
 use super::plans::Examined;
 use super::walk::Walk;
 use crate::config::Config;
 use crate::gate::Trusted;
 use crate::git::{Difference, ObjectId};
+use crate::modules::ChangedInputs;
 use crate::request::{PullRequestChanges, TextChange, WorkTree};
 use crate::workflow::plan::modules::{self, NamedTarget};
 use crate::workflow::{PlanRequest, Session, WorkflowError, module_changes, release, rendered};
@@ -101,13 +101,14 @@ impl Walk<'_> {
                 .iter()
                 .copied()
                 .filter(|one| one.passes() && is_for(one, named.0.as_str(), named.1.as_str()));
+            let inputs =
+                module_changes::changed_inputs(named.2, tree, base, &last.id, &sources, config)?;
             self.account_for_module(
                 named,
-                &sources,
+                inputs,
                 (plans.collect(), steps.len()),
                 rules,
                 &mut built,
-                session,
             )?;
         }
         let targets: Vec<_> = rendered::targets(config).collect();
@@ -167,44 +168,23 @@ impl Walk<'_> {
     fn account_for_module(
         &self,
         named: NamedTarget<'_>,
-        sources: &[Difference],
+        ChangedInputs { read: mut inputs, bound, .. }: ChangedInputs,
         (plans, commits): (Vec<&Examined>, usize),
         rules: &Trusted,
         built: &mut Built,
-        session: &mut Session<'_>,
     ) -> Result<(), WorkflowError> {
         let (tree, config) = (self.tree, &rules.config);
         let target = (named.0.clone(), named.1.clone());
-        let root = module_changes::folder(tree, named.2);
-        let known = self.modules.get(&target);
-        let is_input = |one: &&Difference| {
-            let (folder, name) = split(&one.path);
-            let is_loaded = module_changes::is_code(name)
-                || name.contains(".tfvars")
-                || name == ".terraform.lock.hcl";
-            let mut planned =
-                plans.iter().filter_map(|plan| plan.checks.plan().document().effect.module());
-            (is_loaded
-                && (folder == root.trim_end_matches('/')
-                    || known.is_some_and(|(_, folders)| folders.contains(folder))))
-                || known.is_some_and(|(files, _)| files.contains(&one.path))
-                || planned.any(|module| module.files.contains_key(&one.path))
-        };
-        let mut inputs: Vec<Difference> = sources.iter().filter(is_input).cloned().collect();
-        if known.is_none() && plans.is_empty() {
-            // Until a plan has listed what the module reads, only its code in the checkout can.
-            if let Ok((read, None)) =
-                module_changes::changed_inputs(named, tree, sources, rules, session)
-            {
-                inputs.extend(read.into_iter().filter(|one| !is_input(&one)));
-            }
-        }
         inputs.retain(|one| !tree.is_exempt(&one.path, config));
         for plan in plans {
             let document = plan.checks.plan().document();
             let is_bound = match document.effect.module() {
                 Some(_) if plan.policies_by_receipt && commits == 1 => true,
                 Some(module) => {
+                    let mut inputs = inputs.clone();
+                    inputs.retain(|one| {
+                        bound.contains(&one.path) || module.files.contains_key(&one.path)
+                    });
                     let ids: Vec<_> =
                         inputs.iter().filter_map(|one| one.after.as_ref()?.id.clone()).collect();
                     let mut blobs = tree.repository().blobs(&ids, u64::MAX)?.into_iter();

@@ -17,9 +17,7 @@ use crate::gate::standing::{StandingFolder, TERMS_FILE};
 use crate::gate::{Attestations, Trusted};
 use crate::git::{Difference, ObjectId};
 use crate::ledger::StoredPlan;
-use crate::request::{
-    TargetName, WorkTree, is_plan_record, owners, split_plan_path, split_standing_path,
-};
+use crate::request::{WorkTree, is_plan_record, owners, split_plan_path, split_standing_path};
 use crate::workflow::{Session, WorkflowError, checkout};
 
 /// How many commits are read from Git at once, and the most that their files may have, in bytes.
@@ -56,8 +54,6 @@ pub(super) struct Walk<'w> {
     pub(super) pending: BTreeMap<String, BTreeSet<String>>,
     pub(super) snapshots: BTreeMap<Digest, Vec<Snapshot>>,
     pub(super) used: BTreeSet<(Digest, ApprovalId)>,
-    /// The files and folders that the last plan of each root module bound.
-    pub(super) modules: BTreeMap<TargetName, (BTreeSet<String>, BTreeSet<String>)>,
     /// The plans of standing approvals for the commits at hand.
     pub(super) stored: BTreeMap<Digest, StoredPlan>,
     pub(super) rows: Vec<Row>,
@@ -84,7 +80,6 @@ impl<'w> Walk<'w> {
             pending: BTreeMap::new(),
             snapshots: BTreeMap::new(),
             used: BTreeSet::new(),
-            modules: BTreeMap::new(),
             stored: BTreeMap::new(),
             rows: Vec::new(),
         }
@@ -222,20 +217,10 @@ impl<'w> Walk<'w> {
         }
         self.pending.extend(waiting);
         for one in covering {
-            let (digest, plan) = (one.checks.plan().digest(), one.checks.plan().document());
+            let digest = one.checks.plan().digest();
             self.pending.remove(&one.name);
             self.used.extend(one.checks.spendable().map(|said| (digest, said.approval_id.clone())));
             self.receipts.take(digest, &one.run);
-            if let Some(module) = plan.effect.module() {
-                let target = (plan.proposal.environment.clone(), plan.proposal.target.clone());
-                self.modules.insert(
-                    target,
-                    (
-                        module.files.keys().cloned().collect(),
-                        module.folders.values().cloned().collect(),
-                    ),
-                );
-            }
         }
         let standing =
             plans::changed_folders(&self.standing, &differences, prefix, split_standing_path);

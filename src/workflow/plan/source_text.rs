@@ -12,6 +12,7 @@ use super::{PlanOutcome, PlanningContext, check_size, existing, write};
 use crate::custody::masked::Masker;
 use crate::gate::Trusted;
 use crate::git::{Difference, ObjectId};
+use crate::modules::ChangedInputs;
 use crate::request::{
     RULES_TARGET, TargetEdits, TextChange, WorkTree, config_at, edit_proposal, taken_names,
 };
@@ -84,11 +85,17 @@ impl PlanningContext<'_> {
             tree => tree?,
         };
         let base = tree.base(self.args.base.as_deref())?;
-        let (_, differences) = compare(&tree, &base, session)?;
+        let (files, differences) = compare(&tree, &base, session)?;
         let mut texts = Vec::new();
         for named in targets.extract_if(.., |named| as_text(named)) {
-            let (mut read, obstacle) =
-                module_changes::changed_inputs(named, &tree, &differences, &self.trusted, session)?;
+            let ChangedInputs { mut read, obstacle, .. } = module_changes::changed_inputs(
+                named.2,
+                &tree,
+                &base,
+                &files,
+                &differences,
+                config,
+            )?;
             read.retain(|one| !tree.is_exempt(&one.path, config));
             if read.is_empty() {
                 if let Some(obstacle) = obstacle {

@@ -1,4 +1,4 @@
-//! Lists and reads the files of the repository that a module is in.
+//! Lists and reads the files of the work tree that a module is planned in.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -6,185 +6,123 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use countersign_plan::manifest::kustomization::is_within;
+use countersign_core::document::operation::Action;
 use ignore::WalkBuilder;
 
-use super::code::PathPattern;
 use super::error::ObserveError;
 use super::target::ModuleTarget;
-use crate::config::TargetPath;
-use crate::files::{self, ResolvedFile};
+use crate::files::{self, ResolvedFile, join_path};
 use crate::git::{GitEnvironment, Repository, WorkTreeLocation};
-use crate::targets::values::join_path;
+use crate::modules::{self, Checkout, SourceError, Storage, is_tool_data};
 
 /// How long git may take to list the files.
 const GIT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A work tree. All paths are relative to its top.
+/// The sources of a module in the work tree.
+pub(super) type Sources = modules::Sources<WorkTreeFiles>;
+
+/// The files of a work tree.
 #[derive(Debug)]
-pub(super) struct Checkout {
+pub(super) struct WorkTreeFiles {
     pub(super) top: PathBuf,
-    /// The project's path, ending in `/` unless it is empty.
-    prefix: String,
     pub(super) is_repository: bool,
     /// The files that Git does not ignore. For a sandbox, only the committed ones.
     known: BTreeSet<String>,
-    /// The symlinks to folders, with their destinations.
     folder_links: BTreeMap<String, String>,
-    /// For a sandbox, the only other paths that may be read: those that the configuration names.
-    allowed: Option<Vec<String>>,
-    /// The state folder with the keys, if it is in the work tree.
-    keys: Option<String>,
-    remaining_bytes: u64,
-    /// The files that the plan binds.
-    pub(super) files: BTreeMap<String, ResolvedFile>,
-}
-
-/// Whether a path belongs to a local state.
-pub(super) fn is_state(path: &str) -> bool {
-    let ends = [".tfstate", ".tfstate.backup", ".tfstate.d", ".tfstate.lock.info"];
-    path.split('/').any(|part| ends.iter().any(|end| part.ends_with(end)))
-}
-
-/// Whether a path is in the working files of Git, the program or Terragrunt.
-pub(super) fn is_tool_data(path: &str) -> bool {
-    files::is_git_internal(Path::new(path))
-        || path.split('/').any(|part| matches!(part, ".terraform" | ".terragrunt-cache"))
 }
 
 pub(super) fn relative_path(top: &Path, path: &Path) -> Option<String> {
     Some(path.strip_prefix(top).ok()?.to_str()?.to_owned())
 }
 
-impl Checkout {
-    pub(super) fn open(module: &ModuleTarget<'_>) -> Result<Self, ObserveError> {
-        let interrupted = Arc::clone(&module.interrupted);
-        let git = GitEnvironment {
-            program: "git".into(),
-            environment: module.environment.clone(),
-            timeout: GIT_TIMEOUT,
-            interrupted: Arc::new(move || interrupted.load(Ordering::SeqCst)),
-            clock: Arc::new(crate::clock::now),
-        };
-        let location = WorkTreeLocation::discover(module.project, &git)?;
-        let is_repository = location.is_some();
-        let (top, prefix) = match location {
-            Some(WorkTreeLocation { top, prefix }) => (top, prefix),
-            None => (module.project.to_owned(), String::new()),
-        };
-        let top = top.canonicalize().unwrap_or(top);
-        let listed = if is_repository { git_files(&top, git, module.sandboxed)? } else { None };
-        let (mut known, mut folder_links) = (BTreeSet::new(), BTreeMap::new());
-        let real = |path: &Path| relative_path(&top, &path.canonicalize().ok()?);
-        for path in listed.unwrap_or_else(|| unignored_files(&top, &top)) {
-            let whole = top.join(&path);
-            if whole.is_dir() && whole.is_symlink() {
-                folder_links.extend(real(&whole).map(|to| (path.clone(), to)));
-            } else if whole.is_dir() {
-                if whole.join(".git").exists() {
-                    known.extend(unignored_files(&top, &whole));
-                }
-                continue;
+/// Reads a module as it is now, with the variables that its proposal sets.
+pub(super) fn find_sources(module: &ModuleTarget<'_>) -> Result<Sources, ObserveError> {
+    let mut settings = module.target.clone();
+    for operation in &module.proposal.operations {
+        if let Action::Module(body) = &operation.action {
+            settings.variables.extend(body.variables.clone());
+        }
+    }
+    let sources = Sources::find(open(module)?, &settings)?;
+    for path in settings.named_files() {
+        let path = sources.checkout.project_path(path);
+        if !sources.checkout.storage.exists(&path) {
+            return Err(ObserveError::NoFile(path));
+        }
+    }
+    Ok(sources)
+}
+
+fn open(module: &ModuleTarget<'_>) -> Result<Checkout<WorkTreeFiles>, ObserveError> {
+    let interrupted = Arc::clone(&module.interrupted);
+    let git = GitEnvironment {
+        program: "git".into(),
+        environment: module.environment.clone(),
+        timeout: GIT_TIMEOUT,
+        interrupted: Arc::new(move || interrupted.load(Ordering::SeqCst)),
+        clock: Arc::new(crate::clock::now),
+    };
+    let location = WorkTreeLocation::discover(module.project, &git)?;
+    let is_repository = location.is_some();
+    let (top, prefix) = match location {
+        Some(WorkTreeLocation { top, prefix }) => (top, prefix),
+        None => (module.project.to_owned(), String::new()),
+    };
+    let top = top.canonicalize().unwrap_or(top);
+    let listed = if is_repository { git_files(&top, git, module.sandboxed)? } else { None };
+    let (mut known, mut folder_links) = (BTreeSet::new(), BTreeMap::new());
+    let real = |path: &Path| relative_path(&top, &path.canonicalize().ok()?);
+    for path in listed.unwrap_or_else(|| unignored_files(&top, &top)) {
+        let whole = top.join(&path);
+        if whole.is_dir() && whole.is_symlink() {
+            folder_links.extend(real(&whole).map(|to| (path.clone(), to)));
+        } else if whole.is_dir() {
+            if whole.join(".git").exists() {
+                known.extend(unignored_files(&top, &whole));
             }
-            known.insert(path);
+            continue;
         }
-        let mut checkout = Self {
-            keys: module.work_root.parent().and_then(real),
-            top,
-            prefix,
-            is_repository,
-            known,
-            folder_links,
-            allowed: None,
-            remaining_bytes: module.max_source_bytes,
-            files: BTreeMap::new(),
-        };
-        let named = module.target.named_files().map(|path| checkout.project_path(path));
-        checkout.allowed = module.sandboxed.then(|| named.collect());
-        Ok(checkout)
+        known.insert(path);
+    }
+    let keys = module.work_root.parent().and_then(real);
+    let storage = WorkTreeFiles { top, is_repository, known, folder_links };
+    let mut checkout = Checkout::new(storage, &prefix, module.max_source_bytes);
+    let named = module.target.named_files().map(|path| checkout.project_path(path));
+    checkout.allowed = module.sandboxed.then(|| named.collect());
+    checkout.keys = keys;
+    Ok(checkout)
+}
+
+impl Storage for WorkTreeFiles {
+    const HAS_IGNORED_FILES: bool = true;
+
+    fn is_listed(&self, path: &str) -> bool {
+        self.known.contains(path)
     }
 
-    /// Converts a path of the configuration.
-    pub(super) fn project_path(&self, path: &TargetPath) -> String {
-        match path.is_project() {
-            true => self.prefix.trim_end_matches('/').to_owned(),
-            false => format!("{}{path}", self.prefix),
-        }
-    }
-
-    /// Whether the program never sees a path. Plans are hidden because they would change themselves.
-    pub(super) fn is_hidden(&self, path: &str) -> bool {
-        is_tool_data(path)
-            || self.keys.as_ref().is_some_and(|keys| is_within(path, keys))
-            || path.strip_prefix(&self.prefix).is_some_and(|path| is_within(path, "plans"))
-    }
-
-    /// Whether a path is one of Countersign's own settings.
-    pub(super) fn is_project_file(&self, path: &str) -> bool {
-        path.strip_prefix(&self.prefix).is_some_and(|path| {
-            matches!(path, "countersign.toml" | "trust.json") || is_within(path, "policies")
-        })
-    }
-
-    /// Whether Git knows this very path, or something in this folder.
-    pub(super) fn is_known(&self, path: &str) -> bool {
-        self.known.contains(path) || self.known_in(path).next().is_some()
-    }
-
-    /// Like [`Checkout::is_known`], but follows symlinks.
-    pub(super) fn is_in_git(&self, path: &str) -> bool {
-        let real = self.top.join(path).canonicalize().ok();
-        real.and_then(|real| relative_path(&self.top, &real)).is_some_and(|to| self.is_known(&to))
-    }
-
-    /// Whether the module may see a path.
-    pub(super) fn may_read(&self, path: &str) -> bool {
-        let allowed = self.allowed.as_ref();
-        !self.is_hidden(path)
-            && (allowed.is_none_or(|all| all.iter().any(|one| is_within(path, one)))
-                || self.known.contains(path))
-    }
-
-    fn known_in(&self, folder: &str) -> impl Iterator<Item = &String> {
+    fn listed_in(&self, folder: &str) -> impl Iterator<Item = &String> {
         let prefix = join_path(folder, "");
         self.known.range(prefix.clone()..).take_while(move |path| path.starts_with(&prefix))
     }
 
-    /// A path, and the other paths that lead to it through a symlinked folder.
-    pub(super) fn aliases(&self, path: &str) -> Vec<String> {
-        let linked = self.folder_links.iter().filter(|(_, to)| is_within(path, to));
-        let others = linked.filter_map(|(link, to)| {
-            Some(join_path(link, path.strip_prefix(to.as_str())?.trim_start_matches('/')))
-        });
-        std::iter::once(path.to_owned()).chain(others).collect()
+    fn folder_links(&self) -> &BTreeMap<String, String> {
+        &self.folder_links
     }
 
-    /// The entries of a folder on disk.
-    pub(super) fn list(&self, folder: &str) -> Vec<String> {
-        let names = files::list_entry_names(&self.top.join(folder)).unwrap_or_default();
-        names.iter().map(|name| join_path(folder, name)).collect()
+    fn resolve(&self, path: &str) -> Option<String> {
+        relative_path(&self.top, &self.top.join(path).canonicalize().ok()?)
     }
 
-    /// The known files that match.
-    pub(super) fn matching(&self, pattern: &PathPattern) -> Vec<String> {
-        let direct = self.known.get(&pattern.base).into_iter().chain(self.known_in(&pattern.base));
-        let links = self.folder_links.iter().filter(|(link, _)| pattern.may_match_in(link));
-        let linked = links.flat_map(|(_, to)| self.known_in(to)).flat_map(|one| self.aliases(one));
-        direct.cloned().chain(linked).filter(|path| pattern.matches(path)).collect()
+    fn exists(&self, path: &str) -> bool {
+        self.top.join(path).exists()
     }
 
-    /// Reads a file and adds it to those that the plan binds; `None` if the module cannot see it.
-    pub(super) fn bind(&mut self, path: &str) -> Result<Option<&ResolvedFile>, ObserveError> {
-        if !self.files.contains_key(path)
-            && !self.is_hidden(path)
-            && let Some(file) = files::read_beneath(&self.top, path, self.remaining_bytes)?
-            && self.may_read(&file.resolved_path.to_string_lossy())
-        {
-            let size = u64::try_from(file.bytes.len()).unwrap_or(u64::MAX);
-            self.remaining_bytes = self.remaining_bytes.saturating_sub(size);
-            self.files.insert(path.to_owned(), file);
-        }
-        Ok(self.files.get(path))
+    fn entry_names(&self, folder: &str) -> Vec<String> {
+        files::list_entry_names(&self.top.join(folder)).unwrap_or_default()
+    }
+
+    fn read(&mut self, path: &str, limit: u64) -> Result<Option<ResolvedFile>, SourceError> {
+        Ok(files::read_beneath(&self.top, path, limit)?)
     }
 }
 

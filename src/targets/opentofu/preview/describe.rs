@@ -17,9 +17,9 @@ use super::observe::{ModuleObserver, SavedPlan};
 use super::prepare::Initialized;
 use super::projection::{self, Projection};
 use super::schemas::{self, Attributes};
-use super::sources::LOCK_FILE;
 use super::{backend, document, identity, lock_file, modules};
 use crate::custody::vault;
+use crate::modules::LOCK_FILE;
 use crate::targets::values::{entries, join_path, member, str_field, to_text};
 
 impl ModuleObserver<'_> {
@@ -51,8 +51,10 @@ impl ModuleObserver<'_> {
             folders.insert(String::new(), sources.code.source_folder().to_owned());
         }
         if let Some(source) = &sources.code.remote_source {
-            let code: Vec<_> =
-                inputs.iter().filter(|(path, _)| super::code::is_configuration(path)).collect();
+            let code: Vec<_> = inputs
+                .iter()
+                .filter(|(path, _)| crate::modules::code::is_configuration(path))
+                .collect();
             let digest = Digest::of(&canonical::to_jcs(&code).unwrap_or_default());
             let source = modules::redact_source(source);
             modules.insert(String::new(), ModuleSource { source, version: String::new(), digest });

@@ -10,6 +10,7 @@ use thiserror::Error;
 use crate::custody::vault::VaultError;
 use crate::files::FileError;
 use crate::git::GitError;
+use crate::modules::SourceError;
 use crate::observe::TargetError;
 use crate::targets::opentofu::client::{BUBBLEWRAP, TofuError, TofuErrorKind};
 
@@ -173,6 +174,17 @@ fn said(found: &Option<String>) -> String {
 impl From<GitError> for ObserveError {
     fn from(error: GitError) -> Self {
         Self::Git(Box::new(error))
+    }
+}
+
+impl From<SourceError> for ObserveError {
+    fn from(error: SourceError) -> Self {
+        match error {
+            SourceError::TerragruntUnit(folder) => ModuleRefusal::TerragruntUnit(folder).into(),
+            SourceError::NoModule(folder) => Self::NoModule(folder),
+            SourceError::File(error) => error.into(),
+            SourceError::Git(error) => error.into(),
+        }
     }
 }
 

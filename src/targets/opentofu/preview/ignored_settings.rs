@@ -1,7 +1,7 @@
 //! Finds settings of the caller that the program would use on its own, but does not get here.
 
+use super::checkout::Sources;
 use super::error::{ModuleRefusal, ObserveError};
-use super::sources::Sources;
 use super::target::ModuleTarget;
 use crate::files;
 
@@ -123,7 +123,7 @@ pub(super) fn check(
         };
         notes.push(format!("{name} is set, but not used: {instead}."));
     }
-    let selected = sources.checkout.top.join(&sources.root).join(".terraform/environment");
+    let selected = sources.checkout.storage.top.join(&sources.root).join(".terraform/environment");
     if let Ok(selected) = files::read_path(&selected, 1024)
         && selected.trim_ascii() != target.workspace.as_bytes()
     {

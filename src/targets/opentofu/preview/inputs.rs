@@ -7,16 +7,16 @@ use std::path::{Path, PathBuf};
 use countersign_core::document::ids::{Digest, Pointer};
 use serde_json::Value;
 
-use super::checkout::{is_state, relative_path};
-use super::code::{is_configuration, is_output_attribute, is_path_attribute};
+use super::checkout::{Sources, relative_path};
 use super::error::ObserveError;
 use super::modules::normalize_path;
 use super::projection::resources;
-use super::sources::{LOCK_FILE, Sources, is_documentation};
 use super::target::ModuleTarget;
 use super::tree_copy::for_each_file;
 use crate::custody::vault;
 use crate::files::{self, FileError};
+use crate::modules::code::{is_configuration, is_output_attribute, is_path_attribute};
+use crate::modules::{LOCK_FILE, is_documentation, is_state};
 use crate::targets::opentofu::client::WorkDir;
 use crate::targets::values::{items, join_path, member, str_field};
 

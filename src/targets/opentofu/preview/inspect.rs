@@ -10,8 +10,8 @@ use super::backend;
 use super::error::ObserveError;
 use super::observe::ModuleObserver;
 use super::prepare::Layout;
-use super::sources::LOCK_FILE;
 use super::target::ModuleTarget;
+use crate::modules::LOCK_FILE;
 use crate::targets::values::{join_path, str_field};
 
 /// What the files of a module say about the settings that it needs.

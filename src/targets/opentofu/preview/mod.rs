@@ -5,7 +5,6 @@
 
 mod backend;
 mod checkout;
-mod code;
 mod configuration;
 mod describe;
 mod document;
@@ -24,7 +23,6 @@ mod prepare;
 mod projection;
 mod schemas;
 mod secrets;
-mod sources;
 mod stability;
 mod target;
 mod terragrunt;

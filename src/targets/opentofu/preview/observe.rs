@@ -7,7 +7,7 @@ use std::time::Duration;
 use countersign_core::document::content::Content;
 use serde_json::Value;
 
-use super::code::without_attribute;
+use super::checkout::{Sources, find_sources};
 use super::configuration::Configuration;
 use super::error::ModuleRefusal;
 pub(super) use super::error::ObserveError as Error;
@@ -16,9 +16,10 @@ use super::mask::ModuleMasker;
 use super::prepare::{Initialized, Layout};
 use super::projection;
 use super::secrets::{collect_secrets, redact_error};
-use super::sources::{LOCK_FILE, Sources};
 use super::target::{ModuleTarget, PreparedModule};
 use super::{ignored_settings, stability, terragrunt};
+use crate::modules::LOCK_FILE;
+use crate::modules::code::without_attribute;
 
 use crate::config::OpentofuTarget;
 use crate::files;
@@ -120,7 +121,7 @@ impl<'r> ModuleObserver<'r> {
         operation: Label,
         body: ModuleBody,
     ) -> Result<Self, Error> {
-        let mut sources = Sources::find(module_target)?;
+        let mut sources = find_sources(module_target)?;
         sources.also_bind(module_target.sources.planned.get().into_iter().flatten())?;
         for one in sources.literals() {
             let value = Value::from(one.text.as_str());

@@ -10,7 +10,6 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::backend::{self, BackendConfig};
-use super::checkout::is_tool_data;
 use super::error::{ModuleRefusal, ObserveError as Error};
 use super::observe::ModuleObserver;
 use super::tree_copy::TreeCopy;
@@ -19,6 +18,7 @@ use super::{ignored_settings, terragrunt};
 use crate::config;
 use crate::custody::vault;
 use crate::files;
+use crate::modules::is_tool_data;
 use crate::targets::opentofu::client::{
     BUBBLEWRAP, LOCAL_BACKEND, Program, ProgramOptions, ProviderSource, Sandbox, TERRAGRUNT,
     WorkDir, WorkDirOptions, cli_config, find_in_path, import_blocks,
@@ -84,7 +84,7 @@ impl ModuleObserver<'_> {
 
     /// The module's folder in the work tree.
     fn module_folder(&self) -> PathBuf {
-        self.sources.checkout.top.join(&self.sources.root)
+        self.sources.checkout.storage.top.join(&self.sources.root)
     }
 
     fn copied_path(&self, path: &config::TargetPath, work_dir: &WorkDir) -> PathBuf {
@@ -195,7 +195,7 @@ impl ModuleObserver<'_> {
             return Ok(());
         }
         let real = configured.map(|path| match path.strip_prefix(&tree) {
-            Ok(inner) => self.sources.checkout.top.join(inner),
+            Ok(inner) => self.sources.checkout.storage.top.join(inner),
             Err(_) => self.module_folder().join(path),
         });
         let (state, workspaces) = match self.module_target.sandboxed {

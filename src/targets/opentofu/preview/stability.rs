@@ -6,9 +6,9 @@ use countersign_core::document::ids::Pointer;
 use countersign_plan::objects::observed::ObservedChange;
 use serde_json::Value;
 
+use super::checkout::Sources;
 use super::configuration::Configuration;
 use super::error::{ModuleRefusal, ObserveError as Error};
-use super::sources::Sources;
 
 /// Whether plans may vary because the module reads the clock, external programs or HTTP data.
 pub(super) fn may_be_unstable(sources: &Sources, configuration: &Configuration) -> bool {

@@ -12,8 +12,8 @@ use countersign_core::document::proposal::Proposal;
 use countersign_plan::check::Observed;
 use serde_json::Value;
 
+use super::checkout::{Sources, find_sources};
 use super::mask::ModuleMasker;
-use super::sources::Sources;
 use super::tree_copy::TreeCopy;
 use super::{evidence, observe};
 use crate::applied::Drift;
@@ -82,7 +82,7 @@ impl ModuleTarget<'_> {
     pub(super) fn sources(&self) -> Result<&Sources, observe::Error> {
         match self.sources.found.get() {
             Some(sources) => Ok(sources),
-            None => Sources::find(self).map(|found| self.sources.found.get_or_init(|| found)),
+            None => find_sources(self).map(|found| self.sources.found.get_or_init(|| found)),
         }
     }
 
@@ -152,8 +152,8 @@ impl Preview for ModuleTarget<'_> {
 
     fn edited_since(&self, planned: &Effect) -> Result<Vec<String>, crate::observe::ObserveError> {
         let Some(planned) = planned.module() else { return Ok(Vec::new()) };
-        let mut sources = Sources::find(self)?;
-        sources.also_bind(planned.files.keys())?;
+        let mut sources = find_sources(self)?;
+        sources.also_bind(planned.files.keys()).map_err(observe::Error::from)?;
         let now = sources.digests();
         let all: BTreeSet<&String> = planned.files.keys().chain(now.keys()).collect();
         Ok(all
@@ -165,7 +165,9 @@ impl Preview for ModuleTarget<'_> {
 
     fn state_links(&self) -> StateLinks {
         // A module that cannot be read fails when it is applied, and `after` still holds for it.
-        let found = self.sources().map(|one| one.code.state_links(self.target, &one.checkout));
+        let found = self.sources().map(|Sources { code, checkout, .. }| {
+            code.state_links(self.target, checkout, &checkout.storage.top)
+        });
         let after = self.target.applied_after(&self.proposal.environment);
         StateLinks { after, ..found.unwrap_or_default() }
     }

@@ -1,8 +1,8 @@
 //! Keeps Terragrunt from planning something other than it would apply.
 
-use super::code::without_attribute;
+use super::checkout::Sources;
 use super::error::{ModuleRefusal, ObserveError};
-use super::sources::Sources;
+use crate::modules::code::without_attribute;
 use crate::targets::opentofu::client::{PlanOptions, Terragrunt, WorkDir};
 
 /// Removes `mock_outputs` from the copied files, so that a missing output is an error. Terragrunt

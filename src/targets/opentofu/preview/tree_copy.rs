@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 
 use countersign_plan::manifest::kustomization::{is_within, resolve, split};
 
-use super::checkout::{is_state, is_tool_data};
+use super::checkout::Sources;
 use super::error::{ModuleRefusal, ObserveError};
-use super::sources::Sources;
 use crate::files::{self, FileError};
+use crate::modules::{is_state, is_tool_data};
 use crate::targets::values::join_path;
 
 /// A copy of the work tree.
@@ -45,15 +45,19 @@ impl TreeCopy {
         let made_at = fs::create_dir_all(&to)
             .and_then(|()| fs::metadata(&to)?.modified())
             .map_err(copy_error(&to))?;
-        let mut copy =
-            Self { made_at, from: sources.checkout.top.clone(), to, not_copied: BTreeSet::new() };
+        let mut copy = Self {
+            made_at,
+            from: sources.checkout.storage.top.clone(),
+            to,
+            not_copied: BTreeSet::new(),
+        };
         copy.add_folder("", sources, also)?;
         for (path, file) in &sources.checkout.files {
             if fs::read(copy.to.join(path)).map_err(copy_error(Path::new(path)))? != file.bytes {
                 return Err(FileError::Changed { path: path.into() }.into());
             }
         }
-        if sources.checkout.is_repository {
+        if sources.checkout.storage.is_repository {
             // An empty repository, so that `git rev-parse --show-toplevel` finds the top.
             let git = copy.to.join(".git");
             fs::create_dir_all(git.join("objects"))

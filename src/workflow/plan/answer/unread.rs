@@ -9,10 +9,11 @@ use countersign_plan::manifest::kustomization::{is_within, split};
 use countersign_plan::manifest::object::{is_kustomization_name, is_manifest_name};
 
 use crate::config::Target;
+use crate::modules::is_code;
 use crate::workflow::plan::edits::EditsToPlan;
 use crate::workflow::plan::{PlanningContext, modules};
 use crate::workflow::project_files::GIT_TIMEOUT;
-use crate::workflow::{Session, WorkflowError, checkout, connect, module_changes};
+use crate::workflow::{Session, WorkflowError, checkout, connect};
 
 /// Whether the sources of a target are known exactly without building or reading it.
 pub(super) fn has_exact_sources(target: &Target) -> bool {
@@ -58,7 +59,7 @@ pub(super) fn ensure_read(
         let module = connect::open_files(&proposal, planning.sides(), session)?;
         for file in std::mem::take(&mut edits) {
             // The edits may have removed the call of the module that the file was in.
-            let is_read = (file.after.is_none() && module_changes::is_code(&file.path))
+            let is_read = (file.after.is_none() && is_code(&file.path))
                 || module.uses_any_file(&BTreeSet::from([from_top(file)]))?;
             edits.extend((!is_read).then_some(file));
         }

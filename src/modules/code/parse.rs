@@ -102,14 +102,16 @@ pub(super) fn key_name(key: &ObjectKey) -> Option<&str> {
 
 /// A string literal and the name that it is assigned to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Literal {
-    pub(crate) name: String,
-    pub(crate) text: String,
+pub struct Literal {
+    /// The attribute or key.
+    pub name: String,
+    /// The string, without quotes.
+    pub text: String,
 }
 
 /// The named string literals of a file. An invalid file is read line by line, because the program
 /// quotes its lines in errors.
-pub(crate) fn literals(path: &str, bytes: &[u8]) -> Vec<Literal> {
+pub fn literals(path: &str, bytes: &[u8]) -> Vec<Literal> {
     struct Collector(Vec<Literal>);
     impl Collector {
         fn add(&mut self, name: Option<&str>, value: &Expression) {
@@ -144,7 +146,7 @@ pub(crate) fn literals(path: &str, bytes: &[u8]) -> Vec<Literal> {
 
 /// Removes an attribute from the top-level blocks of a type and keeps the line numbers. Blocks that
 /// have the attribute `unless` stay as they are. `None` if nothing was removed.
-pub(crate) fn without_attribute(
+pub fn without_attribute(
     text: &str,
     block_type: &str,
     name: &str,

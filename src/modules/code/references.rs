@@ -7,7 +7,7 @@ use hcl_edit::expr::{Expression, ForExpr, FuncCall};
 use hcl_edit::structure::{Attribute, Block};
 use hcl_edit::visit::{self, Visit};
 
-use super::super::checkout::Checkout;
+use super::super::checkout::{Checkout, Storage};
 use super::evaluate::Binding;
 use super::parse::key_name;
 use super::pattern::{ANY, PathPattern, TOP, Texts, concatenate, from_glob, is_known, to_path};
@@ -49,43 +49,44 @@ const DECLARATIONS: [&str; 10] = [
     "variable",
 ];
 
-pub(crate) fn is_path_attribute(name: &str) -> bool {
+/// Whether the name of an attribute suggests that its value is a file or folder.
+pub fn is_path_attribute(name: &str) -> bool {
     name.rsplit('_').next().is_some_and(|word| PATH_WORDS.contains(&word))
 }
 
 /// Whether an attribute names a file that is written. `resource_type` is empty for data sources.
-pub(crate) fn is_output_attribute(resource_type: &str, name: &str) -> bool {
+pub fn is_output_attribute(resource_type: &str, name: &str) -> bool {
     name == "output_path" || (name == "filename" && resource_type.starts_with("local_"))
 }
 
 /// The repository paths that code refers to.
 #[derive(Debug, Default)]
-pub(crate) struct References {
+pub struct References {
     /// Paths that file functions or commands read. Files that Git ignores count too.
-    pub(crate) read: Vec<PathPattern>,
+    pub read: Vec<PathPattern>,
     /// Other paths that may be read. The planned values show which ignored files count.
-    pub(crate) named: Vec<PathPattern>,
+    pub named: Vec<PathPattern>,
     /// Paths that the module writes.
-    pub(crate) written: Vec<PathPattern>,
+    pub written: Vec<PathPattern>,
     /// Paths that may matter, although nothing names them.
-    pub(crate) uncertain: Vec<PathPattern>,
+    pub uncertain: Vec<PathPattern>,
     /// The paths in commands, some of which are scripts.
-    pub(crate) command_words: BTreeSet<String>,
+    pub command_words: BTreeSet<String>,
     /// The folders that commands run in.
-    pub(crate) command_folders: BTreeSet<String>,
+    pub command_folders: BTreeSet<String>,
     /// The environment variables that Terragrunt reads.
-    pub(crate) environment: BTreeSet<String>,
+    pub environment: BTreeSet<String>,
     /// Whether the module may read any file near its own.
-    pub(crate) reads_nearby: bool,
+    pub reads_nearby: bool,
     /// Whether Terragrunt generates code that refers to modules or files.
-    pub(crate) generates_references: bool,
+    pub generates_references: bool,
     /// Whether the module asks for an absolute path.
-    pub(crate) uses_absolute_paths: bool,
+    pub uses_absolute_paths: bool,
 }
 
 impl References {
     /// Splits a command or script into the words that may be input paths.
-    pub(crate) fn words(text: &str) -> Vec<&str> {
+    pub fn words(text: &str) -> Vec<&str> {
         let is_separator = |c: char| c.is_whitespace() || "\"'`;&|()<=,:@".contains(c);
         // The word after `>` is written.
         let parts = text.split('>').enumerate().map(|(at, part)| {
@@ -105,7 +106,10 @@ enum Use {
 }
 
 impl Code {
-    pub(crate) fn references(&self, checkout: &mut Checkout) -> References {
+    pub(in crate::modules) fn references(
+        &self,
+        checkout: &mut Checkout<impl Storage>,
+    ) -> References {
         let (mut found, mut paths) = (References::default(), BTreeMap::new());
         for (index, module) in self.modules.iter().enumerate() {
             let mut bases: Texts = self.roots().map(|(_, root)| root.folder.clone()).collect();
@@ -144,9 +148,9 @@ impl Code {
     }
 }
 
-struct Finder<'f> {
+struct Finder<'f, S> {
     code: &'f Code,
-    checkout: &'f mut Checkout,
+    checkout: &'f mut Checkout<S>,
     /// The templates that were searched already.
     templates: Texts,
     index: usize,
@@ -161,7 +165,7 @@ struct Finder<'f> {
     found: &'f mut References,
 }
 
-impl Finder<'_> {
+impl<S: Storage> Finder<'_, S> {
     fn texts(&self, expression: &Expression) -> Texts {
         self.code.evaluate(self.index, &self.bindings, expression, &[])
     }
@@ -299,7 +303,7 @@ impl Finder<'_> {
     }
 }
 
-impl Visit for Finder<'_> {
+impl<S: Storage> Visit for Finder<'_, S> {
     fn visit_block(&mut self, block: &Block) {
         let (kind, outer) = (block.ident.as_str(), self.bindings.len());
         self.bindings.extend(Binding::of_block(block));

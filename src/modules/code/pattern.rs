@@ -67,9 +67,9 @@ pub(super) fn to_path(folder: &str, text: &str) -> Option<String> {
 
 /// A set of repository paths.
 #[derive(Clone, Debug)]
-pub(crate) struct PathPattern {
+pub struct PathPattern {
     /// The longest path that contains all matches.
-    pub(crate) base: String,
+    pub base: String,
     text: String,
     /// `None` if `base` decides alone.
     regex: Option<Regex>,
@@ -78,7 +78,7 @@ pub(crate) struct PathPattern {
 
 impl PathPattern {
     /// A recursive pattern also matches everything in a folder that it names.
-    pub(crate) fn new(text: &str, is_recursive: bool) -> Self {
+    pub fn new(text: &str, is_recursive: bool) -> Self {
         let Some((start, _)) = text.split_once([ANY, ANY_NAME]) else {
             return Self {
                 base: text.to_owned(),
@@ -95,11 +95,12 @@ impl PathPattern {
     }
 
     /// Whether no part of the path is unknown.
-    pub(crate) fn is_exact(&self) -> bool {
+    pub fn is_exact(&self) -> bool {
         self.text == self.base
     }
 
-    pub(crate) fn matches(&self, path: &str) -> bool {
+    /// Whether a path is in the set.
+    pub fn matches(&self, path: &str) -> bool {
         is_within(path, &self.base)
             && match &self.regex {
                 Some(regex) => regex.is_match(path),
@@ -108,7 +109,7 @@ impl PathPattern {
     }
 
     /// Whether something in this folder may match.
-    pub(crate) fn may_match_in(&self, folder: &str) -> bool {
+    pub fn may_match_in(&self, folder: &str) -> bool {
         let is_deeper =
             self.text.contains(ANY) || self.text.matches('/').count() > folder.matches('/').count();
         (is_within(&self.base, folder) && self.base != folder)
@@ -117,7 +118,7 @@ impl PathPattern {
     }
 
     /// The pattern as a glob.
-    pub(crate) fn display(&self) -> String {
+    pub fn display(&self) -> String {
         match self.text.as_str() {
             "" => ".".to_owned(),
             text => text.replace(ANY, "**").replace(ANY_NAME, "*"),

@@ -1,18 +1,19 @@
 //! Finds where a module keeps its state, and which other states it reads.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use hcl_edit::expr::{Traversal, TraversalOperator};
 use hcl_edit::structure::Block;
 use hcl_edit::visit::{self, Visit};
 
-use super::super::checkout::Checkout;
+use super::super::checkout::{Checkout, Storage};
 use super::evaluate::{Binding, Select};
 use super::parse::parse;
 use super::pattern::{ANY, Texts, concatenate, to_path, unknown};
 use super::{Code, TERRAGRUNT_FILE, attribute, label};
 use crate::config::OpentofuTarget;
-use crate::observe::StateLinks;
+use crate::modules::StateLinks;
 
 /// The settings that locate a state, by backend.
 fn locating_settings(backend: &str) -> &'static [&'static str] {
@@ -28,7 +29,13 @@ fn locating_settings(backend: &str) -> &'static [&'static str] {
 }
 
 impl Code {
-    pub(crate) fn state_links(&self, target: &OpentofuTarget, checkout: &Checkout) -> StateLinks {
+    /// The states that the module writes and reads. Local ones are named by their paths below `top`.
+    pub fn state_links(
+        &self,
+        target: &OpentofuTarget,
+        checkout: &Checkout<impl Storage>,
+        top: &Path,
+    ) -> StateLinks {
         let mut given = BTreeMap::new();
         for path in target.backend_files.iter().map(|path| checkout.project_path(path)) {
             let body = checkout.files.get(&path).and_then(|file| parse(&path, &file.bytes));
@@ -42,7 +49,7 @@ impl Code {
         let mut links = StateLinks::default();
         links.provides.insert(vec!["unit".to_owned(), self.root.clone()]);
         if self.lacks_backend() {
-            links.provides.extend(self.locate("local", &workspace, checkout, &|_| Texts::new()));
+            links.provides.extend(self.locate("local", &workspace, top, &|_| Texts::new()));
         }
         for (index, module) in self.modules.iter().enumerate() {
             let value = |block: &Block, name: &str, select: &[Select]| {
@@ -53,7 +60,7 @@ impl Code {
             let configured = |block: &Block, workspace: &Texts| -> Vec<Vec<String>> {
                 let setting = |key: &str| value(block, "config", &[Select::Member(key.to_owned())]);
                 let kinds = value(block, "backend", &[]).into_iter();
-                kinds.flat_map(|kind| self.locate(&kind, workspace, checkout, &setting)).collect()
+                kinds.flat_map(|kind| self.locate(&kind, workspace, top, &setting)).collect()
             };
             for block in module.content.body.blocks() {
                 match (block.ident.as_str(), label(block)) {
@@ -63,7 +70,7 @@ impl Code {
                                 Some(given) => [given.clone()].into(),
                                 None => value(backend, key, &[]),
                             };
-                            let found = self.locate(label(backend), &workspace, checkout, &setting);
+                            let found = self.locate(label(backend), &workspace, top, &setting);
                             links.provides.extend(found);
                         }
                     }
@@ -94,7 +101,7 @@ impl Code {
         &self,
         backend: &str,
         workspace: &Texts,
-        checkout: &Checkout,
+        top: &Path,
         setting: &dyn Fn(&str) -> Texts,
     ) -> Vec<Vec<String>> {
         let mut parts = vec![[format!("{backend}\n")].into(), workspace.clone()];
@@ -105,9 +112,7 @@ impl Code {
                     values.insert("terraform.tfstate".to_owned());
                 }
                 let absolute = |text: String| match to_path(&self.root, &text) {
-                    Some(path) if !text.starts_with(ANY) => {
-                        checkout.top.join(path).display().to_string()
-                    }
+                    Some(path) if !text.starts_with(ANY) => top.join(path).display().to_string(),
                     Some(_) | None => text,
                 };
                 values = values.into_iter().map(absolute).collect();
@@ -122,14 +127,14 @@ impl Code {
     }
 
     /// The root variables that decide the state's place or encryption.
-    pub(crate) fn state_variables(&self) -> BTreeSet<String> {
+    pub fn state_variables(&self) -> BTreeSet<String> {
         let mut finder = VariableFinder::default();
         self.root_blocks("terraform").for_each(|block| finder.visit_block(block));
         finder.follow_locals(self)
     }
 
     /// Whether OpenTofu needs variables to load the module, and so for every command.
-    pub(crate) fn needs_variables_early(&self) -> bool {
+    pub fn needs_variables_early(&self) -> bool {
         let calls = self.modules.iter().flat_map(|one| one.content.body.get_blocks("module"));
         let mut sources =
             calls.flat_map(|one| ["source", "version"].map(|key| attribute(one, key)));

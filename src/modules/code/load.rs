@@ -8,44 +8,44 @@ use hcl_edit::expr::{Expression, FuncCall};
 use hcl_edit::structure::Body;
 use hcl_edit::visit::{self, Visit};
 
-use super::super::checkout::Checkout;
-use super::super::error::ObserveError;
+use super::super::checkout::{Checkout, Storage};
+use super::super::error::SourceError;
 use super::evaluate::Select;
 use super::parse::{json_expression, parse};
 use super::pattern::{ANY, PathPattern, TOP, is_known, to_path};
 use super::{Code, Content, Module, Role, attribute, label};
 use crate::config::OpentofuTarget;
-use crate::targets::values::join_path;
+use crate::files::join_path;
 
 /// The file that makes a folder a Terragrunt unit.
-pub(crate) const TERRAGRUNT_FILE: &str = "terragrunt.hcl";
+pub const TERRAGRUNT_FILE: &str = "terragrunt.hcl";
 /// The limit on module calls, which also ends cycles.
 const MAX_MODULES: usize = 2_000;
 
 /// Whether the program reads a file as a part of a module.
-pub(crate) fn is_configuration(path: &str) -> bool {
+pub fn is_configuration(path: &str) -> bool {
     !split(path).1.starts_with('.')
         && [".tf", ".tofu", ".tf.json", ".tofu.json"].iter().any(|end| path.ends_with(end))
 }
 
 /// Whether the program reads variables from this file of a root module without being told to.
-pub(crate) fn is_automatic_variable_file(path: &str) -> bool {
+pub fn is_automatic_variable_file(path: &str) -> bool {
     let name = split(path).1.trim_end_matches(".json");
     name == "terraform.tfvars" || name.ends_with(".auto.tfvars")
 }
 
-struct Loader<'l> {
+struct Loader<'l, S> {
     code: Code,
-    checkout: &'l mut Checkout,
+    checkout: &'l mut Checkout<S>,
     parsed: BTreeMap<String, Rc<Content>>,
 }
 
 impl Code {
     /// Loads a target's code, and binds each file that it reads.
-    pub(crate) fn load(
-        checkout: &mut Checkout,
+    pub(in crate::modules) fn load(
+        checkout: &mut Checkout<impl Storage>,
         target: &OpentofuTarget,
-    ) -> Result<Self, ObserveError> {
+    ) -> Result<Self, SourceError> {
         let root = checkout.project_path(&target.path);
         let workspace = target.workspace.clone();
         let code = Self { root: root.clone(), workspace, ..Self::default() };
@@ -53,6 +53,7 @@ impl Code {
         if target.uses_terragrunt() {
             loader.add_unit(&root)?;
         }
+        loader.code.is_incomplete |= loader.checkout.storage.is_elsewhere(&root);
         loader.add_module(&root, Role::Root)?;
         loader.add_variables(target)?;
         let mut next = 0;
@@ -64,8 +65,8 @@ impl Code {
     }
 }
 
-impl Loader<'_> {
-    fn read(&mut self, path: &str) -> Result<Body, ObserveError> {
+impl<S: Storage> Loader<'_, S> {
+    fn read(&mut self, path: &str) -> Result<Body, SourceError> {
         let Some(file) = self.checkout.bind(path)? else { return Ok(Body::new()) };
         let body = parse(path, &file.bytes);
         self.code.is_incomplete |= body.is_none();
@@ -78,12 +79,15 @@ impl Loader<'_> {
         self.code.modules.len() - 1
     }
 
-    fn add_module(&mut self, folder: &str, role: Role) -> Result<usize, ObserveError> {
+    fn add_module(&mut self, folder: &str, role: Role) -> Result<usize, SourceError> {
         if let Some(content) = self.parsed.get(folder).cloned() {
             return Ok(self.push(folder, role, content));
         }
         let mut body = Body::new();
-        for path in self.checkout.list(folder).iter().filter(|path| is_configuration(path)) {
+        let entries = self.checkout.list(folder).into_iter();
+        let paths: BTreeSet<String> = entries.filter(|path| is_configuration(path)).collect();
+        self.checkout.bind_all(&paths)?;
+        for path in &paths {
             body.extend(self.read(path)?);
         }
         let content = Rc::new(Content::new(body));
@@ -91,13 +95,18 @@ impl Loader<'_> {
         Ok(self.push(folder, role, content))
     }
 
-    fn add_children(&mut self, parent: usize) -> Result<(), ObserveError> {
+    fn add_children(&mut self, parent: usize) -> Result<(), SourceError> {
         let Some(module) = self.code.modules.get(parent) else { return Ok(()) };
         let (content, folder) = (Rc::clone(&module.content), module.folder.clone());
         for call in content.body.get_blocks("module") {
             let Some(source) = attribute(call, "source") else { continue };
             for source in self.code.evaluate(parent, &[], source, &[]) {
                 let Some(path) = self.local_source(&folder, &source) else { continue };
+                if self.checkout.storage.is_elsewhere(&path) {
+                    // It counts like a downloaded module, which may read what it is given.
+                    self.code.unread_folders.insert(path);
+                    continue;
+                }
                 let role = Role::Child { parent, call: Box::new(call.clone()) };
                 let child = self.add_module(&path, role)?;
                 if let Some(module) = self.code.modules.get_mut(parent) {
@@ -119,7 +128,7 @@ impl Loader<'_> {
     }
 
     /// Reads the variables in the program's order of precedence.
-    fn add_variables(&mut self, target: &OpentofuTarget) -> Result<(), ObserveError> {
+    fn add_variables(&mut self, target: &OpentofuTarget) -> Result<(), SourceError> {
         for name in self.code.variable_names() {
             if target.passes_env_var(&format!("TF_VAR_{name}")) || self.is_computed_input(&name) {
                 self.code.variables_outside_git.insert(name);
@@ -132,6 +141,11 @@ impl Loader<'_> {
         paths.extend(target.variable_files.iter().map(|path| self.checkout.project_path(path)));
         self.code.variable_files.extend(paths.iter().cloned());
         for path in paths {
+            if !S::HAS_IGNORED_FILES && !self.checkout.storage.exists(&path) {
+                // A file that Git ignores may give any variable any value.
+                self.code.variables.clear();
+                self.code.variables_outside_git.extend(self.code.variable_names());
+            }
             for one in self.read(&path)?.into_attributes() {
                 let name = one.key.as_str().to_owned();
                 match self.checkout.is_in_git(&path) {
@@ -167,7 +181,7 @@ impl Loader<'_> {
         })
     }
 
-    fn add_unit(&mut self, root: &str) -> Result<(), ObserveError> {
+    fn add_unit(&mut self, root: &str) -> Result<(), SourceError> {
         let mut folder = root;
         while !folder.is_empty() {
             folder = split(folder).0;
@@ -196,7 +210,7 @@ impl Loader<'_> {
         &mut self,
         path: &str,
         seen: &mut BTreeSet<String>,
-    ) -> Result<(), ObserveError> {
+    ) -> Result<(), SourceError> {
         struct ReadFiles(Vec<Expression>);
         impl Visit for ReadFiles {
             fn visit_func_call(&mut self, call: &FuncCall) {
@@ -206,6 +220,7 @@ impl Loader<'_> {
                 visit::visit_func_call(self, call);
             }
         }
+        self.code.is_incomplete |= self.checkout.storage.is_elsewhere(path);
         if self.checkout.bind(path)?.is_none() || !seen.insert(path.to_owned()) {
             return Ok(());
         }

@@ -3,20 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::Digest;
-use countersign_core::document::operation::Action;
 use countersign_plan::manifest::kustomization::{is_within, resolve, split};
 
-use super::checkout::{Checkout, is_state};
+use super::checkout::{Checkout, Storage, is_state};
 use super::code::{
     self, Code, Literal, PathPattern, References, TERRAGRUNT_FILE, is_automatic_variable_file,
     is_configuration,
 };
-use super::error::{ModuleRefusal, ObserveError};
-use super::target::ModuleTarget;
-use crate::targets::values::join_path;
+use super::error::SourceError;
+use crate::config::OpentofuTarget;
+use crate::files::join_path;
 
 /// The dependency lock file, which holds the provider checksums.
-pub(super) const LOCK_FILE: &str = ".terraform.lock.hcl";
+pub const LOCK_FILE: &str = ".terraform.lock.hcl";
 
 /// Endings of files that run, and that other programs load without being told to.
 const SCRIPT_ENDINGS: [&str; 17] = [
@@ -41,12 +40,15 @@ const SCRIPT_ENDINGS: [&str; 17] = [
 
 /// A module's code and the files that it refers to.
 #[derive(Debug)]
-pub(super) struct Sources {
-    pub(super) checkout: Checkout,
-    pub(super) code: Code,
-    pub(super) references: References,
+pub struct Sources<S> {
+    /// The repository, and the files of it that a plan binds.
+    pub checkout: Checkout<S>,
+    /// The parsed modules.
+    pub code: Code,
+    /// The paths that the code refers to.
+    pub references: References,
     /// The root module's path within the repository.
-    pub(super) root: String,
+    pub root: String,
     /// The folders of the root module and its local modules.
     folders: BTreeSet<String>,
 }
@@ -55,55 +57,50 @@ fn is_script(path: &str) -> bool {
     SCRIPT_ENDINGS.iter().any(|end| path.ends_with(end))
 }
 
-pub(super) fn is_documentation(path: &str) -> bool {
+/// Whether a file is for people or for Git, and so an input only where code names it.
+pub fn is_documentation(path: &str) -> bool {
     [".md", ".rst", ".adoc", "LICENSE", "CODEOWNERS"].iter().any(|end| path.ends_with(end))
         || path.split('/').any(|part| part.starts_with(".git"))
 }
 
-impl Sources {
-    pub(super) fn find(module: &ModuleTarget<'_>) -> Result<Self, ObserveError> {
-        let target = module.target;
-        let mut checkout = Checkout::open(module)?;
+impl<S: Storage> Sources<S> {
+    /// Reads a target's module, and binds the files that it refers to.
+    ///
+    /// # Errors
+    /// [`SourceError`].
+    pub fn find(mut checkout: Checkout<S>, target: &OpentofuTarget) -> Result<Self, SourceError> {
         let root = checkout.project_path(&target.path);
         let unit = join_path(&root, TERRAGRUNT_FILE);
-        if target.terragrunt.is_none() && checkout.top.join(&unit).exists() {
-            return Err(ModuleRefusal::TerragruntUnit(target.path.to_string()).into());
+        if target.terragrunt.is_none() && checkout.storage.exists(&unit) {
+            return Err(SourceError::TerragruntUnit(target.path.to_string()));
         }
-        let mut settings = target.clone();
-        for operation in &module.proposal.operations {
-            if let Action::Module(body) = &operation.action {
-                settings.variables.extend(body.variables.clone());
-            }
-        }
-        let code = Code::load(&mut checkout, &settings)?;
-        if !checkout.files.keys().any(|path| is_configuration(path) || *path == unit) {
-            return Err(ObserveError::NoModule(target.path.to_string()));
+        let code = Code::load(&mut checkout, target)?;
+        let has_code = checkout.files.keys().any(|path| is_configuration(path) || *path == unit);
+        if !has_code && !checkout.storage.is_elsewhere(&root) {
+            return Err(SourceError::NoModule(target.path.to_string()));
         }
         let mut references = code.references(&mut checkout);
         checkout.bind(&join_path(&root, LOCK_FILE))?;
         for path in target.named_files() {
-            let path = checkout.project_path(path);
-            if !checkout.top.join(&path).exists() {
-                return Err(ObserveError::NoFile(path));
-            }
-            references.read.push(PathPattern::new(&path, true));
+            references.read.push(PathPattern::new(&checkout.project_path(path), true));
         }
         let folders = code.folders().into_iter().map(str::to_owned).collect();
         let mut sources = Self { checkout, code, references, root, folders };
         sources.add_scripts()?;
         let paths = sources.patterns().flat_map(|pattern| sources.checkout.matching(pattern));
         let paths: BTreeSet<String> = paths.filter(|path| sources.may_bind(path)).collect();
-        for path in paths {
-            sources.checkout.bind(&path)?;
-        }
+        sources.checkout.bind_all(&paths)?;
         Ok(sources)
     }
 
     /// Binds the files of an existing plan too, so that each of them is compared.
-    pub(super) fn also_bind<'p>(
+    ///
+    /// # Errors
+    /// [`SourceError`].
+    pub fn also_bind<'p>(
         &mut self,
         paths: impl Iterator<Item = &'p String>,
-    ) -> Result<(), ObserveError> {
+    ) -> Result<(), SourceError> {
         for path in paths {
             self.code.variable_files.remove(path);
             self.checkout.bind(path)?;
@@ -112,7 +109,7 @@ impl Sources {
     }
 
     /// Adds the scripts that commands may run, the files beside them, and the files they mention.
-    fn add_scripts(&mut self) -> Result<(), ObserveError> {
+    fn add_scripts(&mut self) -> Result<(), SourceError> {
         let words = self.references.command_words.iter();
         let mut pending: Vec<String> =
             words.flat_map(|word| self.checkout.matching(&PathPattern::new(word, false))).collect();
@@ -168,12 +165,13 @@ impl Sources {
         self.folders.iter().any(|module| is_within(module, folder))
     }
 
-    pub(super) fn patterns(&self) -> impl Iterator<Item = &PathPattern> {
+    /// The paths that the module reads or names.
+    pub fn patterns(&self) -> impl Iterator<Item = &PathPattern> {
         self.references.read.iter().chain(&self.references.named)
     }
 
     /// Whether a file can be an input. States, outputs and approvals change along the way.
-    pub(super) fn may_bind(&self, path: &str) -> bool {
+    pub fn may_bind(&self, path: &str) -> bool {
         let is_output = self.references.written.iter().any(|pattern| pattern.matches(path))
             // Declaring a script as an output must not unbind it.
             && !(self.references.command_words.contains(path) || is_script(path));
@@ -185,14 +183,14 @@ impl Sources {
     }
 
     /// Whether the program loads a file because of its name and folder.
-    pub(super) fn is_loaded(&self, path: &str) -> bool {
+    pub fn is_loaded(&self, path: &str) -> bool {
         let (folder, name) = split(path);
         (is_configuration(path) && self.folders.contains(folder))
             || (folder == self.root && (name == LOCK_FILE || is_automatic_variable_file(path)))
     }
 
     /// Whether adding, editing or deleting a path may change the plan.
-    pub(super) fn may_depend_on(&self, path: &str) -> bool {
+    pub fn may_depend_on(&self, path: &str) -> bool {
         // The path may be a submodule or a symlink on the way to a file.
         let leads_to_file =
             self.checkout.files.iter().any(|(bound, file)| {
@@ -201,13 +199,18 @@ impl Sources {
         let is_used = |path: &String| {
             self.is_loaded(path)
                 || self.contains_module(path)
-// A file that is also read may be an input, whatever declares it as an output.
-|| (self.references.written.iter().any(|one| one.matches(path)) && self.references.read.iter().any(|one| one.matches(path)))
+                || self.is_read_output(path)
                 || (self.may_bind(path)
                     && (self.patterns().any(|one| one.matches(path) || is_within(&one.base, path))
                         || self.is_uncertain(path)))
         };
         leads_to_file || self.checkout.aliases(path).iter().any(is_used)
+    }
+
+    /// A file that is also read may be an input, whatever declares it as an output.
+    fn is_read_output(&self, path: &str) -> bool {
+        let References { written, read, .. } = &self.references;
+        written.iter().any(|one| one.matches(path)) && read.iter().any(|one| one.matches(path))
     }
 
     fn is_uncertain(&self, path: &str) -> bool {
@@ -225,7 +228,7 @@ impl Sources {
 
     /// The digests for a plan. That of an ignored variable file would let people guess its passwords,
     /// and the plan binds its values anyway.
-    pub(super) fn digests(&self) -> BTreeMap<String, Digest> {
+    pub fn digests(&self) -> BTreeMap<String, Digest> {
         let is_private =
             |path: &str| self.code.variable_files.contains(path) && !self.checkout.is_in_git(path);
         let files = self.checkout.files.iter().filter(|(path, _)| !is_private(path));
@@ -233,13 +236,13 @@ impl Sources {
     }
 
     /// Whether any bound file contains a text.
-    pub(super) fn mentions(&self, text: &str) -> bool {
+    pub fn mentions(&self, text: &str) -> bool {
         let texts = self.checkout.files.values().flat_map(|file| std::str::from_utf8(&file.bytes));
         texts.into_iter().any(|one| one.contains(text))
     }
 
     /// The string literals in the code, to be checked for secrets.
-    pub(super) fn literals(&self) -> impl Iterator<Item = Literal> {
+    pub fn literals(&self) -> impl Iterator<Item = Literal> {
         let is_code = |path: &str| {
             is_configuration(path) || path.ends_with(".hcl") || path.contains(".tfvars")
         };
@@ -248,7 +251,7 @@ impl Sources {
     }
 
     /// Returns a name for a generated file that does not clash with the module's files.
-    pub(super) fn unused_name(&self, name: &str) -> String {
+    pub fn unused_name(&self, name: &str) -> String {
         let is_free = |name: &String| self.checkout.files.keys().all(|path| split(path).1 != name);
         let mut names = (0_u32..).map(|number| match number {
             0 => format!("{name}.tf"),

@@ -15,14 +15,14 @@ use std::rc::Rc;
 use hcl_edit::expr::Expression;
 use hcl_edit::structure::{Block, Body};
 
-pub(super) use load::{TERRAGRUNT_FILE, is_automatic_variable_file, is_configuration};
-pub(super) use parse::{Literal, literals, without_attribute};
-pub(super) use pattern::PathPattern;
-pub(super) use references::{References, is_output_attribute, is_path_attribute};
+pub use load::{TERRAGRUNT_FILE, is_automatic_variable_file, is_configuration};
+pub use parse::{Literal, literals, without_attribute};
+pub use pattern::PathPattern;
+pub use references::{References, is_output_attribute, is_path_attribute};
 
 /// A root module with its local modules, and the Terragrunt files that wrap it.
 #[derive(Debug, Default)]
-pub(super) struct Code {
+pub struct Code {
     modules: Vec<Module>,
     /// The target's folder in the repository.
     root: String,
@@ -30,15 +30,17 @@ pub(super) struct Code {
     /// The values of root variables, from variable files and the configuration.
     variables: BTreeMap<String, Expression>,
     /// The variable files that were read.
-    pub(super) variable_files: BTreeSet<String>,
+    pub variable_files: BTreeSet<String>,
     /// The files in the folders above a Terragrunt unit.
     parent_files: BTreeSet<String>,
+    /// The folders of called modules whose code cannot be read, as in a submodule of a Git tree.
+    unread_folders: BTreeSet<String>,
     /// Variables whose values may come from the environment or from files that Git ignores.
     variables_outside_git: BTreeSet<String>,
     /// Whether some code could not be parsed or located.
-    pub(super) is_incomplete: bool,
+    pub is_incomplete: bool,
     /// The source of a Terragrunt unit's module, if it is outside the repository.
-    pub(super) remote_source: Option<String>,
+    pub remote_source: Option<String>,
 }
 
 /// One call of a module, or one Terragrunt file.
@@ -112,23 +114,24 @@ impl Code {
     }
 
     /// The folders of the root module and its local modules.
-    pub(super) fn folders(&self) -> BTreeSet<&str> {
+    pub fn folders(&self) -> BTreeSet<&str> {
         let modules = self.modules.iter().filter(|one| !matches!(one.role, Role::Terragrunt));
-        modules.map(|module| module.folder.as_str()).collect()
+        let folders = modules.map(|module| &module.folder).chain(&self.unread_folders);
+        folders.map(String::as_str).collect()
     }
 
     /// The folder with the root module's code: a Terragrunt unit's local source, or else the target's.
-    pub(super) fn source_folder(&self) -> &str {
+    pub fn source_folder(&self) -> &str {
         self.roots().next().map_or(&self.root, |(_, module)| &module.folder)
     }
 
     /// The variables that the root module declares.
-    pub(super) fn variable_names(&self) -> Vec<String> {
+    pub fn variable_names(&self) -> Vec<String> {
         self.root_blocks("variable").map(|block| label(block).to_owned()).collect()
     }
 
     /// The root variables whose values no plan file stores.
-    pub(super) fn ephemeral_variables(&self) -> impl Iterator<Item = &str> {
+    pub fn ephemeral_variables(&self) -> impl Iterator<Item = &str> {
         let is_ephemeral = |block: &&Block| {
             attribute(block, "ephemeral").and_then(Expression::as_bool) == Some(true)
         };
@@ -136,18 +139,18 @@ impl Code {
     }
 
     /// Whether a root variable may get its value from the environment or a file that Git ignores.
-    pub(super) fn is_outside_git(&self, name: &str) -> bool {
+    pub fn is_outside_git(&self, name: &str) -> bool {
         let is_declared = || self.root_blocks("variable").any(|block| label(block) == name);
         self.variables_outside_git.contains(name) || !is_declared()
     }
 
     /// Whether a variable file or the configuration sets a variable, which overrides the environment.
-    pub(super) fn has_value_for(&self, name: &str) -> bool {
+    pub fn has_value_for(&self, name: &str) -> bool {
         self.variables.contains_key(name)
     }
 
     /// The types of backend that the root module or Terragrunt configure.
-    pub(super) fn backends(&self) -> impl Iterator<Item = &str> {
+    pub fn backends(&self) -> impl Iterator<Item = &str> {
         let own = self.root_blocks("terraform").flat_map(|one| one.body.get_blocks("backend"));
         let generated =
             self.terragrunt_files().flat_map(|(_, one)| one.content.blocks("remote_state"));
@@ -155,7 +158,7 @@ impl Code {
     }
 
     /// Whether the root module certainly configures no backend.
-    pub(super) fn lacks_backend(&self) -> bool {
+    pub fn lacks_backend(&self) -> bool {
         let has =
             |block: &Block| block.body.has_blocks("backend") || block.body.has_blocks("cloud");
         !self.is_incomplete
@@ -164,7 +167,7 @@ impl Code {
     }
 
     /// The Terragrunt hooks, such as `before_hook.build`.
-    pub(super) fn hooks(&self) -> impl Iterator<Item = String> {
+    pub fn hooks(&self) -> impl Iterator<Item = String> {
         let settings = self.terragrunt_files().flat_map(|(_, one)| one.content.blocks("terraform"));
         let inner = settings.flat_map(|block| block.body.blocks());
         inner.filter(|block| block.ident.ends_with("_hook")).map(block_name)
