@@ -22,6 +22,7 @@ mod gate;
 mod git;
 mod intake;
 mod layering;
+mod writers;
 mod layouts;
 mod manifest;
 mod module_inputs;

@@ -77,7 +77,7 @@ fn change(name: &str, project: &Project, context: &Arc<Context>) -> String {
         requested_by: Some("erin".parse().unwrap()),
         ..PlanRequest::default()
     };
-    let planned = workflow::plan(&request, session).unwrap();
+    let planned = countersign_assist::plan(&request, session).unwrap();
     let [one] = planned.plans.as_slice() else { panic!("{planned:?}") };
     let (digest, plan) = (one.plan.digest(), PathBuf::from(&one.place));
     let state = |session: &mut Session<'_>| {

@@ -53,7 +53,7 @@ pub(super) fn run(args: &AskArgs, session: &mut Session<'_, '_>) -> Result<Code,
     use serde_json::json;
 
     use crate::review::Detail;
-    use crate::workflow::{self, AskRequest};
+    use countersign_assist::AskRequest;
 
     let request = AskRequest {
         evidence: args.place.request(&args.question),
@@ -66,7 +66,7 @@ pub(super) fn run(args: &AskArgs, session: &mut Session<'_, '_>) -> Result<Code,
         dry_run: args.dry_run,
         sandbox: args.sandbox,
     };
-    let asked = workflow::ask(&request, &mut session.workflow())?;
+    let asked = countersign_assist::ask(&request, &mut session.workflow())?;
     if args.dry_run {
         session.print(&String::from_utf8_lossy(&asked.request));
         return Ok(Code::Ok);

@@ -8,6 +8,7 @@ use countersign_core::document::exit_code::Code;
 
 use super::session::Session;
 use crate::files::{self, Mode};
+use crate::review;
 use crate::workflow::{self, User, WorkflowError, masker};
 
 /// How many bytes to include from the end of a log.
@@ -88,7 +89,7 @@ fn sections(
                 .iter()
                 .map(|one| format!("{}: {}\n", one.raw_path, one.state.word()))
                 .collect(),
-            Err(error) => error.render(None),
+            Err(error) => review::error_text(&error, None),
         },
     ));
     if let Some(typed) = &args.include {

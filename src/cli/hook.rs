@@ -12,8 +12,9 @@ use serde_json::{Value, json};
 
 use super::session::Session;
 use crate::intake::command::leaves_targets_alone;
-use crate::workflow::hook::{self, Decision};
+use crate::review;
 use crate::workflow::{WorkflowError, masker};
+use countersign_assist::hook::{self, Decision};
 
 /// What the printed configuration allows. An agent runs the command if its hook takes longer.
 const AGENT_TIMEOUT_SECONDS: u64 = 120;
@@ -68,7 +69,7 @@ pub(super) fn run(args: &HookArgs, session: &mut Session<'_, '_>) -> Result<Code
             session.print(&format!("{}\n", denial(agent, text.as_str())))
         }
         (Err(error), _) => {
-            let text = error.masked(&masker::for_context(session)).render(None);
+            let text = review::error_text(&error.masked(&masker::for_context(session)), None);
             session.print_stderr(&format!(
                 "Countersign did not let this command run, because it could not check it.\n{text}"
             ));

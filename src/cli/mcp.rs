@@ -5,6 +5,7 @@ use countersign_core::document::exit_code::Code;
 use serde_json::{Value, json};
 
 use super::session::Session;
+use crate::review;
 use crate::workflow::WorkflowError;
 
 /// Run a Model Context Protocol server that lets an agent propose changes
@@ -81,7 +82,7 @@ fn can_apply(session: &mut Session<'_, '_>) -> Result<bool, WorkflowError> {
         Err(fault) if fault.code() == Code::Usage => Err(fault),
         Err(fault) => {
             session.warn("warning: plan_apply is not offered, because no apply would work:");
-            session.print_stderr(&fault.render(None));
+            session.print_stderr(&review::error_text(&fault, None));
             Ok(false)
         }
     }

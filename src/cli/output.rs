@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::OutputFormat;
 use super::process::ProcessContext;
+use crate::review;
 use crate::review::escape;
 use crate::workflow::WorkflowError;
 
@@ -42,7 +43,7 @@ pub(super) fn write_error(
         return write_best_effort(process.stdout, &json(error));
     }
     let columns = terminal_width(std::io::stderr()).filter(|_| process.real_streams);
-    write_best_effort(process.stderr, &error.render(columns));
+    write_best_effort(process.stderr, &review::error_text(&error, columns));
 }
 
 /// The terminal width; `None` if it is unknown or the stream is not a terminal.

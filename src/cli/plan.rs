@@ -189,7 +189,7 @@ pub(super) fn run(args: &PlanArgs, session: &mut Session<'_, '_>) -> Result<Code
     args.check_combination()?;
     let request = args.request(session);
     session.set_full_detail(args.full);
-    let done = workflow::plan(&request, &mut session.workflow())?;
+    let done = countersign_assist::plan(&request, &mut session.workflow())?;
     let changes = done.plans.iter().any(|one| !one.plan.is_empty());
     match session.json() {
         true => print_json(&done, session),

@@ -8,6 +8,7 @@ use serde_json::json;
 
 use super::session::Session;
 use crate::request::{CoveredFile, PathState, is_plan_record};
+use crate::review;
 use crate::review::Untrusted;
 use crate::workflow::WorkflowError;
 use crate::workflow::request_check::{PullRequestCheck, check_request};
@@ -37,7 +38,9 @@ pub(super) fn report_check(
         Some(fault) => session.print(&format!(
             "This check would block the merge if it were required.\n{}{}",
             render_coverage(checked),
-            fault.clone().masked(&crate::workflow::masker::for_context(session)).render_entry()
+            review::error_entry(
+                &fault.clone().masked(&crate::workflow::masker::for_context(session))
+            )
         )),
     }
     Ok(Code::Ok)

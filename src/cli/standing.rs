@@ -231,7 +231,7 @@ fn create(
 fn list(trusted: &Trusted, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     let (now, mut texts, mut documents) = (session.now(), Vec::new(), Vec::new());
     for folder in manage::list(&session.workflow())? {
-        match folder.open(trusted, now) {
+        match Standing::open(&folder, trusted, now) {
             Ok(standing) => {
                 texts.push(manage::describe(&standing) + &state(&standing, trusted, now));
                 documents.push(to_json(&standing, trusted, now));

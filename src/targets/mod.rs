@@ -1,15 +1,13 @@
-//! One folder per kind of target: `client` speaks the protocol, `preview` reads, `execute` writes,
-//! and `init` finds what to configure. A new kind is listed here and in `connect`.
+//! What `init` needs for each kind of target: it finds what to configure, and writes the permissions
+//! of an agent.
 
 pub mod cloudformation;
-pub mod connect;
 pub mod directory;
 pub(crate) mod init;
 pub mod kubernetes;
 pub mod opentofu;
-pub mod source;
-pub mod values;
 
+pub use countersign_commands::targets::connect;
 use countersign_core::document::ids::Label;
 
 use crate::config::Target;

@@ -14,6 +14,7 @@ use countersign_core::document::ids::Label;
 use super::Server;
 use crate::files;
 use crate::gate::OfflineChecks;
+use crate::review;
 use crate::review::html::{ChangeList, Html, PolicySources};
 use crate::review::{Page, Style};
 use crate::workflow::status::list_plans;
@@ -196,7 +197,9 @@ fn load_snapshot(
     let mut hasher = DefaultHasher::new();
     plans.iter().for_each(|known| status_key(&known.status).hash(&mut hasher));
     person.hash(&mut hasher);
-    unread.iter().for_each(|(name, fault)| (name, fault.render(None)).hash(&mut hasher));
+    unread
+        .iter()
+        .for_each(|(name, fault)| (name, review::error_text(&fault, None)).hash(&mut hasher));
     let version = format!("{:016x}", hasher.finish());
     let (rules, looked) = (rule_texts(&trusted), Instant::now());
     Ok(Snapshot { plans, unread, rules, person, version, scanned_at: looked })

@@ -15,6 +15,7 @@ use countersign_core::document::ids::Label;
 use super::frame::{self, Reply, error_page, render_response};
 use super::plan_cache::PlanCache;
 use super::{Server, apply, decide, history, plans};
+use crate::review;
 use crate::review::html::{Html, SCRIPT, STYLE};
 use crate::workflow::WorkflowError;
 
@@ -93,7 +94,9 @@ async fn log_in(State(server): ServerState, Path(token): Path<String>) -> Respon
             let text = "This address was used already: each works once. Reopen the file that `countersign web` printed.\n";
             (StatusCode::FORBIDDEN, text).into_response()
         }
-        Err(fault) => (StatusCode::INTERNAL_SERVER_ERROR, fault.render(None)).into_response(),
+        Err(fault) => {
+            (StatusCode::INTERNAL_SERVER_ERROR, review::error_text(&fault, None)).into_response()
+        }
     }
 }
 
@@ -165,7 +168,7 @@ async fn version(State(server): ServerState, Query(fields): Query<Fields>) -> Re
     });
     match found.await {
         Some(Ok(version)) => version.into_response(),
-        Some(Err(fault)) => fault.render(None).into_response(),
+        Some(Err(fault)) => review::error_text(&fault, None).into_response(),
         None => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
     }
 }

@@ -147,7 +147,9 @@ fn files(folder: &Path, found: &mut Vec<PathBuf>) {
 fn pages_that_messages_name_exist() {
     let all = all();
     let mut sources = Vec::new();
-    files(&root().join("src"), &mut sources);
+    for folder in crate::layering::crates() {
+        files(&root().join(folder).join("src"), &mut sources);
+    }
     let mut named = 0;
     for source in sources {
         let text = std::fs::read_to_string(&source).unwrap();

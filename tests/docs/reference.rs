@@ -103,13 +103,12 @@ fn every_environment_variable_is_documented() {
 }
 
 #[test]
-fn the_tables_of_modules_have_their_order() {
+fn the_table_of_crates_has_their_order() {
     let page = page("architecture.md");
-    let (tables, _) = page.split_once("## Targets").unwrap();
-    let rows = tables.lines().filter_map(|line| Some(line.strip_prefix("| `")?.split_once('`')?.0));
-    let layers = crate::layering::LAYERS.iter().flat_map(|(_, names)| names.split_whitespace());
-    let modules: Vec<_> = layers.filter(|name| !name.contains("::")).collect();
-    assert_eq!(rows.collect::<Vec<_>>(), modules, "docs/architecture.md");
+    let (table, _) = page.split_once("## Targets").unwrap();
+    let rows = table.lines().filter_map(|line| Some(line.strip_prefix("| `")?.split_once('`')?.0));
+    let folders: Vec<_> = rows.map(|row| if row == "src" { "." } else { row }).collect();
+    assert_eq!(folders, crate::layering::crates(), "docs/architecture.md");
 }
 
 #[test]

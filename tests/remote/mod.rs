@@ -6,7 +6,6 @@ mod queries;
 mod context;
 mod network;
 mod pod;
-mod writers;
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,5 +1,7 @@
 //! The documents that Countersign signs, and who may sign them: canonical JSON, statements, keys,
 //! the trust root and the quorum. Performs no I/O.
+//!
+//! An internal crate of the `countersign` program: any release may change its interface.
 
 pub mod error_chain;
 pub mod instant;

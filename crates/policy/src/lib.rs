@@ -2,6 +2,8 @@
 //!
 //! A [`bundle::Bundle`] holds the policy files and their digest. The program sends it with a plan
 //! to a worker process ([`worker::serve`]), which lints the rules and then evaluates them.
+//!
+//! An internal crate of the `countersign` program: any release may change its interface.
 
 mod aggregate;
 pub mod builtin;

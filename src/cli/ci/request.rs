@@ -8,6 +8,7 @@ use crate::cli::request::report_check;
 use crate::cli::session::Session;
 use crate::git::RefName;
 use crate::request::{CompareWith, Destination, Identity, RequestError, TargetName, publish};
+use crate::review;
 use crate::review::Untrusted;
 use crate::workflow::request_check::{PullRequestCheck, PullRequestPlan, check};
 use crate::workflow::{WorkflowError, keys, plan, rendered};
@@ -32,7 +33,7 @@ pub(super) fn run(
     }
     let message = "This check would block the merge if it were required.";
     let masked = fault.clone().masked(&crate::workflow::masker::for_context(session));
-    session.print(&format!("{message}\n{}", masked.render_entry()));
+    session.print(&format!("{message}\n{}", review::error_entry(&masked)));
     Ok(Code::Ok)
 }
 

@@ -1,11 +1,8 @@
 //! CloudFormation stacks.
 
-#[cfg(feature = "cloudformation")]
-pub mod client;
-#[cfg(feature = "cloudformation")]
-pub mod execute;
 pub(super) mod agent_permissions;
 #[cfg(feature = "cloudformation")]
-pub mod preview;
-#[cfg(feature = "cloudformation")]
 pub(crate) mod init;
+
+#[cfg(feature = "cloudformation")]
+pub use countersign_cloudformation::*;

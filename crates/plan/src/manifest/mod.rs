@@ -11,6 +11,7 @@ mod names;
 pub mod nearest;
 pub mod span;
 pub mod object;
+pub mod path;
 pub mod diagnostic;
 pub mod read;
 pub mod resolve;

@@ -1,0 +1,362 @@
+//! Plans an answer that has edits or commands. Its steps are resolved against the project into
+//! edited files or into operations, which are then planned like any others.
+
+mod deploy;
+mod file_steps;
+mod finish;
+mod objects;
+mod overlay;
+mod paths;
+mod private_copy;
+mod secrets;
+mod snippets;
+mod unread;
+
+use std::collections::BTreeSet;
+
+use countersign_core::document::effect::{FileChange, Renderer};
+use countersign_core::document::exit_code::Code;
+use countersign_core::document::ids::Digest;
+use countersign_core::document::operation::Action;
+use countersign_core::document::proposal::{Intent, Proposal};
+use countersign_plan::manifest::diagnostic::Problem;
+
+use self::deploy::Deployment;
+use self::objects::PendingObject;
+use crate::config::Config;
+use crate::intake::{self, Answer, Change, Cues, Source, Step};
+use crate::workflow::plan::input::input_error;
+use crate::workflow::plan::modules::NamedTarget;
+use crate::workflow::plan::{PlanOutcome, PlanRequest, PlanSource, PlanningContext, edits};
+use crate::workflow::project_files::ProjectFiles;
+use crate::workflow::target_reader::{self, TargetReader};
+use crate::workflow::{Session, WorkflowError};
+
+/// Reads the input as an answer; `None` if it is anything else.
+pub(super) fn read(
+    sources: &[Source],
+    planning: &PlanningContext<'_>,
+    session: &mut Session<'_>,
+) -> Result<Option<Answer>, WorkflowError> {
+    let PlanningContext { args, trusted, .. } = planning;
+    let ([source], PlanSource::Input { set: None, .. }) = (sources, &args.source) else {
+        return Ok(None);
+    };
+    let read = match args.is_intercepted() {
+        true => Answer::from_script(source).map(Some),
+        false => Answer::read(source, &trusted.config.limits),
+    };
+    // A script or a template that manifests are built from names the edits to plan.
+    if !matches!(read, Ok(None))
+        && trusted.config.has_rendered_target()
+        && edits::inputs_are_in_work_tree(planning, session)
+    {
+        let is_answer = [".md", ".txt", ".diff", ".patch", ".json"]
+            .iter()
+            .any(|end| source.name.ends_with(end));
+        let files = ProjectFiles::list(&trusted.config, session)?;
+        let is_named =
+            |path: &String| planning.project.join(path) == session.path(source.name.as_ref());
+        if !is_answer
+            && target_reader::selected(&trusted.config, None, None)
+                .iter()
+                .any(|one| files.sources(one.2).iter().any(is_named))
+        {
+            return Ok(None);
+        }
+    }
+    read.map_err(|error| input_error(&error))
+}
+
+/// Refuses a text with both a Proposal and other steps. A template is no such text.
+pub(super) fn ensure_one_change_each(
+    sources: &[Source],
+    planning: &PlanningContext<'_>,
+) -> Result<(), WorkflowError> {
+    if planning.args.source.stack().is_some() {
+        return Ok(());
+    }
+    let limits = &planning.trusted.config.limits;
+    sources
+        .iter()
+        .try_for_each(|source| intake::ensure_one_change(source, limits))
+        .map_err(|error| input_error(&error))
+}
+
+/// Plans an answer.
+pub(super) fn plan(
+    answer: Answer,
+    source: &Source,
+    planning: PlanningContext<'_>,
+    session: &mut Session<'_>,
+) -> Result<PlanOutcome, WorkflowError> {
+    if !answer.ignored.is_empty() {
+        let ignored: Vec<String> =
+            answer.ignored.iter().map(|(line, name)| format!("`{name}` (line {line})")).collect();
+        session.note(&format!(
+            "{}: ignored, because they change no target: {}",
+            source.name,
+            ignored.join(", ")
+        ));
+    }
+    let mut resolver = Resolver::new(&source.name, &planning, session)?;
+    resolver.resolve(&answer.steps)?;
+    resolver.ensure_no_secret_is_copied(source, &planning.trusted)?;
+    let resolved = resolver.finish(answer.intent, Digest::of(&source.bytes))?;
+    finish::plan(resolved, planning, session)
+}
+
+/// Whether a proposal changes objects that Kustomize builds, which takes an edit of the overlay.
+pub(super) fn needs_overlay(proposal: &Proposal, planning: &PlanningContext<'_>) -> bool {
+    let target = planning.trusted.config.target(&proposal.environment, &proposal.target).ok();
+    target
+        .and_then(|one| one.as_directory())
+        .is_some_and(|folder| folder.render == Some(Renderer::Kustomize))
+        && planning.args.source.set().is_none()
+        && proposal.operations.iter().all(|one| one.action.resource().is_some())
+        && (planning.args.agent.is_some()
+            || proposal.operations.iter().any(|one| !matches!(one.action, Action::Apply(_))))
+}
+
+/// Plans such a proposal.
+pub(super) fn plan_in_overlay(
+    proposal: Proposal,
+    input: Digest,
+    planning: PlanningContext<'_>,
+    session: &mut Session<'_>,
+) -> Result<PlanOutcome, WorkflowError> {
+    let (env, target) = (Some(proposal.environment.clone()), Some(proposal.target.clone()));
+    let args =
+        PlanRequest { env, target, name: Some(proposal.name.clone()), ..planning.args.clone() };
+    let planning = PlanningContext { args: &args, ..planning };
+    let mut resolver = Resolver::new("the proposal", &planning, session)?;
+    proposal.operations.iter().try_for_each(|one| resolver.add_operation(&one.action))?;
+    let resolved = resolver.finish(proposal.intent, input)?;
+    finish::plan(resolved, planning, session)
+}
+
+fn exact_sources(targets: &[NamedTarget<'_>], files: &ProjectFiles<'_>) -> BTreeSet<String> {
+    let exact = targets.iter().filter(|one| unread::has_exact_sources(one.2));
+    exact.flat_map(|one| files.sources(one.2)).collect()
+}
+
+/// What an answer comes to.
+struct Resolved {
+    /// Edits of files that targets are made from.
+    edits: Vec<FileChange>,
+    /// The files that Kustomize or Helm is known to read.
+    built_from: BTreeSet<String>,
+    /// Edits of files that only its commands read.
+    other_edits: Vec<FileChange>,
+    /// Changes of objects. With `edits`, they are among those.
+    objects: Vec<PendingObject>,
+    /// Whether all of `edits` stand for `objects`.
+    has_only_objects: bool,
+    deployment: Option<Deployment>,
+    /// A name for the plan.
+    subject: String,
+    intent: Intent,
+    input: Digest,
+}
+
+/// A file of the answer that has no place in the project yet.
+struct LooseFile {
+    name: Option<String>,
+    text: String,
+    line: u32,
+    cues: Cues,
+    is_used: bool,
+}
+
+/// The state of the project after the steps so far.
+struct Resolver<'a, 's, 'u> {
+    input_name: &'a str,
+    args: &'a PlanRequest,
+    config: &'a Config,
+    session: &'s mut Session<'u>,
+    targets: Vec<NamedTarget<'a>>,
+    reader: TargetReader<'a>,
+    files: ProjectFiles<'a>,
+    /// The files that the targets are made from, before the edits.
+    sources: BTreeSet<String>,
+    /// Those of them that Kustomize or Helm is known to read.
+    built_from: BTreeSet<String>,
+    /// The files that commands have read from outside the project.
+    inputs: Vec<Source>,
+    /// The working folder within the project.
+    folder: String,
+    project: &'a std::path::Path,
+    loose: Vec<LooseFile>,
+    /// Edited files that a command has read.
+    consumed: BTreeSet<String>,
+    /// The file that the previous block was a literal part of, and that block.
+    quoted: Option<(String, String)>,
+    objects: Vec<PendingObject>,
+    deployment: Option<Deployment>,
+    /// The current step's line and cues.
+    line: u32,
+    cues: Cues,
+    /// The steps that changed something: line, whether it is an alternative, and the file or object.
+    effective: Vec<(u32, bool, String)>,
+}
+
+impl<'a, 's, 'u> Resolver<'a, 's, 'u> {
+    fn new(
+        input_name: &'a str,
+        planning: &'a PlanningContext<'_>,
+        session: &'s mut Session<'u>,
+    ) -> Result<Self, WorkflowError> {
+        let PlanningContext { args, trusted, project, .. } = planning;
+        let targets =
+            target_reader::selected(&trusted.config, args.env.as_ref(), args.target.as_ref());
+        if targets.is_empty() {
+            return Err(WorkflowError::new(Code::Error, "countersign.toml has no such target")
+                .hint("`--env` and `--target` name one of its targets"));
+        }
+        let files = ProjectFiles::list(&trusted.config, session)?;
+        Ok(Self {
+            sources: targets.iter().flat_map(|one| files.sources(one.2)).collect(),
+            built_from: exact_sources(&targets, &files),
+            inputs: Vec::new(),
+            folder: session
+                .directory
+                .strip_prefix(project)
+                .map(|rest| rest.to_string_lossy().into_owned())
+                .unwrap_or_default(),
+            reader: TargetReader::new(project, trusted),
+            input_name,
+            args,
+            config: &trusted.config,
+            session,
+            targets,
+            files,
+            project,
+            loose: Vec::new(),
+            consumed: BTreeSet::new(),
+            quoted: None,
+            objects: Vec::new(),
+            deployment: None,
+            line: 0,
+            cues: Cues::default(),
+            effective: Vec::new(),
+        })
+    }
+
+    /// Files come first, because commands refer to them wherever they are in the answer.
+    fn resolve(&mut self, steps: &[Step]) -> Result<(), WorkflowError> {
+        for step in steps {
+            (self.line, self.cues) = (step.line, step.cues);
+            match &step.change {
+                Change::Snippet(snippet) => self.add_snippet(snippet)?,
+                Change::Diff(diff) => self.add_diff(diff)?,
+                Change::Write { path, text, appends } => self.add_file(path, text, *appends)?,
+                Change::Remove(path) => self.remove_file(path)?,
+                Change::Kubectl(_) | Change::Helm(_) | Change::Stack(_) | Change::Module(_) => {}
+            }
+        }
+        self.place_loose_files()?;
+        self.update_kustomizations()?;
+        for step in steps {
+            (self.line, self.cues) = (step.line, step.cues);
+            match &step.change {
+                Change::Kubectl(command) => self.add_kubectl(command)?,
+                Change::Helm(command) => self.add_release(command)?,
+                Change::Stack(command) => self.add_stack(command)?,
+                Change::Module(command) => self.add_module(command)?,
+                Change::Snippet(_) | Change::Diff(_) | Change::Write { .. } | Change::Remove(_) => {
+                }
+            }
+        }
+        self.apply_loose_files()?;
+        self.effective.sort();
+        let first = self.effective.first().map(|(line, ..)| *line).unwrap_or_default();
+        match self
+            .effective
+            .iter()
+            .find(|(line, is_alternative, _)| *is_alternative && *line > first)
+        {
+            Some((line, ..)) => Err(self.alternatives(first, *line)),
+            None => Ok(()),
+        }
+    }
+
+    fn finish(mut self, intent: Intent, input: Digest) -> Result<Resolved, WorkflowError> {
+        let has_only_objects = self.files.edits().all(|file| self.consumed.contains(&file.path));
+        self.write_objects_to_files()?;
+        let subject =
+            self.effective.first().map(|(.., subject)| subject.clone()).unwrap_or_default();
+        let now: BTreeSet<String> =
+            self.targets.iter().flat_map(|one| self.files.sources(one.2)).collect();
+        let is_source =
+            |file: &FileChange| now.contains(&file.path) || self.sources.contains(&file.path);
+        let (edits, other_edits): (Vec<_>, Vec<_>) =
+            self.files.edits().cloned().partition(is_source);
+        if let Some(FileChange { path, .. }) =
+            other_edits.iter().find(|file| !self.consumed.contains(&file.path))
+        {
+            self.line = self
+                .effective
+                .iter()
+                .find(|(.., subject)| subject == path)
+                .map_or(0, |(line, ..)| *line);
+            return Err(self.refuse(format!("no target is made from {path}"), "leave that edit out, list the file in a kustomization, or name the right `--target`"));
+        }
+        let is_idle = edits.is_empty() && self.objects.is_empty() && self.deployment.is_none();
+        if is_idle && self.effective.is_empty() {
+            self.line = 0;
+            return Err(self.refuse("it changes nothing".to_owned(), "a part of a file never deletes what it leaves out: to delete something, give a diff"));
+        }
+        self.built_from.extend(exact_sources(&self.targets, &self.files));
+        Ok(Resolved {
+            edits,
+            built_from: self.built_from,
+            other_edits,
+            objects: self.objects,
+            has_only_objects,
+            deployment: self.deployment,
+            subject,
+            intent,
+            input,
+        })
+    }
+
+    /// An error about the current step.
+    fn refuse(&self, message: String, hint: &str) -> WorkflowError {
+        self.problem(Problem::new(message).at(self.line, u32::from(self.line > 0)).hint(hint))
+    }
+
+    fn problem(&self, problem: Problem) -> WorkflowError {
+        let problem = Problem { file: self.input_name.to_owned(), ..problem };
+        WorkflowError::new(Code::Error, "the input cannot be used")
+            .because(problem.to_string_with_hint())
+            .problem(&problem)
+    }
+
+    fn alternatives(&self, first: u32, second: u32) -> WorkflowError {
+        let (first, second) = (first.min(second), first.max(second));
+        let message =
+            format!("two alternatives: the change at line {first}, and the one at line {second}");
+        self.problem(
+            Problem::new(message)
+                .at(second, 1)
+                .hint("a plan has one result: keep one of them, or write both as one change"),
+        )
+    }
+
+    /// Records that the current step changes a file or an object.
+    fn record(&mut self, subject: &str) {
+        self.effective.push((self.line, self.cues.is_alternative, subject.to_owned()));
+    }
+
+    /// The line of the first step that changed a file or an object.
+    fn earlier_line(&self, subject: &str) -> u32 {
+        self.effective
+            .iter()
+            .find(|(.., known)| known == subject)
+            .map_or(self.line, |(line, ..)| *line)
+    }
+
+    fn note(&mut self, text: &str) {
+        self.session.note(&format!("{}: line {}: {text}", self.input_name, self.line));
+    }
+}

@@ -1,0 +1,130 @@
+//! Decides on a shell command that an agent is about to run. A command that would write to one of the
+//! project's targets is denied, and planned instead.
+
+mod aim;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use countersign_core::document::exit_code::Code;
+
+use self::aim::Aim;
+use crate::custody::masked::{Masked, Masker};
+use crate::intake::command::read_script;
+use crate::plan;
+use crate::review::{self, Detail, Style};
+use crate::workflow::plan::{AgentRequest, PlanRequest, PlanSource};
+use crate::workflow::{
+    Context, Event, Session, User, WorkflowError, masker, no_edits_message, unchanged_message,
+};
+
+/// Agents cut longer messages off. The review is in the plan's folder.
+const MAX_REVIEW_BYTES: usize = 6_000;
+
+/// Whether a command may run.
+#[derive(Debug)]
+pub enum Decision {
+    /// It is none of Countersign's business.
+    Pass,
+    /// With the message for the agent.
+    Deny(Masked),
+}
+
+/// Decides on a command that may write to a target. `context` is in the project, and the
+/// command runs in `folder`. Commands for the kubeconfig contexts in `allowed` pass.
+///
+/// # Errors
+/// It is not known what the command would write to. It must not run then.
+pub fn decide(
+    command: &str,
+    folder: PathBuf,
+    allowed: &[String],
+    context: &Context,
+) -> Result<Decision, WorkflowError> {
+    let (project, trusted) = (context.project()?, context.trusted(false)?);
+    let invocations = read_script(command)
+        .map_err(|problem| WorkflowError::new(Code::Error, problem.message).hint(problem.hint))?;
+    // From outside, only absolute paths lead into the project.
+    let inside = if folder.starts_with(&project) { folder.clone() } else { project.clone() };
+    let context = Arc::new(context.with_empty_cache().in_folder(inside));
+    let masker = masker::for_context(&context);
+    let mut collector = Collector { masker: &masker, texts: Vec::new() };
+    let Some(Aim { env, target, namespace }) = aim::find(
+        &invocations,
+        (&project, &folder),
+        &trusted,
+        allowed,
+        &mut Session::new(&context, &mut collector),
+    )?
+    else {
+        return Ok(Decision::Pass);
+    };
+    let request = PlanRequest {
+        source: PlanSource::files_or_edits(vec![PathBuf::from("-")]),
+        env,
+        target,
+        namespace,
+        detail: Some(Detail::Folded),
+        // The agent was about to run the module itself, without a sandbox.
+        agent: Some(AgentRequest { chose_name: true, may_run_modules: true, is_intercepted: true }),
+        ..PlanRequest::default()
+    };
+    let planned = match folder.starts_with(&project) {
+        true => plan(&request, &mut Session::new(&context, &mut collector).with_input(command)),
+        false => Err(WorkflowError::new(Code::Error, "it runs outside of the project")
+            .hint(format!("run it in {}", project.display()))),
+    };
+    let start = Masked::from_static(
+        "Countersign did not run this command: it writes to a target whose changes need an approved plan.\n\n",
+    );
+    let text = Masked::concat(&collector.texts);
+    let text = text.get(0..text.as_str().floor_char_boundary(MAX_REVIEW_BYTES)).unwrap_or(text);
+    let end = match planned {
+        Ok(done) if done.plans.is_empty() && done.unchanged.is_empty() => no_edits_message(None),
+        Ok(done) if done.plans.is_empty() => String::new(),
+        Ok(done) => {
+            let places: Vec<PathBuf> =
+                done.plans.iter().map(|one| PathBuf::from(&one.place)).collect();
+            let found = crate::workflow::status(
+                &places,
+                &mut Session::new(&Arc::new(context.with_empty_cache()), &mut collector),
+            )
+            .unwrap_or_default();
+            let lines: String = found
+                .iter()
+                .map(|one| format!("{} is {}. {}\n", one.display_path, one.state.word(), one.next))
+                .collect();
+            format!(
+                "\n{lines}Tell the user what the plan does and who can approve it. Do not make the change in another way.\n"
+            )
+        }
+        Err(error) => {
+            format!(
+                "No plan could be made from it.\n{}",
+                review::error_text(&error.masked(&masker), None)
+            )
+        }
+    };
+    Ok(Decision::Deny(Masked::concat([&start, &text, &masker.mask_rendered(&end)])))
+}
+
+/// Keeps what planning says, masked.
+struct Collector<'m> {
+    masker: &'m Masker,
+    texts: Vec<Masked>,
+}
+
+impl User for Collector<'_> {
+    fn on_event(&mut self, event: Event<'_>) {
+        self.texts.extend(match event {
+            Event::Plan(page) => Some(review::masked_text(page, Style::default(), self.masker)),
+            Event::Warning(text) => Some(self.masker.mask_message(&format!("{text}\n"))),
+            Event::Unchanged(target) => Some(self.masker.mask_message(&unchanged_message(target))),
+            Event::Note(_)
+            | Event::Progress(_)
+            | Event::Sending { .. }
+            | Event::Signed(_)
+            | Event::Prompting => None,
+        });
+    }
+}

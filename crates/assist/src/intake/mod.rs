@@ -1,0 +1,12 @@
+//! Reads a model's answer. An [`Answer`] with edits or commands becomes steps, which need the
+//! project to be planned.
+
+pub mod command;
+pub mod edit;
+mod shell;
+mod steps;
+mod model_answer;
+
+pub use countersign_change::intake::*;
+pub use model_answer::{extract_prose, requested_evidence_ids, writes_placeholder};
+pub use steps::{Answer, Change, Cues, Location, Snippet, Step, ensure_one_change};

@@ -1,0 +1,33 @@
+//! Turns the answers of models and the commands of agents into edits or proposals, and has them
+//! planned. Nothing that plans, approves or applies calls back into this crate.
+//!
+//! An internal crate of the `countersign` program: any release may change its interface.
+#![cfg_attr(
+    not(feature = "default"),
+    allow(unused, reason = "a part that was left out is all that needs it")
+)]
+
+pub mod intake;
+mod answer;
+mod plan;
+pub mod hook;
+#[cfg(feature = "model")]
+pub mod model;
+#[cfg(feature = "model")]
+mod ask;
+#[cfg(feature = "mcp")]
+mod inspect;
+#[cfg(feature = "mcp")]
+pub mod mcp;
+
+#[cfg(feature = "model")]
+pub use ask::{AskOutcome, AskRequest, ask};
+use countersign_change::{modules, schema};
+use countersign_commands::workflow;
+use countersign_gate as gate;
+use countersign_project::{config, custody, files, git, secrets};
+#[cfg(feature = "cloudformation")]
+use countersign_remote as remote;
+use countersign_review as review;
+use countersign_target::{editor, evidence};
+pub use plan::plan;

@@ -1,0 +1,38 @@
+//! Decides what the input of `plan` is, and has it planned.
+
+use crate::answer;
+use crate::workflow::plan::{self, PlanningContext, input};
+use crate::workflow::{PlanOutcome, PlanRequest, Session, WorkflowError};
+
+/// Creates and writes plans without changing any target.
+///
+/// # Errors
+/// [`WorkflowError`], with what to do next.
+pub fn plan(args: &PlanRequest, session: &mut Session<'_>) -> Result<PlanOutcome, WorkflowError> {
+    let mut planning = PlanningContext::open(args, session)?;
+    let (args, again) = plan::resolve_request(&mut planning, session)?;
+    planning.args = &args;
+    if let Some(done) = plan::plan_without_input(&planning, session)? {
+        return Ok(done);
+    }
+
+    // An error is kept for later: a folder that is rendered need not be readable as manifests.
+    let sources = input::gather(&planning, session);
+    if let Ok(all @ [source]) = sources.as_deref()
+        && let Some(answer) = answer::read(all, &planning, session)?
+    {
+        return answer::plan(answer, source, planning, session);
+    }
+    if let Some(done) = plan::plan_rendered_edits(&planning, session)? {
+        return Ok(done);
+    }
+
+    if let Ok(sources) = &sources {
+        answer::ensure_one_change_each(sources, &planning)?;
+    }
+    let read = plan::read_proposal(again, sources, &planning, session)?;
+    if answer::needs_overlay(&read.proposal, &planning) {
+        return answer::plan_in_overlay(read.proposal, read.input, planning, session);
+    }
+    plan::plan_proposal(read, &planning, session)
+}

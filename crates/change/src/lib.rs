@@ -1,0 +1,12 @@
+//! What is asked for: a proposal, or the edits of a Git tree and the objects built from them.
+//!
+//! An internal crate of the `countersign` program: any release may change its interface.
+
+pub mod schema;
+pub mod modules;
+pub mod gitops;
+pub mod render;
+pub mod intake;
+pub mod request;
+
+use countersign_project::{clock, config, files, git, secrets, subprocess};

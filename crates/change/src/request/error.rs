@@ -1,0 +1,140 @@
+//! Errors from working with edits and pull requests.
+
+use std::path::PathBuf;
+
+use countersign_core::document::exit_code::Code;
+use countersign_plan::manifest::secret_values::SecretError;
+use countersign_project::workflow_error::WorkflowError;
+use thiserror::Error;
+
+use crate::files::FileError;
+use crate::git::GitError;
+
+/// Why edits cannot be planned, or a pull request cannot be checked.
+#[derive(Debug, Error)]
+pub enum RequestError {
+    /// A git command failed.
+    #[error("cannot get the changes from git")]
+    Git(#[from] Box<GitError>),
+    /// The project is not in a Git work tree.
+    #[error("{} is not in a Git checkout", .0.display())]
+    NoCheckout(PathBuf),
+    /// Nothing is committed yet.
+    #[error("nothing is committed yet, so nothing was edited")]
+    Unborn,
+    /// An unknown revision.
+    #[error("{0:?} names no commit of this clone")]
+    UnknownRevision(String),
+    /// Two commits have no merge base in this clone.
+    #[error("{0} and what is checked out have no commit in common")]
+    Unrelated(String),
+    /// The pull request's base commit is not in this clone.
+    #[error("commit {0} of the trusted checkout is not in this clone")]
+    NoBase(String),
+    /// The remote has no protected branch.
+    #[error("the remote origin has no default branch")]
+    NoDefaultBranch,
+    /// Neither a request nor a branch has this name.
+    #[error("the remote origin has no request or branch {0:?}")]
+    NoRequest(String),
+    /// The commit of a request is not that of exactly one branch.
+    #[error("{count} branches of the remote origin are at the commit of request {number}")]
+    NoBranch {
+        /// The request.
+        number: u64,
+        /// How many branches.
+        count: usize,
+    },
+    /// HEAD is detached.
+    #[error("no branch is checked out (detached HEAD)")]
+    Detached,
+    /// The push failed.
+    #[error("branch {0} did not take the commit: {1}")]
+    NotPushed(String, String),
+    /// The remote branch has commits that the checkout lacks.
+    #[error("somebody else pushed to branch {0}")]
+    Moved(String),
+    /// The pull request has merge conflicts.
+    #[error("the request cannot be merged: {} in conflict with the base branch", .0.join(", "))]
+    Conflicts(Vec<String>),
+    /// A file that cannot be read.
+    #[error("an edited file cannot be read")]
+    File(#[from] FileError),
+    /// A change other than to the content of a regular file.
+    #[error("{path} {what}; a plan can only change the text of regular files")]
+    NotRegularFile {
+        /// Relative to the project.
+        path: String,
+        /// What is wrong: `becomes a symlink`.
+        what: String,
+    },
+    /// A file is not valid UTF-8.
+    #[error("{0} is not UTF-8 text, so a plan cannot contain it")]
+    NotUtf8(String),
+    /// Edits to a cluster's manifests that cannot be turned into operations.
+    #[error("the edits cannot be planned for a cluster: {0}")]
+    Objects(String),
+    /// Edits of a cluster's manifests that change no object.
+    #[error("the edits change no object of the cluster")]
+    NoObject,
+    /// Secret values that cannot be kept out of the plan.
+    #[error("{path} has secret values that cannot be kept out of the plan")]
+    Secrets {
+        /// Relative to the project.
+        path: String,
+        /// The cause.
+        source: SecretError,
+    },
+}
+
+impl RequestError {
+    /// Whether the changed files exceed a limit on size.
+    pub fn is_too_large(&self) -> bool {
+        matches!(self, Self::Git(error) if matches!(**error, GitError::TooLarge { .. }))
+    }
+
+    /// What to do next; empty if the error already says so.
+    pub fn hint(&self) -> &'static str {
+        match self {
+            Self::Git(_) => "check that git works here: `git status`",
+            Self::NoCheckout(_) => "name what to plan with `-f FILE`",
+            Self::Unborn => "commit the manifests first, then edit them; or name a file with `-f`",
+            Self::UnknownRevision(_) => "fetch it: `git fetch origin`",
+            Self::Unrelated(_) | Self::NoBase(_) => {
+                "fetch the whole history: `git fetch --unshallow`, or `fetch-depth: 0` in a pipeline"
+            }
+            Self::Conflicts(_) => "merge or rebase onto the base branch, then plan again",
+            Self::NoDefaultBranch => "push it first: `git push origin main`",
+            Self::NoRequest(_) => "`countersign status --requests` lists the open ones",
+            Self::NoBranch { .. } => {
+                "name its branch instead; a request from a fork must first be pushed to a branch of this repository"
+            }
+            Self::Detached => "check the branch out: `git switch BRANCH`",
+            Self::Moved(_) => "`git pull`, then run the same command again",
+            Self::NotPushed(..) => "fetch the branch, then run the same command again",
+            Self::Objects(_) => {
+                "keep plain manifests in `source`, and supply secret values through `[secrets]`"
+            }
+            Self::NoObject => "set `exempt-class-none` in `[requests]` to allow edits of comments",
+            Self::File(_) => "",
+            Self::NotRegularFile { .. } | Self::NotUtf8(_) => {
+                "revert that change, or add the path to `exempt` in `[requests]`"
+            }
+            Self::Secrets { .. } => {
+                "encrypt the value (SealedSecret, sops), or let a controller fetch it"
+            }
+        }
+    }
+}
+
+impl From<GitError> for RequestError {
+    fn from(error: GitError) -> Self {
+        Self::Git(Box::new(error))
+    }
+}
+
+impl From<RequestError> for WorkflowError {
+    fn from(error: RequestError) -> Self {
+        Self::from_error(Code::Error, &error).hint(error.hint())
+    }
+}

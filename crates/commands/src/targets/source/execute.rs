@@ -1,0 +1,59 @@
+//! Source text takes effect by being merged. Its apply only spends the approvals, for a receipt.
+
+use countersign_core::document::edited_file;
+use countersign_core::document::proposal::Proposal;
+use countersign_core::document::statement::ApprovalId;
+use countersign_plan::Plan;
+use countersign_plan::check::Observed;
+use countersign_target::Inspect;
+
+use crate::apply::{Execute, ExecuteContext, Report};
+use crate::evidence::{FactSet, Question};
+use crate::ledger::Ledger;
+use crate::observe::{ObserveError, Preview, UnreachableError};
+
+/// The target of a plan of source text.
+#[derive(Debug)]
+pub(crate) struct MergedText;
+
+impl Preview for MergedText {
+    fn identify(&self) -> Result<(), ObserveError> {
+        Ok(())
+    }
+
+    fn observe(&self, _: Proposal) -> Result<Observed, ObserveError> {
+        Err(no_live_state())
+    }
+}
+
+impl Inspect for MergedText {
+    fn evidence(&self, _: &Question) -> Result<FactSet, ObserveError> {
+        Err(no_live_state())
+    }
+}
+
+impl Execute for MergedText {
+    fn execute(&self, plan: &Plan, _: &ExecuteContext<'_>) -> Report {
+        report(plan)
+    }
+
+    fn report_abandoned(&self, plan: &Plan, _: &[ApprovalId], _: &Ledger) -> Report {
+        report(plan)
+    }
+}
+
+fn no_live_state() -> ObserveError {
+    UnreachableError("source text has no live state".to_owned()).into()
+}
+
+fn report(plan: &Plan) -> Report {
+    let changes = plan.document().effect.changes.iter();
+    let files: Vec<_> =
+        changes.filter_map(|one| Some((edited_file::path_of(&one.id)?, one))).collect();
+    let mut report = Report::new(files.iter().map(|(path, _)| path.clone()));
+    for (at, (_, change)) in files.iter().enumerate() {
+        report
+            .mark_already_written(at, countersign_plan::check::source::file_digest(&change.after));
+    }
+    report
+}

@@ -1,0 +1,197 @@
+//! `approve --request` and `reject --request`: signs the plans of a pull request and pushes the
+//! signatures, without a checkout of it.
+
+use std::borrow::Cow;
+
+use countersign_core::document::exit_code::Code;
+
+use super::branch::{PendingApproval, confirm_and_sign, has_signed};
+use super::{
+    ApproveOutcome, ApproveRequest, PlanUnderReview, PushedBranch, SignedDecision, build_approval,
+    build_rejection, confirm, ensure_approvable, ensure_approval_counts, examine_for_review, sign,
+};
+use crate::files::Scratch;
+use crate::gate::Trusted;
+use crate::git::Edit;
+use crate::request::RequestError;
+use crate::review::Untrusted;
+use crate::workflow::keys::{self, Person};
+use crate::workflow::open_requests::{Origin, RequestPlan, RequestPlans};
+use crate::workflow::{Session, WorkflowError};
+
+/// How often the signatures are pushed while others push to the same branch.
+const MAX_PUSHES: usize = 3;
+
+/// Approves the plans of a request that wait for this person.
+///
+/// # Errors
+/// None does, a confirmation is answered incorrectly, or the push fails.
+pub fn approve(
+    name: &str,
+    args: &ApproveRequest,
+    session: &mut Session<'_>,
+) -> Result<ApproveOutcome, WorkflowError> {
+    let args = &ApproveRequest { push: true, ..args.clone() };
+    decide(name, "Approve", args.key.as_deref(), session, |plans, person, session| {
+        let (mut waiting, mut refusals) = (Vec::new(), Vec::new());
+        for plan in plans {
+            let shown = plan.folder.display_path.clone();
+            match prepare(plan, args, person, session) {
+                Ok(pending) => waiting.extend(pending),
+                Err(refusal) => refusals.push((shown, refusal)),
+            }
+        }
+        if waiting.is_empty() {
+            session.note(if refusals.is_empty() {
+                "You have already signed these plans."
+            } else {
+                "Nothing was signed."
+            });
+            return refusals.into_iter().next().map_or(Ok(Vec::new()), |(_, refusal)| Err(refusal));
+        }
+        for (shown, refusal) in refusals {
+            session.warn(&format!("{shown} is left out: {}", refusal.message()));
+        }
+        confirm_and_sign(args, waiting, person, session)
+    })
+}
+
+/// The approval of one plan; `None` if this person has given it.
+fn prepare(
+    plan: RequestPlan,
+    args: &ApproveRequest,
+    person: &Person,
+    session: &mut Session<'_>,
+) -> Result<Option<PendingApproval<'static>>, WorkflowError> {
+    if let Some(stale) = plan.stale {
+        return Err(stale);
+    }
+    let desk = examine(plan, session)?;
+    ensure_approvable(&desk)?;
+    if !args.emergency && has_signed(&desk, person) {
+        return Ok(None);
+    }
+    let approval = build_approval(args, &desk, person, session)?;
+    ensure_approval_counts(&desk, &approval)?;
+    Ok(Some(PendingApproval { desk, approval }))
+}
+
+fn examine(
+    plan: RequestPlan,
+    session: &mut Session<'_>,
+) -> Result<PlanUnderReview<'static>, WorkflowError> {
+    examine_for_review(plan.folder, Cow::Owned(plan.trusted), session)
+}
+
+/// Rejects all plans of a request.
+///
+/// # Errors
+/// It has none, or the push fails.
+pub fn reject(
+    name: &str,
+    reason: &str,
+    key: Option<&str>,
+    session: &mut Session<'_>,
+) -> Result<ApproveOutcome, WorkflowError> {
+    decide(name, "Reject", key, session, |plans, person, session| {
+        confirm::show_signing_key(person, session);
+        let reject = |plan| {
+            let desk = examine(plan, session)?;
+            let rejection = build_rejection(reason, &desk, person, session)?;
+            sign(&desk, person, rejection, (false, true), session)
+        };
+        plans.into_iter().map(reject).collect()
+    })
+}
+
+/// Fetches the request, has `sign_plans` sign copies of its plans, and pushes what that wrote.
+fn decide(
+    name: &str,
+    verb: &str,
+    key: Option<&str>,
+    session: &mut Session<'_>,
+    sign_plans: impl FnOnce(
+        Vec<RequestPlan>,
+        &Person,
+        &mut Session<'_>,
+    ) -> Result<Vec<SignedDecision>, WorkflowError>,
+) -> Result<ApproveOutcome, WorkflowError> {
+    let origin = Origin::fetch(Some(name), session)?;
+    let missing = || RequestError::NoRequest(name.to_owned());
+    let request = origin.requests.first().ok_or_else(missing)?;
+    let branch = request.branch.short().to_owned();
+    origin.with_rules(session, |trusted: &Trusted, session| {
+        session.warn_of_expiry(&trusted.root);
+        let RequestPlans { plans, unplanned, files } = origin.plans(request, trusted, session)?;
+        if plans.is_empty() {
+            let message = format!("branch {} brings no plan", Untrusted::value(&branch));
+            return Err(WorkflowError::new(Code::Error, message).hint(
+                "wait until the check has planned it, or plan it on the branch: `countersign plan --base main`",
+            ));
+        }
+        if let Some(path) = unplanned.first() {
+            session.warn(&format!("The request also changes {path}, which none of its plans covers."));
+        }
+        let person = keys::load_person(key, false, trusted, session)?;
+        let signed = sign_plans(plans, &person, session)?;
+        let commit = match signed.is_empty() {
+            true => None,
+            false => Some(push(&origin, verb, &signed, &files, session).map_err(|error| {
+                error.because("the signatures were not pushed, and are discarded")
+            })?),
+        };
+        Ok(ApproveOutcome { signed, pushed: Some(PushedBranch { branch, commit }) })
+    })
+}
+
+/// Pushes the signatures, and returns the abbreviated commit. If somebody else was faster, they go
+/// on top of that, provided that the plans are still the signed ones.
+fn push(
+    origin: &Origin,
+    verb: &str,
+    signed: &[SignedDecision],
+    files: &Scratch,
+    session: &mut Session<'_>,
+) -> Result<String, WorkflowError> {
+    session.progress("pushing the signatures");
+    let (mut edits, mut places) = (Vec::new(), Vec::new());
+    for SignedDecision { file, .. } in signed {
+        // A security key writes its signature to a second file.
+        for name in [file.clone(), format!("{file}.sig")] {
+            let bytes = match crate::files::read_path(&files.path().join(&name), 1 << 20) {
+                Err(error) if error.is_absent() && name != *file => continue,
+                read => read?,
+            };
+            edits.push(Edit::Put {
+                path: format!("{}{name}", origin.tree.prefix()),
+                bytes,
+                executable: false,
+            });
+        }
+        places.extend(file.rsplit_once("/approvals/").map(|(place, _)| place));
+    }
+    let names: Vec<&str> = places.iter().map(|place| place.trim_start_matches("plans/")).collect();
+    let subject = format!("{verb} {}", names.join(", "));
+    let mut requests = origin.requests.clone();
+    for _ in 0..MAX_PUSHES {
+        let Some(request) = requests.pop() else { break };
+        match origin.push(&request, edits.clone(), &subject) {
+            Ok(commit) => return Ok(commit.as_str().chars().take(12).collect()),
+            Err(RequestError::Moved(branch)) => {
+                requests = Origin::fetch(Some(&branch), session)?.requests
+            }
+            Err(error) => return Err(error.into()),
+        }
+        requests.retain(|newer| {
+            let only_signatures = |path: &str| {
+                path.contains("/approvals/")
+                    && crate::request::is_plan_record(origin.tree.prefix(), path)
+            };
+            let changed = origin.tree.repository().differences(&request.head, &newer.head);
+            newer.branch == request.branch
+                && changed.is_ok_and(|all| all.iter().all(|one| only_signatures(&one.path)))
+        });
+    }
+    Err(WorkflowError::new(Code::PlanStale, "the request changed while you read it")
+        .hint("run the same command again"))
+}

@@ -1,0 +1,50 @@
+//! Looks for the entry points of Flux and Argo CD, before a project has a configuration.
+
+use std::path::Path;
+use std::time::Duration;
+
+use countersign_core::document::exit_code::Code;
+
+use super::ledger::open::git_environment;
+use super::{Session, WorkflowError, builds, checkout};
+use crate::config::Gitops;
+use crate::files;
+use crate::git::{Remote, Repository};
+use crate::gitops::Survey;
+use crate::request::WorkTree;
+
+const GIT_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Finds the entry points in a project's files, without downloading anything. Also returns the
+/// branches that count as the protected one.
+pub fn survey(
+    project: &Path,
+    session: &mut Session<'_>,
+) -> Result<(Survey, Vec<String>), WorkflowError> {
+    let environment = git_environment(GIT_TIMEOUT, session);
+    let scratch = checkout::temp_folder("render", session)?;
+    let mut settings = Gitops::default();
+    let (repository, prefix, files) = if files::git_work_tree_above(project)
+        .is_ok_and(|top| top.is_none())
+    {
+        let repository = Repository::create_bare(scratch.path(), environment)?;
+        let files = repository.import_folder(project)?;
+        (repository, String::new(), files)
+    } else {
+        let tree = WorkTree::discover(project, &environment)?;
+        let repository = tree.repository().clone();
+        let origin = "origin".parse::<Remote>().and_then(|name| repository.address(&name));
+        settings.repositories.extend(origin.ok().filter(|url| url.contains(':')));
+        let default = repository.symbolic_ref("refs/remotes/origin/HEAD")?;
+        let default = default.map(|name| name.as_str().replace("refs/remotes/origin/", ""));
+        let branch = default.or(tree.branch().ok().flatten());
+        settings.branches.extend(branch.filter(|name| !Gitops::default().branches.contains(name)));
+        let files = repository.snapshot_work_tree(&scratch)?;
+        (repository, tree.prefix().to_owned(), files)
+    };
+    session.progress("looking for entry points");
+    let survey = builds::start(repository, prefix, session)?.survey(&settings, &files);
+    let survey = survey
+        .map_err(|error| WorkflowError::from_error(Code::Error, &error).hint(error.hint()))?;
+    Ok((survey, settings.branches))
+}

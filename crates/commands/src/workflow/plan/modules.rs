@@ -1,0 +1,210 @@
+//! `plan` without `-f` for root modules, whose changes are computed by OpenTofu or Terraform.
+
+use std::collections::BTreeSet;
+
+use countersign_core::document::exit_code::Code;
+use countersign_core::document::ids::Label;
+use countersign_core::document::operation::{Operation, Wait};
+use countersign_core::document::proposal::Proposal;
+use countersign_core::error_chain;
+
+use super::{PlanOutcome, PlanRequest, PlanningContext, edits, existing, write};
+use crate::config::{Config, Target};
+use crate::files;
+use crate::review;
+use crate::workflow::target_reader::{metadata, selected};
+use crate::workflow::{Session, WorkflowError, checkout, connect};
+
+/// The maximum length of a plan name, leaving space for a numeric suffix.
+const MAX_NAME_LEN: usize = 58;
+
+/// An environment name, a target name and the target.
+pub type NamedTarget<'c> = (&'c Label, &'c Label, &'c Target);
+
+/// The module targets that match `--env` and `--target`.
+pub fn targets<'c>(args: &PlanRequest, config: &'c Config) -> Vec<NamedTarget<'c>> {
+    let mut all = selected(config, args.env.as_ref(), args.target.as_ref());
+    all.retain(|(.., target)| target.default_operation().is_some());
+    all
+}
+
+/// A proposal to apply a target's own files, with placeholders for the name and planner.
+pub fn base_proposal(
+    config: &Config,
+    (environment, name, target): NamedTarget<'_>,
+) -> Result<Proposal, WorkflowError> {
+    let action = target.default_operation().ok_or_else(|| {
+        WorkflowError::new(Code::Error, format!("target {name} takes a proposal"))
+    })?;
+    let label = "module".parse().map_err(WorkflowError::general)?;
+    let operation = Operation { wait: Wait::STACK, ..Operation::new(label, action) };
+    let names = metadata(config, (environment, name, target), name.clone());
+    Ok(Proposal { name: environment.clone(), ..names.proposal(vec![operation]) })
+}
+
+impl PlanningContext<'_> {
+    /// Plans module targets. If there are several and none was selected, plans the edited ones, or
+    /// all of them if nothing was edited.
+    pub(super) fn plan_modules(
+        &self,
+        targets: Vec<NamedTarget<'_>>,
+        done: &mut PlanOutcome,
+        session: &mut Session<'_>,
+    ) -> Result<(), WorkflowError> {
+        let is_named = self.args.env.is_some() || self.args.target.is_some();
+        let is_choice =
+            targets.len() > 1 || self.trusted.config.file_backed_targets().next().is_some();
+        let edited = match is_choice && !is_named || self.args.base.is_some() {
+            true => self.edited_files(session)?,
+            false => None,
+        };
+        let mut asked = Vec::new();
+        for (environment, name, target) in targets {
+            let proposal = self.module_proposal(environment, name, target)?;
+            let is_edited = match &edited {
+                None => true,
+                Some(files) => {
+                    let target = connect::open_files(&proposal, self.sides(), session)?;
+                    target.uses_any_file(files)?
+                }
+            };
+            asked.push((proposal, is_edited));
+        }
+        let any = asked.iter().any(|(_, is_edited)| *is_edited);
+        let all = !any && self.args.base.is_none() && done.plans.is_empty();
+        asked.retain(|(_, is_edited)| *is_edited || all);
+        let shares_name = self.args.name.is_some() && asked.len() + done.plans.len() > 1;
+        let mut proposals: Vec<Proposal> = Vec::new();
+        for (mut proposal, _) in asked {
+            let Proposal { name, environment, target, .. } = &proposal;
+            let is_taken = |name: &Label| {
+                done.plans.iter().any(|one| one.plan.document().proposal.name == *name)
+                    || proposals.iter().any(|one| one.name == *name)
+            };
+            if shares_name || is_taken(name) {
+                let name = match shares_name {
+                    true => format!("{name}-{environment}-{target}"),
+                    false => name.to_string(),
+                };
+                proposal.name = write::available_name(&self.root, &name, is_taken)
+                    .ok_or_else(|| name_too_long(&name))?;
+            }
+            proposals.push(proposal);
+        }
+        // One failure must not block the other plans.
+        let mut failure: Option<WorkflowError> = None;
+        for planned in self.plan_in_parallel(proposals, session)? {
+            match planned
+                .and_then(|(plan, notes, input)| self.finish(plan, &notes, input, done, session))
+            {
+                Ok(()) => {}
+                Err(error) if failure.is_some() => {
+                    review::error_text(&error, None).lines().for_each(|line| session.warn(line))
+                }
+                Err(error) => failure = Some(error),
+            }
+        }
+        failure.map_or(Ok(()), Err)
+    }
+
+    /// Builds proposals, named after `branch`, for the modules that a pull request edits. `taken`
+    /// has the names of merged plans. Skips unreadable modules, such as deleted ones.
+    pub fn edited_module_proposals(
+        &self,
+        branch: &str,
+        taken: &BTreeSet<String>,
+        session: &mut Session<'_>,
+    ) -> Result<Vec<Proposal>, WorkflowError> {
+        let config = &self.trusted.config;
+        let edited = self.edited_files(session)?.unwrap_or_default();
+        let is_only = selected(config, None, None).len() == 1;
+        let mut found: Vec<Proposal> = Vec::new();
+        for (environment, name, target) in targets(self.args, config) {
+            let mut proposal = self.module_proposal(environment, name, target)?;
+            let files = connect::open_files(&proposal, self.sides(), session)?;
+            match files.uses_any_file(&edited) {
+                Ok(true) => {}
+                Ok(false) => continue,
+                Err(error) => {
+                    let cause = error_chain::to_line(&error);
+                    session.note(&format!("{environment}/{name} is not planned: {cause}"));
+                    continue;
+                }
+            }
+            let end = if is_only { String::new() } else { format!("-{environment}-{name}") };
+            // Truncate the branch name, not the suffix that distinguishes its plans.
+            let branch =
+                edits::branch_label(branch).map(|branch| branch.to_string()).unwrap_or_default();
+            let begin: String =
+                branch.chars().take(MAX_NAME_LEN.saturating_sub(end.len())).collect();
+            let whole = format!("{begin}{end}");
+            let stays = |one: &Label| {
+                taken.contains(one.as_str())
+                    || found.iter().any(|other| other.name == *one)
+                    || existing::is_for_other_target(one, (environment, name), self)
+            };
+            proposal.name = write::available_name(&self.root, whole.trim_matches('-'), stays)
+                .unwrap_or(proposal.name);
+            found.push(proposal);
+        }
+        Ok(found)
+    }
+
+    /// The edited files, relative to the repository root; `None` without a Git history.
+    fn edited_files(
+        &self,
+        session: &mut Session<'_>,
+    ) -> Result<Option<BTreeSet<String>>, WorkflowError> {
+        if files::git_work_tree_above(&self.project).is_ok_and(|found| found.is_none()) {
+            return Ok(None);
+        }
+        let tree = checkout::open(checkout::LOCAL_TIMEOUT, session)?;
+        if tree.repository().head()?.is_none() {
+            return Ok(None);
+        }
+        let base = tree.base(self.args.base.as_deref())?;
+        let found = tree.repository().work_tree_changes(&base, None)?;
+        Ok(Some(found.into_iter().map(|edit| edit.path).collect()))
+    }
+
+    fn module_proposal(
+        &self,
+        environment: &Label,
+        name: &Label,
+        target: &Target,
+    ) -> Result<Proposal, WorkflowError> {
+        Ok(Proposal {
+            name: self.module_plan_name(environment, name)?,
+            planner: self.planner.principal.clone(),
+            requested_by: self.args.requested_by.clone(),
+            intent: self.args.intent.clone(),
+            ..base_proposal(&self.trusted.config, (environment, name, target))?
+        })
+    }
+
+    /// Returns `--name`, or else the environment's name, plus the target if it has several. The
+    /// default never reuses the name of an applied plan.
+    fn module_plan_name(
+        &self,
+        environment: &Label,
+        target: &Label,
+    ) -> Result<Label, WorkflowError> {
+        let is_protected = |name: &Label| write::is_protected(self, name);
+        if let Some(name) = self.args.name.as_ref().filter(|name| !is_protected(name)) {
+            return Ok(name.clone());
+        }
+        let inner = self.trusted.config.environments.get(environment);
+        let name = match inner.is_some_and(|inner| inner.targets.len() > 1) {
+            true => format!("{environment}-{target}"),
+            false => environment.to_string(),
+        };
+        let short = edits::branch_label(&name).unwrap_or_else(|| environment.clone());
+        write::available_name(&self.root, short.as_str(), is_protected)
+            .ok_or_else(|| name_too_long(&name))
+    }
+}
+
+fn name_too_long(name: &str) -> WorkflowError {
+    WorkflowError::new(Code::Error, format!("{name} is too long for the name of a plan"))
+        .hint("choose a shorter one with --name")
+}

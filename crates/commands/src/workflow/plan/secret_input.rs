@@ -1,0 +1,101 @@
+//! Refuses input that would bring a secret into Git. A plan has its proposal and the files of a
+//! folder target as they are, so secrets in them cannot be replaced with digests.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use countersign_core::document::effect::Effect;
+use countersign_core::document::exit_code::Code;
+use serde_json::Value;
+
+use crate::custody::known::KnownSecrets;
+use crate::gate::Trusted;
+use crate::intake::Source;
+use crate::secrets::{Detector, Field, Genre, text};
+use crate::workflow::{Session, WorkflowError, checkout, masker};
+
+/// Checks input from ignored files for anything that looks like a secret, and other input from
+/// outside the project, as `envsubst` writes it, for the secrets of the environment.
+pub fn check_operations(
+    operations: &Value,
+    sources: &[Source],
+    trusted: &Trusted,
+    session: &mut Session<'_>,
+) -> Result<(), WorkflowError> {
+    let (ignored, project) = (IgnoredPaths::list(session)?, session.project()?);
+    let project = project.canonicalize().unwrap_or(project);
+    let (mut from_ignored, mut from_outside) = (Vec::new(), Vec::new());
+    for source in sources {
+        match session.path(Path::new(&source.name)).canonicalize() {
+            Ok(path) if ignored.contains(&path) => from_ignored.push(source),
+            Ok(path) if path.starts_with(&project) => {}
+            Ok(_) | Err(_) => from_outside.push(source),
+        }
+    }
+    if from_ignored.is_empty() && from_outside.is_empty() {
+        return Ok(());
+    }
+    let environment = masker::environment_secrets(session);
+    let environment = KnownSecrets::declared(environment.iter().map(|one| one.as_slice()));
+    let mut causes = BTreeSet::new();
+    let not_secret = trusted.config.not_secret();
+    Detector::new(&not_secret).for_each_secret(&Field::ROOT, operations, |field, secret| {
+        // The source may have escaped or indented the rest.
+        let part = secret.split(['\n', '\\', '"', '\'', ' ']).max_by_key(|part| part.len());
+        let has = |source: &&&Source| {
+            String::from_utf8_lossy(&source.bytes).contains(part.unwrap_or(secret))
+        };
+        let name = field.name();
+        if let Some(Source { name: file, .. }) = from_ignored.iter().find(has) {
+            causes.insert(format!("{name} looks like a secret, and Git ignores {file}"));
+        } else if !environment.find(secret).is_empty() && from_outside.iter().any(|one| has(&one)) {
+            causes.insert(format!("{name} has a secret of this environment"));
+        }
+    });
+    refuse(causes)
+}
+
+/// Checks the ignored files of a folder target that a plan changes.
+pub(super) fn check_files(
+    effect: &Effect,
+    trusted: &Trusted,
+    session: &mut Session<'_>,
+) -> Result<(), WorkflowError> {
+    let Some(folder) = effect.target.folder() else { return Ok(()) };
+    let (ignored, not_secret) = (IgnoredPaths::list(session)?, trusted.config.not_secret());
+    let folder = session.project()?.join(folder);
+    let folder = folder.canonicalize().unwrap_or(folder);
+    let files = effect.files().iter().filter(|file| {
+        ignored.contains(&folder.join(&file.path))
+            && file.before.iter().any(|old| !text::find(old, Genre::Data, &not_secret).is_empty())
+    });
+    refuse(files.map(|file| format!("{} has a secret, and Git ignores it", file.path)).collect())
+}
+
+fn refuse(causes: BTreeSet<String>) -> Result<(), WorkflowError> {
+    if causes.is_empty() {
+        return Ok(());
+    }
+    Err(WorkflowError::new(Code::Error, "the plan would bring a secret into Git")
+        .because_all(causes)
+        .hint("move the value to a Secret, and refer to that")
+        .hint("if it is no secret, commit the file or list the name in the target's `not-secret`"))
+}
+
+/// The files and folders that Git ignores.
+struct IgnoredPaths(BTreeSet<PathBuf>);
+
+impl IgnoredPaths {
+    fn list(session: &mut Session<'_>) -> Result<Self, WorkflowError> {
+        // Without a checkout, nothing is ignored.
+        let Ok(tree) = checkout::open(checkout::LOCAL_TIMEOUT, session) else {
+            return Ok(Self(BTreeSet::new()));
+        };
+        let paths = tree.repository().ignored_paths()?;
+        Ok(Self(paths.iter().map(|path| tree.top().join(path)).collect()))
+    }
+
+    fn contains(&self, path: &Path) -> bool {
+        path.ancestors().any(|above| self.0.contains(above))
+    }
+}

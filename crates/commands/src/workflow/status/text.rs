@@ -1,0 +1,61 @@
+//! Renders the status of a plan as text, for people and agents.
+
+use super::{PlanState, PlanStatus};
+use crate::ledger::ApplyAttempt;
+use crate::review::{self, IgnoredApproval, Style};
+use crate::workflow::view::with_page;
+
+impl PlanStatus {
+    /// Renders a short summary. `quiet` omits the next step.
+    pub fn text(&self, style: Style, quiet: bool) -> String {
+        let Self { display_path: place, state, refusals, next, .. } = self;
+        let mut lines = format!("{place}: {}\n", state.word());
+        if self.merged_unapplied {
+            lines.push_str("  It is merged, and not applied.\n");
+        }
+        let Some(examined) = &self.examined else {
+            lines.extend(self.digest.map(|digest| format!("  sha256 {digest}\n")));
+            lines.extend(refusals.iter().map(review::error_entry));
+            return lines;
+        };
+        match state {
+            // Approvals no longer matter once an apply has started.
+            PlanState::Applied
+            | PlanState::RolledBack
+            | PlanState::Abandoned
+            | PlanState::Begun => {
+                if let Some(receipt) = &self.receipt {
+                    let (at, by) = (receipt.finished_at, &receipt.principal);
+                    lines.push_str(&format!("  by {by} at {at}, as its receipt says\n"));
+                }
+                lines.push_str(&format!("  sha256 {}\n", examined.plan().digest()));
+                if let (PlanState::Begun, Some(ApplyAttempt { apply_id, started_at, .. })) =
+                    (state, &self.attempt)
+                {
+                    lines.push_str(&format!("  apply {apply_id}, begun at {started_at}\n"));
+                }
+                if !next.is_empty() && !quiet {
+                    lines.push_str(&format!("  Next: {next}\n"));
+                }
+            }
+            PlanState::Waiting | PlanState::Ready | PlanState::Refused => {
+                let place = Some(place.as_str()).filter(|_| !quiet);
+                lines.push_str(&with_page(examined, place, |page| review::status(page, style)));
+            }
+            PlanState::Stale => lines.extend(refusals.first().map(review::error_entry)),
+            PlanState::Broken => lines.extend(refusals.iter().map(review::error_entry)),
+        }
+        for IgnoredApproval { file, because } in &self.set_aside {
+            let told = review::sanitize::sanitize_prose(&format!("{file}: {because}"));
+            lines.push_str(&format!("  Not counted: {told}\n"));
+        }
+        if let Some(fault) = &self.drift_check_error {
+            lines.push_str("  Not checked: whether the folder has changed since it was planned.\n");
+            lines.push_str(&review::error_entry(&fault));
+        }
+        if !self.has_ledger && self.receipt.is_none() {
+            lines.push_str("  Not checked: what is spent or applied; there is no ledger.\n");
+        }
+        lines
+    }
+}

@@ -1,0 +1,109 @@
+//! Checks whether a plan can be applied: offline, and optionally against the live target.
+
+use std::path::PathBuf;
+
+use countersign_core::document::ids::Digest;
+
+use super::connect::{self, ConnectOptions};
+use super::ledger::selection::LedgerSelection;
+use super::view::with_page;
+use super::{Session, WorkflowError, plan_folder};
+use crate::gate::{self, ClearedPlan};
+use crate::review::Page;
+
+/// The options of a verification.
+#[derive(Clone, Debug, Default)]
+pub struct VerifyRequest {
+    /// The plan's folder.
+    pub plan: PathBuf,
+    /// Additional folders of approvals.
+    pub approvals: Vec<PathBuf>,
+    /// Whether the live target is observed and compared, too.
+    pub live: bool,
+}
+
+/// A plan that can be applied.
+#[derive(Debug)]
+pub struct VerifyOutcome<T> {
+    /// The plan's folder, sanitized for the terminal.
+    pub place: String,
+    /// The plan and its approvals.
+    pub cleared: ClearedPlan,
+    /// Digest of the policies in force.
+    pub policy: Digest,
+    /// Version of the trust root in force.
+    pub trust_version: u64,
+    /// What was not checked, and why.
+    pub unchecked: Vec<&'static str>,
+    /// The plan's page, as rendered by the caller.
+    pub page: T,
+}
+
+/// Checks a plan and renders its page with `show`.
+///
+/// # Errors
+/// All reasons to refuse the plan, most important first.
+pub fn verify<T>(
+    args: &VerifyRequest,
+    show: impl FnOnce(&Page<'_>) -> T,
+    session: &mut Session<'_>,
+) -> Result<VerifyOutcome<T>, WorkflowError> {
+    let mut trusted = session.trusted(true)?;
+    trusted.route = gate::Route::Direct;
+    let folder = plan_folder::open(&args.plan, trusted.config.limits.max_plan_bytes, session)?;
+    let papers = folder.attestations(&args.approvals, session)?;
+    // The other checks work without a ledger. Skipped checks are reported.
+    let ledger = LedgerSelection::for_plan(&folder.bytes).open_if_available(&trusted, session)?;
+    let mut unchecked = Vec::new();
+    if ledger.is_none() {
+        unchecked
+            .push("whether approvals are spent and trust.json is rolled back: there is no ledger");
+    }
+    if !args.live {
+        unchecked.push("whether the live target still gives this plan: use `--live`");
+    }
+    let examined = folder
+        .check_offline(&papers, &trusted, ledger.as_deref(), session)
+        .map_err(|refusal| refusal.to_error(&folder.display_path))?;
+    let page = with_page(&examined, Some(&folder.display_path), show);
+    // Check even if the plan is already refused, to report all refusals at once.
+    let stale = match args.live {
+        false => None,
+        true => {
+            session.progress("observing the target");
+            let project = session.project()?;
+            let document = examined.plan().document();
+            let purpose =
+                ConnectOptions { planned: Some(&document.effect), ..ConnectOptions::default() };
+            let sides = (project.as_path(), &trusted);
+            let target = connect::open_target(&document.proposal, purpose, sides, session)?;
+            gate::ensure_no_drift(
+                examined.plan().clone(),
+                &trusted,
+                &session.program,
+                &*target,
+                false,
+            )
+            .err()
+        }
+    };
+    let cleared = match (examined.into_cleared(), stale) {
+        (Ok(cleared), None) => Ok(cleared),
+        (Ok(_), Some(stale)) => Err(stale.into()),
+        (Err(refused), None) => Err(refused),
+        (Err(mut refused), Some(stale)) => {
+            refused.others.push(stale);
+            Err(refused)
+        }
+    };
+    let cleared = cleared.map_err(|refused| refused.to_error(&folder.display_path))?;
+    let (policy, trust_version) = (trusted.bundle.digest(), trusted.root.version());
+    Ok(VerifyOutcome {
+        place: folder.display_path,
+        cleared,
+        policy,
+        trust_version,
+        unchecked,
+        page,
+    })
+}

@@ -1,0 +1,33 @@
+//! Runs all checks before an apply, in a fixed order (steps 1 to 8). The result is an
+//! [`Authorized`], which nothing else can create, or a refusal with its reason.
+
+mod drift;
+pub mod emergency;
+pub mod standing;
+pub mod approval;
+mod authorize;
+mod verify;
+mod quorum;
+mod pipeline;
+mod planner;
+mod scope;
+mod refusal;
+
+use countersign_project::{attestations, trusted};
+
+pub use attestations::{ApprovalFile, Attestations, AttestationsError};
+pub use authorize::{
+    AuthorizeInputs, Authorized, AuthorizedParts, authorize, find_applier, target_key,
+};
+pub use countersign_project::workflow_error::short_digest;
+pub use drift::{ensure_files_unchanged, ensure_no_drift};
+pub use pipeline::is_shared_planner;
+pub use planner::verify_planner;
+pub use quorum::required_quorum;
+pub use refusal::{Refusal, Refusals};
+pub use scope::check_trust_root;
+pub use trusted::{Author, Route, Trusted, TrustedError, read_settings};
+pub use verify::{
+    CheckedApproval, ClearedPlan, OfflineChecks, PastInputs, UncountedApproval, VerifyInputs,
+    verify_offline, verify_past,
+};

@@ -1,0 +1,6 @@
+//! Runs the worker that evaluates policies. A crash or a timeout is an error, never a pass.
+
+pub mod check;
+pub mod evaluate;
+
+pub use countersign_project::policy::folders;

@@ -1,0 +1,487 @@
+//! The trusted configuration, countersign.toml: environments, targets, scopes, secrets, limits.
+
+mod validate;
+mod directory;
+mod exclude;
+mod gitops;
+mod ledger;
+mod model;
+mod opentofu;
+mod external_access;
+mod overlap;
+mod path;
+mod parse_error;
+mod policy;
+mod render;
+mod requests;
+mod target;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use countersign_core::document::effect::Renderer;
+use countersign_core::document::ids::{Label, Pointer, ResourceId};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+
+pub use directory::DirectoryTarget;
+pub use exclude::{Exclude, PatternError};
+pub use gitops::{Gitops, GitopsCluster};
+pub use ledger::{GitLedger, KubernetesLedger, Ledger, LocalLedger, ObjectStoreLedger};
+pub use model::{AwsSigning, EvidenceKind, HeaderValue, KeySource, ModelEntry, Wire};
+pub use opentofu::{OpentofuTarget, Program};
+pub use path::TargetPath;
+pub use policy::{Policy, PolicyFolder};
+pub use render::{HelmOptions, RenderSettings};
+pub use requests::Requests;
+pub use target::describe_planned;
+
+/// Why a countersign.toml cannot be used.
+#[derive(Debug, Error)]
+pub enum ConfigError {
+    /// Invalid TOML, or an unknown, missing or malformed key.
+    #[error("countersign.toml, line {line}: {message}{}", suggestion(.nearest))]
+    Read {
+        /// Line, from 1.
+        line: usize,
+        /// The parser's message.
+        message: String,
+        /// The known key most similar to the unknown one; empty if none is close.
+        nearest: String,
+    },
+    /// Two targets in different environments overlap.
+    #[error(
+        "targets {first} and {second} reach the same objects from two environments: a plan would choose its quorum{hint}"
+    )]
+    Overlap {
+        /// `environment/target`.
+        first: String,
+        /// `environment/target`.
+        second: String,
+        /// How to separate them; empty if there is no simple way.
+        hint: &'static str,
+    },
+    /// An unknown environment.
+    #[error("countersign.toml has no environment {name}; it has {known}")]
+    Environment {
+        /// The requested name.
+        name: Label,
+        /// The configured environments.
+        known: String,
+    },
+    /// An unknown target.
+    #[error("environment {environment} has no target {name}; it has {known}")]
+    Target {
+        /// The environment.
+        environment: Label,
+        /// The requested name.
+        name: Label,
+        /// The configured targets.
+        known: String,
+    },
+    /// A target's path is, or is inside, a reserved path or a policy folder.
+    #[error("target {target}: its path {path} overlaps {reserved}, which is reserved")]
+    Reserved {
+        /// `environment/target`.
+        target: String,
+        /// The target's path.
+        path: TargetPath,
+        /// The reserved path.
+        reserved: String,
+    },
+    /// A section that parses but is invalid.
+    #[error("countersign.toml, {part}: {message}")]
+    Shape {
+        /// The section, such as `secrets.db-password`.
+        part: String,
+        /// What is wrong with it.
+        message: String,
+    },
+}
+
+fn suggestion(nearest: &str) -> String {
+    if nearest.is_empty() { String::new() } else { format!(" (did you mean `{nearest}`?)") }
+}
+
+/// The contents of countersign.toml.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct Config {
+    /// Project name.
+    pub name: Label,
+    /// Random id that distinguishes projects with the same name; part of the local ledger's name.
+    /// Without it, such projects share one local ledger.
+    pub id: Option<Label>,
+    /// Whether a pull request that changes the trusted side, a workflow or `.gitattributes` needs the
+    /// highest quorum of the rules before it. `init` turns this on.
+    #[serde(default)]
+    pub approve_rule_changes: bool,
+    /// For how many hours an approval is valid, unless its signer says otherwise. Default: 8.
+    pub approval_hours: Option<std::num::NonZeroU16>,
+    /// Environments by name.
+    #[serde(default)]
+    pub environments: BTreeMap<Label, Environment>,
+    /// Secrets by name.
+    #[serde(default)]
+    pub secrets: BTreeMap<Label, Secret>,
+    /// Language models available to `ask`, by name.
+    #[serde(default)]
+    pub models: BTreeMap<Label, ModelEntry>,
+    /// Policies.
+    #[serde(default)]
+    pub policy: Policy,
+    /// The default ledger for all targets.
+    #[serde(default)]
+    pub ledger: Ledger,
+    /// What a pull request may change without a plan.
+    #[serde(default)]
+    pub requests: Requests,
+    /// Sources of what Flux and Argo CD deploy.
+    #[serde(default)]
+    pub gitops: Gitops,
+    /// Input size limits.
+    #[serde(default)]
+    pub limits: Limits,
+}
+
+/// One environment.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct Environment {
+    /// Targets by name.
+    #[serde(default)]
+    pub targets: BTreeMap<Label, Target>,
+    /// Overrides the ledger for this environment.
+    pub ledger: Option<Ledger>,
+}
+
+/// One target.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(tag = "kind", rename_all = "lowercase", deny_unknown_fields)]
+pub enum Target {
+    /// A folder of manifests.
+    Directory(DirectoryTarget),
+    /// A Kubernetes cluster.
+    Kubernetes(KubernetesTarget),
+    /// CloudFormation stacks.
+    Cloudformation(CloudformationTarget),
+    /// A root module of OpenTofu or Terraform.
+    Opentofu(OpentofuTarget),
+}
+
+/// Whether an object is in one of the namespaces (`None` means all), or is cluster-scoped and such
+/// objects are in scope.
+fn covers(namespaces: Option<&[Label]>, cluster_scoped: bool, id: &ResourceId) -> bool {
+    if id.namespace.is_empty() {
+        return cluster_scoped;
+    }
+    let named = |name: &Label| name.as_str() == id.namespace;
+    namespaces.is_none_or(|list| list.iter().any(named))
+}
+
+/// A Kubernetes cluster with a pinned identity.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct KubernetesTarget {
+    /// The kubeconfig context.
+    pub context: String,
+    /// UID of the `kube-system` namespace.
+    pub cluster: String,
+    /// Digest of the cluster CA's public key, as written by `init`: `sha256:` and 64 hexadecimal
+    /// digits. Needed because a cloned cluster has the same UID.
+    pub ca: String,
+    /// Project folder with this cluster's manifests. Edits in it are planned against the cluster.
+    pub source: Option<TargetPath>,
+    /// Tool that renders the manifests from `source`. Omit for plain manifests.
+    pub render: Option<Renderer>,
+    /// Helm options.
+    #[serde(default)]
+    pub helm: HelmOptions,
+    /// Namespace of the Helm release, and of objects in `source` that name none. Default: the only one
+    /// in scope.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub namespace: Option<Label>,
+    /// Namespaces in scope.
+    pub namespaces: Vec<Label>,
+    /// Whether cluster-scoped objects are in scope.
+    #[serde(default)]
+    pub cluster_scoped: bool,
+    /// Fields to ignore because something else manages them, as JSON pointers by kind.
+    #[serde(default)]
+    pub ignore: BTreeMap<String, Vec<Pointer>>,
+    /// API groups of aggregated API servers that are known to honour dry runs. Objects on other
+    /// aggregated servers cannot be planned, because those might persist a dry run.
+    #[serde(default)]
+    pub aggregated: Vec<String>,
+    /// Names of fields and variables that look like secrets but are not.
+    #[serde(default)]
+    pub not_secret: BTreeSet<String>,
+    /// Overrides the ledger for this target.
+    pub ledger: Option<Ledger>,
+}
+
+impl KubernetesTarget {
+    /// The namespace of objects in `source` that name none.
+    pub fn default_namespace(&self) -> Option<&Label> {
+        self.namespace.as_ref().or(self.namespaces.first().filter(|_| self.namespaces.len() == 1))
+    }
+
+    /// Whether a plan may change this object. A Namespace is cluster-scoped: listing it in
+    /// `namespaces` covers its contents, not the Namespace object.
+    pub fn covers(&self, id: &ResourceId) -> bool {
+        covers(Some(&self.namespaces), self.cluster_scoped, id)
+    }
+}
+
+/// Stacks of one account and region.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct CloudformationTarget {
+    /// AWS profile.
+    pub profile: Option<String>,
+    /// Account, twelve digits.
+    pub account: String,
+    /// Region.
+    pub region: String,
+    /// Stack names in scope; a trailing `*` matches any suffix.
+    pub stacks: Vec<String>,
+    /// Custom endpoint URL. Endpoints in the environment or a profile are ignored.
+    pub endpoint: Option<String>,
+    /// Versioned bucket in the same account and region, for templates too large to send inline.
+    pub bucket: Option<String>,
+    /// ARN of the CloudFormation service role. Default: the stack's current role.
+    pub role: Option<String>,
+    /// ARNs of the topics to notify. Default: the stack's current topics.
+    pub notifications: Option<Vec<String>>,
+    /// Rollback triggers. Default: the stack's current triggers.
+    pub rollback: Option<RollbackOn>,
+    /// What happens to a stack when an operation fails.
+    #[serde(default)]
+    pub on_failure: OnFailure,
+    /// When an operation is complete.
+    #[serde(default)]
+    pub deployment_mode: DeploymentMode,
+    /// Template property and variable names that look like secrets but are not.
+    #[serde(default)]
+    pub not_secret: BTreeSet<String>,
+    /// Overrides the ledger for this target.
+    pub ledger: Option<Ledger>,
+}
+
+impl CloudformationTarget {
+    /// Whether a plan may change the stack of this name.
+    pub fn covers_stack(&self, name: &str) -> bool {
+        self.stacks.iter().any(|known| match known.strip_suffix('*') {
+            Some(start) => name.starts_with(start),
+            None => name == known,
+        })
+    }
+
+    /// Whether a plan may change this stack or stack resource.
+    pub fn covers(&self, id: &ResourceId) -> bool {
+        self.covers_stack(if id.namespace.is_empty() { &id.name } else { &id.namespace })
+    }
+}
+
+/// Alarms that roll an operation back.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct RollbackOn {
+    /// ARNs of CloudWatch alarms.
+    #[serde(default)]
+    pub alarms: Vec<String>,
+    /// ARNs of composite alarms.
+    #[serde(default)]
+    pub composite_alarms: Vec<String>,
+    /// Minutes to monitor the alarms after the operation; at most 180.
+    #[serde(default)]
+    pub minutes: u8,
+}
+
+/// What happens to a stack when an operation fails.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum OnFailure {
+    /// Roll back to the previous state. A new stack remains, without resources.
+    #[default]
+    Rollback,
+    /// Roll back to the previous state. A new stack is deleted.
+    Delete,
+    /// Keep the changes made so far.
+    DoNothing,
+}
+
+/// When an operation of a stack is complete (`DeploymentConfig` of the CloudFormation API).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum DeploymentMode {
+    /// Once its resources are ready.
+    #[default]
+    Standard,
+    /// Once its resources are configured. They may still fail to become ready.
+    Express,
+}
+
+/// The source of a secret value and its allowed destinations.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct Secret {
+    /// From this environment variable.
+    pub env: Option<String>,
+    /// From this file.
+    pub file: Option<String>,
+    /// From this command's standard output.
+    pub command: Option<Vec<String>>,
+    /// Targets that may receive the value.
+    #[serde(default)]
+    pub targets: Vec<Label>,
+    /// Fields that may receive the value: `Kind/namespace/name#/pointer`.
+    #[serde(default)]
+    pub pointers: Vec<String>,
+}
+
+/// Input size limits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", default, deny_unknown_fields)]
+pub struct Limits {
+    /// Maximum total size of a plan's input, in bytes.
+    pub max_bytes: usize,
+    /// Maximum nesting depth.
+    pub max_depth: usize,
+    /// Maximum number of operations in a plan.
+    pub max_operations: usize,
+    /// Maximum total size of the manifests in a target's folder, in bytes.
+    pub max_tree_bytes: usize,
+    /// Maximum size of a plan, in bytes.
+    pub max_plan_bytes: usize,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self {
+            max_bytes: 32 << 20,
+            max_depth: 64,
+            max_operations: 10_000,
+            max_tree_bytes: 512 << 20,
+            max_plan_bytes: 64 << 20,
+        }
+    }
+}
+
+fn yes() -> bool {
+    true
+}
+
+impl Config {
+    /// Parses and validates countersign.toml.
+    ///
+    /// # Errors
+    /// [`ConfigError`], with the line and the nearest known key.
+    pub fn parse(text: &str) -> Result<Self, ConfigError> {
+        let mut config: Self =
+            toml::from_str(text).map_err(|error| parse_error::from_toml_error(text, &error))?;
+        validate::check_settings(&config)?;
+        config.exclude_policy_folders();
+        validate::check_reserved_paths(&config)?;
+        overlap::check(&config)?;
+        gitops::check(&config)?;
+        Ok(config)
+    }
+
+    /// The folder name of this project's local ledger.
+    pub fn ledger_name(&self) -> String {
+        match &self.id {
+            Some(id) => format!("{}-{id}", self.name),
+            None => self.name.to_string(),
+        }
+    }
+
+    /// Every target, with its environment and its name.
+    pub fn all_targets(&self) -> impl Iterator<Item = (&Label, &Label, &Target)> {
+        self.environments.iter().flat_map(|(environment, inner)| {
+            inner.targets.iter().map(move |(name, target)| (environment, name, target))
+        })
+    }
+
+    /// Whether any directory target has a default namespace.
+    pub fn has_default_namespace(&self) -> bool {
+        self.all_targets()
+            .any(|(.., one)| one.as_directory().is_some_and(|one| one.namespace.is_some()))
+    }
+
+    /// The `not-secret` names of all CloudFormation targets.
+    pub fn not_secret(&self) -> BTreeSet<String> {
+        let names = self.all_targets().filter_map(|(.., target)| match target {
+            Target::Cloudformation(stacks) => Some(&stacks.not_secret),
+            Target::Kubernetes(cluster) => Some(&cluster.not_secret),
+            Target::Opentofu(module) => Some(&module.not_secret),
+            Target::Directory(_) => None,
+        });
+        names.flatten().cloned().collect()
+    }
+
+    /// Excludes the policy folders from every directory target.
+    fn exclude_policy_folders(&mut self) {
+        let targets = self.environments.values_mut().flat_map(|one| one.targets.values_mut());
+        for target in targets {
+            if let Target::Directory(directory) = target {
+                directory.policies = self.policy.folders().cloned().collect();
+            }
+        }
+    }
+
+    /// The environment, if there is just one.
+    pub fn only_environment(&self) -> Option<Label> {
+        let mut names = self.environments.keys();
+        names.next().filter(|_| names.next().is_none()).cloned()
+    }
+
+    /// Whether any target renders its manifests.
+    pub fn has_rendered_target(&self) -> bool {
+        self.all_targets().any(|(.., target)| target.render_settings().is_some())
+    }
+
+    /// Environment and name of every target whose manifests come from files of the project.
+    pub fn file_backed_targets(&self) -> impl Iterator<Item = (&Label, &Label)> {
+        self.all_targets()
+            .filter(|(.., one)| one.folder().is_some() || one.render_settings().is_some())
+            .map(|(environment, name, _)| (environment, name))
+    }
+
+    /// The ledger of a target: its own, else its environment's, else the project's.
+    pub fn ledger_of(&self, environment: &Label, target: &Label) -> &Ledger {
+        let environment = self.environments.get(environment);
+        let target = environment.and_then(|environment| environment.targets.get(target));
+        let own = target.and_then(Target::ledger);
+        own.or(environment.and_then(|found| found.ledger.as_ref())).unwrap_or(&self.ledger)
+    }
+
+    /// Looks up an environment.
+    ///
+    /// # Errors
+    /// [`ConfigError`], listing the configured names.
+    pub fn environment(&self, name: &Label) -> Result<&Environment, ConfigError> {
+        self.environments.get(name).ok_or_else(|| {
+            let (name, known) = (name.clone(), join_names(self.environments.keys()));
+            ConfigError::Environment { name, known }
+        })
+    }
+
+    /// Looks up a target.
+    ///
+    /// # Errors
+    /// [`ConfigError`], listing the configured names.
+    pub fn target(&self, environment: &Label, name: &Label) -> Result<&Target, ConfigError> {
+        let found = self.environment(environment)?;
+        found.targets.get(name).ok_or_else(|| {
+            let (name, known) = (name.clone(), join_names(found.targets.keys()));
+            ConfigError::Target { environment: environment.clone(), name, known }
+        })
+    }
+}
+
+/// Lists names for a message.
+pub fn join_names(names: impl Iterator<Item = impl ToString>) -> String {
+    let names: Vec<_> = names.map(|name| name.to_string()).collect();
+    if names.is_empty() { "none".to_owned() } else { names.join(", ") }
+}

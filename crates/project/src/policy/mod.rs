@@ -1,0 +1,3 @@
+//! Reads policy folders.
+
+pub mod folders;

@@ -1,0 +1,196 @@
+//! The trusted side, read once from one folder: configuration, trust root and policies. Never from
+//! the plan's folder.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use countersign_core::document::basis::Merge;
+use countersign_core::document::exit_code::Code;
+use countersign_core::document::ids::Label;
+use countersign_core::trust::root::{RootError, TrustRoot};
+use countersign_plan::manifest::diagnostic::Problem;
+use countersign_plan::manifest::text;
+use countersign_policy::bundle::Bundle;
+use thiserror::Error;
+
+use super::standing::StandingFolder;
+use crate::config::{Config, ConfigError, PolicyFolder};
+use crate::files::{self, FileError, Folder};
+use crate::policy::folders::load_bundle;
+use crate::policy::folders::{BundleError, BundleFolder};
+use crate::workflow_error::WorkflowError;
+
+/// Maximum size of countersign.toml and of trust.json, in bytes.
+const MAX_FILE_SIZE: u64 = 4 << 20;
+
+/// Why the trusted side cannot be used.
+#[derive(Debug, Error)]
+pub enum TrustedError {
+    /// A file cannot be read.
+    #[error("the trusted side cannot be read")]
+    File(#[from] FileError),
+    /// countersign.toml does not load.
+    #[error("countersign.toml does not load")]
+    Config(#[from] Box<ConfigError>),
+    /// countersign.toml cannot be decoded as text.
+    #[error("countersign.toml, {0}")]
+    Text(Problem),
+    /// trust.json does not load.
+    #[error("trust.json does not load")]
+    Root(#[from] Box<RootError>),
+    /// The policies do not load.
+    #[error("the policies do not load")]
+    Bundle(#[from] Box<BundleError>),
+}
+
+/// The loaded configuration, trust root and policies.
+#[derive(Clone, Debug)]
+pub struct Trusted {
+    folder: Arc<Folder>,
+    /// countersign.toml.
+    pub config: Config,
+    /// trust.json.
+    pub root: TrustRoot,
+    /// The policies, in evaluation order.
+    pub bundle: Bundle,
+    /// The standing approvals, unverified.
+    pub standing: Vec<StandingFolder>,
+    /// The merge from which this program made the plan being checked. Only such a plan can have a
+    /// standing approval, and it can have no other.
+    pub merge: Option<Merge>,
+    /// The author of the pull request being checked, if any.
+    pub author: Option<Author>,
+    /// The people who made the edits of the plan being checked; `None` outside a pull request.
+    pub editors: Option<BTreeSet<Label>>,
+    /// How the plan being checked gets to its target.
+    pub route: Route,
+    /// People whose private key this process can read without a passphrase, with the key's path.
+    /// Their approvals do not count.
+    pub exposed: BTreeMap<Label, PathBuf>,
+}
+
+/// The author of a pull request, who is treated as a requester of its plans.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Author {
+    /// A person in the trust root.
+    Person(Label),
+    /// A login that is not mapped to a person.
+    Login(String),
+}
+
+/// How a plan gets to its target.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Route {
+    /// Through a pull request, whose check knows the author.
+    #[default]
+    Request,
+    /// Through a pull request, and this check is not told the author.
+    UnnamedAuthor,
+    /// By `apply`, where no forge vouches for anything.
+    Direct,
+}
+
+impl Trusted {
+    /// Reads the trusted side from this folder.
+    ///
+    /// # Errors
+    /// [`TrustedError`].
+    pub fn load(path: &Path) -> Result<Self, TrustedError> {
+        let folder = files::open_folder(path)?;
+        let config = read_config(&folder)?;
+        let root = read_root(&folder)?;
+        let mut bundles = Vec::new();
+        for PolicyFolder { path, input, namespaces } in &config.policy.bundles {
+            bundles.push(BundleFolder {
+                name: path.as_str().to_owned(),
+                folder: folder.folder(path.as_str())?,
+                input: *input,
+                namespaces: namespaces.clone(),
+            });
+        }
+        let bundle = load_bundle(config.policy.builtin, &bundles).map_err(Box::new)?;
+        Ok(Self {
+            standing: StandingFolder::read_all(&folder),
+            merge: None,
+            folder: Arc::new(folder),
+            editors: None,
+            config,
+            root,
+            bundle,
+            author: None,
+            route: Route::default(),
+            exposed: BTreeMap::new(),
+        })
+    }
+
+    /// These rules, for a plan that this program has made from a merge.
+    #[must_use]
+    pub fn for_merge(self, merge: Merge) -> Self {
+        Self { merge: Some(merge), ..self }
+    }
+
+    /// Maps a login to a person, through the configuration or an identical name in the trust root.
+    pub fn person_for_login(&self, login: &str) -> Option<Label> {
+        let requests = &self.config.requests;
+        requests.person_for_login(login).cloned().or_else(|| {
+            let name: Label = login.to_lowercase().parse().ok()?;
+            (!requests.logins.contains_key(&name) && self.root.principal(&name).is_some())
+                .then_some(name)
+        })
+    }
+
+    /// Rereads the trust root, for the final check before approvals are spent.
+    ///
+    /// # Errors
+    /// [`TrustedError`].
+    pub fn reread_root(&self) -> Result<TrustRoot, TrustedError> {
+        read_root(&self.folder)
+    }
+}
+
+/// Reads only the configuration and trust root, for callers that evaluate no policies.
+///
+/// # Errors
+/// [`TrustedError`].
+pub fn read_settings(path: &Path) -> Result<(Config, TrustRoot), TrustedError> {
+    let folder = files::open_folder(path)?;
+    Ok((read_config(&folder)?, read_root(&folder)?))
+}
+
+fn read_config(folder: &Folder) -> Result<Config, TrustedError> {
+    let bytes = folder.read("countersign.toml", MAX_FILE_SIZE)?;
+    let text = text::decode(&bytes).map_err(TrustedError::Text)?;
+    Ok(Config::parse(text.content()).map_err(Box::new)?)
+}
+
+fn read_root(folder: &Folder) -> Result<TrustRoot, TrustedError> {
+    let bytes = folder.read("trust.json", MAX_FILE_SIZE)?;
+    Ok(TrustRoot::parse(&bytes).map_err(Box::new)?)
+}
+
+/// Converts an error from loading the trusted side and adds a hint.
+impl From<TrustedError> for WorkflowError {
+    fn from(error: TrustedError) -> Self {
+        let code = match &error {
+            TrustedError::Bundle(_) => Code::Error,
+            TrustedError::File(_)
+            | TrustedError::Config(_)
+            | TrustedError::Text(_)
+            | TrustedError::Root(_) => Code::TrustInvalid,
+        };
+        let hint = match &error {
+            TrustedError::File(file) if file.is_absent() => {
+                "restore it with `git checkout`; in a new project `countersign init` creates countersign.toml, trust.json and policies/"
+            }
+            TrustedError::File(_) | TrustedError::Text(_) | TrustedError::Config(_) => {
+                "fix it on the trusted side; `countersign schema config` describes countersign.toml"
+            }
+            TrustedError::Root(_) => {
+                "restore the last good version; `countersign trust --help` lists commands to edit it"
+            }
+            TrustedError::Bundle(_) => "fix that file on the trusted side",
+        };
+        Self::from_error(code, &error).hint(hint)
+    }
+}

@@ -1,0 +1,12 @@
+//! The clients of Kubernetes and AWS, and the ledger stores that use them. Independent of plans.
+//!
+//! An internal crate of the `countersign` program: any release may change its interface.
+
+#[cfg(feature = "aws")]
+pub mod aws_credentials;
+#[cfg(feature = "aws")]
+pub mod aws_json;
+#[cfg(feature = "kube-client")]
+pub mod kubernetes;
+#[cfg(any(feature = "ledger-kubernetes", feature = "ledger-object-store"))]
+pub mod ledger;

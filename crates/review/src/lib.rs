@@ -1,0 +1,76 @@
+//! Renders plans, verdicts and receipts for people, and sanitizes untrusted text.
+//!
+//! An internal crate of the `countersign` program: any release may change its interface.
+
+pub mod approvals;
+mod blocks;
+pub mod change;
+mod change_notes;
+mod consequence;
+mod cost;
+mod dependency_paths;
+mod entries;
+pub mod escape;
+mod excerpt;
+pub mod field_change;
+mod fit;
+mod fold;
+pub mod html;
+mod identical;
+mod json;
+mod labels;
+pub mod log;
+pub mod lost_comments;
+mod markdown;
+mod masking;
+mod message;
+mod notes;
+mod overview;
+mod plan_texts;
+mod prerender;
+mod readiness;
+pub mod sanitize;
+pub mod span;
+pub mod status;
+mod terminal;
+pub mod text_diff;
+mod tracking;
+pub mod untrusted;
+pub mod view_model;
+mod wrap;
+
+use countersign_project::{custody, secrets};
+
+pub use approvals::{ApprovalsView, IgnoredApproval};
+pub use json::json;
+pub use log::receipts;
+pub use markdown::markdown;
+pub use masking::{mask_file, masked_pages, masked_text};
+pub use message::{error_entry, error_text, message};
+pub use prerender::Prerendered;
+pub use terminal::{
+    TerminalPage, critical_changes, file_diffs, status, terminal, terminal_pages, verdict,
+};
+pub use untrusted::{Untrusted, shell_quote};
+pub use view_model::Page;
+pub use wrap::Style;
+
+/// Identifies the renderer in approvals. The version changes when plans are presented differently.
+pub const RENDERER: &str = "countersign-text/3";
+
+/// How much is shown of a large plan.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Detail {
+    /// The worst changes in full, and the rest by name or count.
+    #[default]
+    Folded,
+    /// Everything.
+    Full,
+}
+
+impl Detail {
+    /// `folded` on a folded page, and no limit on a full one.
+    fn limit(self, folded: usize) -> usize {
+        if self == Self::Full { usize::MAX } else { folded }
+    }
+}

@@ -1,0 +1,50 @@
+//! Implements `Preview` for CloudFormation.
+
+use countersign_core::document::effect::Effect;
+use countersign_core::document::proposal::Proposal;
+use countersign_plan::check::Observed;
+use countersign_target::Inspect;
+
+use super::{AwsConnector, evidence, notes, observe};
+use crate::applied::Drift;
+use crate::config::CloudformationTarget;
+use crate::evidence::{FactSet, Question};
+use crate::observe::{DriftInput, ObserveError, Preview};
+
+/// A set of stacks in one account and region.
+#[derive(Debug)]
+pub struct StackTarget<'a> {
+    /// The target's trusted configuration.
+    pub target: &'a CloudformationTarget,
+    /// The connection to its account.
+    pub connector: AwsConnector,
+}
+
+impl Preview for StackTarget<'_> {
+    fn identify(&self) -> Result<(), ObserveError> {
+        self.connector.connection(self.target)?;
+        Ok(())
+    }
+
+    fn observe(&self, proposal: Proposal) -> Result<Observed, ObserveError> {
+        Ok(observe(proposal, self.target, &self.connector)?)
+    }
+
+    fn drift(&self, input: DriftInput<'_>) -> Result<Drift, ObserveError> {
+        super::applied::compare(self, input.record)
+    }
+
+    fn notes(&self, effect: &Effect) -> Vec<String> {
+        notes::notes(effect, self.target, &self.connector)
+    }
+}
+
+impl Inspect for StackTarget<'_> {
+    fn evidence(&self, question: &Question) -> Result<FactSet, ObserveError> {
+        Ok(evidence::gather(question, self.target, &self.connector)?)
+    }
+
+    fn proposal_guide(&self) -> &'static str {
+        include_str!("proposal_guide.txt")
+    }
+}

@@ -1,0 +1,151 @@
+//! Manifests that Kustomize or Helm have built, one object per file. They exist only in memory, and
+//! are never changed, because the deployment tool builds the sources again.
+
+use std::sync::Arc;
+
+use countersign_core::document::effect::{FileChange, Renderer};
+use countersign_core::document::proposal::Proposal;
+use countersign_core::error_chain;
+use countersign_plan::check::Observed;
+use countersign_target::{Inspect, PROPOSAL_GUIDE};
+use thiserror::Error;
+
+use super::evidence::{gather, inventory};
+use super::{Tree, applied, observe_edits};
+use crate::applied::Drift;
+use crate::config::{DirectoryTarget, Limits};
+use crate::evidence::{FactSet, Inventory, ObjectQuery, Question};
+use crate::observe::{DriftInput, ObserveError, Preview, TargetError};
+use crate::render::{BUILD_INPUTS_FILE, Manifests};
+use crate::secrets::manifest_files;
+
+/// A directory target whose manifests are rendered from sources.
+#[derive(Debug)]
+pub struct RenderedDirectory<'a> {
+    /// The rendered output.
+    pub built: Arc<Manifests>,
+    /// The target, from the trusted configuration.
+    pub target: &'a DirectoryTarget,
+    /// Limits on reading.
+    pub limits: &'a Limits,
+    /// Whether an apply follows, which requires the edits to be merged.
+    pub executes: bool,
+}
+
+/// Why rendered manifests cannot be planned or applied.
+#[derive(Debug, Error)]
+pub enum RenderedDirectoryError {
+    /// An operation tries to change a rendered object directly.
+    #[error("its manifests are built by {}, so no operation can change them", .0.name())]
+    Operation(Renderer),
+    /// The sources do not contain the planned edits.
+    #[error("{0} is not built as planned: the edits are not in this checkout")]
+    NotMerged(String),
+}
+
+impl TargetError for RenderedDirectoryError {
+    fn lines(&self) -> Vec<String> {
+        vec![error_chain::to_line(self)]
+    }
+
+    fn hint(&self) -> &'static str {
+        match self {
+            Self::Operation(_) => "edit what they are built from, then run `countersign plan`",
+            Self::NotMerged(_) => {
+                "merge the pull request first, and apply from the branch that has it"
+            }
+        }
+    }
+
+    fn is_state_conflict(&self) -> bool {
+        matches!(self, Self::NotMerged(_))
+    }
+
+    fn is_operation_error(&self) -> bool {
+        matches!(self, Self::Operation(_))
+    }
+}
+
+impl RenderedDirectory<'_> {
+    /// Whether a built file has its planned new contents.
+    pub fn is_merged(&self, file: &FileChange) -> bool {
+        let merged = FileChange { before: file.after.clone(), ..file.clone() };
+        self.is_expected(&merged, false)
+    }
+
+    /// Whether a built file has its old contents or, with `may_be_changed`, its new ones.
+    pub fn is_expected(&self, file: &FileChange, may_be_changed: bool) -> bool {
+        let built = self.built.files.get(&file.path).map(String::as_bytes);
+        manifest_files::is_expected(file, built, may_be_changed)
+    }
+
+    /// The built files as they were before `edits`.
+    fn tree_without(&self, edits: &[FileChange]) -> Result<Tree, ObserveError> {
+        Ok(Tree::from_built(&self.built.files, self.target, self.limits, edits)?)
+    }
+}
+
+impl Preview for RenderedDirectory<'_> {
+    fn identify(&self) -> Result<(), ObserveError> {
+        Ok(())
+    }
+
+    fn observe(&self, _: Proposal) -> Result<Observed, ObserveError> {
+        Err(RenderedDirectoryError::Operation(self.target.render.unwrap_or(Renderer::Kustomize))
+            .into())
+    }
+
+    fn observe_edits(
+        &self,
+        proposal: Proposal,
+        edits: Vec<FileChange>,
+    ) -> Result<Observed, ObserveError> {
+        if self.executes
+            && let Some(file) = edits.iter().find(|file| !self.is_merged(file))
+        {
+            return Err(RenderedDirectoryError::NotMerged(file.path.clone()).into());
+        }
+        let tree = self.tree_without(&edits)?;
+        Ok(observe_edits(proposal, edits, self.target, tree)?)
+    }
+
+    fn unexpected_files(
+        &self,
+        files: &[FileChange],
+        may_be_changed: bool,
+    ) -> Result<Vec<String>, ObserveError> {
+        let unexpected = files.iter().filter(|file| !self.is_expected(file, may_be_changed));
+        Ok(unexpected.map(|file| file.path.clone()).collect())
+    }
+
+    fn drift(&self, input: DriftInput<'_>) -> Result<Drift, ObserveError> {
+        let read =
+            |path: &str| Ok(self.built.files.get(path).map(|text| text.clone().into_bytes()));
+        let mut drift = applied::compare_files(self.target, input.record, read)?;
+        // A plan has this record only if no object changes, so later plans leave it behind.
+        drift.items.retain(|item| item.key != BUILD_INPUTS_FILE);
+        Ok(drift)
+    }
+
+    fn resumes_by_object(&self) -> bool {
+        false
+    }
+}
+
+impl Inspect for RenderedDirectory<'_> {
+    fn evidence(&self, question: &Question) -> Result<FactSet, ObserveError> {
+        Ok(gather(question, self.tree_without(&[])?, self.target))
+    }
+
+    fn objects(&self, query: &ObjectQuery) -> Result<Inventory, ObserveError> {
+        Ok(inventory(query, self.tree_without(&[])?, self.target))
+    }
+
+    fn proposal_guide(&self) -> &'static str {
+        match self.target.render {
+            // Operations become patches in the overlay.
+            Some(Renderer::Kustomize) => PROPOSAL_GUIDE,
+            _ => "The objects are built from files, so a Proposal cannot change them.\n",
+        }
+    }
+}
