@@ -298,7 +298,7 @@ fn the_commands_on_a_stack_print_what_the_page_shows() {
 #[test]
 fn the_commands_on_an_overlay_print_what_the_page_shows() {
     let (_folder, home) = scratch();
-    walk_through("kustomize-and-helm.md", 8, &home, &programs::kubectl());
+    walk_through("kustomize-and-helm.md", 7, &home, &programs::kubectl());
 }
 
 #[test]

@@ -8,7 +8,8 @@ mod newcomer;
 mod policies;
 pub(super) mod scaffold;
 
-use std::path::PathBuf;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
@@ -19,9 +20,13 @@ use super::ledger;
 use super::session::Session;
 use crate::config::Config;
 use crate::files::{self, Folder};
+use crate::gitops::missing_program;
 use crate::targets::directory::init as folders;
+use crate::targets::init::repository::RepositoryFiles;
 use crate::targets::init::{DiscoveredTarget, Host, MAIN, Message};
-use crate::workflow::{WorkflowError, external_access, keys};
+use crate::workflow::checkout::LOCAL_TIMEOUT;
+use crate::workflow::ledger::open::git_environment;
+use crate::workflow::{self, Context, WorkflowError, external_access, keys};
 use attributes::Attributes;
 use policies::Policies;
 
@@ -119,9 +124,12 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
     let project = detect::project_name(args, &path)?;
     let person = detect::person(args, session)?;
     let key = detect::key(args, session)?;
+    let files = list_files(&path, &session.workflow())?;
     let first = match discover_target(&path, args, session)? {
         Some(first) => InitialTarget::Discovered(first),
-        None => InitialTarget::Folders(folders::find(args.manifests.as_deref(), &path, &root)?),
+        None => {
+            InitialTarget::Folders(folders::find(args.manifests.as_deref(), &path, &root, &files)?)
+        }
     };
 
     let policies = Policies::find(&root, session)?;
@@ -161,6 +169,11 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
     scaffold::write(&root, &toml, &trust)?;
     // The user just chose these programs and addresses, so they need no confirmation.
     external_access::record_confirmation(&config, &session.workflow())?;
+    for program in missing_renderers(&config, session) {
+        session.warn(&format!(
+            "warning: {program} is not on the PATH; install it before `countersign plan`, which builds the targets with it"
+        ));
+    }
 
     let next = first.next_command();
     if session.json() {
@@ -169,6 +182,7 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
             InitialTarget::Folders(found) => json!({
                 "project": project, "person": person, "key": key, "ledger": ledger, "next": next,
                 "manifests": found.first_path(), "example": found.example(), "targets": found.json(),
+                "unreached": found.unreached(),
             }),
             InitialTarget::Discovered(found) => json!({
                 "project": project, "person": person, "key": key, "ledger": ledger, "next": next,
@@ -199,9 +213,7 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
         session.state()?.display(),
     ));
     if let InitialTarget::Folders(found) = &first {
-        for because in found.reasons() {
-            session.note(&format!("Targets: {because}."));
-        }
+        found.notes().iter().for_each(|note| session.note(note));
     }
     if !session.quiet() {
         let before = match &first {
@@ -211,6 +223,22 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
         session.print(&format!("Next: {before}  {next}\n"));
     }
     Ok(Code::Ok)
+}
+
+/// Lists the files of the repository that has the project.
+pub(super) fn list_files(
+    project: &Path,
+    session: &workflow::Session<'_>,
+) -> Result<RepositoryFiles, WorkflowError> {
+    Ok(RepositoryFiles::list(project, git_environment(LOCAL_TIMEOUT, session))?)
+}
+
+/// The programs that the overlays and charts need, and this machine lacks.
+pub(super) fn missing_renderers(config: &Config, context: &Context) -> BTreeSet<&'static str> {
+    let renderers = config.all_targets().filter_map(|(.., target)| target.render_settings());
+    renderers
+        .filter_map(|settings| missing_program(settings.renderer, &context.environment))
+        .collect()
 }
 
 impl InitArgs {
@@ -235,7 +263,7 @@ fn has_target_option(args: &InitArgs) -> bool {
 
 /// Discovers the cluster, root modules, stacks or entry points that the options select, if any.
 fn discover_target(
-    project: &std::path::Path,
+    project: &Path,
     args: &InitArgs,
     session: &mut Session<'_, '_>,
 ) -> Result<Option<Box<dyn DiscoveredTarget>>, WorkflowError> {
@@ -244,7 +272,9 @@ fn discover_target(
     }
     if args.gitops {
         let (survey, branches) = crate::workflow::gitops::survey(project, &mut session.workflow())?;
-        let (found, notes) = crate::targets::directory::init_gitops::from_survey(survey, branches)?;
+        let files = list_files(project, &session.workflow())?;
+        let (found, notes) =
+            crate::targets::directory::init_gitops::from_survey(survey, branches, &files)?;
         notes.iter().for_each(|note| session.note(note));
         return Ok(Some(Box::new(found)));
     }

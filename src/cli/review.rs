@@ -32,7 +32,7 @@ pub(super) fn run(args: &ReviewArgs, session: &mut Session<'_, '_>) -> Result<Co
     let views: Vec<Option<PageData<'_>>> = plans
         .iter()
         .map(|one| match &one.content {
-            ReviewContent::Examined(examined) => Some(PageData::new(examined)),
+            ReviewContent::Examined(examined) => Some(PageData::for_review(examined, session)),
             ReviewContent::PlanOnly(..) => None,
         })
         .collect();

@@ -1,5 +1,9 @@
 //! What `countersign init` needs from each kind of target, and what it offers them.
 
+pub(crate) mod downloads;
+pub(crate) mod repository;
+pub(crate) mod unreached;
+
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -10,6 +14,10 @@ use serde_json::Value;
 
 /// The default name of a target that is not a folder.
 pub(crate) const MAIN: &str = "main";
+
+/// Words that name an environment. The first in this order wins, so that doubt means production.
+const ENVIRONMENTS: &str = "nonprod preprod production prod prd live staging stage stg integration \
+    uat qa perf testing test demo development dev sandbox sbox preview ephemeral";
 
 /// The surroundings of `init`.
 pub(crate) struct Host<'h> {
@@ -69,6 +77,13 @@ pub(crate) fn label(text: &str) -> Option<Label> {
     let plain = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' };
     let text: String = text.chars().map(plain).take(63).collect();
     text.trim_matches('-').parse().ok()
+}
+
+/// The environment that a path or the name of a cluster suggests.
+pub(crate) fn environment_in(text: &str) -> Option<Label> {
+    let text = text.to_lowercase().replace("non-prod", "nonprod").replace("pre-prod", "preprod");
+    let words: Vec<&str> = text.split(|c: char| !c.is_ascii_alphabetic()).collect();
+    ENVIRONMENTS.split(' ').find(|name| words.contains(name))?.parse().ok()
 }
 
 /// Chooses an unused name. Tries the folder's name, its full path, suffixes of the path, and then

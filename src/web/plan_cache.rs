@@ -13,12 +13,11 @@ use countersign_core::document::ids::Label;
 
 use super::Server;
 use crate::files;
-use crate::gate::OfflineChecks;
 use crate::review;
 use crate::review::html::{ChangeList, Html, PolicySources};
 use crate::review::{Page, Style};
 use crate::workflow::status::list_plans;
-use crate::workflow::view::{rule_texts, with_page};
+use crate::workflow::view::{PageData, rule_texts};
 use crate::workflow::{self, Context, PlanState, PlanStatus, Session, WorkflowError, keys};
 
 /// How long a status is used before rechecking the ledger, the clock and the keys.
@@ -74,20 +73,16 @@ impl CachedPlan {
     /// The plan's changes; `None` if the plan is invalid.
     pub(super) fn change_list(&self) -> Option<(&ChangeList, &Effect)> {
         let examined = self.status.examined.as_deref()?;
-        let listed = || self.with_page(examined, ChangeList::new);
+        let listed = || self.with_page(PageData::new(examined), ChangeList::new);
         Some((self.change_list.get_or_init(listed), &examined.plan().document().effect))
     }
 
     /// Calls `show` with the plan's page. Once its approvals are used, nothing is left to decide.
-    pub(super) fn with_page<T>(
-        &self,
-        examined: &OfflineChecks,
-        show: impl FnOnce(&Page<'_>) -> T,
-    ) -> T {
+    pub(super) fn with_page<T>(&self, view: PageData<'_>, show: impl FnOnce(&Page<'_>) -> T) -> T {
         use PlanState::{Abandoned, Applied, Begun, RolledBack};
         match matches!(self.status.state, Applied | Begun | RolledBack | Abandoned) {
-            true => show(&Page::new(examined.plan(), None)),
-            false => with_page(examined, None, show),
+            true => show(&Page::new(view.plan(), None)),
+            false => view.with_page(None, show),
         }
     }
 

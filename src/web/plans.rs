@@ -16,6 +16,7 @@ use super::routes::{Fields, field};
 use crate::request::UpstreamChanges;
 use crate::review::html::{self, ChangeFilter, Html, HtmlOptions};
 use crate::review::{Detail, Page};
+use crate::workflow::view::PageData;
 use crate::workflow::{PlanState, WorkflowError};
 
 /// A plan in the list.
@@ -273,7 +274,8 @@ pub(super) fn show_plan(
             state,
         };
         let detail = if full { Detail::Full } else { Detail::Folded };
-        known.with_page(examined, |page| html::article(page, detail, &options))
+        let view = PageData::for_review(examined, &server.context());
+        known.with_page(view, |page| html::article(page, detail, &options))
     });
     Ok(Reply::new(plan.as_str(), Tab::Plans, body).with_live_reload(version(server, &found)))
 }

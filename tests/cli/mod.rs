@@ -8,6 +8,7 @@ mod filter;
 mod filter_examples;
 mod folder_secrets;
 mod help;
+mod init_builds;
 mod join;
 mod json;
 mod line_endings;

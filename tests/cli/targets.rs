@@ -23,22 +23,15 @@ fn patch(kind: &str, name: &str, merge: &str) -> String {
 }
 
 #[test]
-fn each_overlay_is_a_target_and_the_objects_say_which_is_meant() {
-    let overlay = "resources: [../../base]\nnamespace: shop\npatches: [{path: web.yaml}]\n";
+fn the_objects_say_which_folder_is_meant() {
     let part =
         "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web}\nspec: {replicas: 4}\n";
-    let shop = project(&[
-        ("base/web.yaml", BASE),
-        ("base/kustomization.yaml", "resources: [web.yaml]\n"),
-        ("overlays/prod/kustomization.yaml", overlay),
-        ("overlays/prod/web.yaml", part),
-        ("overlays/test/kustomization.yaml", overlay),
-        ("overlays/test/web.yaml", part),
-    ]);
-    let config = shop.text("shop/countersign.toml");
-    for line in ["targets.manifests]", "path = \"base\"", "targets.test]", "namespace = \"shop\""] {
-        assert!(config.contains(line), "no {line} in {config}");
-    }
+    let shop = project(&[("base/web.yaml", BASE)]);
+    let overlay = "resources: [../base]\nnamespace: shop\npatches: [{path: web.yaml}]\n";
+    shop.write("shop/test/kustomization.yaml", overlay);
+    shop.write("shop/test/web.yaml", part);
+    let target = "[environments.prod.targets.test]\nkind = \"directory\"\npath = \"test\"\nnamespace = \"shop\"\n";
+    shop.write("shop/countersign.toml", shop.text("shop/countersign.toml") + target);
     shop.write("shop/more.yaml", patch("Deployment", "more", "{spec: {replicas: 3}}"));
     let run = shop.run(&["plan", "-f", "more.yaml"]).exits(0);
     assert!(run.stdout.contains("Target manifests: directory, base/"), "{}", run.stdout);
@@ -86,12 +79,11 @@ fn overlays_of_a_base_outside_of_the_project_are_targets() {
         ("test/kustomization.yaml", "resources: [../../base]\n"),
     ]);
     let config = shop.text("shop/countersign.toml");
-    for line in ["targets.prod]\n", "targets.test]\n", "# render = \"kustomize\""] {
+    for line in ["targets.prod]\n", "targets.test]\n", "\nrender = \"kustomize\""] {
         assert!(config.contains(line), "no {line} in {config}");
     }
-    // There is no manifest that a first plan could change.
     let told = shop.told();
-    assert!(told.contains("write a manifest of what is to change into proposal.yaml"), "{told}");
+    assert!(told.contains("edit a manifest, a patch or a value, and plan it"), "{told}");
 }
 
 #[test]

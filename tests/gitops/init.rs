@@ -52,6 +52,21 @@ fn each_bootstrapped_cluster_is_a_target_in_its_environment() {
 }
 
 #[test]
+fn manifests_that_no_entry_point_reaches_are_named() {
+    let project = Project::new();
+    let root = object("Application", "root", "source: {path: live}");
+    let map = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a, namespace: shop}\n";
+    write(&project.file("start/root.yaml"), &stream(&[root]));
+    for path in ["live/a.yaml", "payments/prod/a.yaml"] {
+        write(&project.file(path), map);
+    }
+    let said = project.run(&["init", "--gitops"]);
+    said.assert_message(Code::Ok, "No entry point reaches these manifests");
+    said.assert_message(Code::Ok, "3 in manifests/shop/, payments/prod/a.yaml. If they");
+    assert!(!said.err.contains("live/"), "{}", said.err);
+}
+
+#[test]
 fn an_app_of_apps_has_a_target_for_each_destination() {
     let web = object(
         "Application",

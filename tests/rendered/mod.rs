@@ -1,6 +1,7 @@
 //! Targets rendered by Kustomize or Helm. Approvals cover the rendered output.
 
 mod builds;
+mod after_init;
 mod charts;
 mod clusters;
 mod gate;

@@ -18,9 +18,10 @@ mod model;
 mod rule_changes;
 mod second_person;
 mod standing;
-mod team;
+pub(crate) mod team;
 mod unbuilt;
 mod unapplied;
+mod without_render;
 
 use std::path::{Path, PathBuf};
 

@@ -35,13 +35,13 @@ pub(super) fn config_map(name: &str) -> String {
 }
 
 /// Commits are carol's.
-pub(super) struct Team {
+pub(crate) struct Team {
     root: tempfile::TempDir,
 }
 
 impl Team {
     /// `targets` is added to a configuration with the folder `manifests`.
-    pub(super) fn new(targets: &str, files: &[(&str, &str)]) -> Self {
+    pub(crate) fn new(targets: &str, files: &[(&str, &str)]) -> Self {
         let team = Self { root: tempfile::tempdir().unwrap() };
         team.write("manifests/a.yaml", &config_map("a"));
         team.write(".gitignore", "*.tfstate*\n.terraform\n");
@@ -97,7 +97,7 @@ impl Team {
 
     /// Expects an exit code and a phrase, wherever lines are wrapped.
     #[track_caller]
-    pub(super) fn says(&self, script: &str, code: i32, phrase: &str) -> String {
+    pub(crate) fn says(&self, script: &str, code: i32, phrase: &str) -> String {
         let (found, text) = self.run(script);
         let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(found == code && words.contains(phrase), "{script}: exit {found}\n{text}");
@@ -105,7 +105,7 @@ impl Team {
     }
 
     #[track_caller]
-    pub(super) fn ok(&self, script: &str) -> String {
+    pub(crate) fn ok(&self, script: &str) -> String {
         self.says(script, 0, "")
     }
 

@@ -111,13 +111,7 @@ fn check_edits(kustomization: Option<&str>) {
     let shop = shop_with(&files.iter().map(|(path, text)| (*path, &**text)).collect::<Vec<_>>());
     commit(&shop);
     shop.run(&["init"]).exits(0);
-    if kustomization.is_some() {
-        let toml = shop.text("shop/countersign.toml").replace("render = ", "# render = ");
-        let rendered =
-            toml.replace("kind = \"directory\"", "render = \"kustomize\"\nkind = \"directory\"");
-        assert_ne!(toml, rendered);
-        shop.write("shop/countersign.toml", rendered);
-    }
+    assert_eq!(shop.text("shop/countersign.toml").contains("render = "), kustomization.is_some());
     commit(&shop);
     shop.write("shop/manifests/pods.yaml", format!("{}---\n{}", pod("a", "b"), pod("b", "c")));
     check_outputs(&shop, &json!({"name": "change"}), true);

@@ -15,7 +15,7 @@ use crate::review::sanitize::{TextKind, sanitize, sanitize_prose};
 use crate::review::{self, ApprovalsView, Detail, Page};
 use crate::workflow::request_check::PullRequestCheck;
 use crate::workflow::view::PageData;
-use crate::workflow::{WorkflowError, masker};
+use crate::workflow::{Context, WorkflowError, masker};
 
 /// Lets the step that posts the comment find the previous one.
 const MARK: &str = "<!-- countersign -->";
@@ -30,7 +30,8 @@ pub(super) fn write(
     session: &mut Session<'_, '_>,
 ) -> Result<(), WorkflowError> {
     let masker = &masker::for_context(session);
-    write_comment_and_summary(&render_comment(checked, event, masker), event, comment, session)?;
+    let text = render_comment(checked, event, masker, session);
+    write_comment_and_summary(&text, event, comment, session)?;
     if event.annotates && !session.json() {
         let lines: String =
             checked.coverage.uncovered.iter().map(|one| annotation(one, masker)).collect();
@@ -75,7 +76,12 @@ fn write_file(path: &Path, text: &Masked) -> Result<(), WorkflowError> {
 }
 
 /// Renders the comment. Untrusted text is formatted as code to prevent mentions and links.
-fn render_comment(checked: &PullRequestCheck, event: &CiEvent, masker: &Masker) -> Masked {
+fn render_comment(
+    checked: &PullRequestCheck,
+    event: &CiEvent,
+    masker: &Masker,
+    context: &Context,
+) -> Masked {
     let notice =
         if checked.unguarded_rules { format!("> {UNGUARDED_RULES}\n\n") } else { String::new() };
     let mut text = format!("{MARK}\n{notice}{}", heading(checked.error().as_ref(), masker));
@@ -121,7 +127,7 @@ fn render_comment(checked: &PullRequestCheck, event: &CiEvent, masker: &Masker) 
         text.push_str(&format!("Outside all targets, and not checked: {}\n\n", paths.join(", ")));
     }
     let examined = checked.plans.iter().filter_map(|one| {
-        Some((format!("plans/{}", one.name), PageData::new(one.examined.as_ref()?)))
+        Some((format!("plans/{}", one.name), PageData::for_review(one.examined.as_ref()?, context)))
     });
     let views: Vec<(String, PageData<'_>)> = examined.collect();
     let standings: Vec<Option<ApprovalsView<'_>>> =

@@ -6,13 +6,14 @@ mod github;
 mod gitlab;
 mod pipeline;
 mod project;
+mod targets;
 
 use clap::Args;
 use countersign_core::document::exit_code::Code;
 use serde::Serialize;
 
 use super::session::Session;
-use crate::review::sanitize::sanitize_prose;
+use crate::review::sanitize::{TextKind, sanitize, sanitize_prose};
 use crate::workflow::WorkflowError;
 
 /// Check the set-up of the project, its pipeline and its forge, and name each fix
@@ -44,6 +45,9 @@ struct Finding {
     check: String,
     /// What to do; empty if it is.
     fix: String,
+    /// Lines of countersign.toml that the fix refers to.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    lines: Vec<String>,
 }
 
 #[derive(Default)]
@@ -51,8 +55,18 @@ struct Findings(Vec<Finding>);
 
 impl Findings {
     fn add(&mut self, state: State, check: impl Into<String>, fix: impl Into<String>) {
+        self.add_with_lines(state, check, fix, Vec::new());
+    }
+
+    fn add_with_lines(
+        &mut self,
+        state: State,
+        check: impl Into<String>,
+        fix: impl Into<String>,
+        lines: Vec<String>,
+    ) {
         let fix = if state == State::Ok { String::new() } else { fix.into() };
-        self.0.push(Finding { state, check: check.into(), fix });
+        self.0.push(Finding { state, check: check.into(), fix, lines });
     }
 
     fn require(&mut self, holds: bool, check: impl Into<String>, fix: impl Into<String>) {
@@ -88,6 +102,7 @@ pub(super) fn run(session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> 
         .attempt("configuration, trust.json and policies can be read", session.trusted(false))
     {
         project::check(&trusted, &mut findings, &mut session.workflow());
+        targets::check(&trusted.config, &mut findings, &session.workflow());
         pipeline::check(&trusted, &mut findings, &mut session.workflow());
     }
     let problems = findings.count(State::Problem);
@@ -95,7 +110,7 @@ pub(super) fn run(session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> 
         session.print_json(&findings.0);
     } else {
         let mut text = String::new();
-        for Finding { state, check, fix } in
+        for Finding { state, check, fix, lines } in
             findings.0.iter().filter(|one| one.state != State::Ok || !session.quiet())
         {
             let word = format!("{state:?}").to_lowercase();
@@ -103,6 +118,10 @@ pub(super) fn run(session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> 
             text.extend(
                 (!fix.is_empty()).then(|| format!("         Fix: {}\n", sanitize_prose(fix))),
             );
+            for line in lines {
+                let line = sanitize(line, TextKind::Source, usize::MAX);
+                text.push_str(&format!("           {line}\n"));
+            }
         }
         let (advice, unknown) = (findings.count(State::Advice), findings.count(State::Unknown));
         session.print(&format!(

@@ -8,22 +8,12 @@ use serde_json::{Value, json};
 
 use crate::gitops::{EntryPoint, ProposedEntryPoint, Survey};
 use crate::review::sanitize::sanitize_prose;
-use crate::targets::init::DiscoveredTarget;
-use crate::targets::init::unique_name;
+use crate::targets::init::downloads::allow_lines;
+use crate::targets::init::repository::{RepositoryFiles, ancestors};
+use crate::targets::init::unreached::Unreached;
+use crate::targets::init::{DiscoveredTarget, environment_in, unique_name};
 use crate::workflow_error::WorkflowError;
 
-/// Words that name an environment. The first in this order wins, so that doubt means production.
-const ENVIRONMENTS: &str = "nonprod preprod production prod prd live staging stage stg integration \
-    uat qa perf testing test demo development dev sandbox sbox preview ephemeral";
-/// Hosts that send their clients elsewhere to log in or to get content.
-const COMPANIONS: [(&str, &str); 6] = [
-    ("://ghcr.io/", "https://pkg-containers.githubusercontent.com"),
-    ("https://github.com/", "https://release-assets.githubusercontent.com"),
-    (".github.io", "https://release-assets.githubusercontent.com"),
-    ("docker.io/", "https://auth.docker.io"),
-    ("docker.io/", "https://production.cloudflare.docker.com"),
-    ("://quay.io/", "https://cdn01.quay.io"),
-];
 /// The maximum number of lines of one kind to display.
 const MAX_LISTED: usize = 5;
 
@@ -31,6 +21,7 @@ const MAX_LISTED: usize = 5;
 pub(crate) struct Gitops {
     survey: Survey,
     branches: Vec<String>,
+    unreached: Unreached,
 }
 
 struct ProposedTarget<'s> {
@@ -41,12 +32,15 @@ struct ProposedTarget<'s> {
     destination: Option<&'s String>,
 }
 
-/// Checks a survey for entry points. Also returns notes on what cannot be built.
+/// Checks a survey for entry points. Also returns notes on what is not reached or cannot be built.
 pub(crate) fn from_survey(
     survey: Survey,
     branches: Vec<String>,
+    files: &RepositoryFiles,
 ) -> Result<(Gitops, Vec<String>), WorkflowError> {
-    let found = Gitops { survey, branches };
+    let is_reached = |file: &str| ancestors(file).any(|path| survey.reached.contains(path));
+    let unreached = Unreached::find(files, is_reached);
+    let found = Gitops { survey, branches, unreached };
     if found.survey.entry_points.is_empty() {
         let message = "no manifest of Argo CD or Flux deploys a folder of this project";
         let none = WorkflowError::new(Code::Error, message);
@@ -57,6 +51,7 @@ pub(crate) fn from_survey(
     for (title, lines) in [("Not taken", found.rejected()), ("Effect unknown", found.failed())] {
         notes.extend(shorten(lines).iter().map(|line| format!("{title}: {line}")));
     }
+    notes.extend(found.unreached.describe("entry point"));
     Ok((found, notes))
 }
 
@@ -64,12 +59,6 @@ fn shorten(lines: Vec<String>) -> Vec<String> {
     let more = lines.len().checked_sub(MAX_LISTED).filter(|more| *more > 0);
     let some = lines.iter().take(MAX_LISTED).map(|line| sanitize_prose(line));
     some.chain(more.map(|more| format!("and {more} more"))).collect()
-}
-
-fn environment_in(text: &str) -> Option<Label> {
-    let text = text.to_lowercase().replace("non-prod", "nonprod").replace("pre-prod", "preprod");
-    let words: Vec<&str> = text.split(|c: char| !c.is_ascii_alphabetic()).collect();
-    ENVIRONMENTS.split(' ').find(|name| words.contains(name))?.parse().ok()
 }
 
 /// The path of an entry point, followed by the name of its values.
@@ -122,20 +111,6 @@ impl Gitops {
         }
         all
     }
-
-    /// The sources that the manifests use now, and where those usually lead.
-    fn allowed(&self) -> BTreeSet<String> {
-        let mut all = self.survey.sources.clone();
-        for source in &self.survey.sources {
-            let more = COMPANIONS.iter().filter(|(part, _)| source.contains(part));
-            all.extend(more.map(|(_, other)| (*other).to_owned()));
-            // A chart repository on GitHub Pages keeps its archives in releases.
-            let owner =
-                source.strip_prefix("https://").and_then(|rest| rest.split_once(".github.io"));
-            all.extend(owner.map(|(owner, _)| format!("https://github.com/{owner}")));
-        }
-        all
-    }
 }
 
 impl DiscoveredTarget for Gitops {
@@ -164,9 +139,8 @@ impl DiscoveredTarget for Gitops {
             list(&self.survey.repositories)
         ));
         lines.push(format!("branches = {}", list(&self.branches)));
-        lines.push("allow = [   # where charts and bases may be downloaded from".to_owned());
-        lines.extend(self.allowed().iter().map(|source| format!("  {},", json!(source))));
-        lines.join("\n") + "\n]\n"
+        lines.extend(allow_lines(&self.survey.sources));
+        lines.join("\n") + "\n"
     }
 
     fn environments(&self, default: &Label) -> Vec<Label> {
@@ -208,6 +182,7 @@ impl DiscoveredTarget for Gitops {
             "built": self.count(|one| one.built),
             "toDownload": self.count(|one| one.remote),
             "unknown": self.failed(),
+            "unreached": self.unreached.paths(),
         })
     }
 

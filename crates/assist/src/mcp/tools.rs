@@ -25,7 +25,7 @@ use crate::review::{self, Detail, Page, Style};
 use crate::workflow::evidence::DEFAULT_TOKENS;
 use crate::workflow::ledger::selection::LedgerSelection;
 use crate::workflow::log::log;
-use crate::workflow::view::with_page;
+use crate::workflow::view::PageData;
 use crate::workflow::{self, Context, EvidenceRequest, ReviewContent, Session, WorkflowError};
 
 /// State passed to every tool call.
@@ -286,7 +286,9 @@ fn review_plan(asked: &Review, with: &ToolContext) -> Result<Reply, WorkflowErro
     let draw =
         |page: &Page<'_>| review::masked_text(page, Style { detail, ..Style::default() }, masker);
     let texts = found.iter().map(|one| match &one.content {
-        ReviewContent::Examined(examined) => with_page(examined, Some(&one.place), draw),
+        ReviewContent::Examined(examined) => {
+            PageData::for_review(examined, context).with_page(Some(&one.place), draw)
+        }
         ReviewContent::PlanOnly(plan, notes) => {
             draw(&Page { notes, ..Page::new(plan, Some(&one.place)) })
         }

@@ -48,6 +48,8 @@ pub struct Survey {
     pub sources: BTreeSet<String>,
     /// Folders with applications that were not chosen, each with the reason.
     pub rejected: BTreeMap<String, String>,
+    /// The files and whole folders that the entry points read, from the repository root.
+    pub reached: BTreeSet<String>,
 }
 
 /// A folder that has applications.
@@ -146,6 +148,9 @@ impl Engine {
         for (entry, deployment, _) in chosen {
             let urls = deployment.nodes.iter().flat_map(|node| &node.inputs.unavailable);
             survey.sources.extend(urls.filter_map(|url| address::owner_prefix(url)));
+            survey
+                .reached
+                .extend(deployment.nodes.iter().flat_map(|node| node.inputs.paths.clone()));
             survey.entry_points.push(summarize(entry, &deployment));
         }
         Ok(Survey { repositories: self.setup.settings.repositories.clone(), ..survey })

@@ -33,6 +33,7 @@ mod unknown;
 mod value;
 
 pub use discover::{Deployment, EntryPoint};
+pub use download::address::source_prefix;
 pub use engine::{Engine, Setup};
 pub use entry_points::{ProposedEntryPoint, Survey};
 pub use error::RenderError;
@@ -40,4 +41,5 @@ pub use folder::BUILD_INPUTS_FILE;
 pub(crate) use folder::{FolderJob, FolderSources, has_varying_value};
 pub use manifests::{Comparison, Destinations, Manifests};
 pub(crate) use output::parse_output;
+pub use program::missing_program;
 pub use reads::Reads;

@@ -42,6 +42,21 @@ impl Tool {
     }
 }
 
+/// The program that an overlay or a chart needs, if it is not on the `PATH` of `environment`.
+pub fn missing_program(
+    renderer: Renderer,
+    environment: &[(OsString, OsString)],
+) -> Option<&'static str> {
+    let (tool, name) = match renderer {
+        Renderer::Kustomize => (Tool::Kustomize, "kubectl or kustomize"),
+        Renderer::Helm => (Tool::Helm, "helm"),
+        // Which programs their applications need shows when those are built.
+        Renderer::Flux | Renderer::Argocd => return None,
+    };
+    let runner = Runner { environment, max_output_bytes: 0, interrupted: &|| false };
+    runner.find_program(tool).is_err().then_some(name)
+}
+
 /// One run of a program, in a private folder that has only these files.
 pub(super) struct Invocation {
     pub(super) tool: Tool,

@@ -12,7 +12,7 @@ use crate::request::{WorkTree, export_trusted_side};
 use crate::workflow::{Session, WorkflowError};
 
 /// How long each Git command may take that reads only the checkout.
-pub(crate) const LOCAL_TIMEOUT: Duration = Duration::from_secs(60);
+pub const LOCAL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Opens the checkout, with a timeout for each Git command. It is located once per command.
 ///

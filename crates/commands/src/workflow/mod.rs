@@ -35,6 +35,7 @@ mod review;
 pub mod module_changes;
 pub mod rule_history;
 pub mod unapplied;
+mod unrendered;
 pub mod standing;
 pub mod stored_plans;
 pub mod secrets;

@@ -37,6 +37,7 @@ use self::schema::ProposalInput;
 use super::connect::{self, ConnectOptions};
 use super::keys::{self, Machine};
 use super::target_reader::{ensure_known_environment, select, selected};
+use super::unrendered::render_note;
 use super::{Event, Session, WorkflowError};
 use crate::config::Config;
 use crate::files::{self, Folder};
@@ -438,6 +439,7 @@ impl<'a> PlanningContext<'a> {
             ignored: &[],
             reasons: &[],
         });
+        let notes = &[notes, render_note(plan.document(), session).as_slice()].concat();
         session.notify(Event::Plan(&Page {
             plan: plan.document(),
             digest: plan.digest(),

@@ -7,9 +7,7 @@ use std::time::Duration;
 
 use countersign_core::document::effect::{FileChange, Renderer};
 use countersign_core::document::json::list;
-use countersign_plan::manifest::kustomization::{
-    first_document, is_within, patches, resolve, resources, split,
-};
+use countersign_plan::manifest::kustomization::{self, first_document, is_within, resolve, split};
 use countersign_plan::manifest::object::{KUSTOMIZATION_NAMES, is_kustomization_name};
 use ignore::WalkBuilder;
 use serde_json::Value;
@@ -294,7 +292,7 @@ impl<'c> ProjectFiles<'c> {
                 .flat_map(|one| [one.get("valuesFile"), one.get("additionalValuesFiles")])
                 .flatten()
                 .flat_map(strings);
-            let mut entries = kustomization_entries(&value);
+            let mut entries = kustomization::entries(&value);
             entries.extend(values.map(str::to_owned));
             for path in entries.iter().filter_map(|entry| resolve(&folder, entry)) {
                 match self.exists(&path) {
@@ -307,26 +305,6 @@ impl<'c> ProjectFiles<'c> {
     }
 }
 
-/// Everything a Kustomization may load. Any entry can be a URL. Source: Kustomize,
-/// `api/types/kustomization.go` and `api/internal/loader/fileloader.go`.
-fn kustomization_entries(value: &Value) -> Vec<String> {
-    let mut found: Vec<String> =
-        resources(value).chain(patches(value)).map(str::to_owned).collect();
-    let text = |value: &Value| value.as_str().map(str::to_owned);
-    found.extend(value.pointer("/openapi/path").and_then(text));
-    for generator in ["/configMapGenerator", "/secretGenerator"] {
-        for one in list(value, generator) {
-            for file in list(one, "/files").iter().filter_map(Value::as_str) {
-                // `KEY=FILE` stores the file under another key.
-                found.push(file.split_once('=').map_or(file, |(_, path)| path).to_owned());
-            }
-            found.extend(list(one, "/envs").iter().filter_map(text));
-            found.extend(one.get("env").and_then(text));
-        }
-    }
-    found
-}
-
 /// Every string in a value.
 pub fn strings(value: &Value) -> Vec<&str> {
     match value {
@@ -334,24 +312,5 @@ pub fn strings(value: &Value) -> Vec<&str> {
         Value::Array(items) => items.iter().flat_map(strings).collect(),
         Value::Object(members) => members.values().flat_map(strings).collect(),
         Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn only_generator_files_have_a_key() {
-        let kustomization = json!({
-            "resources": ["https://host/repo?ref=base", "env=prod/x.yaml"],
-            "configMapGenerator": [{"files": ["key=a.txt"], "envs": ["env=prod/b.env"]}],
-        });
-        assert_eq!(
-            kustomization_entries(&kustomization),
-            ["https://host/repo?ref=base", "env=prod/x.yaml", "a.txt", "env=prod/b.env"]
-        );
     }
 }

@@ -2,7 +2,10 @@
 
 use countersign_core::document::basis::Basis;
 use countersign_core::document::statement::{Decision, PlannerPredicate};
+use countersign_plan::Plan;
 
+use super::Context;
+use super::unrendered::render_note;
 use crate::gate::{CheckedApproval, OfflineChecks, Trusted};
 use crate::review::approvals::{DecisionReason, IgnoredApproval};
 use crate::review::html::PolicySources;
@@ -27,6 +30,24 @@ impl<'e> PageData<'e> {
         let notes =
             [examined.plan().risk_notes(), &provenance(examined), &basis(examined)].concat();
         Self { examined, set_aside, reasons: reasons(examined), notes }
+    }
+
+    /// For whoever reads the whole plan: also says what the project's files tell about it.
+    pub fn for_review(examined: &'e OfflineChecks, context: &Context) -> Self {
+        let mut data = Self::new(examined);
+        data.notes.extend(render_note(examined.plan().document(), context));
+        data
+    }
+
+    /// The plan that the page shows.
+    pub fn plan(&self) -> &Plan {
+        self.examined.plan()
+    }
+
+    /// Calls `show` with the page. `place` is the plan's path.
+    pub fn with_page<T>(&self, place: Option<&str>, show: impl FnOnce(&Page<'_>) -> T) -> T {
+        let standing = self.approval_status();
+        show(&self.page(standing.as_ref(), place))
     }
 
     /// The approval status, if the quorum could be evaluated.
@@ -90,9 +111,7 @@ pub fn with_page<T>(
     place: Option<&str>,
     show: impl FnOnce(&Page<'_>) -> T,
 ) -> T {
-    let view = PageData::new(examined);
-    let standing = view.approval_status();
-    show(&view.page(standing.as_ref(), place))
+    PageData::new(examined).with_page(place, show)
 }
 
 /// The policy sources, for pages that show the rules behind a verdict.

@@ -346,6 +346,11 @@ impl TargetIdentity {
         matches!(self, Self::Directory { render: Some(renderer), .. } if renderer.is_controller())
     }
 
+    /// The project-relative path of a directory target whose files are planned as they are written.
+    pub fn unrendered_folder(&self) -> Option<&str> {
+        if let Self::Directory { path, render: None, .. } = self { Some(path) } else { None }
+    }
+
     /// The project-relative path of a directory target.
     pub fn folder(&self) -> Option<&str> {
         if let Self::Directory { path, .. } = self { Some(path) } else { None }

@@ -31,6 +31,43 @@ pub fn resources(kustomization: &Value) -> impl Iterator<Item = &str> {
     RESOURCE_FIELDS.iter().flat_map(|name| list(kustomization, name)).filter_map(Value::as_str)
 }
 
+/// Everything a Kustomization may load. Any entry can be a URL. Source: Kustomize,
+/// `api/types/kustomization.go` and `api/internal/loader/fileloader.go`.
+pub fn entries(value: &Value) -> Vec<String> {
+    let mut found: Vec<String> =
+        resources(value).chain(patches(value)).map(str::to_owned).collect();
+    let text = |value: &Value| value.as_str().map(str::to_owned);
+    found.extend(value.pointer("/openapi/path").and_then(text));
+    for generator in ["configMapGenerator", "secretGenerator"] {
+        for one in list(value, generator) {
+            for file in list(one, "files").filter_map(Value::as_str) {
+                // `KEY=FILE` stores the file under another key.
+                found.push(file.split_once('=').map_or(file, |(_, path)| path).to_owned());
+            }
+            found.extend(list(one, "envs").filter_map(text));
+            found.extend(one.get("env").and_then(text));
+        }
+    }
+    found
+}
+
+/// Whether the Kustomization in `folder` does more than list what is in that folder, so that the
+/// deployed objects are not simply those of its files.
+pub fn transforms(folder: &str, kustomization: &Value) -> bool {
+    const LISTING_FIELDS: [&str; 5] = ["apiVersion", "kind", "metadata", "resources", "bases"];
+    let Some(fields) = kustomization.as_object() else { return false };
+    // Flux has objects of the same kind, often in a file of the same name.
+    if fields.contains_key("spec") {
+        return false;
+    }
+    let is_own = |entry: &str| {
+        !entry.contains("?ref=")
+            && resolve(folder, entry).is_some_and(|path| is_within(&path, folder))
+    };
+    fields.keys().any(|name| !LISTING_FIELDS.contains(&name.as_str()))
+        || !resources(kustomization).all(is_own)
+}
+
 /// The path in an entry of a file list.
 fn entry_path(entry: &Value) -> Option<&str> {
     entry.as_str().or_else(|| entry.get("path")?.as_str())
@@ -237,5 +274,17 @@ mod tests {
         ] {
             assert_eq!(resolve(folder, entry).as_deref(), path, "{folder} {entry}");
         }
+    }
+
+    #[test]
+    fn only_generator_files_have_a_key() {
+        let kustomization = serde_json::json!({
+            "resources": ["https://host/repo?ref=base", "env=prod/x.yaml"],
+            "configMapGenerator": [{"files": ["key=a.txt"], "envs": ["env=prod/b.env"]}],
+        });
+        assert_eq!(
+            entries(&kustomization),
+            ["https://host/repo?ref=base", "env=prod/x.yaml", "a.txt", "env=prod/b.env"]
+        );
     }
 }

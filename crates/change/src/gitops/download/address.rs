@@ -82,6 +82,11 @@ pub(in crate::gitops) fn owner_prefix(text: &str) -> Option<String> {
     (!prefix.contains(['*', '@'])).then(|| prefix.trim_end_matches('/').to_owned())
 }
 
+/// The entry of `allow` for a remote base or a chart repository; `None` for a local path.
+pub fn source_prefix(entry: &str) -> Option<String> {
+    owner_prefix(&git_base(entry).map_or_else(|| entry.to_owned(), |base| base.url))
+}
+
 pub(super) fn how_to_allow(url: &str) -> String {
     match owner_prefix(url) {
         Some(prefix) => {

@@ -8,7 +8,7 @@ use countersign_plan::Plan;
 
 use super::{Acknowledgement, ApproveRequest, PlanUnderReview};
 use crate::workflow::keys::Person;
-use crate::workflow::view::with_page;
+use crate::workflow::view::PageData;
 use crate::workflow::{Session, WorkflowError};
 
 /// A confirmation prompt.
@@ -75,9 +75,8 @@ pub(super) fn show_plan(
     show_signing_key(person, session);
     // Commands that name the folder of a copy would not find it.
     let is_copy = reviewed.trusted.editors.is_some();
-    let whole = with_page(&reviewed.examined, Some(place).filter(|_| !is_copy), |page| {
-        session.review(page)
-    });
+    let view = PageData::for_review(&reviewed.examined, session);
+    let whole = view.with_page(Some(place).filter(|_| !is_copy), |page| session.review(page));
     if let Some(emergency) = &reviewed.applied_in {
         let (signer, reason) =
             (&emergency.signer, crate::review::Untrusted::value(&emergency.reason));

@@ -34,8 +34,6 @@ pub struct KustomizeFolder {
     pub folder: String,
     /// The namespace that it sets on all objects; empty if none.
     pub namespace: String,
-    /// Whether it builds on a Kustomization outside its own folder.
-    pub is_overlay: bool,
 }
 
 /// Reads every manifest of a project.
@@ -50,24 +48,11 @@ pub fn scan_project(project: &Path, limits: &Limits) -> Result<ManifestInventory
         whole.then(|| InventoryObject { path: file.path.clone(), resource: object.named.clone() })
     };
     let objects = tree.objects().filter_map(standing).collect();
-    let folders: Vec<&str> =
-        tree.kustomizations.keys().map(|path| kustomization::split(path).0).collect();
     let build = |(path, bytes): (&String, &Vec<u8>)| {
         let (folder, _) = kustomization::split(path);
         let value = kustomization::first_document(bytes).ok()??;
-        let outside = |entry: &str| match kustomization::resolve(folder, entry) {
-            Some(entry) => {
-                !kustomization::is_within(&entry, folder) && folders.contains(&entry.as_str())
-            }
-            // A folder outside of the project.
-            None => entry.starts_with("../"),
-        };
         let namespace = value.get("namespace").and_then(|name| name.as_str()).unwrap_or_default();
-        Some(KustomizeFolder {
-            folder: folder.to_owned(),
-            namespace: namespace.to_owned(),
-            is_overlay: kustomization::resources(&value).any(outside),
-        })
+        Some(KustomizeFolder { folder: folder.to_owned(), namespace: namespace.to_owned() })
     };
     let builds = tree.kustomizations.iter().filter_map(build).collect();
     Ok(ManifestInventory { objects, builds })
