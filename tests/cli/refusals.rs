@@ -124,3 +124,19 @@ fn a_class_that_nobody_acknowledged_is_not_approved() {
     let run = shop.run(&[&line[..], &["--acknowledge", "outage,data-loss"]].concat()).exits(0);
     assert!(run.stderr.contains("OUTAGE"), "the gravest changes are shown once more: {run:#?}");
 }
+
+#[test]
+fn a_proposal_beside_a_command_is_refused_as_two_changes() {
+    let shop = Shop::new();
+    let proposal = fixtures().join("proposals/scale-web.chat.md");
+    let proposal = fs::read_to_string(proposal).unwrap();
+    let plan_with = |command: &str| {
+        let answer = format!("{proposal}\nThen:\n\n```bash\n{command}\n```\n");
+        shop.fed(&["plan", "-f", "-"], answer.as_bytes())
+    };
+    plan_with("kubectl -n shop delete deployment worker")
+        .exits(1)
+        .says(&["two changes: the Proposal at line 5", "keep only one"]);
+    // A command that only reads is no change.
+    plan_with("kubectl -n shop get pods").exits(0);
+}
