@@ -95,7 +95,7 @@ pub struct Location {
 
 impl Answer {
     /// Reads an answer. `None` if the input is a Proposal, a text around one, manifests or a
-    /// template, which [`super::read()`] takes, or nothing that is known.
+    /// template, which [`countersign_change::intake::read()`] takes, or nothing that is known.
     ///
     /// # Errors
     /// [`IntakeError`], with every step that has no translation.
