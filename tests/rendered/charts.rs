@@ -93,6 +93,18 @@ fn a_chart_with_a_generated_password_is_planned_and_passes_the_check() {
 }
 
 #[test]
+fn a_placeholder_need_not_match_the_schema_of_its_field() {
+    let deadline = "spec: {activeDeadlineSeconds: {{ randInt 1 999999999 }}, template:";
+    let shop = with(&TEMPLATE.replace("spec: {template:", deadline));
+    shop.project.edit("charts/shop/templates/all.yaml", "name: migrate", "generateName: migrate-");
+    shop.project.run_ok(&["plan", "--trusted", "."]);
+    let changes = shop.opened("feature-more-flags").effect.changes;
+    let job = changes.iter().find(|change| change.resource.name == "migrate-unknown--suffix");
+    let deadline = job.unwrap().after["spec"]["activeDeadlineSeconds"].as_str().unwrap();
+    assert!(deadline.starts_with("unknown--varies-"), "{deadline}");
+}
+
+#[test]
 fn an_edit_behind_a_condition_of_the_cluster_needs_an_approved_plan() {
     let hidden = "{{ if .Release.IsUpgrade }}\n---\napiVersion: v1\nkind: ConfigMap\n\
         metadata: {name: old}\n{{ end }}\n";

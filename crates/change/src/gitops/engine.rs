@@ -65,6 +65,8 @@ pub struct Engine {
     pub(super) deployments: Memo<Built<Arc<Deployment>>>,
     pub(super) referenced: Memo<Option<Arc<Value>>>,
     pub(super) folder_digests: Memo<String>,
+    /// The tree of this repository that was listed last. The next one has mostly the same files.
+    last_tree: Mutex<Option<Arc<Tree>>>,
     /// When progress may be shown again.
     quiet_until: Mutex<Deadline>,
     /// The first fault of this machine. It must never pass for an unknown effect.
@@ -92,6 +94,7 @@ impl Engine {
             deployments: Memo::default(),
             referenced: Memo::default(),
             folder_digests: Memo::default(),
+            last_tree: Mutex::default(),
             quiet_until: Mutex::new(Deadline::after(PROGRESS_INTERVAL)),
             fault: Mutex::default(),
         })
@@ -154,8 +157,12 @@ impl Engine {
 
     pub(super) fn local_tree(&self, commit: &ObjectId) -> Built<Arc<Tree>> {
         self.trees.get_or(commit.as_str(), || {
-            let tree = Tree::of_commit(&self.setup.repository, commit, true, self.setup.max_bytes);
-            tree.map(Arc::new).map_err(|error| self.abort(error))
+            let Setup { repository, max_bytes, .. } = &self.setup;
+            let mut last = self.last_tree.lock().unwrap_or_else(PoisonError::into_inner);
+            let tree = Tree::of_commit(repository, commit, true, last.as_deref(), *max_bytes);
+            let tree = Arc::new(tree.map_err(|error| self.abort(error))?);
+            *last = Some(Arc::clone(&tree));
+            Ok(tree)
         })
     }
 

@@ -117,24 +117,30 @@ impl Tree {
         Self { id, files, ..Self::default() }
     }
 
-    /// Lists a commit or tree, and reads the files that refer to others.
+    /// Lists a commit or tree, and reads the files that refer to others. Files that are the same
+    /// in `similar`, a tree of the same repository, are read and kept only once.
     pub(super) fn of_commit(
         repository: &Repository,
         commit: &ObjectId,
         is_local: bool,
+        similar: Option<&Self>,
         limit: u64,
     ) -> Result<Self, GitError> {
         let shared = Arc::new(repository.clone());
         let mut tree = Self { id: format!("{commit} {is_local}"), is_local, ..Self::default() };
         for entry in repository.tree(commit, None)? {
             let id = format!("git:{}", entry.id);
-            let stored = Some((Arc::clone(&shared), entry.id));
+            let known = similar.and_then(|similar| similar.files.get(&entry.path));
+            let blob = known.filter(|blob| blob.id() == id).cloned().unwrap_or_else(|| {
+                let stored = Some((Arc::clone(&shared), entry.id));
+                Blob(Arc::new(Content { id, stored, bytes: OnceLock::new() }))
+            });
             let list = match entry.kind {
                 EntryKind::File | EntryKind::Executable => &mut tree.files,
                 EntryKind::Symlink => &mut tree.links,
                 EntryKind::Submodule => &mut tree.submodules,
             };
-            list.insert(entry.path, Blob(Arc::new(Content { id, stored, bytes: OnceLock::new() })));
+            list.insert(entry.path, blob);
         }
         let refers = |name| object::is_kustomization_name(name) || name == "Chart.yaml";
         let early = tree.files.iter().filter(|(path, _)| refers(split(path).1));

@@ -58,8 +58,9 @@ impl Engine {
                 None => self.fetch(&remote, revision)?,
             };
             let environment = self.setup.repository.environment().clone();
-            let tree = Repository::open(&self.clone_of(&commit), environment)
-                .and_then(|clone| Tree::of_commit(&clone, &commit, false, self.setup.max_bytes));
+            let tree = Repository::open(&self.clone_of(&commit), environment).and_then(|clone| {
+                Tree::of_commit(&clone, &commit, false, None, self.setup.max_bytes)
+            });
             let download = Download { digest: format!("git:{commit}"), pinned: pinned.is_some() };
             Ok((tree.map_err(describe)?, download))
         })

@@ -14,15 +14,16 @@ use serde_json::json;
 use super::RenderError;
 use super::engine::Engine;
 use super::failure::{Built, Failure};
-use super::helm::{Chart, Release, VARIES, Variation, is_schema, probe};
+use super::helm::{Chart, Release, Variation, is_schema, placeholder, probe};
 use super::inputs::Inputs;
 use super::kustomize::{Overlay, Place};
 use super::manifests::record;
 use super::program::Tool;
 use super::reads::Reads;
-use super::value::{digest, start, unknown};
+use super::value::digest;
 use crate::config::HelmOptions;
 use crate::git::ObjectId;
+use crate::schema::plan::VARYING_VALUE;
 
 /// The built file that binds the inputs of a chart whose output depends on the cluster.
 pub const BUILD_INPUTS_FILE: &str = "_cluster/buildinputs.countersign.invalid-chart.yaml";
@@ -218,8 +219,7 @@ impl Engine {
             }
             Content::Absent | Content::Kustomization(_) => (self.print(sources)?, None),
         };
-        let placeholder = unknown(&format!("{VARIES}{}", start(&key, 32)));
-        let output = plannable::rewrite(&first, second.as_deref(), &placeholder)?;
+        let output = plannable::rewrite(&first, second.as_deref(), &placeholder(&key))?;
         if output.lacks_tests && !job.helm.skip_tests {
             conditional.insert(key);
         }
@@ -244,7 +244,7 @@ impl Engine {
 
 /// Whether a built object has a placeholder in place of a value that differs between runs.
 pub(crate) fn has_varying_value(text: &str) -> bool {
-    text.contains(&format!("{}-", unknown(VARIES)))
+    text.contains(VARYING_VALUE)
 }
 
 fn list_gaps(inputs: &Inputs) -> String {

@@ -10,7 +10,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 pub(super) use chart::{Chart, is_side_values_file};
-pub(super) use varying::{Variation, mask_value};
+pub(super) use varying::{Variation, mask_value, placeholder};
 
 use super::engine::Engine;
 use super::failure::Built;
@@ -18,11 +18,8 @@ use super::inputs::Inputs;
 use super::output::{Output, parse_documents};
 use super::program::{Invocation, Tool};
 use super::tree::{Blob, Files};
-use super::value::{Fields, start, unknown};
+use super::value::Fields;
 use crate::config::HelmOptions;
-
-/// Starts the name of the unknown value in a field that differs between runs.
-pub(super) const VARIES: &str = "varies-";
 
 /// Everything besides the chart that decides what Helm renders.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -164,8 +161,7 @@ impl Engine {
                 Built::Ok(objects)
             })?;
             let Some(second) = second else { return Ok(first) };
-            // The placeholder changes with the inputs, so that it cannot hide an edit.
-            varying::mask(first, &second, &unknown(&format!("{VARIES}{}", start(key, 32))))
+            varying::mask(first, &second, &placeholder(key))
         })
     }
 }

@@ -8,6 +8,8 @@ use serde_json::Value;
 
 use crate::gitops::failure::{Built, Failure};
 use crate::gitops::output::Object;
+use crate::gitops::value::start;
+use crate::schema::plan::VARYING_VALUE;
 
 /// Two time zones that never have the same date.
 const ZONES: [&str; 2] = ["Etc/GMT+12", "Etc/GMT-14"];
@@ -65,6 +67,12 @@ impl Variation {
             (false, false) => Self::None,
         }
     }
+}
+
+/// Stands for a value that varies. It changes with the digest of the inputs, so that it cannot hide
+/// an edit.
+pub(in crate::gitops) fn placeholder(inputs: &str) -> String {
+    format!("{VARYING_VALUE}{}", start(inputs, 32))
 }
 
 /// Puts `placeholder` into every field that differs.
