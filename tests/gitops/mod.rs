@@ -5,7 +5,7 @@ mod downloads;
 mod flux;
 mod init;
 pub(crate) mod requests;
-mod servers;
+pub(crate) mod servers;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

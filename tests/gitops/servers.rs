@@ -6,14 +6,14 @@ use std::process::{Child, Command};
 use std::time::Duration;
 
 /// A server that stops on drop.
-pub(super) struct Server {
+pub(crate) struct Server {
     child: Child,
-    pub(super) address: SocketAddr,
+    pub(crate) address: SocketAddr,
 }
 
 impl Server {
     /// Runs the command that `command` makes for a free port, and waits until it listens.
-    pub(super) fn start(folder: &Path, command: impl FnOnce(u16) -> Command) -> Self {
+    pub(crate) fn start(folder: &Path, command: impl FnOnce(u16) -> Command) -> Self {
         let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
         let path = folder.join(format!("{}.log", address.port()));
         let (log, mut command) = (std::fs::File::create(&path).unwrap(), command(address.port()));
@@ -38,7 +38,7 @@ impl Drop for Server {
 }
 
 /// A command line without quoting, in an environment of its own.
-pub(super) fn command(home: &Path, line: &str) -> Command {
+pub(crate) fn command(home: &Path, line: &str) -> Command {
     let mut words = line.split_whitespace();
     let mut command = Command::new(words.next().unwrap());
     command.args(words).current_dir(home).env_clear().env("HOME", home).env("TMPDIR", home);

@@ -9,6 +9,7 @@ use countersign::render::{BUILD_INPUTS_FILE, BuildDiff, BuildSetup, Builds};
 use countersign_core::document::ids::Label;
 
 use super::{BASE, FILES, OVERLAY, PROD, WEB, shop};
+use crate::gitops::servers::{Server, command};
 use crate::requests::Shop;
 use crate::support::git::git_environment;
 use crate::support::programs::{helm, kubectl};
@@ -232,4 +233,48 @@ fn a_cluster_never_gets_a_placeholder() {
     let failure =
         edit(&shop, "overlays/prod/kustomization.yaml", overlay).unwrap().failure.unwrap();
     assert!(failure.reason.contains("comes out differently each time"), "{}", failure.reason);
+}
+
+#[test]
+fn an_overlay_gets_a_remote_file_that_the_configuration_allows() {
+    let served = tempfile::tempdir().unwrap();
+    std::fs::write(served.path().join("web.yaml"), WEB).unwrap();
+    let server = Server::start(served.path(), |port| {
+        command(served.path(), &format!("python3 -m http.server --bind 127.0.0.1 {port}"))
+    });
+    let url = format!("http://{}", server.address);
+    let shop = shop(&format!("{PROD}[gitops]\nallow = [\"{url}\"]\n"), &[]);
+    let overlay = format!("resources: [{url}/web.yaml]\nnamePrefix: a-\n");
+    let diff = edit(&shop, "overlays/prod/kustomization.yaml", &overlay).unwrap();
+    assert_eq!(changed_files(&diff), ["shop/deployment-a-web.yaml"]);
+}
+
+#[test]
+fn a_cluster_of_argo_cd_reads_its_applications_and_those_that_deploy_them() {
+    let application = |cluster: &str| {
+        format!(
+            "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata: {{name: {cluster}}}\n\
+             spec:\n  destination: {{name: {cluster}}}\n  \
+             source: {{repoURL: 'https://git.example/shop', path: {cluster}}}\n"
+        )
+    };
+    let own = FLUX.replace("flux", "argocd");
+    let targets = format!(
+        "{own}destination = \"eu\"\n{}[gitops]\nrepositories = [\"https://git.example/shop\"]\n",
+        own.replace("targets.shop", "targets.others")
+    );
+    let (eu, us) = (application("eu"), application("us"));
+    let shop = shop(
+        &targets,
+        &[
+            ("cluster/eu.yaml", &eu),
+            ("cluster/us.yaml", &us),
+            ("eu/a.yaml", WEB),
+            ("us/a.yaml", WEB),
+        ],
+    );
+    assert!(edit(&shop, "us/a.yaml", &WEB.replace("web:1", "web:2")).is_none());
+    assert_read(&shop, "eu/a.yaml", &format!("# The same object\n{WEB}"));
+    assert_read(&shop, "eu/.argocd-source.yaml", "directory: {recurse: true}\n");
+    assert_read(&shop, "cluster/eu.yaml", &format!("# The same application\n{eu}"));
 }
