@@ -223,7 +223,7 @@ pub fn run(
         Ok(code) => tracing::debug!(code = code.name(), "ended"),
         // It may quote values of a target.
         Err(fault) => {
-            let said = masker::redact_quoted(&crate::review::error_text(&fault, None), "");
+            let said = masker::redact_quoted(&crate::review::error_text(fault, None), "");
             tracing::debug!(code = fault.code().name(), "{said}");
         }
     }

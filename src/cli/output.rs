@@ -43,7 +43,7 @@ pub(super) fn write_error(
         return write_best_effort(process.stdout, &json(error));
     }
     let columns = terminal_width(std::io::stderr()).filter(|_| process.real_streams);
-    write_best_effort(process.stderr, &review::error_text(&error, columns));
+    write_best_effort(process.stderr, &review::error_text(error, columns));
 }
 
 /// The terminal width; `None` if it is unknown or the stream is not a terminal.

@@ -194,7 +194,7 @@ fn load_snapshot(
     person.hash(&mut hasher);
     unread
         .iter()
-        .for_each(|(name, fault)| (name, review::error_text(&fault, None)).hash(&mut hasher));
+        .for_each(|(name, fault)| (name, review::error_text(fault, None)).hash(&mut hasher));
     let version = format!("{:016x}", hasher.finish());
     let (rules, looked) = (rule_texts(&trusted), Instant::now());
     Ok(Snapshot { plans, unread, rules, person, version, scanned_at: looked })

@@ -79,6 +79,7 @@ impl PlanFolder {
     ///
     /// # Errors
     /// The bytes are not a valid plan.
+    #[allow(clippy::result_large_err, reason = "the result of the gate, passed on")]
     pub(crate) fn check_offline(
         &self,
         attestations: &Attestations,

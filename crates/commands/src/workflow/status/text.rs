@@ -51,7 +51,7 @@ impl PlanStatus {
         }
         if let Some(fault) = &self.drift_check_error {
             lines.push_str("  Not checked: whether the folder has changed since it was planned.\n");
-            lines.push_str(&review::error_entry(&fault));
+            lines.push_str(&review::error_entry(fault));
         }
         if !self.has_ledger && self.receipt.is_none() {
             lines.push_str("  Not checked: what is spent or applied; there is no ledger.\n");
